@@ -1,40 +1,18 @@
-//! The binary `aeterna`: configuration, command line, HTTP API and telemetry. Only this crate wires
-//! the other crates together.
+//! The program `aeterna`: the command line, the server that joins the other crates, and the embedded manual.
 
-// Declared first, so that its macros are in scope in the modules below.
+// Replaces the printing macros of std, which panic on a closed pipe.
 #[macro_use]
-mod console;
+extern crate aeterna_node_system;
 
-mod access;
-mod alerts;
-mod api;
-mod cache;
-mod certificates;
-mod cli;
-mod cluster;
-mod config;
-mod evaluation;
-mod first_pages;
-mod forges;
-mod gather;
-mod grpc;
-mod help;
-mod http;
+mod commands;
+#[cfg(test)]
+mod forge_kinds;
+mod manual;
 mod mcp;
-mod saved;
-mod scip;
+mod routes;
 mod serve;
-mod sink;
-mod slots;
-mod starting;
-mod stop;
-mod telemetry;
-mod web;
 
 fn main() -> std::process::ExitCode {
     aeterna_index::configure_allocator();
-    if cli::completion::answer() {
-        return std::process::ExitCode::SUCCESS;
-    }
-    cli::main()
+    commands::main()
 }

@@ -11,6 +11,22 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_node_alerts::delivery as alerts;
+use aeterna_node_follow::Issues;
+use aeterna_node_http::approvals;
+use aeterna_node_http::grpc::NodeService;
+use aeterna_node_http::tls::{Tls, TlsError};
+use aeterna_node_search::first_pages::FirstPages;
+use aeterna_node_search::state::ServerState;
+use aeterna_node_service::access::{Access, AccessError, identities};
+use aeterna_node_service::cache::Cache;
+use aeterna_node_service::certificates;
+use aeterna_node_service::cluster::metrics::ClusterMetrics;
+use aeterna_node_service::cluster::{Cluster, Opening, StartError, cold_config};
+use aeterna_node_service::config::{self, Config, ConfigError, FlagValue, Loaded};
+use aeterna_node_service::starting::Starting;
+use aeterna_node_service::stop::Stop;
+use aeterna_node_service::telemetry::{self, Metrics};
 use aeterna_repo::cold_storage::ColdStorage;
 use aeterna_repo::{ManagerError, Observer, RemoteObserver, RepoManager, is_disk_full};
 use tokio::io::AsyncReadExt;
@@ -21,21 +37,7 @@ pub use self::folders::{FolderError, FolderLocks};
 use self::ports::{Ports, limits_of};
 use self::server_file::ServerFile;
 pub use self::server_file::{SERVER_FILE, ServerFacts, is_other as is_other_server_file};
-use crate::access::{Access, AccessError, identities};
-use crate::alerts;
-use crate::cache::Cache;
-use crate::certificates;
-use crate::cluster::metrics::ClusterMetrics;
-use crate::cluster::{Cluster, Opening, StartError, cold_config};
-use crate::config::{self, Config, ConfigError, FlagValue, Loaded};
-use crate::first_pages::FirstPages;
-use crate::forges::Issues;
-use crate::grpc::NodeService;
-use crate::http::tls::{Tls, TlsError};
-use crate::http::{AppState, approvals};
-use crate::starting::Starting;
-use crate::stop::Stop;
-use crate::telemetry::{self, Metrics};
+use crate::routes::Components;
 
 /// Percent of the shutdown timeout in which a cluster node hands over its shards.
 const DRAIN_SHARE: u32 = 75;
@@ -244,7 +246,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     let expiring = tokio::spawn(Arc::clone(&access).expire_audit());
     let keeping = tokio::spawn(identities::keep(Arc::clone(&manager)));
     let data = config.data.clone();
-    let state = AppState::new(
+    let state = ServerState::new(
         access,
         FirstPages::new(Arc::clone(&manager), cache),
         cluster.clone(),
@@ -254,13 +256,14 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
         stop.clone(),
     );
     let state = Arc::new(state);
-    issues.set(&state.forges);
+    let components = Components::new(Arc::clone(&state));
+    issues.set(&components.forges);
     let approving = tokio::spawn(approvals::follow(Arc::clone(&state)));
-    let evaluating = tokio::spawn(crate::evaluation::run(Arc::clone(&state)));
-    let following_forges = tokio::spawn(Arc::clone(&state.forges).run());
-    let delivering = tokio::spawn(Arc::clone(&state.alerts).run(stop.asked.clone()));
+    let evaluating = tokio::spawn(aeterna_node_alerts::evaluation::run(Arc::clone(&state)));
+    let following_forges = tokio::spawn(Arc::clone(&components.forges).run());
+    let delivering = tokio::spawn(Arc::clone(&components.alerts).run(stop.asked.clone()));
     // The API must answer before the server file exists, as clients read the address there.
-    let router = ports.serve(&state);
+    let router = ports.serve(&components);
     let server_file = match ServerFile::write(&data, &ports.facts(cluster.as_deref())) {
         Ok(file) => Some(file),
         // A server with a full disk still answers searches.

@@ -9,6 +9,9 @@
 
 use std::time::Duration;
 
+use aeterna_node_service::config::Config;
+use aeterna_node_service::starting::Starting;
+use aeterna_node_service::stop::Stop;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{Catalog, CatalogError, SoleServer};
 use tokio::task::JoinHandle;
@@ -16,9 +19,6 @@ use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use uuid::Uuid;
 
 use super::{FolderLocks, ServeError};
-use crate::config::Config;
-use crate::starting::Starting;
-use crate::stop::Stop;
 
 /// Interval at which the holder increments the counter.
 const COUNT_EVERY: Duration = Duration::from_secs(2);

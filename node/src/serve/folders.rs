@@ -11,12 +11,12 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use aeterna_node_service::config::Config;
 use aeterna_repo::{is_disk_full, leftovers};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::server_file;
-use crate::config::Config;
 
 /// Name of the marker file that records the folder's owner. It is also the lock file.
 const MARK: &str = "aeterna-owner.json";

@@ -4,21 +4,21 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_node_http::guard::Guard;
+use aeterna_node_http::listener::{self, ListenerLimits};
+use aeterna_node_http::tls::Tls;
+use aeterna_node_http::{self as http, operations};
+use aeterna_node_service::cluster::Cluster;
+use aeterna_node_service::config::{Config, ListenAddress};
+use aeterna_node_service::starting::Starting;
+use aeterna_node_service::stop::Stop;
 use axum::Router;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinHandle};
 
 use super::{ServeError, ServerFacts};
-use crate::cluster::Cluster;
-use crate::config::{Config, ListenAddress};
-use crate::http::guard::Guard;
-use crate::http::listener::{self, ListenerLimits};
-use crate::http::tls::Tls;
-use crate::http::{self, AppState, operations};
-use crate::starting::Starting;
-use crate::stop::Stop;
-use crate::web;
+use crate::routes::Components;
 
 /// Addresses of the listeners, and the routes that they serve.
 pub struct Ports {
@@ -82,10 +82,10 @@ impl Ports {
 
     /// Replaces the startup routes with the routes of the opened node, and returns the API's
     /// router.
-    pub fn serve(&self, state: &Arc<AppState>) -> Router {
-        let router = web::router(Arc::clone(state));
+    pub fn serve(&self, components: &Components) -> Router {
+        let router = components.router();
         self.api.send_modify(|served| *served = router.clone());
-        let probes = operations::router(Arc::clone(state));
+        let probes = operations::router(Arc::clone(&components.state));
         self.operations.send_modify(|served| *served = probes);
         router
     }

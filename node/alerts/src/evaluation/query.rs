@@ -1,0 +1,148 @@
+//! Decides which queries can be alerts, and caches their compiled form.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use aeterna_access::Caller;
+use aeterna_index::TicketKind;
+use aeterna_index::query::tree::{Count, Filter, Node, ResultType};
+use aeterna_index::query::{About, HistoryKind, ParseOptions, named_sets, parse};
+use aeterna_index::search::{
+    Linguist, PreparedQuery, SearchError, depends_on_time, names_past_revision,
+};
+use aeterna_node_search::execute as search;
+use aeterna_node_search::request::blocking;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_repo::catalog::alerts::MatchKind;
+use axum::http::StatusCode;
+use parking_lot::Mutex;
+
+const MAX_COMPILED: usize = 20_000;
+
+/// Compiled queries by their text.
+#[derive(Default)]
+pub(super) struct Queries(Mutex<HashMap<String, Arc<PreparedQuery>>>);
+
+impl Queries {
+    pub(super) fn get(&self, text: &str) -> Result<Arc<PreparedQuery>, SearchError> {
+        if let Some(known) = self.0.lock().get(text) {
+            return Ok(Arc::clone(known));
+        }
+        let query = Arc::new(PreparedQuery::new(text)?);
+        if !depends_on_time(text) {
+            let mut all = self.0.lock();
+            if all.len() >= MAX_COMPILED {
+                all.clear();
+            }
+            all.insert(text.to_owned(), Arc::clone(&query));
+        }
+        Ok(query)
+    }
+}
+
+/// Returns `None` if the query searches a kind of document that alerts do not support.
+pub(super) fn kind_of(query: &PreparedQuery) -> Option<MatchKind> {
+    match (query.about(), query.history()) {
+        (About::Code, None) => Some(MatchKind::Code),
+        (About::Code, Some(HistoryKind::Commit)) => Some(MatchKind::Commit),
+        (About::Code, Some(HistoryKind::Diff)) => Some(MatchKind::Diff),
+        (About::Tickets(TicketKind::Issue), _) => Some(MatchKind::Issue),
+        (About::Tickets(TicketKind::PullRequest), _) => Some(MatchKind::Pr),
+        (About::Tickets(_) | About::Any, _) => None,
+    }
+}
+
+pub(super) fn names_set(text: &str) -> bool {
+    !named_sets(text, &ParseOptions::new(&Linguist)).is_empty()
+}
+
+/// Returns false if the query's `rev:` filters exclude a branch or tag.
+pub(super) fn covers_revision(text: &str, revision: &str, default_branch: Option<&str>) -> bool {
+    let Ok(query) = parse(text, &ParseOptions::new(&Linguist)) else { return true };
+    matches_revision(&query.root, revision, default_branch == Some(revision)) != Some(false)
+}
+
+/// Evaluates only the `rev:` filters of a condition; `None` if the result depends on other terms.
+fn matches_revision(node: &Node, revision: &str, is_default: bool) -> Option<bool> {
+    let evaluate = |child: &Node| matches_revision(child, revision, is_default);
+    match node {
+        Node::And(children) | Node::Or(children) => {
+            let decisive = matches!(node, Node::Or(_));
+            let values: Vec<Option<bool>> = children.iter().map(evaluate).collect();
+            match values.contains(&Some(decisive)) {
+                true => Some(decisive),
+                false => (!values.contains(&None)).then_some(!decisive),
+            }
+        }
+        Node::Not(child) => evaluate(child.as_ref()).map(|matches| !matches),
+        Node::Filter(Filter::Revision(name)) => {
+            let name = name.for_revisions().ok()?;
+            Some(name.is_match(revision) || is_default && name.is_match("HEAD"))
+        }
+        _ => None,
+    }
+}
+
+/// Refuses a query that is invalid or cannot be an alert.
+pub async fn check_query(state: &ServerState, caller: &Caller, query: &str) -> Result<(), Problem> {
+    search::check_query(query, state.config.max_query_bytes)?;
+    let (text, has_history) = (query.to_owned(), state.config.history_max_commits > 0);
+    let check = move || PreparedQuery::new(&text).map(|query| refusal(&query, &text, has_history));
+    if let Some(reason) = blocking::run(check).await?? {
+        let detail = format!("this query cannot be an alert: {reason}");
+        return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
+    }
+    aeterna_node_search::saved::resolve(state, caller, query).await.map(drop)
+}
+
+fn refusal(query: &PreparedQuery, text: &str, has_history: bool) -> Option<&'static str> {
+    let options = query.options();
+    Some(if query.is_question() {
+        "a question has no exact matches; search for words or a regular expression"
+    } else if kind_of(query).is_none() {
+        "an alert watches code, `type:commit`, `type:diff`, `type:issue` or `type:pr`; choose one"
+    } else if query.history().is_some() && !has_history {
+        "the history is not indexed on this server; `history.max_commits` turns it on"
+    } else if names_past_revision(text) {
+        "a past commit never changes; name a branch in `rev:`"
+    } else if query.asks_for_changes() {
+        "`author:` and dates describe commits; add `type:diff` or `type:commit`"
+    } else if options.select.is_some()
+        || matches!(options.result_type, ResultType::Repository | ResultType::Symbol)
+    {
+        "an alert reports lines and files; leave out `select:`, `type:repo` and `type:symbol`, \
+         and use `sym:` for definitions"
+    } else if matches!(options.count, Some(Count::Limit(_))) {
+        "an alert looks at every match; leave out `count:`"
+    } else {
+        return None;
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::covers_revision;
+
+    #[test]
+    fn only_rev_filters_exclude_a_revision() {
+        for (query, revision, is_covered) in [
+            ("needle", "topic", true),
+            ("needle rev:HEAD", "main", true),
+            ("needle rev:HEAD", "topic", false),
+            ("needle rev:release/*", "release/1", true),
+            ("needle rev:release/*", "main", false),
+            ("needle rev:next:topic", "topic", true),
+            ("needle rev:next:topic", "main", false),
+            ("needle -rev:main", "topic", true),
+            ("needle -rev:main", "main", false),
+            ("(needle rev:next) OR hay", "main", true),
+            ("type:commit hotfix rev:next", "next", true),
+            ("type:commit hotfix rev:next", "main", false),
+            ("type:diff needle rev:next", "main", false),
+        ] {
+            let found = covers_revision(query, revision, Some("main"));
+            assert_eq!(found, is_covered, "{query} in {revision}");
+        }
+    }
+}

@@ -1,0 +1,258 @@
+//! Writes the engine's results directly as JSON.
+//!
+//! An answer can have millions of ranges, so results are not converted to the API's types first.
+//! The output equals the serialisation of those types.
+
+use aeterna_index::Ticket;
+use aeterna_index::search::{FoundChange, Match, MatchKind};
+use aeterna_json::{
+    write_bytes, write_chunks, write_list, write_number, write_string, write_symbol,
+};
+use aeterna_repo::collection::is_of_documents;
+use serde::Serialize;
+use time::OffsetDateTime;
+
+use super::changes::{Change, MatchedHunk};
+use super::search::{ForgePage, SearchResult};
+use super::{json, time_of};
+
+/// Estimated JSON sizes, for reserving memory: a result without chunks, a chunk without content, and a range.
+const RESULT_BYTES: usize = 512;
+const CHUNK_BYTES: usize = 128;
+const RANGE_BYTES: usize = 112;
+
+/// Writes a result as the JSON of a [`SearchResult`].
+pub fn write_result(found: &Match, into: &mut Vec<u8>) {
+    into.reserve(
+        RESULT_BYTES
+            + found
+                .chunks
+                .iter()
+                .map(|chunk| CHUNK_BYTES + chunk.content.len() + RANGE_BYTES * chunk.ranges.len())
+                .sum::<usize>(),
+    );
+    let ticket = ticket_of(found);
+    let change = FoundChange::of(found);
+    let kind = match (&ticket, found.kind) {
+        _ if change.as_ref().is_some_and(|change| change.status.is_some()) => "diff",
+        _ if change.is_some() => "commit",
+        (Some(ticket), _) => ticket.kind.as_str(),
+        (None, MatchKind::Content) => "content",
+        (None, MatchKind::Path) => "path",
+        (None, MatchKind::Symbol) => "symbol",
+        (None, MatchKind::Repository) => "repository",
+    };
+    write_string(into, "{\"type\":", kind);
+    write_string(into, ",\"repository\":", &found.repository.name);
+    write_string(into, ",\"repositoryId\":", &found.repository.whole().to_string());
+    match &ticket {
+        Some(ticket) => write_ticket_location(ticket, into),
+        None => write_place(found, into),
+    }
+    field(into, ",\"language\":", &found.language);
+    write_string(into, ",\"indexedAt\":", &time_of(OffsetDateTime::from(found.indexed_at)));
+    write_chunks(into, ",\"chunks\":", &found.chunks);
+    if found.ranges_cut {
+        into.extend_from_slice(b",\"rangesCut\":true");
+    }
+    write_number(into, ",\"matchCount\":", found.match_count);
+    if let Some(symbol) = &found.symbol {
+        into.extend_from_slice(b",\"symbol\":");
+        write_symbol(into, symbol);
+    }
+    if let Some(ticket) = ticket {
+        field(into, ",\"page\":", &ForgePage::from(ticket));
+    }
+    if let Some(mut change) = change {
+        let hunks = std::mem::take(&mut change.hunks).into_iter().map(MatchedHunk::from);
+        let hunks: Vec<MatchedHunk> = hunks.collect();
+        field(into, ",\"change\":", &Change::from(change));
+        if !hunks.is_empty() {
+            field(into, ",\"hunks\":", &hunks);
+        }
+    } else if !found.description.is_empty() {
+        write_string(into, ",\"description\":", &found.description);
+    }
+    field(into, ",\"score\":", &found.score);
+    into.push(b'}');
+}
+
+/// Returns the metadata if the result is an issue, a pull request, a wiki page or an account.
+fn ticket_of(found: &Match) -> Option<Ticket> {
+    let is_one = found.kind != MatchKind::Repository && is_of_documents(&found.repository.tenant);
+    is_one.then(|| Ticket::of_path(&found.path)).flatten()
+}
+
+fn write_place(found: &Match, into: &mut Vec<u8>) {
+    write_string(into, ",\"commit\":", &found.commit);
+    field(into, ",\"branches\":", &found.branches);
+    write_bytes(into, ",\"path\":", ",\"pathBase64\":", &found.path);
+    write_list(into, ",\"pathRanges\":", &found.path_ranges, |into, (start, end)| {
+        write_number(into, "{\"start\":", u64::from(*start));
+        write_number(into, ",\"end\":", u64::from(*end));
+        into.push(b'}');
+    });
+    if let Some(id) = &found.content {
+        write_string(into, ",\"object\":", &id.to_string());
+    }
+}
+
+/// Writes the location of an issue, wiki page or account: no commit, no branches, and a synthetic path.
+fn write_ticket_location(ticket: &Ticket, into: &mut Vec<u8>) {
+    let name = match ticket.number {
+        Some(number) => number.to_string(),
+        None if ticket.kind.is_account() => ticket.author.clone(),
+        None => ticket.title.clone(),
+    };
+    let path = format!("{}/{name}", ticket.kind.branch());
+    field(into, ",\"commit\":\"\",\"branches\":[],\"path\":", &path);
+    into.extend_from_slice(b",\"pathRanges\":[]");
+}
+
+impl From<Ticket> for ForgePage {
+    fn from(ticket: Ticket) -> Self {
+        let time =
+            |seconds| OffsetDateTime::from_unix_timestamp(seconds).map(time_of).unwrap_or_default();
+        Self {
+            number: ticket.number,
+            created_at: ticket.created_at.map(time),
+            updated_at: match ticket.kind.is_account() {
+                true => String::new(),
+                false => time(ticket.updated_at),
+            },
+            title: ticket.title,
+            state: Some(ticket.state).filter(|state| !state.is_empty()),
+            author: ticket.author,
+            labels: ticket.labels,
+            milestone: ticket.milestone,
+            url: ticket.url,
+        }
+    }
+}
+
+/// Merges the JSON results for the parts of one repository into one result, and sums their match counts.
+pub fn unite_results(results: &mut Vec<Vec<u8>>) {
+    if results.len() < 2 {
+        return;
+    }
+    let parsed = results.iter().map(|result| serde_json::from_slice::<SearchResult>(result));
+    match parsed.collect::<Result<Vec<_>, _>>() {
+        Ok(mut parsed) => {
+            let match_count = parsed.iter().map(|result| result.match_count).sum();
+            let united = SearchResult { match_count, ..parsed.swap_remove(0) };
+            results[0] = json(&united);
+        }
+        // A node of another release wrote JSON that cannot be parsed. The first result is kept, with the count of its
+        // part only.
+        Err(error) => tracing::warn!(%error, "cannot merge the results of a repository's parts"),
+    }
+    results.truncate(1);
+}
+
+fn field<T: Serialize + ?Sized>(into: &mut Vec<u8>, name: &str, value: &T) {
+    into.extend_from_slice(name.as_bytes());
+    let before = into.len();
+    // Serialising these values to memory cannot fail. The fallback keeps the JSON valid.
+    if serde_json::to_writer(&mut *into, value).is_err() {
+        into.truncate(before);
+        into.extend_from_slice(b"null");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::time::{Duration, SystemTime};
+
+    use aeterna_index::search::{Chunk, Decoded, MatchRange, Position, SymbolHit};
+    use aeterna_index::{ContentId, RepositoryId, RepositoryInfo};
+
+    use super::*;
+    use crate::search::SearchResult;
+
+    fn position(offset: u64) -> Position {
+        Position { offset, line: 3, column: 7 }
+    }
+
+    fn symbol(container: Option<&str>) -> SymbolHit {
+        let range = MatchRange { start: position(9), end: position(11) };
+        SymbolHit {
+            name: "a\"b".to_owned(),
+            kind: "method",
+            container: container.map(str::to_owned),
+            range,
+        }
+    }
+
+    fn chunk(content: &[u8], cut: bool) -> Chunk {
+        let range = MatchRange { start: position(1 << 40), end: position((1 << 40) + 2) };
+        Chunk {
+            content: content.to_vec(),
+            decoded: cut.then(|| Decoded { encoding: "windows-1252", text: "ÿ".to_owned() }),
+            start: position(0),
+            ranges: vec![range, range],
+            symbols: vec![symbol(None), symbol(Some("C"))],
+            cut,
+        }
+    }
+
+    fn full() -> Match {
+        let repository = RepositoryInfo {
+            id: RepositoryId(uuid::Uuid::from_u128(7)),
+            tenant: "default".to_owned(),
+            name: "o/r".to_owned(),
+            default_branch: None,
+            fork: false,
+            archived: false,
+            public: true,
+            license: None,
+            part: None,
+        };
+        Match {
+            kind: MatchKind::Symbol,
+            repository: Arc::new(repository),
+            description: String::new(),
+            commit: "c0ffee".to_owned(),
+            branches: vec!["main".to_owned(), "b\u{1}\\".to_owned()],
+            path: b"caf\xe9/\"x\n".to_vec(),
+            path_ranges: vec![(0, 3), (4, 5)],
+            content: Some(ContentId::from_bytes(&[7; 20]).unwrap()),
+            language: Some("C++"),
+            indexed_at: SystemTime::UNIX_EPOCH + Duration::from_millis(1_234_567),
+            chunks: vec![chunk("ü\t\u{2028}\n".as_bytes(), false), chunk(b"\xff", true)],
+            ranges_cut: true,
+            match_count: 5,
+            symbol: Some(symbol(Some("C"))),
+            score: 1.5,
+        }
+    }
+
+    fn empty() -> Match {
+        Match {
+            kind: MatchKind::Repository,
+            description: "Plans \"x\"".to_owned(),
+            branches: Vec::new(),
+            path: Vec::new(),
+            path_ranges: Vec::new(),
+            content: None,
+            language: None,
+            chunks: Vec::new(),
+            ranges_cut: false,
+            symbol: None,
+            ..full()
+        }
+    }
+
+    #[test]
+    fn what_is_written_is_what_is_described() {
+        for found in [full(), empty()] {
+            let mut written = Vec::new();
+            write_result(&found, &mut written);
+            let read: SearchResult = serde_json::from_slice(&written).unwrap();
+            let again = serde_json::to_vec(&read).unwrap();
+            assert_eq!(String::from_utf8(written).unwrap(), String::from_utf8(again).unwrap());
+            assert_eq!(read.chunks.len(), found.chunks.len());
+            assert_eq!(read.match_count, found.match_count);
+        }
+    }
+}

@@ -1,0 +1,358 @@
+//! `aeterna token`, `policy` and `audit`, and the request helpers that other commands share.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io::{self, Write};
+use std::path::PathBuf;
+
+use aeterna_node_api::access::{
+    AuditEntry, AuditList, AuditVerified, CheckRequest, Checked, CreatedToken, Policies,
+    PolicyChanged, PolicyRequest, PolicyVersionList, SignOutCounts, SignOutRequest, Token,
+    TokenList, TokenRequest,
+};
+use reqwest::Method;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::access_args::{
+    AuditArgs, AuditCommand, PolicyArgs, PolicyCommand, TokenArgs, TokenCommand,
+};
+use super::client::{Client, ClientError};
+use super::preview::preview_text;
+use super::terminal::{print_headed_table, print_table, printable};
+use super::{CommandError, Exit};
+
+/// Page size of list requests.
+const PAGE: &str = "1000";
+
+/// Gets a resource below `/api/v1`.
+pub async fn get<T: DeserializeOwned>(
+    client: &Client,
+    path: &[&str],
+    query: &[(&str, &str)],
+) -> Result<T, CommandError> {
+    let path: Vec<&str> = ["api", "v1"].iter().chain(path).copied().collect();
+    Ok(client.json(client.request(Method::GET, &path).query(query)).await?)
+}
+
+/// Sends JSON to a path below `/api/v1`.
+pub async fn send<T: DeserializeOwned>(
+    client: &Client,
+    method: Method,
+    path: &[&str],
+    body: &impl Serialize,
+) -> Result<T, CommandError> {
+    let path: Vec<&str> = ["api", "v1"].iter().chain(path).copied().collect();
+    Ok(client.json(client.request(method, &path).json(body)).await?)
+}
+
+/// Prints a value as JSON, in the format of the API.
+pub fn print_json(value: &impl Serialize) -> Result<(), CommandError> {
+    let text = serde_json::to_string_pretty(value)
+        .map_err(|error| CommandError::Other(format!("cannot write JSON: {error}")))?;
+    Ok(writeln!(io::stdout(), "{text}")?)
+}
+
+/// Collects the values of a repeated flag; `None` if there are none.
+fn given<T: FromIterator<String>>(names: &[String]) -> Option<T> {
+    (!names.is_empty()).then(|| names.iter().cloned().collect())
+}
+
+pub async fn token(args: &TokenArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
+    match &args.command {
+        TokenCommand::Create { description, principal, tenant, roles, groups, scopes, days } => {
+            let request = TokenRequest {
+                description: description.clone(),
+                principal: principal.clone(),
+                tenant: tenant.clone(),
+                roles: given(roles),
+                groups: given(groups),
+                scopes: given(scopes),
+                expires_in_days: *days,
+            };
+            let created: CreatedToken = send(&client, Method::POST, &["tokens"], &request).await?;
+            match args.json {
+                true => print_json(&created)?,
+                false => {
+                    writeln!(io::stdout(), "{}", created.secret)?;
+                    eprintln!("token {} was created; it is not shown again", created.token.id);
+                }
+            }
+        }
+        TokenCommand::List { all } => {
+            let tokens = tokens(&client, *all).await?;
+            match args.json {
+                true => print_json(&TokenList { tokens, next_cursor: None })?,
+                false => print_tokens(&tokens)?,
+            }
+        }
+        TokenCommand::Revoke { id } => {
+            let path = ["api", "v1", "tokens", id];
+            client.bytes(client.request(Method::DELETE, &path)).await?;
+            if !args.json {
+                writeln!(io::stdout(), "revoked {}", printable(id.as_bytes()))?;
+            }
+        }
+        TokenCommand::RevokeAll { principal, tenant } => {
+            let request = SignOutRequest { principal: principal.clone(), tenant: tenant.clone() };
+            let ended: SignOutCounts = send(&client, Method::POST, &["sign-out"], &request).await?;
+            let SignOutCounts { sessions, tokens, alerts } = ended;
+            match args.json {
+                true => print_json(&ended)?,
+                false => writeln!(
+                    io::stdout(),
+                    "signed {} out; sessions ended: {sessions}, tokens revoked: {tokens}, alerts paused: {alerts}",
+                    printable(principal.as_bytes())
+                )?,
+            }
+        }
+    }
+    Ok(Exit::Success)
+}
+
+async fn tokens(client: &Client, all: bool) -> Result<Vec<Token>, CommandError> {
+    let (all, mut found) = (all.to_string(), Vec::new());
+    let mut cursor: Option<String> = None;
+    loop {
+        let mut query = vec![("all", all.as_str()), ("limit", PAGE)];
+        query.extend(cursor.as_deref().map(|cursor| ("cursor", cursor)));
+        let page: TokenList = get(client, &["tokens"], &query).await?;
+        found.extend(page.tokens);
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            return Ok(found);
+        }
+    }
+}
+
+fn print_tokens(tokens: &[Token]) -> io::Result<()> {
+    let state = |token: &Token| match (&token.revoked_at, &token.expires_at) {
+        (Some(at), _) => format!("revoked {at}"),
+        (None, _) if token.suspended => "suspended until its owner signs in".to_owned(),
+        (None, Some(at)) => format!("until {at}"),
+        (None, None) => "does not expire".to_owned(),
+    };
+    let rows = tokens.iter().map(|token| {
+        [
+            token.id.clone(),
+            printable(token.principal.as_bytes()),
+            token.roles.iter().cloned().collect::<Vec<_>>().join(","),
+            state(token),
+            token.last_used_at.clone().unwrap_or_else(|| "never".to_owned()),
+            printable(token.description.as_bytes()),
+        ]
+    });
+    let heading = ["ID", "PRINCIPAL", "ROLES", "STATE", "LAST USED", "DESCRIPTION"];
+    print_headed_table(heading, rows.collect())
+}
+
+pub async fn policy(args: &PolicyArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
+    match &args.command {
+        PolicyCommand::Show { number } => {
+            let policies = policies(&client, *number).await?;
+            match args.json {
+                true => print_json(&policies)?,
+                false => io::stdout().write_all(policy_text(&policies).as_bytes())?,
+            }
+        }
+        PolicyCommand::Versions => {
+            let list: PolicyVersionList = get(&client, &["policies", "versions"], &[]).await?;
+            if args.json {
+                print_json(&list)?;
+                return Ok(Exit::Success);
+            }
+            let rows = list.versions.into_iter().map(|version| {
+                let by = version.created_by.unwrap_or_default();
+                let comment = version.comment.unwrap_or_default();
+                [
+                    version.version.to_string(),
+                    version.created_at.unwrap_or_default(),
+                    printable(by.as_bytes()),
+                    printable(comment.as_bytes()),
+                ]
+            });
+            print_table(["VERSION", "CREATED", "BY", "COMMENT"], rows.collect())?;
+        }
+        PolicyCommand::Set { files, comment, dry_run } => {
+            let request = PolicyRequest {
+                documents: documents(files)?,
+                comment: comment.clone(),
+                replaces: None,
+                dry_run: *dry_run,
+            };
+            replace(&client, &request, args.json).await?;
+        }
+        PolicyCommand::Rollback { number, dry_run } => {
+            let earlier = policies(&client, Some(*number)).await?;
+            let request = PolicyRequest {
+                documents: earlier.documents,
+                comment: format!("version {number} again"),
+                replaces: None,
+                dry_run: *dry_run,
+            };
+            replace(&client, &request, args.json).await?;
+        }
+        PolicyCommand::Check { principal, roles, groups, action, resource, policies } => {
+            let others = (!policies.is_empty()).then(|| documents(policies)).transpose()?;
+            let request = CheckRequest {
+                principal: principal.clone(),
+                roles: roles.iter().cloned().collect(),
+                groups: groups.iter().cloned().collect(),
+                action: action.clone(),
+                resource: resource.clone(),
+                documents: others,
+            };
+            let checked: Checked =
+                send(&client, Method::POST, &["policies", "check"], &request).await?;
+            match args.json {
+                true => print_json(&checked)?,
+                false => writeln!(io::stdout(), "{}", checked.explanation)?,
+            }
+            return Ok(Exit::found(checked.allowed));
+        }
+    }
+    Ok(Exit::Success)
+}
+
+async fn policies(client: &Client, version: Option<u64>) -> Result<Policies, CommandError> {
+    let version = version.map(|version| version.to_string());
+    let query: Vec<_> = version.iter().map(|version| ("version", version.as_str())).collect();
+    get(client, &["policies"], &query).await
+}
+
+/// Returns the text of a single document, or several documents, each under its name.
+fn policy_text(policies: &Policies) -> String {
+    let mut text = String::new();
+    for (name, document) in &policies.documents {
+        if policies.documents.len() > 1 {
+            text.push_str(&format!("// {}\n\n", printable(name.as_bytes())));
+        }
+        text.push_str(document);
+        if !document.ends_with('\n') {
+            text.push('\n');
+        }
+    }
+    text
+}
+
+fn documents(files: &[PathBuf]) -> Result<BTreeMap<String, String>, CommandError> {
+    let read = |path: &PathBuf| {
+        let failed =
+            |error| CommandError::Other(format!("cannot read {}: {error}", path.display()));
+        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        Ok((name, std::fs::read_to_string(path).map_err(failed)?))
+    };
+    let documents: BTreeMap<_, _> = files.iter().map(read).collect::<Result<_, CommandError>>()?;
+    if documents.len() < files.len() {
+        return Err(CommandError::Other(
+            "two of the files have the same name; rename one".to_owned(),
+        ));
+    }
+    Ok(documents)
+}
+
+async fn replace(client: &Client, request: &PolicyRequest, json: bool) -> Result<(), CommandError> {
+    let changed: PolicyChanged = send(client, Method::PUT, &["policies"], request).await?;
+    for warning in &changed.warnings {
+        eprintln!("warning: {}", printable(warning.as_bytes()));
+    }
+    if json {
+        return print_json(&changed);
+    }
+    let outcome = match request.dry_run {
+        true => format!("the policies are valid; version {} stays in force", changed.version),
+        false => format!("version {} is in force", changed.version),
+    };
+    writeln!(io::stdout(), "{outcome}")?;
+    if let Some(preview) = &changed.preview {
+        io::stdout().write_all(preview_text(preview).as_bytes())?;
+    }
+    Ok(())
+}
+
+pub async fn audit(args: &AuditArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
+    match &args.command {
+        AuditCommand::Verify => {
+            let verified: AuditVerified = match get(&client, &["audit", "verify"], &[]).await {
+                Err(CommandError::Client(ClientError::Problem(problem)))
+                    if problem.broken_audit.is_some() =>
+                {
+                    if args.json {
+                        print_json(&problem.broken_audit)?;
+                    }
+                    return Err(ClientError::Problem(problem).into());
+                }
+                verified => verified.map_err(|error| CommandError::Unverified(error.into()))?,
+            };
+            match args.json {
+                true => print_json(&verified)?,
+                false => writeln!(
+                    io::stdout(),
+                    "records {} to {} are intact; the last one's hash is {}",
+                    verified.first,
+                    verified.last,
+                    verified.hash
+                )?,
+            }
+        }
+        AuditCommand::Export => {
+            each_record(&client, |record| {
+                let line = serde_json::to_string(&record).map_err(io::Error::from)?;
+                writeln!(io::stdout(), "{line}")
+            })
+            .await?;
+        }
+        AuditCommand::List { limit } => {
+            let mut newest = VecDeque::new();
+            each_record(&client, |record| {
+                newest.push_back(record);
+                if newest.len() > *limit {
+                    newest.pop_front();
+                }
+                Ok(())
+            })
+            .await?;
+            let records: Vec<AuditEntry> = newest.into();
+            match args.json {
+                true => print_json(&AuditList { records, next_cursor: None })?,
+                false => print_records(&records)?,
+            }
+        }
+    }
+    Ok(Exit::Success)
+}
+
+async fn each_record(
+    client: &Client,
+    mut take: impl FnMut(AuditEntry) -> io::Result<()>,
+) -> Result<(), CommandError> {
+    let mut cursor = "0".to_owned();
+    loop {
+        let query = [("cursor", cursor.as_str()), ("limit", PAGE)];
+        let page: AuditList = get(client, &["audit"], &query).await?;
+        page.records.into_iter().try_for_each(&mut take)?;
+        match page.next_cursor {
+            Some(next) => cursor = next,
+            None => return Ok(()),
+        }
+    }
+}
+
+fn print_records(records: &[AuditEntry]) -> io::Result<()> {
+    let rows = records.iter().map(|record| {
+        if let Some(reason) = &record.unreadable {
+            let reason = printable(reason.as_bytes());
+            return ["-", "-", "unreadable", "-", &reason].map(str::to_owned);
+        }
+        [
+            record.at.clone(),
+            printable(record.principal.as_bytes()),
+            if record.allowed { "allowed" } else { "denied" }.to_owned(),
+            printable(record.operation().as_bytes()),
+            printable(record.object().as_bytes()),
+        ]
+    });
+    print_headed_table(["AT", "PRINCIPAL", "DECISION", "ACTION", "RESOURCE"], rows.collect())
+}

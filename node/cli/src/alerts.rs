@@ -1,0 +1,176 @@
+//! `aeterna alert`: manages search alerts, and lists their events and deliveries.
+
+use std::io::{self, Write};
+use std::path::PathBuf;
+
+use aeterna_access::token::Secret;
+use aeterna_node_api::alerts::{
+    Alert, AlertDelivery, AlertDeliveryList, AlertEventList, AlertList, AlertRequest, CreatedAlert,
+};
+use aeterna_node_api::summary::Summary;
+use reqwest::Method;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::access::{get, print_json, send};
+use super::alert_args::{AddAlertArgs, AlertArgs, AlertCommand, NamedAlert, NewestArgs};
+use super::client::Client;
+use super::git_credentials::{read, secret_of};
+use super::saved::find_search;
+use super::terminal::{aligned, print_headed_table, printable};
+use super::{CommandError, Exit};
+
+pub async fn run(args: &AlertArgs) -> Result<Exit, CommandError> {
+    let (client, json) = (&Client::new(&args.server.server)?, args.json);
+    match &args.command {
+        AlertCommand::Add(new) => print(json, &add(client, new).await?, print_created)?,
+        AlertCommand::List { all } => {
+            let all = all.to_string();
+            print(json, &get(client, &["alerts"], &[("all", &all)]).await?, print_list)?;
+        }
+        AlertCommand::Show(NamedAlert { alert }) => {
+            print(json, &get(client, &["alerts", alert], &[]).await?, print_alert)?;
+        }
+        AlertCommand::Events(of) => {
+            print(json, &newest(client, of, "events").await?, print_events)?
+        }
+        AlertCommand::Deliveries(of) => {
+            print(json, &newest(client, of, "deliveries").await?, print_deliveries)?;
+        }
+        AlertCommand::Test(of) => {
+            let sent: AlertDeliveryList = act(client, of, "test").await?;
+            print(json, &sent, print_deliveries)?;
+            return Ok(Exit::found(sent.deliveries.iter().all(|one| one.state == "delivered")));
+        }
+        AlertCommand::Pause(of) => print(json, &act(client, of, "pause").await?, print_state)?,
+        AlertCommand::Resume(of) => print(json, &act(client, of, "resume").await?, print_state)?,
+        AlertCommand::Remove(NamedAlert { alert }) => {
+            client.bytes(client.request(Method::DELETE, &["api", "v1", "alerts", alert])).await?;
+            if !json {
+                writeln!(io::stdout(), "removed {}", shown(alert))?;
+            }
+        }
+    }
+    Ok(Exit::Success)
+}
+
+async fn add(client: &Client, args: &AddAlertArgs) -> Result<CreatedAlert, CommandError> {
+    let query = match &args.saved {
+        Some(name) => find_search(client, name).await?.query,
+        None => args.query.clone().unwrap_or_default(),
+    };
+    let request = AlertRequest {
+        name: args.name.clone(),
+        query,
+        email: args.email.clone(),
+        webhook_url: url_in(args.webhook_file.as_ref())?,
+        slack_url: url_in(args.slack_file.as_ref())?,
+        teams_url: url_in(args.teams_file.as_ref())?,
+        feed: args.feed,
+    };
+    send(client, Method::POST, &["alerts"], &request).await
+}
+
+fn url_in(file: Option<&PathBuf>) -> Result<Option<Secret>, CommandError> {
+    let url = file.map(|file| match file.as_os_str() == "-" {
+        true => read(io::stdin().lock(), "standard input"),
+        false => secret_of(file),
+    });
+    url.transpose()
+}
+
+async fn act<T: DeserializeOwned>(
+    client: &Client,
+    NamedAlert { alert }: &NamedAlert,
+    action: &str,
+) -> Result<T, CommandError> {
+    Ok(client.json(client.request(Method::POST, &["api", "v1", "alerts", alert, action])).await?)
+}
+
+async fn newest<T: DeserializeOwned>(
+    client: &Client,
+    of: &NewestArgs,
+    what: &str,
+) -> Result<T, CommandError> {
+    get(client, &["alerts", &of.alert, what], &[("limit", &of.limit.to_string())]).await
+}
+
+fn print<T: Serialize>(
+    json: bool,
+    answer: &T,
+    for_people: fn(&T) -> io::Result<()>,
+) -> Result<(), CommandError> {
+    if json { print_json(answer) } else { Ok(for_people(answer)?) }
+}
+
+fn shown(text: &str) -> String {
+    printable(text.as_bytes())
+}
+
+fn print_created(created: &CreatedAlert) -> io::Result<()> {
+    let secrets = [("signing secret", &created.signing_secret), ("feed URL", &created.feed_url)];
+    let secrets = secrets.map(|(name, secret)| (name, secret.as_ref().map(Secret::expose)));
+    print_facts(&created.alert, &secrets)?;
+    if secrets.iter().any(|(_, secret)| secret.is_some()) {
+        eprintln!("Store the secrets now: they are not shown again.");
+    }
+    Ok(())
+}
+
+fn print_alert(alert: &Alert) -> io::Result<()> {
+    print_facts(alert, &[])
+}
+
+fn print_facts(alert: &Alert, more: &[(&str, Option<&str>)]) -> io::Result<()> {
+    let destinations = alert.destinations();
+    let facts = [
+        ("name", Some(&*alert.name)),
+        ("id", Some(&*alert.id)),
+        ("query", Some(&*alert.query)),
+        ("owner", Some(&*alert.owner)),
+        ("state", Some(&*alert.state)),
+        ("reason", alert.problem.as_deref()),
+        ("sends to", Some(&*destinations).filter(|all| !all.is_empty())),
+        ("created at", Some(&*alert.created_at)),
+        ("last event", alert.last_event_at.as_deref()),
+    ];
+    let known = facts.iter().chain(more);
+    let rows = known.filter_map(|(name, value)| Some([(*name).to_owned(), shown((*value)?)]));
+    io::stdout().write_all(aligned(&rows.collect::<Vec<_>>()).as_bytes())
+}
+
+fn print_state(alert: &Alert) -> io::Result<()> {
+    writeln!(io::stdout(), "{}  {}", shown(&alert.name), alert.state)
+}
+
+fn print_list(list: &AlertList) -> io::Result<()> {
+    let row = |one: &Alert| {
+        [&one.id, &one.name, &one.owner, &one.state, &one.destinations(), &one.query]
+            .map(|text| shown(text))
+    };
+    let heading = ["ID", "NAME", "OWNER", "STATE", "SENDS TO", "QUERY"];
+    print_headed_table(heading, list.alerts.iter().map(row).collect())
+}
+
+fn print_events(list: &AlertEventList) -> io::Result<()> {
+    list.events.iter().try_for_each(|event| {
+        let summary = Summary::new(event, usize::MAX);
+        write!(io::stdout(), "{}  {}\n\n{}", event.created_at, summary.headline, summary.text())
+    })
+}
+
+fn print_deliveries(list: &AlertDeliveryList) -> io::Result<()> {
+    let row = |one: &AlertDelivery| {
+        [
+            one.id.clone(),
+            one.created_at.clone(),
+            shown(&one.channel.to_string()),
+            one.state.clone(),
+            one.attempts.to_string(),
+            one.next_attempt_at.clone().unwrap_or_default(),
+            shown(one.error.as_deref().unwrap_or_default()),
+        ]
+    };
+    let heading = ["ID", "CREATED", "CHANNEL", "STATE", "ATTEMPTS", "NEXT ATTEMPT", "ERROR"];
+    print_headed_table(heading, list.deliveries.iter().map(row).collect())
+}

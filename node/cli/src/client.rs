@@ -1,0 +1,309 @@
+//! The HTTP client that commands call the server with.
+
+use std::error::Error;
+use std::io::{self, Write};
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_access::token::Secret;
+use aeterna_node_api::access::{Credential, LoginSession};
+use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody};
+use parking_lot::Mutex;
+use reqwest::{Method, RequestBuilder, Response, StatusCode};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tempfile::{SpooledTempFile, spooled_tempfile};
+use tokio_rustls::rustls::{self, CertificateError};
+use url::Url;
+
+use super::credentials::{self, CredentialsError, TOKEN_VARIABLE};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// This timeout only catches a server that hangs: the server enforces the deadlines of searches itself.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(600);
+/// Bytes of a response that are buffered in memory.
+const IN_MEMORY: usize = 8 << 20;
+
+#[derive(Debug, thiserror::Error)]
+pub enum ClientError {
+    #[error("`{0}` is not the address of a server; give one such as http://127.0.0.1:8080")]
+    Address(String),
+    #[error(
+        "no server answers at {server}; start one with:\n\n  {program} serve --index .\n\n\
+         or name another with --server URL or AETERNA_SERVER"
+    )]
+    NotRunning {
+        server: String,
+        /// The program's name as the user typed it.
+        program: String,
+    },
+    #[error("cannot connect securely to {server}: {reason}; {advice}")]
+    Tls { server: String, reason: String, advice: &'static str },
+    #[error("{}", .0.detail)]
+    Problem(Box<ProblemBody>),
+    /// The response does not come from this API.
+    #[error("{server} did not answer as an Aeterna server does ({detail}); check --server")]
+    Unexpected { server: String, detail: String },
+    #[error(transparent)]
+    Credentials(#[from] CredentialsError),
+    #[error("cannot write the answer to a temporary file: {0}; free space there or set TMPDIR")]
+    File(io::Error),
+    #[error("the connection to {server} failed: {detail}")]
+    Broken { server: String, detail: String },
+}
+
+#[derive(Clone, Debug)]
+pub struct Client {
+    http: reqwest::Client,
+    base: Url,
+    token: Arc<Mutex<Option<Secret>>>,
+    /// The server's URL as typed, if the token was stored by `aeterna login`.
+    stored_for: Option<String>,
+}
+
+impl Client {
+    /// Creates a client that signs in with `AETERNA_TOKEN`, or else with the token that `aeterna login` has stored.
+    pub fn new(server: &str) -> Result<Self, ClientError> {
+        let wrong = || ClientError::Address(server.to_owned());
+        let base = Url::parse(server).map_err(|_| wrong())?;
+        if !matches!(base.scheme(), "http" | "https") || base.host().is_none() {
+            return Err(wrong());
+        }
+        let loopback = match base.host() {
+            Some(url::Host::Domain(name)) => name.eq_ignore_ascii_case("localhost"),
+            Some(url::Host::Ipv4(ip)) => ip.is_loopback(),
+            Some(url::Host::Ipv6(ip)) => ip.is_loopback(),
+            None => false,
+        };
+        let mut builder = reqwest::Client::builder()
+            .connect_timeout(CONNECT_TIMEOUT)
+            .timeout(ANSWER_TIMEOUT)
+            .redirect(reqwest::redirect::Policy::none());
+        if loopback {
+            // A proxy on another host could not reach this machine's loopback address.
+            builder = builder.no_proxy();
+        }
+        let broken = |detail| ClientError::Broken { server: server.to_owned(), detail };
+        let builder = if loopback && base.scheme() == "http" {
+            // Plain HTTP needs no certificates, and loading them would take longer than most commands.
+            builder.tls_certs_only([])
+        } else {
+            // reqwest's own TLS configuration fails on a machine without trusted certificates, also for `http://`.
+            let tls = aeterna_access::tls::client_config(None, None);
+            builder.tls_backend_preconfigured(tls.map_err(|error| broken(error.to_string()))?)
+        };
+        let http = builder.build().map_err(|error| broken(error.to_string()))?;
+        let given = std::env::var(TOKEN_VARIABLE).ok().filter(|token| !token.is_empty());
+        let stored = match &given {
+            Some(_) => None,
+            None => credentials::of(server)?,
+        };
+        let stored_for = stored.is_some().then(|| server.to_owned());
+        let token = given.or(stored.map(|stored| stored.token)).map(Secret::new);
+        Ok(Self { http, base, token: Arc::new(Mutex::new(token)), stored_for })
+    }
+
+    /// Starts a request for a path below the base URL. Each segment is escaped.
+    pub fn request(&self, method: Method, segments: &[&str]) -> RequestBuilder {
+        let mut url = self.base.clone();
+        if let Ok(mut path) = url.path_segments_mut() {
+            path.pop_if_empty().extend(segments);
+        }
+        self.http.request(method, url)
+    }
+
+    pub async fn json<T: DeserializeOwned>(
+        &self,
+        request: RequestBuilder,
+    ) -> Result<T, ClientError> {
+        let bytes = self.bytes(request).await?;
+        serde_json::from_slice(&bytes).map_err(|error| self.unexpected(error.to_string()))
+    }
+
+    pub async fn post_bytes(
+        &self,
+        segments: &[&str],
+        body: &impl Serialize,
+    ) -> Result<Vec<u8>, ClientError> {
+        self.bytes(self.request(Method::POST, segments).json(body)).await
+    }
+
+    /// Posts JSON. A response larger than [`IN_MEMORY`] is written to a temporary file.
+    pub async fn post_for_file(
+        &self,
+        segments: &[&str],
+        body: &impl Serialize,
+    ) -> Result<SpooledTempFile, ClientError> {
+        let mut response = self.answer(self.request(Method::POST, segments).json(body)).await?;
+        let mut file = spooled_tempfile(IN_MEMORY);
+        while let Some(part) = response.chunk().await.map_err(|error| self.failed(&error))? {
+            file.write_all(&part).map_err(ClientError::File)?;
+        }
+        Ok(file)
+    }
+
+    /// Sends a request, and returns the body of a successful response.
+    pub async fn bytes(&self, request: RequestBuilder) -> Result<Vec<u8>, ClientError> {
+        let response = self.answer(request).await?;
+        let bytes = response.bytes().await.map_err(|error| self.failed(&error))?;
+        Ok(bytes.to_vec())
+    }
+
+    /// Sends a request, and retries once after renewing an expired sign-in. An error status becomes an error.
+    async fn answer(&self, request: RequestBuilder) -> Result<Response, ClientError> {
+        let again = request.try_clone().filter(|_| self.stored_for.is_some());
+        let mut response = self.send(request).await?;
+        if response.status() == StatusCode::UNAUTHORIZED
+            && let Some(again) = again
+            && self.renew().await
+        {
+            response = self.send(again).await?;
+        }
+        let status = response.status();
+        if status.is_success() {
+            return Ok(response);
+        }
+        Err(self.refused(status, response).await)
+    }
+
+    async fn send(&self, request: RequestBuilder) -> Result<Response, ClientError> {
+        let request = match self.token() {
+            Some(token) => request.bearer_auth(token.expose()),
+            None => request,
+        };
+        request.send().await.map_err(|error| self.failed(&error))
+    }
+
+    /// Renews an expired stored credential, and returns whether that worked.
+    async fn renew(&self) -> bool {
+        let Some(server) = &self.stored_for else { return false };
+        // Many providers accept a refresh token only once, and end the sign-in if it is reused.
+        let locked = match credentials::lock().await {
+            Ok(locked) => locked,
+            Err(error) => {
+                eprintln!("warning: {error}");
+                return false;
+            }
+        };
+        let Ok(Some(Credential { session, token, .. })) = credentials::of(server) else {
+            return false;
+        };
+        let is_renewed = self.token().is_some_and(|known| !known.matches(&token));
+        if is_renewed {
+            // Another command has renewed the credential in the meantime.
+            self.set_token(&token);
+            return true;
+        }
+        let path = ["api", "v1", "login", "refresh"];
+        let request = self.request(Method::POST, &path).json(&LoginSession { session });
+        let Ok(response) = request.send().await else { return false };
+        if !response.status().is_success() {
+            return false;
+        }
+        let Ok(credential) = response.json::<Credential>().await else { return false };
+        self.set_token(&credential.token);
+        if let Err(error) = locked.store(server, credential) {
+            eprintln!("warning: {error}");
+        }
+        true
+    }
+
+    fn token(&self) -> Option<Secret> {
+        self.token.lock().clone()
+    }
+
+    fn set_token(&self, token: &str) {
+        *self.token.lock() = Some(Secret::new(token));
+    }
+
+    async fn refused(&self, status: StatusCode, response: Response) -> ClientError {
+        let is_problem = response
+            .headers()
+            .get(reqwest::header::CONTENT_TYPE)
+            .is_some_and(|value| value.as_bytes().starts_with(PROBLEM_TYPE.as_bytes()));
+        let body = response.bytes().await.unwrap_or_default();
+        match serde_json::from_slice::<ProblemBody>(&body) {
+            Ok(problem) if is_problem => ClientError::Problem(Box::new(problem)),
+            _ => self.unexpected(format!("status {status}")),
+        }
+    }
+
+    fn failed(&self, error: &reqwest::Error) -> ClientError {
+        let server = self.base.to_string();
+        if let Some(error) = tls_error(error) {
+            return ClientError::Tls { server, reason: error.to_string(), advice: advice(error) };
+        }
+        if error.is_connect() {
+            return ClientError::NotRunning { server, program: super::program() };
+        }
+        let mut detail = error.to_string();
+        let mut source = std::error::Error::source(error);
+        while let Some(inner) = source {
+            detail = inner.to_string();
+            source = inner.source();
+        }
+        ClientError::Broken { server, detail }
+    }
+
+    fn unexpected(&self, detail: String) -> ClientError {
+        ClientError::Unexpected { server: self.base.to_string(), detail }
+    }
+}
+
+fn tls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
+    let mut next = Some(error);
+    while let Some(error) = next {
+        if let Some(found) = error.downcast_ref() {
+            return Some(found);
+        }
+        // `io::Error::source` skips the error that it wraps.
+        let held = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
+        next = held.map(|held| held as &(dyn Error + 'static)).or_else(|| error.source());
+    }
+    None
+}
+
+fn advice(error: &rustls::Error) -> &'static str {
+    match error {
+        // A bad signature means that a trusted authority has the same name but another key.
+        rustls::Error::InvalidCertificate(
+            CertificateError::UnknownIssuer | CertificateError::BadSignature,
+        ) => {
+            "if the certificate is from an authority of your own, trust it: set SSL_CERT_FILE to the authority's \
+             PEM file, or add it to the system's trusted certificates"
+        }
+        rustls::Error::InvalidCertificate(
+            CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+        ) => "use a name in --server that the certificate is for",
+        rustls::Error::InvalidCertificate(
+            CertificateError::Expired | CertificateError::ExpiredContext { .. },
+        ) => "renew the server's certificate, or set this machine's clock",
+        rustls::Error::InvalidMessage(_) => {
+            "the server may speak plain HTTP: try http:// in --server"
+        }
+        _ => "check the server's certificate (`http.tls_certificate`)",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_escaped_into_one_segment() {
+        let client = Client::new("http://127.0.0.1:8080/below/").unwrap();
+        let request =
+            client.request(Method::GET, &["api", "v1", "repos", "owner/na me?#"]).build().unwrap();
+        assert_eq!(
+            request.url().as_str(),
+            "http://127.0.0.1:8080/below/api/v1/repos/owner%2Fna%20me%3F%23"
+        );
+    }
+
+    #[test]
+    fn an_address_must_be_http() {
+        for bad in ["", "127.0.0.1:8080", "ftp://host", "localhost:8080", "http://"] {
+            assert!(matches!(Client::new(bad), Err(ClientError::Address(_))), "{bad}");
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! `aeterna connect`: adds, lists, syncs and removes connections to forges.
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use aeterna_node_api::connections::{
+    ConnectRequest, Connection, ConnectionList, FilterChange, Permissions,
+};
+use reqwest::Method;
+
+use super::access::{get, print_json, send};
+use super::client::Client;
+use super::connect_args::{AddForgeArgs, ConnectArgs, ConnectCommand};
+use super::terminal::{aligned, print_headed_table, printable};
+use super::{CommandError, Exit};
+
+/// Polling interval of `--wait`.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+pub async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
+    let connection = match &args.command {
+        None => {
+            let new = request(&args.add)?;
+            let added: Connection = send(&client, Method::POST, &["connections"], &new).await?;
+            if let Some(notice) = &added.notice {
+                writeln!(io::stderr(), "note: {}", printable(notice.as_bytes()))?;
+            }
+            if args.add.wait { wait_until_listed(&client, added).await? } else { added }
+        }
+        Some(ConnectCommand::List) => {
+            let list: ConnectionList = get(&client, &["connections"], &[]).await?;
+            match args.json {
+                true => print_json(&list)?,
+                false => print_connections(&list.connections)?,
+            }
+            return Ok(Exit::Success);
+        }
+        Some(ConnectCommand::Show { which }) => {
+            let found = find(&client, which).await?;
+            get(&client, &["connections", &found.id], &[]).await?
+        }
+        Some(ConnectCommand::Sync { which, wait }) => {
+            let found = find(&client, which).await?;
+            let path = ["api", "v1", "connections", &found.id, "sync"];
+            client.bytes(client.request(Method::POST, &path)).await?;
+            if *wait { wait_until_listed(&client, found).await? } else { found }
+        }
+        Some(ConnectCommand::Remove { which }) => {
+            let found = find(&client, which).await?;
+            let path = ["api", "v1", "connections", &found.id];
+            client.bytes(client.request(Method::DELETE, &path)).await?;
+            if !args.json {
+                let url = printable(found.url.as_bytes());
+                writeln!(
+                    io::stdout(),
+                    "disconnected {url}; its repositories stay, without issues, pull requests and wikis"
+                )?;
+            }
+            return Ok(Exit::Success);
+        }
+    };
+    match args.json {
+        true => print_json(&connection)?,
+        false => io::stdout().write_all(details(&connection).as_bytes())?,
+    }
+    Ok(Exit::Success)
+}
+
+fn request(args: &AddForgeArgs) -> Result<ConnectRequest, CommandError> {
+    let url = args.url.clone().ok_or_else(|| {
+        CommandError::Other(
+            "give the URL of a forge, or one of the commands in `--help`".to_owned(),
+        )
+    })?;
+    // `--include ''` resets the list.
+    let list = |all: &[String]| {
+        let named = all.iter().filter(|one| !one.is_empty()).cloned().collect();
+        (!all.is_empty()).then_some(named)
+    };
+    let filter = FilterChange {
+        include: list(&args.include),
+        exclude: list(&args.exclude),
+        topics: list(&args.topics),
+        no_forks: args.no_forks,
+        no_archived: args.no_archived,
+        issues: args.issues,
+        max_megabytes: args.max_size,
+    };
+    let permissions = args.permissions.as_deref().map(|word| match word {
+        "forge" => Permissions::Forge,
+        _ => Permissions::Policies,
+    });
+    let show_private = permissions == Some(Permissions::Policies);
+    Ok(ConnectRequest { url, kind: args.kind.clone(), filter, permissions, show_private })
+}
+
+/// Waits until the server has listed the forge's repositories again and has added them.
+async fn wait_until_listed(
+    client: &Client,
+    before: Connection,
+) -> Result<Connection, CommandError> {
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let now: Connection = get(client, &["connections", &before.id], &[]).await?;
+        if now.listed_at != before.listed_at && now.added + now.failed >= now.repositories {
+            return Ok(now);
+        }
+        if let Some(error) = now.last_error.filter(|_| now.next_look_at != before.next_look_at) {
+            return Err(CommandError::Other(error));
+        }
+    }
+}
+
+/// Finds a connection by its id or URL.
+async fn find(client: &Client, which: &str) -> Result<Connection, CommandError> {
+    let plain = |url: &str| {
+        let url = url.trim().trim_end_matches('/');
+        url.split_once("://").map_or(url, |(_, rest)| rest).to_lowercase()
+    };
+    let list: ConnectionList = get(client, &["connections"], &[]).await?;
+    let is_meant = |one: &Connection| one.id == which || plain(&one.url) == plain(which);
+    list.connections.into_iter().find(is_meant).ok_or_else(|| {
+        let which = printable(which.as_bytes());
+        CommandError::Other(format!(
+            "no connection {which}; `aeterna connect list` shows all connections"
+        ))
+    })
+}
+
+/// Describes the connection's webhook, or how to set one up.
+fn webhook_of(connection: &Connection) -> String {
+    match &connection.webhook {
+        _ if connection.has_webhook => "added".to_owned(),
+        Some(webhook) => format!(
+            "none; to add one: {}, with the secret {}",
+            webhook.path,
+            webhook.secret.expose()
+        ),
+        None => "none".to_owned(),
+    }
+}
+
+fn state_of(connection: &Connection) -> String {
+    let issues_error = connection.issues_error.as_ref();
+    match (&connection.last_error, &connection.listed_at) {
+        (Some(error), _) if connection.permissions_outdated => format!(
+            "private repositories are hidden, because the forge does not report their permissions: {}",
+            printable(error.as_bytes())
+        ),
+        (None, _) if connection.permissions_outdated => {
+            "private repositories are hidden until the forge reports their permissions".to_owned()
+        }
+        (Some(error), _) => printable(error.as_bytes()),
+        (None, None) => "being listed".to_owned(),
+        (None, Some(_)) if connection.failed > 0 => {
+            format!("{} cannot be added", connection.failed)
+        }
+        (None, Some(_)) if connection.untold > 0 => {
+            format!("{} with incomplete data from the forge", connection.untold)
+        }
+        (None, Some(_)) if connection.broken > 0 => {
+            format!("{} with errors; see `aeterna repo list --state error`", connection.broken)
+        }
+        (None, Some(_)) => issues_error.map_or_else(
+            || "connected".to_owned(),
+            |error| format!("issues cannot be read: {}", printable(error.as_bytes())),
+        ),
+    }
+}
+
+fn print_connections(connections: &[Connection]) -> io::Result<()> {
+    let rows = connections.iter().map(|one| {
+        let count = format!("{} of {}", one.added, one.repositories);
+        [printable(one.url.as_bytes()), one.kind.clone(), count, state_of(one)]
+    });
+    print_headed_table(["URL", "KIND", "REPOSITORIES", "STATE"], rows.collect())
+}
+
+fn details(connection: &Connection) -> String {
+    let filter = serde_json::to_string(&connection.filter).unwrap_or_default();
+    let facts = [
+        ("url", Some(connection.url.clone())),
+        ("id", Some(connection.id.clone())),
+        ("kind", Some(connection.kind.clone())),
+        ("filter", Some(filter).filter(|filter| filter != "{}")),
+        (
+            "repositories",
+            Some(format!("{} of {} added", connection.added, connection.repositories)),
+        ),
+        (
+            "permissions",
+            Some("those of the forge".to_owned()).filter(|_| !connection.permissions.is_default()),
+        ),
+        ("state", Some(state_of(connection))),
+        ("listed at", connection.listed_at.clone()),
+        ("next listing", Some(connection.next_look_at.clone())),
+        ("webhook", Some(webhook_of(connection))),
+    ];
+    let errors =
+        connection.errors.iter().map(|one| ("error", Some(format!("{}: {}", one.name, one.error))));
+    let known = facts
+        .into_iter()
+        .chain(errors)
+        .filter_map(|(name, value)| Some([name.to_owned(), printable(value?.as_bytes())]));
+    aligned(&known.collect::<Vec<_>>())
+}

@@ -1,0 +1,102 @@
+//! Arguments of `connect`.
+
+use clap::{Args, Subcommand};
+
+use crate::server_args::ServerArgs;
+
+#[derive(Debug, Args)]
+#[command(
+    args_conflicts_with_subcommands = true,
+    arg_required_else_help = true,
+    after_help = "A forge that needs a login uses the credential of its host: `aeterna credential add git.example.com`.
+
+Connecting a URL again changes the options that are named; all others keep their values. To reset one:
+  --include '' --exclude '' --topic '' --max-size 0
+  --no-forks=false --no-archived=false --issues=false
+  --permissions policies      the policies alone then decide who finds private repositories
+
+Examples:
+  aeterna connect https://git.example.com/acme           an organisation, group or user
+  aeterna connect https://git.example.com --no-forks     everything that the credential may see
+  aeterna connect github.com/acme --include 'api-*' --wait
+  aeterna connect list"
+)]
+pub struct ConnectArgs {
+    #[command(subcommand)]
+    pub command: Option<ConnectCommand>,
+    #[command(flatten)]
+    pub add: AddForgeArgs,
+    #[command(flatten)]
+    pub server: ServerArgs,
+    /// Print the HTTP API's JSON response.
+    #[arg(long, global = true)]
+    pub json: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct AddForgeArgs {
+    /// URL of a forge, or of an organisation, group or user on it.
+    pub url: Option<String>,
+    /// Kind of forge: github, gitlab, gitea (also Forgejo), bitbucket, or list for a text with a URL in each line.
+    /// Default: detected.
+    #[arg(long)]
+    pub kind: Option<String>,
+    /// Only repositories whose name matches this glob; repeatable.
+    #[arg(long, value_name = "GLOB")]
+    pub include: Vec<String>,
+    /// Skip repositories whose name matches this glob; repeatable.
+    #[arg(long, value_name = "GLOB")]
+    pub exclude: Vec<String>,
+    /// Only repositories with this topic; repeatable.
+    #[arg(long = "topic", value_name = "TOPIC")]
+    pub topics: Vec<String>,
+    /// Skip forks.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub no_forks: Option<bool>,
+    /// Skip archived repositories.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub no_archived: Option<bool>,
+    /// Also issues, pull requests, wikis, users and organisations: `type:issue`, `type:pr`, `type:wiki`, `type:user` and
+    /// `type:org` search them.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub issues: Option<bool>,
+    /// Skip repositories larger than this many MiB; 0 for any size.
+    #[arg(long, value_name = "MIB")]
+    pub max_size: Option<u64>,
+    /// Who may find its repositories: everyone whom the policies allow, or only those who may also read them on the
+    /// forge. Default: policies. Changing from forge to policies needs an administrator.
+    #[arg(long, value_parser = ["policies", "forge"])]
+    pub permissions: Option<String>,
+    /// Wait until all repositories are added.
+    #[arg(long)]
+    pub wait: bool,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum ConnectCommand {
+    /// List connections.
+    #[command(visible_alias = "ls")]
+    List,
+    /// Show a connection.
+    Show {
+        /// URL or id.
+        #[arg(value_name = "URL")]
+        which: String,
+    },
+    /// Query a forge for its repositories now.
+    Sync {
+        /// URL or id.
+        #[arg(value_name = "URL")]
+        which: String,
+        /// Wait until all repositories are added.
+        #[arg(long)]
+        wait: bool,
+    },
+    /// Remove a connection. Its repositories stay searchable.
+    #[command(name = "rm", visible_alias = "remove")]
+    Remove {
+        /// URL or id.
+        #[arg(value_name = "URL")]
+        which: String,
+    },
+}

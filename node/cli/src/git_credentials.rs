@@ -1,0 +1,193 @@
+//! `aeterna credential`: manages the secrets with which the server fetches private repositories.
+
+use std::fs;
+use std::io::{self, IsTerminal, Read, Write};
+use std::path::Path;
+
+use aeterna_access::token::Secret;
+use aeterna_node_api::credentials::{
+    Credential, CredentialChanged, CredentialList, CredentialRequest, CredentialTestRequest,
+    CredentialTested, RotateRequest, SecretSource,
+};
+use reqwest::Method;
+
+use super::access::{get, print_json, send};
+use super::client::Client;
+use super::credential_args::{AddArgs, CredentialArgs, CredentialCommand, SecretArgs};
+use super::terminal::{print_headed_table, printable};
+use super::{CommandError, Exit};
+
+/// Maximum size of a secret, or of a file such as `known_hosts`.
+const MAX_BYTES: u64 = 64 << 10;
+
+pub async fn run(args: &CredentialArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
+    match &args.command {
+        CredentialCommand::Add(add) => {
+            let request = request(add)?;
+            let changed: CredentialChanged =
+                send(&client, Method::POST, &["credentials"], &request).await?;
+            print_outcome(&changed, "added", args.json)?;
+        }
+        CredentialCommand::List => {
+            let list: CredentialList = get(&client, &["credentials"], &[]).await?;
+            match args.json {
+                true => print_json(&list)?,
+                false => print_credentials(&list.credentials)?,
+            }
+        }
+        CredentialCommand::Test { which, url } => {
+            let (id, request) =
+                (find(&client, which).await?.id, CredentialTestRequest { url: url.clone() });
+            let tested: CredentialTested =
+                send(&client, Method::POST, &["credentials", &id, "test"], &request).await?;
+            if args.json {
+                print_json(&tested)?;
+            } else {
+                let url = printable(tested.url.as_bytes());
+                match &tested.error {
+                    None => writeln!(io::stdout(), "{url} accepts the credential")?,
+                    Some(error) => writeln!(io::stdout(), "{}", printable(error.as_bytes()))?,
+                }
+            }
+            return Ok(Exit::found(tested.accepted));
+        }
+        CredentialCommand::Rotate { which, secret, known_hosts } => {
+            let credential = find(&client, which).await?;
+            let is_given = secret.file.is_some() || secret.vault.is_some() || secret.aws.is_some();
+            let secret_stays = known_hosts.is_some() && !is_given;
+            let request = RotateRequest {
+                secret: match secret_stays {
+                    true => None,
+                    false => Some(source(secret, &credential.prefix)?),
+                },
+                known_hosts: text_of(known_hosts.as_deref())?,
+                expires_in_days: secret.days,
+            };
+            let path = ["credentials", &credential.id];
+            let changed: CredentialChanged = send(&client, Method::PUT, &path, &request).await?;
+            let what = match secret_stays {
+                true => "replaced the host's keys of",
+                false => "replaced the secret of",
+            };
+            print_outcome(&changed, what, args.json)?;
+        }
+        CredentialCommand::Remove { which } => {
+            let credential = find(&client, which).await?;
+            let path = ["api", "v1", "credentials", &credential.id];
+            client.bytes(client.request(Method::DELETE, &path)).await?;
+            if !args.json {
+                writeln!(io::stdout(), "removed {}", printable(credential.prefix.as_bytes()))?;
+            }
+        }
+    }
+    Ok(Exit::Success)
+}
+
+fn print_outcome(changed: &CredentialChanged, what: &str, json: bool) -> Result<(), CommandError> {
+    if json {
+        return print_json(changed);
+    }
+    let prefix = printable(changed.credential.prefix.as_bytes());
+    writeln!(io::stdout(), "{what} {prefix}")?;
+    match changed.retried {
+        0 => {}
+        1 => writeln!(io::stdout(), "1 repository that was refused is fetched again")?,
+        more => writeln!(io::stdout(), "{more} repositories that were refused are fetched again")?,
+    }
+    Ok(())
+}
+
+/// Finds a credential by its id or prefix.
+async fn find(client: &Client, which: &str) -> Result<Credential, CommandError> {
+    let list: CredentialList = get(client, &["credentials"], &[]).await?;
+    let wanted = which.trim_end_matches('/');
+    let is_meant = |one: &Credential| one.id == wanted || one.prefix.eq_ignore_ascii_case(wanted);
+    let mut found = list.credentials.into_iter().filter(is_meant);
+    let which = printable(which.as_bytes());
+    match (found.next(), found.next()) {
+        (Some(one), None) => Ok(one),
+        (Some(one), Some(other)) => Err(CommandError::Other(format!(
+            "{which} has two credentials; give the id: {} ({}) or {} ({})",
+            one.id, one.kind, other.id, other.kind
+        ))),
+        (None, _) => Err(CommandError::Other(format!(
+            "no credential {which}; `aeterna credential list` shows all credentials"
+        ))),
+    }
+}
+
+fn request(args: &AddArgs) -> Result<CredentialRequest, CommandError> {
+    let client_secret = args.client_secret_file.as_deref().map(secret_of).transpose()?;
+    Ok(CredentialRequest {
+        prefix: args.prefix.clone(),
+        secret: source(&args.secret, &args.prefix)?,
+        kind: args.ssh_key.then(|| "ssh-key".to_owned()),
+        user: args.user.clone(),
+        known_hosts: text_of(args.known_hosts.as_deref())?,
+        app_id: args.github_app,
+        api_url: args.api_url.clone(),
+        token_url: args.oauth.clone(),
+        client_id: args.client_id.clone(),
+        client_secret: client_secret.map(|secret| Secret::new(secret.expose().trim())),
+        allow_http: args.allow_http,
+        expires_in_days: args.secret.days,
+    })
+}
+
+/// Returns the secret, or a reference to it in an external store.
+fn source(args: &SecretArgs, prefix: &str) -> Result<SecretSource, CommandError> {
+    let is_elsewhere = args.vault.is_some() || args.aws.is_some();
+    let value = match &args.file {
+        _ if is_elsewhere => None,
+        Some(file) => Some(secret_of(file)?),
+        None if io::stdin().is_terminal() => {
+            let asked = format!("Secret for {}: ", printable(prefix.as_bytes()));
+            Some(Secret::new(rpassword::prompt_password(asked)?))
+        }
+        None => Some(read(io::stdin().lock(), "standard input")?),
+    };
+    let SecretArgs { vault, aws, field, .. } = args;
+    Ok(SecretSource { value, vault: vault.clone(), aws: aws.clone(), field: field.clone() })
+}
+
+fn text_of(path: Option<&Path>) -> Result<Option<String>, CommandError> {
+    let text = path.map(secret_of).transpose()?;
+    Ok(text.map(|text| text.expose().to_owned()))
+}
+
+pub(super) fn secret_of(path: &Path) -> Result<Secret, CommandError> {
+    let name = path.display().to_string();
+    let file = fs::File::open(path)
+        .map_err(|error| CommandError::Other(format!("cannot read {name}: {error}")))?;
+    read(file, &name)
+}
+
+pub(super) fn read(from: impl Read, name: &str) -> Result<Secret, CommandError> {
+    let mut text = String::new();
+    let failed = |reason: String| CommandError::Other(format!("cannot read {name}: {reason}"));
+    let read = from.take(MAX_BYTES + 1).read_to_string(&mut text);
+    let read = read.map_err(|error| failed(error.to_string()))?;
+    let secret = Secret::new(text);
+    match read as u64 > MAX_BYTES {
+        true => Err(failed(format!("it has more than {MAX_BYTES} bytes"))),
+        false => Ok(secret),
+    }
+}
+
+fn print_credentials(credentials: &[Credential]) -> io::Result<()> {
+    let rows = credentials.iter().map(|one| {
+        [
+            printable(one.prefix.as_bytes()),
+            one.kind.clone(),
+            printable(one.user.as_deref().unwrap_or_default().as_bytes()),
+            printable(one.secret_in.as_bytes()),
+            one.expires_at.clone().unwrap_or_else(|| "unknown".to_owned()),
+            one.changed_at.clone(),
+        ]
+    });
+    print_headed_table(
+        ["PREFIX", "KIND", "USER", "SECRET IN", "EXPIRES", "CHANGED"],
+        rows.collect(),
+    )
+}

@@ -1,0 +1,190 @@
+//! The command line: dispatches each command, prints its error, and chooses the exit status.
+
+// Replaces the printing macros of std, which panic on a closed pipe.
+#[macro_use]
+extern crate aeterna_node_system;
+
+pub mod access;
+pub mod access_args;
+pub mod alert_args;
+pub mod alerts;
+pub mod client;
+pub mod client_config;
+pub mod cluster;
+pub mod cluster_args;
+mod command;
+pub mod connect;
+pub mod connect_args;
+pub mod credential_args;
+pub mod credentials;
+pub mod git_credentials;
+pub mod grep_args;
+mod listing;
+pub mod login;
+pub mod mcp;
+pub mod navigation;
+pub mod navigation_args;
+mod preview;
+mod print;
+pub mod progress;
+pub mod repo_args;
+pub mod repos;
+pub mod request_args;
+pub mod requests;
+pub mod saved;
+pub mod saved_args;
+pub mod scip;
+pub mod search;
+pub mod search_args;
+pub mod server_args;
+pub mod shards;
+mod similar;
+mod spool;
+pub mod terminal;
+pub mod usage;
+pub mod usage_args;
+
+use std::io;
+use std::process::ExitCode;
+
+use aeterna_node_api::problem::ProblemBody;
+
+use self::client::ClientError;
+pub use self::command::Command;
+use self::terminal::printable;
+
+pub const NAME: &str = "aeterna";
+
+/// Exit status of a command, following grep.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Exit {
+    Success,
+    /// Nothing was found, or the answer is no.
+    Nothing,
+    Error,
+}
+
+impl Exit {
+    pub fn found(found: bool) -> Self {
+        if found { Self::Success } else { Self::Nothing }
+    }
+}
+
+impl From<Exit> for ExitCode {
+    fn from(exit: Exit) -> Self {
+        Self::from(match exit {
+            Exit::Success => 0,
+            Exit::Nothing => 1,
+            Exit::Error => 2,
+        })
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum CommandError {
+    #[error(transparent)]
+    Client(#[from] ClientError),
+    #[error("{}", problem.detail)]
+    Search { problem: Box<ProblemBody>, query: String },
+    #[error("the audit log was not verified: {0}")]
+    Unverified(Box<Self>),
+    #[error("cannot write the output: {0}")]
+    Output(#[from] io::Error),
+    #[error("{0}")]
+    Other(String),
+}
+
+impl CommandError {
+    pub fn other(error: impl std::fmt::Display) -> Self {
+        Self::Other(error.to_string())
+    }
+}
+
+/// Prints the error of a command, if there is one, and returns the exit status.
+pub fn finish(outcome: Result<Exit, CommandError>) -> ExitCode {
+    match outcome {
+        Ok(exit) => exit.into(),
+        // The reader has closed the pipe, as in `aeterna search … | head`.
+        Err(CommandError::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => {
+            Exit::Success.into()
+        }
+        Err(error) => {
+            let message = error.to_string();
+            let lines: Vec<String> =
+                message.lines().map(|line| printable(line.as_bytes())).collect();
+            eprintln!("aeterna: {}", lines.join("\n"));
+            if let CommandError::Search { problem, query } = &error {
+                explain_problem(problem, query);
+            }
+            match error {
+                // For `audit verify`, status 2 means that the log was tampered with, so other errors give status 1.
+                CommandError::Unverified(_) => Exit::Nothing.into(),
+                _ => Exit::Error.into(),
+            }
+        }
+    }
+}
+
+pub fn block_on(
+    command: impl Future<Output = Result<Exit, CommandError>>,
+) -> Result<Exit, CommandError> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(command)
+}
+
+/// Returns how to call this program from the same shell: by name if it was found through `PATH`, else by the typed
+/// path.
+pub fn program() -> String {
+    let typed = std::env::args().next().unwrap_or_default();
+    if typed.contains(std::path::MAIN_SEPARATOR) { shell_quoted(&typed) } else { NAME.to_owned() }
+}
+
+/// Quotes a word for a POSIX shell.
+pub fn shell_quoted(word: &str) -> String {
+    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-+=:,@%".contains(&byte);
+    if !word.is_empty() && word.bytes().all(plain) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}
+
+/// Longer queries are not quoted in error messages.
+const SHOWN_QUERY: usize = 120;
+
+/// Prints the position of an error in the query, a suggested rewrite, and what was skipped.
+fn explain_problem(problem: &ProblemBody, query: &str) {
+    if let Some(span) = problem.position {
+        let start = usize::try_from(span.start).unwrap_or(usize::MAX);
+        let end = usize::try_from(span.end).unwrap_or(usize::MAX);
+        let parts = (query.get(..start), query.get(start..end));
+        let shown = query.len() <= SHOWN_QUERY && !query.contains(char::is_control);
+        if let ((Some(before), Some(wrong)), true) = (parts, shown) {
+            let marks = "^".repeat(wrong.chars().count().max(1));
+            eprintln!("  {query}\n  {}{marks}", " ".repeat(before.chars().count()));
+        }
+    }
+    if let Some(rewrite) = &problem.rewrite {
+        eprintln!("  try: {}", printable(rewrite.as_bytes()));
+    }
+    for skipped in &problem.skipped {
+        eprintln!("{}", search::skipped_line(skipped));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_are_quoted_for_a_shell() {
+        for (word, quoted) in [
+            ("target/release/aeterna", "target/release/aeterna"),
+            ("fn main", "'fn main'"),
+            ("it's", r"'it'\''s'"),
+            ("$(rm)", "'$(rm)'"),
+            ("", "''"),
+        ] {
+            assert_eq!(shell_quoted(word), quoted);
+        }
+    }
+}

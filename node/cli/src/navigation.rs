@@ -1,0 +1,58 @@
+//! `aeterna definitions`, `references` and `implementations`: look up the name at a position in a file.
+
+use std::collections::HashSet;
+use std::io::{self, Write};
+
+use aeterna_node_api::navigation::{
+    DEFAULT_FILES, Lookup, MAX_FILES, Navigation, Place, PositionParameters,
+};
+use reqwest::Method;
+
+use super::client::Client;
+use super::navigation_args::PositionArgs;
+use super::repos::print_json;
+use super::search::skipped_line;
+use super::terminal::printable;
+use super::{CommandError, Exit};
+
+pub async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
+    let ask = |files: u32, cursor: Option<String>| {
+        let (rev, files) = (args.rev.clone(), Some(files));
+        let position = PositionParameters { rev, files, cursor, ..args.position.clone() };
+        let request = client.request(Method::GET, &["api", "v1", lookup.as_str()]);
+        client.json::<Navigation>(request.query(&position))
+    };
+    let files = args.files.unwrap_or(DEFAULT_FILES);
+    let mut answer = ask(files.min(MAX_FILES), None).await?;
+    while let Some(cursor) = answer.next_cursor.clone()
+        && let left @ 1.. = files.saturating_sub(count_files(&answer))
+    {
+        answer.append(ask(left.min(MAX_FILES), Some(cursor)).await?);
+    }
+    if args.json {
+        print_json(&answer)?;
+        return Ok(Exit::found(!answer.results.is_empty()));
+    }
+    let mut out = io::stdout().lock();
+    for Place { repository, path, line, column, confidence, text, .. } in &answer.results {
+        let (group, text) = (confidence.label(), text.trim());
+        let row = format!("{repository}:{path}:{line}:{column}: {group}: {text}");
+        writeln!(out, "{}", printable(row.as_bytes()))?;
+    }
+    if answer.name.is_none() {
+        eprintln!("no name at this position");
+    }
+    for skipped in &answer.skipped {
+        eprintln!("{}", skipped_line(skipped));
+    }
+    if answer.next_cursor.is_some() {
+        eprintln!("incomplete: more files have this name; raise `--files` to list them");
+    }
+    Ok(Exit::found(!answer.results.is_empty()))
+}
+
+fn count_files(answer: &Navigation) -> u32 {
+    let files = answer.results.iter().map(|place| (&place.repository, &place.path));
+    files.collect::<HashSet<_>>().len() as u32
+}

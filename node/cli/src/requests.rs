@@ -1,0 +1,167 @@
+//! `aeterna request`: asks for a repository to be added, and decides on such requests.
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use aeterna_node_api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
+use reqwest::Method;
+
+use super::access::{get, print_json, send};
+use super::client::Client;
+use super::repos::{absolute, follow};
+use super::request_args::{DecisionArgs, RequestArgs, RequestCommand};
+use super::terminal::{aligned, print_headed_table, printable};
+use super::{CommandError, Exit};
+
+/// Polling interval of `--wait`.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Page size of list requests.
+const PAGE: &str = "1000";
+
+pub async fn run(args: &RequestArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
+    let request = match &args.command {
+        RequestCommand::Create { url, reason, name, branches } => {
+            let new = CreateRequest {
+                url: absolute(url),
+                name: name.clone(),
+                branches: branches.clone(),
+                reason: reason.clone(),
+            };
+            send(&client, Method::POST, &["requests"], &new).await?
+        }
+        RequestCommand::List { state, mine } => {
+            let requests = requests(&client, state.as_deref(), *mine).await?;
+            match args.json {
+                true => print_json(&RequestList { requests, next_cursor: None })?,
+                false => print_requests(&requests)?,
+            }
+            return Ok(Exit::Success);
+        }
+        RequestCommand::Show { id } => {
+            let request = get(&client, &["requests", id], &[]).await?;
+            match args.json {
+                true => print_json(&request)?,
+                false => io::stdout().write_all(details(&request).as_bytes())?,
+            }
+            return Ok(Exit::Success);
+        }
+        RequestCommand::Approve { decision, wait } => {
+            let approved = decide(&client, "approve", decision).await?;
+            if *wait {
+                return wait_for(&client, approved, args.json).await;
+            }
+            approved
+        }
+        RequestCommand::Reject(decision) => decide(&client, "reject", decision).await?,
+        RequestCommand::Cancel(decision) => decide(&client, "cancel", decision).await?,
+    };
+    print(&request, args.json)?;
+    Ok(Exit::Success)
+}
+
+async fn decide(
+    client: &Client,
+    action: &str,
+    DecisionArgs { id, comment }: &DecisionArgs,
+) -> Result<RepositoryRequest, CommandError> {
+    let decision = DecisionRequest { comment: comment.clone() };
+    send(client, Method::POST, &["requests", id, action], &decision).await
+}
+
+async fn requests(
+    client: &Client,
+    state: Option<&str>,
+    mine: bool,
+) -> Result<Vec<RepositoryRequest>, CommandError> {
+    let (mine, mut found) = (mine.to_string(), Vec::new());
+    let mut cursor: Option<String> = None;
+    loop {
+        let mut query = vec![("mine", mine.as_str()), ("limit", PAGE)];
+        query.extend(state.map(|state| ("state", state)));
+        query.extend(cursor.as_deref().map(|cursor| ("cursor", cursor)));
+        let page: RequestList = get(client, &["requests"], &query).await?;
+        found.extend(page.requests);
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            return Ok(found);
+        }
+    }
+}
+
+/// Waits until the repository of an approved request can be searched.
+async fn wait_for(
+    client: &Client,
+    mut request: RepositoryRequest,
+    json: bool,
+) -> Result<Exit, CommandError> {
+    let id = request.id.clone();
+    while !request.added && request.error.is_none() {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        request = get(client, &["requests", &id], &[]).await?;
+    }
+    if let Some(error) = request.error {
+        return Err(CommandError::Other(error));
+    }
+    let exit = match request.repository.take() {
+        Some(repository) => follow(client, repository).await?,
+        // The repository was removed since, or the policies hide it from the approver.
+        None => Exit::Success,
+    };
+    print(&get(client, &["requests", &id], &[]).await?, json)?;
+    Ok(exit)
+}
+
+fn print(request: &RepositoryRequest, json: bool) -> Result<(), CommandError> {
+    if json {
+        return print_json(request);
+    }
+    let url = printable(request.url.as_bytes());
+    Ok(writeln!(io::stdout(), "{url}  {}  {}", state_of(request), request.id)?)
+}
+
+/// Formats the state with the name of the person who decided.
+fn state_of(request: &RepositoryRequest) -> String {
+    match &request.decided_by {
+        Some(by) => format!("{} by {}", request.state, printable(by.as_bytes())),
+        None => request.state.clone(),
+    }
+}
+
+fn print_requests(requests: &[RepositoryRequest]) -> io::Result<()> {
+    let rows = requests.iter().map(|request| {
+        [
+            request.id.clone(),
+            state_of(request),
+            printable(request.requested_by.as_bytes()),
+            printable(request.url.as_bytes()),
+            printable(request.reason.as_bytes()),
+        ]
+    });
+    print_headed_table(["ID", "STATE", "REQUESTED BY", "URL", "REASON"], rows.collect())
+}
+
+fn details(request: &RepositoryRequest) -> String {
+    let repository = request.repository.as_ref();
+    let added = repository.map(|repository| format!("{} ({})", repository.name, repository.state));
+    let error = request.error.as_ref().or(repository.and_then(|one| one.last_error.as_ref()));
+    let facts = [
+        ("url", Some(request.url.clone())),
+        ("id", Some(request.id.clone())),
+        ("name", request.name.clone()),
+        ("branches", Some(request.branches.join(", "))),
+        ("reason", Some(request.reason.clone())),
+        ("requested by", Some(request.requested_by.clone())),
+        ("requested at", Some(request.requested_at.clone())),
+        ("state", Some(state_of(request))),
+        ("decided at", request.decided_at.clone()),
+        ("comment", request.comment.clone()),
+        ("repository", added),
+        ("error", error.cloned()),
+    ];
+    let known = facts.into_iter().filter_map(|(name, value)| {
+        let value = value.filter(|value| !value.is_empty())?;
+        Some([name.to_owned(), printable(value.as_bytes())])
+    });
+    aligned(&known.collect::<Vec<_>>())
+}

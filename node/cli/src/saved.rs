@@ -1,0 +1,159 @@
+//! `aeterna set` and `aeterna saved`: manage and share repository sets and saved searches.
+
+use std::collections::BTreeSet;
+use std::io::{self, Write};
+
+use aeterna_node_api::saved::{
+    DefaultSet, RepositorySet, RepositorySets, SavedSearch, SavedSearchRequest, SavedSearches,
+    SavedSummary, SetDefinition, SetRequest, Sharing,
+};
+use reqwest::{Method, RequestBuilder};
+
+use super::client::{Client, ClientError};
+use super::repos::print_json;
+use super::saved_args::{
+    CommonCommand, DetailArgs, SavedArgs, SavedCommand, SetsArgs, SetsCommand,
+};
+use super::terminal::{aligned, print_table, printable};
+use super::{CommandError, Exit};
+
+const SETS: &str = "sets";
+const SEARCHES: &str = "saved-searches";
+
+pub async fn sets(args: &SetsArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
+    match &args.command {
+        SetsCommand::Save { name, repositories, topic, query, details } => {
+            let definition = SetDefinition {
+                repositories: repositories.iter().cloned().collect(),
+                topics: topic.iter().cloned().collect(),
+                query: query.clone().unwrap_or_default(),
+            };
+            let (description, shared_with) = described(details);
+            let body = SetRequest { definition, description, shared_with };
+            let request = item(&client, Method::PUT, SETS, name).json(&body);
+            let set: RepositorySet = client.json(request).await?;
+            if details.json { print_json(&set)? } else { print_saved(&set.summary)? }
+        }
+        SetsCommand::Default { name } => {
+            let request = client.request(Method::PUT, &["api", "v1", "default-set"]);
+            let body = DefaultSet { name: name.clone() };
+            let chosen: DefaultSet = client.json(request.json(&body)).await?;
+            writeln!(io::stdout(), "your default set is {}", shown(&chosen.name))?;
+        }
+        SetsCommand::Common(CommonCommand::List { json }) => {
+            let request = client.request(Method::GET, &["api", "v1", SETS]);
+            let list: RepositorySets = client.json(request).await?;
+            if *json { print_json(&list)? } else { print_sets(&list)? }
+        }
+        SetsCommand::Common(CommonCommand::Show { name, json }) => {
+            let set: RepositorySet = client.json(item(&client, Method::GET, SETS, name)).await?;
+            if *json { print_json(&set)? } else { print_set(set)? }
+        }
+        SetsCommand::Common(CommonCommand::Delete { name }) => delete(&client, SETS, name).await?,
+    }
+    Ok(Exit::Success)
+}
+
+pub async fn searches(args: &SavedArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
+    match &args.command {
+        SavedCommand::Save { name, query, details } => {
+            let (description, shared_with) = described(details);
+            let body = SavedSearchRequest { query: query.clone(), description, shared_with };
+            let request = item(&client, Method::PUT, SEARCHES, name).json(&body);
+            let search: SavedSearch = client.json(request).await?;
+            if details.json { print_json(&search)? } else { print_saved(&search.summary)? }
+        }
+        SavedCommand::Common(CommonCommand::List { json }) => {
+            let request = client.request(Method::GET, &["api", "v1", SEARCHES]);
+            let list: SavedSearches = client.json(request).await?;
+            if *json { print_json(&list)? } else { print_searches(&list)? }
+        }
+        SavedCommand::Common(CommonCommand::Show { name, json }) => {
+            let search = find_search(&client, name).await?;
+            match json {
+                true => print_json(&search)?,
+                false => print_details(&search.summary, vec![("query", search.query.clone())])?,
+            }
+        }
+        SavedCommand::Common(CommonCommand::Delete { name }) => {
+            delete(&client, SEARCHES, name).await?;
+        }
+    }
+    Ok(Exit::Success)
+}
+
+pub async fn find_search(client: &Client, name: &str) -> Result<SavedSearch, ClientError> {
+    client.json(item(client, Method::GET, SEARCHES, name)).await
+}
+
+fn item(client: &Client, method: Method, list: &str, name: &str) -> RequestBuilder {
+    client.request(method, &["api", "v1", list, name])
+}
+
+async fn delete(client: &Client, list: &str, name: &str) -> Result<(), CommandError> {
+    client.bytes(item(client, Method::DELETE, list, name)).await?;
+    Ok(writeln!(io::stdout(), "deleted {}", shown(name))?)
+}
+
+fn described(details: &DetailArgs) -> (String, Sharing) {
+    let sharing = Sharing {
+        everyone: details.share_everyone,
+        people: details.share.iter().cloned().collect(),
+        groups: details.share_group.iter().cloned().collect(),
+    };
+    (details.description.clone().unwrap_or_default(), sharing)
+}
+
+fn shown(text: &str) -> String {
+    printable(text.as_bytes())
+}
+
+fn print_saved(summary: &SavedSummary) -> io::Result<()> {
+    let (name, audience) = (shown(&summary.full_name()), shown(&summary.audience()));
+    writeln!(io::stdout(), "saved {name}, shared with {audience}")
+}
+
+fn row(summary: &SavedSummary, own: &str) -> [String; 5] {
+    let SavedSummary { reference, owner, description, .. } = summary;
+    [reference.as_str(), owner, &summary.audience(), own, description].map(shown)
+}
+
+fn print_sets(list: &RepositorySets) -> io::Result<()> {
+    let rows = list.sets.iter().map(|set| {
+        let is_default = list.default_set == Some(set.summary.full_name());
+        row(&set.summary, if is_default { "yes" } else { "no" })
+    });
+    print_table(["NAME", "OWNER", "SHARED WITH", "DEFAULT", "DESCRIPTION"], rows.collect())
+}
+
+fn print_searches(list: &SavedSearches) -> io::Result<()> {
+    let rows = list.searches.iter().map(|search| row(&search.summary, &search.query));
+    print_table(["NAME", "OWNER", "SHARED WITH", "QUERY", "DESCRIPTION"], rows.collect())
+}
+
+fn print_set(set: RepositorySet) -> io::Result<()> {
+    let joined = |names: BTreeSet<String>| Vec::from_iter(names).join(" ");
+    let SetDefinition { repositories, topics, query } = set.definition.unwrap_or_default();
+    let members = format!("aeterna search 'type:repo set:{}'", set.summary.reference);
+    let lines = vec![
+        ("repositories", joined(repositories)),
+        ("topics", joined(topics)),
+        ("query", query),
+        ("list members", members),
+    ];
+    print_details(&set.summary, lines)
+}
+
+fn print_details(summary: &SavedSummary, own: Vec<(&str, String)>) -> io::Result<()> {
+    let common = [
+        ("name", summary.full_name()),
+        ("description", summary.description.clone()),
+        ("shared with", summary.audience()),
+        ("updated", summary.updated_at.clone()),
+    ];
+    let lines = common.into_iter().chain(own).filter(|(_, value)| !value.is_empty());
+    let rows: Vec<_> = lines.map(|(label, value)| [label.to_owned(), shown(&value)]).collect();
+    io::stdout().write_all(aligned(&rows).as_bytes())
+}

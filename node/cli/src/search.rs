@@ -1,0 +1,429 @@
+//! `aeterna search`: builds the query, fetches the pages of results, and prints notices about the answer.
+
+mod related;
+
+use std::io::{self, BufWriter, IsTerminal, Write};
+
+use aeterna_index::TicketKind;
+use aeterna_index::query::tree::Count;
+use aeterna_index::query::{
+    About, AnyLanguage, ParseOptions, Together, parse as parse_query, restricted_to,
+};
+use aeterna_index::search::{self as engine, Intent, SkipReason};
+use aeterna_node_api::json as api_json;
+use aeterna_node_api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
+use aeterna_node_api::search::{SearchAnswer, SearchParameters, Skipped};
+use serde_json::Value;
+use tempfile::SpooledTempFile;
+
+use super::client::{Client, ClientError};
+use super::grep_args::GrepArgs;
+use super::listing::{Listing, total};
+use super::saved::find_search;
+use super::search_args::SearchArgs;
+use super::spool::SpooledAnswer;
+use super::terminal::printable;
+use super::{CommandError, Exit, print};
+
+pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
+    let mut words = args.query.clone();
+    if let Some(name) = &args.saved {
+        words = vec![narrowed(find_search(&client, name).await?.query, &words.join(" "))];
+    }
+    if args.question {
+        words.insert(0, QUESTION_PREFIX.trim_end().to_owned());
+    }
+    let (query, limit) = limited(args.grep.query(&words), args.limit);
+    let is_question = engine::intent(&query) == Intent::Question;
+    let search = Search { args, client: &client, limit, is_question };
+    let outcome = match (args.json, is_question) {
+        (true, _) => search.json(&query).await,
+        (false, true) => search.question(&query).await,
+        (false, false) => search.text(&query).await,
+    };
+    match outcome {
+        Err(CommandError::Client(ClientError::Problem(problem))) => {
+            search.related(&problem.related, false)?;
+            Err(CommandError::Search { problem, query })
+        }
+        other => other,
+    }
+}
+
+/// Combines a saved query with more terms; results must match both.
+fn narrowed(saved: String, more: &str) -> String {
+    if more.is_empty() {
+        return saved;
+    }
+    let options = ParseOptions::new(&AnyLanguage);
+    restricted_to(&saved, restricted_to(more, "", &options).trim(), &options)
+}
+
+/// Limits the search to the smaller of `--limit` and the query's `count:`. Returns the limit and a query with that
+/// count, because the server prefers `count:` to the page size.
+fn limited(query: String, limit: Option<u64>) -> (String, Option<u64>) {
+    let options = ParseOptions::new(&AnyLanguage);
+    let (Some(limit), Ok(parsed)) = (limit, parse_query(&query, &options)) else {
+        return (query, limit);
+    };
+    match parsed.options.count {
+        None => return (query, Some(limit)),
+        Some(Count::Limit(count)) if count as u64 <= limit => return (query, Some(count as u64)),
+        Some(_) => {}
+    }
+    let lower = query.to_ascii_lowercase();
+    let replaced = lower.rmatch_indices("count:").find_map(|(at, name)| {
+        let value = at + name.len();
+        let length = query[value..].find(char::is_whitespace).unwrap_or(query.len() - value);
+        let text = format!("{}{limit}{}", &query[..value], &query[value + length..]);
+        let same = parse_query(&text, &options).ok()?;
+        let is_limited = same.options.count == usize::try_from(limit).ok().map(Count::Limit);
+        (is_limited && same.root == parsed.root).then_some(text)
+    });
+    (replaced.unwrap_or(query), Some(limit))
+}
+
+/// Returns whether the query asks for all results, so that every page must be fetched.
+fn wants_all(query: &str, limit: Option<u64>) -> bool {
+    let parsed = parse_query(query, &ParseOptions::new(&AnyLanguage));
+    limit.is_none() && parsed.is_ok_and(|parsed| parsed.options.count == Some(Count::All))
+}
+
+fn has_count(query: &str) -> bool {
+    let parsed = parse_query(query, &ParseOptions::new(&AnyLanguage));
+    parsed.is_ok_and(|parsed| parsed.options.count.is_some())
+}
+
+/// The start of every serialised answer.
+const START: &[u8] = b"{\"results\":[";
+
+struct Search<'a> {
+    args: &'a SearchArgs,
+    client: &'a Client,
+    limit: Option<u64>,
+    is_question: bool,
+}
+
+impl Search<'_> {
+    /// Returns whether related results are printed after the matches, which is only the case when a person reads whole
+    /// lines.
+    fn shows_related(&self) -> bool {
+        let args = self.args;
+        let has_other_form = args.json
+            || args.files_with_matches
+            || args.count
+            || args.vimgrep
+            || args.facets
+            || args.explain
+            || args.grep.only_matching;
+        !args.exact && !has_other_form && io::stdout().is_terminal()
+    }
+
+    async fn ask(
+        &self,
+        query: &str,
+        page_size: Option<u64>,
+        cursor: Option<String>,
+    ) -> Result<SpooledAnswer, CommandError> {
+        let mut body = parameters(self.args, query, page_size, cursor);
+        // Do not make the server search for related results that would not be printed.
+        let wants_related = self.shows_related() || self.args.json && !self.args.exact;
+        if !wants_related && engine::intent(query) == Intent::Either {
+            body.mode = Some(SearchMode::Exact);
+        }
+        SpooledAnswer::read(post(self.client, body).await?)
+    }
+
+    /// Prints the server's JSON. With `count:all`, the results of all pages are joined into one
+    /// answer.
+    async fn json(&self, query: &str) -> Result<Exit, CommandError> {
+        let mut found = self.ask(query, self.limit, self.args.cursor.clone()).await?;
+        let has_results = found.results > 0 || self.is_question && !found.rest.related.is_empty();
+        let is_cut = is_cut_short(&found.rest);
+        let mut out = BufWriter::new(io::stdout().lock());
+        if found.rest.next_cursor.is_none() || !wants_all(query, self.limit) {
+            found.write_to(&mut out)?;
+            out.write_all(b"\n")?;
+            out.flush()?;
+            return Ok(exit_status(has_results, is_cut));
+        }
+        // The counts on the first page cover the results of all pages.
+        let mut rest = found.rest.clone();
+        out.write_all(START)?;
+        let mut is_first = true;
+        loop {
+            found.each(|result: Value| {
+                let before: &[u8] = if std::mem::take(&mut is_first) { b"" } else { b"," };
+                out.write_all(before)?;
+                out.write_all(&api_json(&result))?;
+                Ok(())
+            })?;
+            rest.complete &= found.rest.complete;
+            let is_empty = found.results == 0 && found.rest.related.is_empty();
+            let Some(next) = found.rest.next_cursor.take().filter(|_| !is_empty) else { break };
+            found = self.ask(query, self.limit, Some(next)).await?;
+            rest.related.extend_from_slice(&found.rest.related);
+        }
+        rest.next_cursor = None;
+        out.write_all(&api_json(&rest)[START.len()..])?;
+        out.write_all(b"\n")?;
+        out.flush()?;
+        Ok(exit_status(has_results, is_cut))
+    }
+
+    async fn text(&self, typed: &str) -> Result<Exit, CommandError> {
+        let Self { args, client, limit, .. } = *self;
+        let is_about = args.facets || args.explain;
+        let mut listing = Listing::new(args, limit);
+        let mut cursor = args.cursor.clone();
+        let wants_all = wants_all(typed, limit);
+        // On a terminal, prefer lines that contain the words as a phrase. A script gets every line with one of the
+        // words.
+        let is_for_people = listing.is_for_people() && cursor.is_none() && !is_about;
+        let (mut query, apart) = match is_for_people {
+            true => self.together(typed).await?,
+            false => (typed.to_owned(), None),
+        };
+        let (mut is_first, mut is_cut, mut related) = (true, false, Vec::new());
+        loop {
+            let mut found = self.ask(&query, listing.left(), cursor.take()).await?;
+            is_cut |= is_cut_short(&found.rest);
+            if std::mem::take(&mut is_first) {
+                print_notices(&found.rest);
+                related = std::mem::take(&mut found.rest.related);
+                let corrected = found.rest.corrected.take().filter(|_| !args.explain);
+                if let Some(corrected) = corrected {
+                    remove_repeated(&mut related, &corrected.results);
+                    query = corrected.query;
+                    let shown = printable(query.as_bytes());
+                    eprintln!("no results for the query as typed; showing results for: {shown}");
+                    continue;
+                }
+            }
+            if is_about {
+                return print_facets_or_plan(args, &found.rest, found.results > 0);
+            }
+            listing.page(&mut found)?;
+            let wants_more = wants_all || listing.left().is_some_and(|left| left > 0);
+            cursor = found.rest.next_cursor.take();
+            if cursor.is_some() && wants_more && found.results > 0 {
+                continue;
+            }
+            let (shown, is_for_people) = (listing.shown(), listing.is_for_people());
+            let has_more = cursor.is_some() && !wants_all;
+            let count = found.rest.stats.document_count;
+            listing.end(&query, count, has_more)?;
+            if let Some(apart) = apart {
+                let files = self.ask(&apart, Some(1), None).await?.rest.stats.document_count;
+                if files != count {
+                    let (files, apart) = (total(files), printable(apart.as_bytes()));
+                    eprintln!(
+                        "showing exact phrase matches; {files} files contain all the words: {apart}"
+                    );
+                }
+            }
+            self.related(&related, shown > 0)?;
+            if is_for_people && args.cursor.is_none() {
+                print_other_counts(client, typed, shown == 0).await;
+            }
+            return Ok(exit_status(shown > 0, is_cut));
+        }
+    }
+
+    /// If the words of the query occur as a phrase, returns the query for the phrase and the query for the separate
+    /// words. Otherwise returns the query unchanged.
+    async fn together(&self, query: &str) -> Result<(String, Option<String>), CommandError> {
+        if let Some(Together { phrase, apart }) = engine::together(query)
+            && self.ask(&phrase, Some(1), None).await?.results > 0
+        {
+            return Ok((phrase, Some(apart)));
+        }
+        Ok((query.to_owned(), None))
+    }
+}
+
+/// Posts a search. A server of an earlier release refuses the field `mode`, so the search is repeated without it; such
+/// a server always searches exactly.
+async fn post(client: &Client, mut body: SearchParameters) -> Result<SpooledTempFile, ClientError> {
+    const PATH: [&str; 3] = ["api", "v1", "search"];
+    match client.post_for_file(&PATH, &body).await {
+        Err(ClientError::Problem(problem))
+            if body.mode.is_some() && problem.detail.contains("unknown field `mode`") =>
+        {
+            body.mode = None;
+            client.post_for_file(&PATH, &body).await
+        }
+        answer => answer,
+    }
+}
+
+/// An empty answer is an error if the search was cut short.
+fn exit_status(has_results: bool, is_cut_short: bool) -> Exit {
+    if !has_results && is_cut_short {
+        eprintln!("aeterna: nothing was found in the part that was searched");
+        return Exit::Error;
+    }
+    Exit::found(has_results)
+}
+
+/// Returns whether a shard did not answer, or the search ended early.
+fn is_cut_short(answer: &SearchAnswer) -> bool {
+    let reasons = [
+        SkipReason::ShardRestoring,
+        SkipReason::ShardUnavailable,
+        SkipReason::ShardTimeout,
+        SkipReason::MatchLimit,
+    ];
+    let is_cut = |skipped: &Skipped| reasons.iter().any(|one| one.as_str() == skipped.reason);
+    !answer.complete && (answer.skipped.is_empty() || answer.skipped.iter().any(is_cut))
+}
+
+fn parameters(
+    args: &SearchArgs,
+    query: &str,
+    page_size: Option<u64>,
+    cursor: Option<String>,
+) -> SearchParameters {
+    let about = (args.facets || args.explain) && !args.json;
+    let GrepArgs { after_context, before_context, .. } = args.grep;
+    let around = [args.context, after_context.unwrap_or(0), before_context.unwrap_or(0)];
+    let context = around.into_iter().max().filter(|context| *context > 0);
+    SearchParameters {
+        q: query.to_owned(),
+        page_size: page_size.map(|size| i64::try_from(size).unwrap_or(i64::MAX)),
+        cursor,
+        context: context.map(|context| i64::try_from(context).unwrap_or(i64::MAX)),
+        facets: args.facets.then_some(true),
+        explain: args.explain.then_some(true),
+        require_complete: args.require_complete.then_some(true),
+        chunks: (args.files_with_matches || args.count || about).then_some(false),
+        mode: None,
+    }
+}
+
+/// Prints the facets or the explanation instead of the results.
+fn print_facets_or_plan(
+    args: &SearchArgs,
+    answer: &SearchAnswer,
+    has_results: bool,
+) -> Result<Exit, CommandError> {
+    let mut out = io::stdout().lock();
+    if let (true, Some(facets)) = (args.facets, &answer.facets) {
+        print::facets(&mut out, facets)?;
+    }
+    if let (true, Some(explain)) = (args.explain, &answer.explain) {
+        print::explain(&mut out, explain)?;
+    }
+    out.flush()?;
+    Ok(exit_status(has_results, is_cut_short(answer)))
+}
+
+/// Prints alerts and skipped items to standard error, so that they do not end up in a pipe.
+fn print_notices(answer: &SearchAnswer) {
+    for (index, alert) in answer.alerts.iter().enumerate() {
+        eprintln!("note: {}", printable(alert.message.as_bytes()));
+        // A rewrite that several alerts share is printed after the last of them.
+        let later = &answer.alerts[index + 1..];
+        if let Some(rewrite) = &alert.rewrite
+            && answer.corrected.is_none()
+            && later.iter().all(|later| later.rewrite.as_ref() != Some(rewrite))
+        {
+            eprintln!("  try: {}", printable(rewrite.as_bytes()));
+        }
+    }
+    for skipped in &answer.skipped {
+        eprintln!("{}", skipped_line(skipped));
+    }
+    if !answer.complete && answer.skipped.is_empty() {
+        eprintln!("incomplete: some files that may match were not searched");
+    }
+}
+
+pub fn skipped_line(skipped: &Skipped) -> String {
+    let Skipped { message, items, .. } = skipped;
+    let shards: Option<Vec<&str>> = items.iter().map(|item| item.strip_prefix("shard ")).collect();
+    let line = match shards.as_deref() {
+        Some([]) => format!("incomplete: {message}"),
+        Some(shards) => {
+            let name = if shards.len() == 1 { "shard" } else { "shards" };
+            // Only the JSON output has the full reason.
+            let reason = message.split(": ").next().unwrap_or_default();
+            format!("not searched: {name} {} ({reason})", shards.join(", "))
+        }
+        None => format!("incomplete: {message}: {}", items.join(", ")),
+    };
+    printable(line.as_bytes())
+}
+
+/// Prints how many issues, pull requests, wiki pages and accounts match the query of a code search, if any. If no code
+/// was found, also counts the changes that added or removed the text.
+async fn print_other_counts(client: &Client, query: &str, is_empty: bool) {
+    if engine::about(query) != About::Code || engine::history_kind(query).is_some() {
+        return;
+    }
+    let history = is_empty.then_some(("diff", ("change in the history", "changes in the history")));
+    let tickets = TicketKind::ALL.map(|kind| (kind.as_str(), kind.names()));
+    for (kind, (one, several)) in history.into_iter().chain(tickets) {
+        let query = format!("type:{kind} {query}");
+        let parameters = SearchParameters {
+            q: query.clone(),
+            page_size: Some(1),
+            chunks: Some(false),
+            ..SearchParameters::default()
+        };
+        let answer = client.post_bytes(&["api", "v1", "search"], &parameters).await;
+        // Errors are ignored: the query may not apply to these types, or the server may lack them.
+        let answer = answer.ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        let Some(SearchAnswer { stats, .. }) = answer else { continue };
+        let count = stats.document_count;
+        if count.value > 0 {
+            let query = printable(query.as_bytes());
+            let kinds = if count.value == 1 { one } else { several };
+            eprintln!("also {} {kinds}: {query}", total(count));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn answer(reasons: &[&str]) -> SearchAnswer {
+        let count = json!({"value": 0, "relation": "gte"});
+        let shards = json!({"total": 2, "answered": 1, "failed": 1});
+        let skipped = reasons.iter().map(|reason| {
+            json!({"reason": reason, "message": "node-4 does not answer: why", "items": ["shard 4", "shard 5"]})
+        });
+        serde_json::from_value(json!({
+            "results": [], "complete": false, "skipped": skipped.collect::<Vec<_>>(), "alerts": [], "nextCursor": null,
+            "stats": {
+                "matchCount": count, "lineCount": count, "documentCount": count, "durationMs": 1, "shards": shards,
+            },
+        }))
+        .unwrap()
+    }
+
+    #[test]
+    fn nothing_in_a_part_of_the_index_is_an_error() {
+        for (reasons, expected) in [
+            (&["shardUnavailable"][..], Exit::Error),
+            (&["fileNotIndexed", "shardTimeout"], Exit::Error),
+            (&[], Exit::Error),
+            (&["fileNotIndexed"], Exit::Nothing),
+            (&["revisionNotIndexed"], Exit::Nothing),
+        ] {
+            assert_eq!(exit_status(false, is_cut_short(&answer(reasons))), expected, "{reasons:?}");
+            assert_eq!(exit_status(true, is_cut_short(&answer(reasons))), Exit::Success);
+        }
+    }
+
+    #[test]
+    fn shards_that_were_not_searched_are_named() {
+        let answer = answer(&["shardUnavailable"]);
+        let line = skipped_line(&answer.skipped[0]);
+        assert_eq!(line, "not searched: shards 4, 5 (node-4 does not answer)");
+    }
+}

@@ -1,0 +1,76 @@
+//! Prints related results: the answer to a question, or the best partial matches if a search has few exact matches.
+
+use std::io::{self, Write};
+
+use aeterna_node_api::search::SearchResult;
+use anstyle::Style;
+
+use super::{Search, exit_status, is_cut_short, print_facets_or_plan, print_notices};
+use crate::listing::Listing;
+use crate::terminal::{paint, use_colors};
+use crate::{CommandError, Exit};
+
+/// Maximum number of related results after the matches. It is small, so that the matches stay on the screen.
+const MAX_AFTER_MATCHES: usize = 3;
+/// Number of results for a question without `--limit` and `count:`.
+const DEFAULT_RESULTS: u64 = 10;
+
+impl Search<'_> {
+    /// Prints the answer to a question, in the same forms as matches.
+    pub(super) async fn question(&self, query: &str) -> Result<Exit, CommandError> {
+        let args = self.args;
+        let default = (!super::has_count(query)).then_some(DEFAULT_RESULTS);
+        let wants_all = super::wants_all(query, self.limit);
+        let mut listing = Listing::new(args, self.limit.or(default));
+        let (mut cursor, mut is_first, mut is_cut) = (args.cursor.clone(), true, false);
+        loop {
+            let answer = self.ask(query, listing.left(), cursor.take()).await?.rest;
+            is_cut |= is_cut_short(&answer);
+            if std::mem::take(&mut is_first) {
+                print_notices(&answer);
+            }
+            if args.facets || args.explain {
+                return print_facets_or_plan(args, &answer, !answer.related.is_empty());
+            }
+            listing.passages(&answer.related)?;
+            let wants_more = wants_all || listing.left().is_some_and(|left| left > 0);
+            cursor = answer.next_cursor.filter(|_| !answer.related.is_empty());
+            if cursor.is_some() && wants_more {
+                continue;
+            }
+            let shown = listing.shown();
+            listing.end(query, answer.stats.document_count, false)?;
+            if cursor.is_some() {
+                eprintln!("showing the best {shown} files; use --limit N for more");
+            }
+            return Ok(exit_status(shown > 0, is_cut));
+        }
+    }
+
+    /// Prints the best partial matches under a heading, if a person reads the output.
+    pub(super) fn related(
+        &self,
+        related: &[SearchResult],
+        after_matches: bool,
+    ) -> Result<(), CommandError> {
+        if related.is_empty() || !self.shows_related() {
+            return Ok(());
+        }
+        let mut out = io::stdout().lock();
+        let heading = match after_matches {
+            true => "\nmost of these words:",
+            false => "no match; most of these words:",
+        };
+        paint(&mut out, Style::new().bold(), use_colors(self.args.color), heading.as_bytes())?;
+        out.write_all(b"\n\n")?;
+        let shown = match after_matches {
+            true => related.len().min(MAX_AFTER_MATCHES),
+            false => related.len(),
+        };
+        let mut listing = Listing::new(self.args, None);
+        listing.passages(&related[..shown])?;
+        listing.finish()?;
+        eprintln!("these are not matches; `--question` shows more of them, and `--exact` none");
+        Ok(())
+    }
+}

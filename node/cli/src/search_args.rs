@@ -1,0 +1,95 @@
+//! Arguments of `aeterna search`.
+
+use clap::{Args, ValueEnum};
+
+use super::grep_args::GrepArgs;
+use crate::server_args::ServerArgs;
+
+/// Heading of the flags for questions in the help.
+pub const QUESTIONS: &str = "Questions";
+
+/// `aeterna search`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Exit status: 0 when something was found, 1 when nothing was, 2 on an error, such as nothing in a part of the index
+while another part did not answer.
+
+Examples:
+  aeterna search 'fn main lang:rust'
+  aeterna search 'sym:parse path:src/**'
+  aeterna search '/TODO\\(\\w+\\)/ -is:vendored' --limit 200
+  aeterna search 'type:diff removed:parse_config after:2024'
+  aeterna search --question 'how does the timer wheel track sleep deadlines'
+  aeterna search main -lang:rust -file:vendor
+  aeterna search --json 'repo:owner/name foo' | jq '.stats'"
+)]
+pub struct SearchArgs {
+    /// The query; several words are joined by spaces.
+    #[arg(required_unless_present_any = ["regexp", "saved"], value_name = "QUERY")]
+    pub query: Vec<String>,
+    /// Run this saved search. A query narrows it.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["regexp", "fixed_strings"])]
+    pub saved: Option<String>,
+    /// Print the HTTP API's JSON response.
+    #[arg(long)]
+    pub json: bool,
+    /// Print only the paths of matching files.
+    #[arg(short = 'l', long, conflicts_with_all = ["json", "count"])]
+    pub files_with_matches: bool,
+    /// Print only the number of matches in each file.
+    #[arg(short, long, conflicts_with = "json")]
+    pub count: bool,
+    /// Print each match as FILE:LINE:COLUMN:TEXT, as ripgrep does, for editors. Files are relative to the root of
+    /// their repository.
+    #[arg(long, conflicts_with_all = [
+        "json", "files_with_matches", "count", "facets", "explain", "context", "only_matching", "null",
+        "after_context", "before_context",
+    ])]
+    pub vimgrep: bool,
+    /// Print file counts by language, repository, author and month of the last change instead of results.
+    #[arg(long)]
+    pub facets: bool,
+    /// Print the query plan and statistics instead of results: syntax tree, trigram expression, candidates,
+    /// bytes read and the duration of each step.
+    #[arg(long, conflicts_with = "facets")]
+    pub explain: bool,
+    /// Lines of context above and below a match.
+    #[arg(short = 'C', long, value_name = "LINES", default_value_t = 0)]
+    pub context: u64,
+    /// Maximum number of results. Default: the server's page size; `count:all` in the query prints all.
+    #[arg(short = 'n', long, value_name = "RESULTS", value_parser = clap::value_parser!(u64).range(1..))]
+    pub limit: Option<u64>,
+    /// Continue after the response that had this `nextCursor`.
+    #[arg(long, value_name = "CURSOR")]
+    pub cursor: Option<String>,
+    /// Fail if the answer is incomplete.
+    #[arg(long)]
+    pub require_complete: bool,
+    /// When to use colours.
+    #[arg(long, value_name = "WHEN", default_value = "auto")]
+    pub color: ColorChoice,
+    /// Take the query as a question in plain English, and print the best files with their passages, also in a pipe.
+    #[arg(long, help_heading = QUESTIONS, conflicts_with_all = [
+        "exact", "count", "only_matching", "fixed_strings", "word_regexp", "regexp",
+    ])]
+    pub question: bool,
+    /// Print only matches. Without this, a terminal also gets the files with most of the words if few files match.
+    #[arg(long, help_heading = QUESTIONS)]
+    pub exact: bool,
+    /// Options that ripgrep has.
+    #[command(flatten)]
+    pub grep: GrepArgs,
+    /// Server.
+    #[command(flatten)]
+    pub server: ServerArgs,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum ColorChoice {
+    /// On a terminal, unless NO_COLOR is set.
+    Auto,
+    /// Always.
+    Always,
+    /// Never.
+    Never,
+}

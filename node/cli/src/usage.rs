@@ -1,0 +1,42 @@
+//! `aeterna usage`: prints how often repositories were searched and read.
+
+use aeterna_node_api::usage::{DayUsage, RepositoryUsage, Usage};
+use reqwest::Method;
+
+use super::client::Client;
+use super::repos::print_json;
+use super::terminal::{print_table, printable};
+use super::usage_args::{UsageArgs, UsageBy};
+use super::{CommandError, Exit};
+
+pub async fn run(args: &UsageArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
+    let request = client.request(Method::GET, &["api", "v1", "usage"]);
+    let mut request = request.query(&[("days", args.days)]);
+    if let Some(repository) = &args.repository {
+        request = request.query(&[("repository", repository)]);
+    }
+    let usage: Usage = client.json(request).await?;
+    if args.json {
+        print_json(&usage)?;
+        return Ok(Exit::Success);
+    }
+    let usual = if args.repository.is_some() { UsageBy::Day } else { UsageBy::Repository };
+    match args.by.unwrap_or(usual) {
+        UsageBy::Repository => {
+            let row = |RepositoryUsage { id, name, searches, reads, last_used }| {
+                let name = name.unwrap_or_else(|| format!("{id} (removed)"));
+                let name = printable(name.as_bytes());
+                [name, searches.to_string(), reads.to_string(), last_used]
+            };
+            let rows = usage.repositories.into_iter().map(row).collect();
+            print_table(["REPOSITORY", "SEARCHES", "READS", "LAST USED"], rows)?;
+        }
+        UsageBy::Day => {
+            let row =
+                |DayUsage { day, searches, reads }| [day, searches.to_string(), reads.to_string()];
+            print_table(["DAY", "SEARCHES", "READS"], usage.days.into_iter().map(row).collect())?;
+        }
+    }
+    Ok(Exit::Success)
+}

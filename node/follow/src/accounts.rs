@@ -1,0 +1,259 @@
+//! Users and organisations of a connection, indexed as documents. Only accounts with a link to a
+//! repository are read: its owner, participants in its issues, and people who may read it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use aeterna_forge::{Account, Forge, ForgeError};
+use aeterna_index::{RepositoryId, Ticket, TicketKind};
+use aeterna_node_api::connections::ConnectionFilter;
+use aeterna_node_service::cluster::local_repository_id;
+use aeterna_repo::catalog::Connection;
+use aeterna_repo::collection::{ACCOUNTS, account, collection};
+use aeterna_repo::git::{Document, DocumentText};
+use aeterna_repo::{ACCOUNT_BRANCHES, DOCUMENTS, DocumentSink, Documents, ManagerError, Wiki};
+use futures_util::{StreamExt, stream};
+use serde::{Deserialize, Serialize};
+use time::{Duration, OffsetDateTime};
+use tokio::runtime::Handle;
+use uuid::Uuid;
+
+use super::issues::{AT_ONCE, MAX_READ_TIME, digest, failure};
+use super::{Forges, caller_of};
+
+/// Prefix of the documents' addresses, followed by the id of the connection.
+pub(super) const PREFIX: &str = "accounts/";
+/// Interval at which an account is queried again, as forges do not report changes of accounts.
+const QUERY_INTERVAL: Duration = Duration::days(1);
+/// Accounts to query before progress is saved.
+const BATCH: usize = 100;
+
+/// The accounts read so far, by login name.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Cursor(BTreeMap<String, AccountRecord>);
+
+#[derive(Debug, Serialize, Deserialize)]
+struct AccountRecord {
+    /// Time of the query, in seconds since 1970.
+    at: i64,
+    /// Digest of the resulting document; `None` if the account does not exist.
+    document: Option<u64>,
+}
+
+pub(super) struct Accounts {
+    forges: Arc<Forges>,
+    connection: Connection,
+    forge: Box<dyn Forge>,
+    runtime: Handle,
+}
+
+fn wants_issues(connection: &Connection) -> bool {
+    serde_json::from_str::<ConnectionFilter>(&connection.filter).unwrap_or_default().issues
+}
+
+impl Forges {
+    /// Returns the repository that contains the connection's account documents.
+    pub(super) async fn accounts_of(
+        &self,
+        connection: &Connection,
+    ) -> Result<Option<RepositoryId>, ManagerError> {
+        let tenant = collection(&connection.tenant, ACCOUNTS);
+        let url = format!("{DOCUMENTS}{PREFIX}{}", connection.id);
+        let found = self.manager.catalog().find_url(&tenant, &url).await?;
+        Ok(found.map(|record| record.repository.id))
+    }
+
+    /// Creates, updates or removes the documents, depending on whether the connection includes
+    /// issues.
+    pub(super) async fn follow_accounts(
+        &self,
+        connection: &Connection,
+    ) -> Result<(), ManagerError> {
+        let caller = caller_of(&collection(&connection.tenant, ACCOUNTS));
+        match (self.accounts_of(connection).await?, wants_issues(connection)) {
+            // The sync makes the owning node remove the documents, because their source is gone.
+            (Some(id), false) => self.sync(id).await,
+            (None, true) => {
+                let Some(id) = local_repository_id(self.cluster.as_deref()) else { return Ok(()) };
+                let name = connection.url.split_once("://").map_or("", |(_, name)| name);
+                let (name, address) =
+                    (name.trim_end_matches('/'), format!("{PREFIX}{}", connection.id));
+                let operations = self.manager.for_caller(&caller);
+                operations.add_documents(id, (name, &address), &ACCOUNT_BRANCHES).await.map(drop)
+            }
+            (Some(_), true) | (None, false) => Ok(()),
+        }
+    }
+
+    pub(super) async fn read_accounts(&self, connection: Uuid) -> Result<(), ManagerError> {
+        let all = self.manager.catalog().connections(None).await?;
+        let Some(connection) = all.into_iter().find(|one| one.id == connection) else {
+            return Ok(());
+        };
+        match self.accounts_of(&connection).await? {
+            Some(id) => self.sync(id).await,
+            None => Ok(()),
+        }
+    }
+}
+
+impl Accounts {
+    pub(super) async fn open(
+        forges: Arc<Forges>,
+        connection: &str,
+        runtime: Handle,
+    ) -> Result<Self, ManagerError> {
+        let gone = || ManagerError::NotFound { what: connection.to_owned() };
+        let id = Uuid::parse_str(connection).map_err(|_| gone())?;
+        let all = forges.manager.catalog().connections(None).await?;
+        let found = all.into_iter().find(|one| one.id == id && wants_issues(one));
+        let connection = found.ok_or_else(gone)?;
+        let forge = forges.open_connection(&connection).await;
+        let forge = forge.map_err(|error| failure(&connection.url, error.to_string()))?;
+        Ok(Self { forges, connection, forge, runtime })
+    }
+
+    /// Reads accounts that are new or due, and removes those without a link to any repository.
+    async fn read_all(
+        &self,
+        mut cursor: Cursor,
+        into: &mut dyn DocumentSink,
+    ) -> Result<bool, ManagerError> {
+        let wanted = self.forges.manager.catalog().accounts_of(self.connection.id).await?;
+        let gone: Vec<String> =
+            cursor.0.keys().filter(|login| !wanted.contains(*login)).cloned().collect();
+        for login in gone {
+            if cursor.0.remove(&login).is_some_and(|asked| asked.document.is_some()) {
+                remove(&login, into);
+            }
+        }
+        let (started, mut has_read) = (Instant::now(), false);
+        let due: Vec<String> = wanted.into_iter().filter(|login| cursor.is_due(login)).collect();
+        for batch in due.chunks(BATCH) {
+            if into.is_stopped() {
+                return Err(ManagerError::ShuttingDown);
+            }
+            if started.elapsed() > MAX_READ_TIME {
+                return Ok(false);
+            }
+            let asked = stream::iter(batch)
+                .map(|login| async move { (login, self.forge.account(login).await) });
+            let mut asked = asked.buffered(AT_ONCE);
+            while let Some((login, found)) = asked.next().await {
+                let found = match found {
+                    Ok(found) => found,
+                    // The account was renamed. Its new name is queried separately.
+                    Err(ForgeError::Moved { .. }) => None,
+                    // The forge may have a rate limit. Index what was read so far, and continue
+                    // later.
+                    Err(_) if has_read => return Ok(false),
+                    Err(error) => return Err(failure(&self.connection.url, error.to_string())),
+                };
+                let at = OffsetDateTime::now_utc().unix_timestamp();
+                let new = found.map(|found| document(&self.connection, login, &found, at));
+                let (document, before) =
+                    (new.as_ref().map(digest), cursor.0.get(login).and_then(|one| one.document));
+                if document != before {
+                    if before.is_some() {
+                        // Users and organisations are on different branches, and the account may
+                        // have changed its kind.
+                        remove(login, into);
+                    }
+                    new.into_iter().for_each(|new| into.put(new));
+                }
+                cursor.0.insert(login.clone(), AccountRecord { at, document });
+            }
+            into.reached(cursor.text())?;
+            has_read = true;
+        }
+        into.reached(cursor.text())?;
+        Ok(true)
+    }
+}
+
+impl Documents for Accounts {
+    fn read(
+        &self,
+        cursor: Option<&str>,
+        into: &mut dyn DocumentSink,
+    ) -> Result<bool, ManagerError> {
+        self.runtime.block_on(self.read_all(Cursor::new(cursor), into))
+    }
+
+    fn branches(&self) -> &'static [&'static str] {
+        &ACCOUNT_BRANCHES
+    }
+
+    fn has_changed(&self, cursor: Option<&str>) -> Result<bool, ManagerError> {
+        let cursor = Cursor::new(cursor);
+        let catalog = self.forges.manager.catalog();
+        let wanted = self.runtime.block_on(catalog.accounts_of(self.connection.id))?;
+        let is_gone = |login: &String| !wanted.contains(login);
+        Ok(wanted.iter().any(|login| cursor.is_due(login)) || cursor.0.keys().any(is_gone))
+    }
+
+    fn wiki(&self) -> Option<Wiki> {
+        None
+    }
+}
+
+impl Cursor {
+    /// Parses a stored cursor. If it is unreadable, all accounts are read again.
+    fn new(text: Option<&str>) -> Self {
+        text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+    }
+
+    fn text(&self) -> String {
+        // Serialisation cannot fail: there are only strings and numbers.
+        serde_json::to_string(self).unwrap_or_default()
+    }
+
+    fn is_due(&self, login: &str) -> bool {
+        let asked =
+            self.0.get(login).and_then(|asked| OffsetDateTime::from_unix_timestamp(asked.at).ok());
+        asked.is_none_or(|asked| OffsetDateTime::now_utc() - asked > QUERY_INTERVAL)
+    }
+}
+
+fn remove(login: &str, into: &mut dyn DocumentSink) {
+    for branch in ACCOUNT_BRANCHES {
+        into.put(Document::gone(branch, folder(login)));
+    }
+}
+
+/// Returns a folder name that is valid for every login.
+fn folder(login: &str) -> String {
+    format!("+{}", login.replace('%', "%25").replace('/', "%2F"))
+}
+
+/// Creates the document, whose text consists of the names and the description.
+fn document(connection: &Connection, login: &str, found: &Account, at: i64) -> Document {
+    let kind = match found.is_organisation {
+        true => TicketKind::Organisation,
+        false => TicketKind::User,
+    };
+    let title = match found.name.trim() {
+        "" => found.login.clone(),
+        name if name == found.login => found.login.clone(),
+        name => format!("{name} ({})", found.login),
+    };
+    let title = title.replace(['\n', '\r'], " ");
+    let ticket = Ticket {
+        kind,
+        title: title.clone(),
+        author: found.login.clone(),
+        url: found.link.clone(),
+        shown_with: Some(account(connection.id, login)),
+        ..Ticket::default()
+    };
+    let description = found.description.replace("\r\n", "\n");
+    Document {
+        branch: kind.branch(),
+        folder: folder(login),
+        name: ticket.name(),
+        text: DocumentText::New(format!("{title}\n\n{description}\n")),
+        author: found.login.clone(),
+        changed_at: at,
+    }
+}

@@ -1,0 +1,320 @@
+//! Connects and disconnects forges: detects their kind, and installs webhooks.
+
+use std::collections::BTreeSet;
+
+use aeterna_access::Caller;
+use aeterna_forge::{Address, AddressError, Forge, Kind, ListedRepository};
+use aeterna_node_api::connections::{ConnectRequest, ConnectionFilter, Permissions};
+use aeterna_repo::ManagerError;
+use aeterna_repo::catalog::{Connection, NewConnection};
+use tokio::sync::Notify;
+use url::Url;
+use uuid::Uuid;
+
+use super::scan::ScanError;
+use super::widening::{Requester, WIDEN, Widening};
+use super::{Filter, Forges, caller_of, filter_of};
+
+/// Name that is recorded as the creator of connections from the configuration.
+const CONFIGURATION: &str = "configuration";
+
+#[derive(Debug, thiserror::Error)]
+pub enum ConnectError {
+    #[error("{detail}")]
+    Request { parameter: &'static str, detail: String },
+    /// No forge responds at the URL, or it rejects the credential.
+    #[error("{url} cannot be connected: {reason}")]
+    Forge { url: String, reason: String },
+    /// Without the forge's permissions, people could find repositories that they must not see.
+    #[error(
+        "disconnecting would lift the forge's permissions from its repositories: remove them first with \
+         `aeterna connect {0} --exclude '*'`"
+    )]
+    Shown(String),
+    #[error(
+        "you may not do this: {}, which needs the action {}; ask an administrator",
+        .0.effect(),
+        WIDEN.name()
+    )]
+    Widens(Widening),
+    #[error(transparent)]
+    Manager(#[from] ManagerError),
+}
+
+fn invalid_parameter(parameter: &'static str, detail: impl ToString) -> ConnectError {
+    ConnectError::Request { parameter, detail: detail.to_string() }
+}
+
+#[derive(Debug)]
+pub struct ConnectOutcome {
+    pub connection: Connection,
+    pub is_new: bool,
+    /// The first page of the forge's repositories.
+    pub listed: Vec<ListedRepository>,
+}
+
+struct DetectedForge {
+    address: Address,
+    forge: Box<dyn Forge>,
+    listed: Vec<ListedRepository>,
+}
+
+impl Forges {
+    /// Connects a forge for the caller's tenant, or updates an existing connection with the fields
+    /// in the request.
+    pub async fn connect(
+        &self,
+        by: Requester<'_>,
+        request: &ConnectRequest,
+    ) -> Result<ConnectOutcome, ConnectError> {
+        let caller = by.caller;
+        if let Err(glob) = Filter::new(&request.filter.of(ConnectionFilter::default())) {
+            return Err(invalid_parameter("filter", format!("{glob:?} is not a valid glob")));
+        }
+        let DetectedForge { address, forge, listed } = self.find(caller, request).await?;
+        let catalog = self.manager.catalog();
+        let known = catalog.connections(Some(&caller.tenant)).await.map_err(ManagerError::from)?;
+        let url = address.to_string();
+        // Forges ignore the case of names, but URLs of lists are case-sensitive.
+        let is_same_forge = |one: &Connection| match address.kind {
+            Kind::List => one.url == url,
+            _ => one.url.eq_ignore_ascii_case(&url),
+        };
+        let before = known.into_iter().find(is_same_forge);
+        let filter = request.filter.of(before.as_ref().map(filter_of).unwrap_or_default());
+        let by_forge = request.permissions == Some(Permissions::Forge);
+        if by_forge && !address.kind.reveals_readers() {
+            let detail = format!("{} does not report read permissions", address.kind);
+            return Err(invalid_parameter("permissions", detail));
+        }
+        let new = NewConnection {
+            tenant: caller.tenant.clone(),
+            kind: address.kind.to_string(),
+            url: before.as_ref().map_or(url, |before| before.url.clone()),
+            server_path: address.server.path().to_owned(),
+            filter: text_of(&filter),
+            by_forge,
+            created_by: caller.principal.clone(),
+        };
+        // A list reports no permissions, and no repository as public.
+        if address.kind != Kind::List {
+            let names = catalog.restricted_by_other_api(&new).await.map_err(ManagerError::from)?;
+            if !names.is_empty() {
+                self.authorize(by, Widening::Transfer, &new.url, &names).await?;
+            }
+        }
+        let mut lifts = false;
+        if request.permissions == Some(Permissions::Policies) && request.show_private {
+            let names = catalog.restricted_below(&new, before.as_ref().map(|one| one.id)).await;
+            let names = names.map_err(ManagerError::from)?;
+            lifts = !names.is_empty() || before.is_some_and(|one| one.by_forge);
+            if lifts {
+                self.authorize(by, Widening::Lift, &new.url, &names).await?;
+            }
+        }
+        let (mut connection, is_new) = catalog.connect(&new).await.map_err(ManagerError::from)?;
+        if lifts {
+            catalog.decide_by_policies(&connection).await.map_err(ManagerError::from)?;
+            connection.by_forge = false;
+        }
+        self.asked.notify_one();
+        connection.has_webhook = self.add_webhook(&connection, &*forge).await?;
+        Ok(ConnectOutcome { connection, is_new, listed })
+    }
+
+    /// Removes a connection and keeps its repositories. Fails if the forge's permissions protect
+    /// these repositories.
+    pub async fn disconnect(
+        &self,
+        by: Requester<'_>,
+        connection: &Connection,
+    ) -> Result<(), ConnectError> {
+        let catalog = self.manager.catalog();
+        if connection.by_forge {
+            // This includes repositories whose removal is pending.
+            let known = catalog.connected(connection.id).await.map_err(ManagerError::from)?;
+            if known.values().any(|one| one.repository.is_some()) {
+                return Err(ConnectError::Shown(connection.url.clone()));
+            }
+            self.authorize(by, Widening::Disconnect, &connection.url, &BTreeSet::new()).await?;
+        }
+        if let Some(url) = self.webhook_url(connection) {
+            let forge = self.open_connection(connection).await;
+            let removed = match forge {
+                Ok(forge) => forge.remove_webhook(&url).await.map_err(ScanError::from),
+                Err(error) => Err(error),
+            };
+            if let Err(error) = removed {
+                tracing::warn!(url = connection.url, %error, "the forge's webhook cannot be removed; remove it there");
+            }
+        }
+        let mut issues = catalog.all_issues_of(connection.id).await.map_err(ManagerError::from)?;
+        issues.extend(self.accounts_of(connection).await?);
+        catalog.disconnect(connection.id).await.map_err(ManagerError::from)?;
+        for id in issues {
+            // The sync makes the owning node remove the documents, because their source is gone.
+            self.sync(id).await?;
+        }
+        Ok(())
+    }
+
+    /// Connects the forges of the configuration, with retries until all are connected or the node
+    /// stops.
+    pub(super) async fn connect_configured(&self) {
+        let mut left = self.configured.clone();
+        while !left.is_empty() {
+            let mut failed = Vec::new();
+            for one in left {
+                let caller =
+                    Caller { principal: CONFIGURATION.to_owned(), ..caller_of(&one.tenant) };
+                let request = one.request();
+                let by = Requester { caller: &caller, may_widen: true };
+                let connected = match self.is_connected(&caller, &request).await {
+                    Ok(true) => continue,
+                    Ok(false) => self.connect(by, &request).await.map(drop),
+                    Err(error) => Err(error.into()),
+                };
+                if let Err(error) = connected {
+                    tracing::warn!(url = one.url, %error, "cannot connect a forge of the configuration; retrying");
+                    failed.push(one);
+                }
+            }
+            left = failed;
+            if !left.is_empty()
+                && !self.wait_unless_stopped(super::scan::RETRIES.0, &Notify::new()).await
+            {
+                return;
+            }
+        }
+    }
+
+    /// Returns whether a forge is already connected with these settings.
+    async fn is_connected(
+        &self,
+        caller: &Caller,
+        request: &ConnectRequest,
+    ) -> Result<bool, ManagerError> {
+        let known = self.manager.catalog().connections(Some(&caller.tenant)).await?;
+        let is_same_forge = |one: &Connection| {
+            let kind = one.kind.parse().unwrap_or(Kind::Gitea);
+            let address = Address::below(&one.server_path, kind, &request.url, self.allow_http)
+                .map(|address| address.to_string());
+            address.as_ref() == Ok(&one.url)
+                && request.kind.as_ref().is_none_or(|kind| *kind == one.kind)
+                && one.filter == text_of(&request.filter.of(filter_of(one)))
+                && request
+                    .permissions
+                    .is_none_or(|one_of| one.by_forge == (one_of == Permissions::Forge))
+        };
+        Ok(known.iter().any(is_same_forge))
+    }
+
+    /// Determines kind and address of the requested forge by querying it.
+    async fn find(
+        &self,
+        caller: &Caller,
+        request: &ConnectRequest,
+    ) -> Result<DetectedForge, ConnectError> {
+        let in_url = |error: AddressError| invalid_parameter("url", error);
+        let known = match &request.kind {
+            Some(kind) => {
+                Some(kind.parse::<Kind>().map_err(|error| invalid_parameter("kind", error))?)
+            }
+            None => {
+                // Any kind of forge will do here, as only the host is needed.
+                let server = self.address(Kind::Gitlab, &request.url).map_err(in_url)?.server;
+                Kind::of_host(server.host_str().unwrap_or_default())
+            }
+        };
+        let kinds = match known {
+            Some(kind) => vec![kind],
+            None => Kind::ALL.into_iter().rev().filter(|kind| kind.is_self_hosted()).collect(),
+        };
+        let mut addresses = Vec::new();
+        for kind in kinds {
+            match Address::all(kind, &request.url, self.allow_http) {
+                Ok(all) => addresses.extend(all),
+                Err(error) if known.is_some() => return Err(in_url(error)),
+                Err(_) => {}
+            }
+        }
+        // Try short paths first: most forges are at the root of their server.
+        addresses.sort_by_key(|address| address.server.path().len());
+        let mut reasons: Vec<(Kind, String)> = Vec::new();
+        for address in addresses {
+            let kind = address.kind;
+            let answered = match self.open(caller, &address).await {
+                Ok(forge) => {
+                    forge.page(None).await.map(|page| (forge, page)).map_err(ScanError::from)
+                }
+                Err(error) => Err(error),
+            };
+            match answered {
+                Ok((forge, _))
+                    if request.filter.issues == Some(true) && forge.tickets().is_none() =>
+                {
+                    let refused =
+                        "issues are read from GitHub, GitLab and Gitea alone: leave this out";
+                    return Err(invalid_parameter("issues", refused));
+                }
+                Ok((forge, page)) => {
+                    return Ok(DetectedForge { address, forge, listed: page.repositories });
+                }
+                Err(error @ ScanError::Forge(_)) if !error.is_no_response() => {
+                    // Report only the first error of each kind, which belongs to the shortest path.
+                    if !reasons.iter().any(|(of, _)| *of == kind) {
+                        let prefix =
+                            known.map_or_else(|| format!("as {kind}: "), |_| String::new());
+                        reasons.push((kind, format!("{prefix}{error}")));
+                    }
+                }
+                // This error would be the same for all kinds and paths.
+                Err(error) => {
+                    reasons = vec![(kind, error.to_string())];
+                    break;
+                }
+            }
+        }
+        let reasons: Vec<String> = reasons.into_iter().map(|(_, reason)| reason).collect();
+        Err(ConnectError::Forge { url: request.url.clone(), reason: reasons.join("; ") })
+    }
+
+    /// Installs a webhook if the forge and this server support it. Returns whether the connection
+    /// has a webhook.
+    async fn add_webhook(
+        &self,
+        connection: &Connection,
+        forge: &dyn Forge,
+    ) -> Result<bool, ManagerError> {
+        let Some(url) = self.webhook_url(connection) else { return Ok(connection.has_webhook) };
+        let secrets = self.webhook_secrets(connection.id).await?;
+        let Some(secret) = secrets.first() else { return Ok(false) };
+        match forge.add_webhook(&url, secret).await {
+            Ok(false) => Ok(connection.has_webhook),
+            Ok(true) => {
+                self.manager.catalog().set_webhook(connection.id).await?;
+                Ok(true)
+            }
+            Err(error) => {
+                tracing::warn!(url = connection.url, %error, "a webhook cannot be added");
+                Ok(connection.has_webhook)
+            }
+        }
+    }
+
+    /// Returns the webhook's URL; `None` if the server's public URL is not configured.
+    pub fn webhook_url(&self, connection: &Connection) -> Option<Url> {
+        let base = self.public_url.as_ref().filter(|_| connection.kind != Kind::List.as_str())?;
+        let path = webhook_path(&connection.kind, connection.id);
+        Url::parse(&format!("{}{path}", base.trim_end_matches('/'))).ok()
+    }
+}
+
+pub fn webhook_path(kind: &str, id: Uuid) -> String {
+    format!("/hooks/{kind}/{id}")
+}
+
+fn text_of(filter: &ConnectionFilter) -> String {
+    // Serialisation cannot fail: there are only strings and numbers.
+    serde_json::to_string(filter).unwrap_or_default()
+}

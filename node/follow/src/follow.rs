@@ -1,0 +1,226 @@
+//! Adds, updates and removes the repositories of this node's shards as listed by their forges.
+
+use std::time::Duration;
+
+use aeterna_index::RepositoryId;
+use aeterna_node_api::connections::ConnectionFilter;
+use aeterna_node_service::cluster::{Location, local_repository_id};
+use aeterna_repo::catalog::PendingRepository;
+use aeterna_repo::collection::{ISSUES, collection};
+use aeterna_repo::{DOCUMENTS, ForgeFacts, ISSUE_BRANCHES, ManagerError, NewUrl, Operations};
+
+use super::{Forges, caller_of};
+
+/// Interval at which the catalog is checked for changes.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const PAGE: u32 = 500;
+
+impl Forges {
+    pub(super) async fn follow(&self) {
+        let mut last_error = String::new();
+        loop {
+            match self.follow_all().await {
+                Ok(()) => last_error.clear(),
+                Err(error) => {
+                    let error = error.to_string();
+                    if error != last_error {
+                        tracing::warn!(%error, "cannot apply the changes of a forge; retrying");
+                        last_error = error;
+                    }
+                }
+            }
+            if !self.wait_unless_stopped(POLL_INTERVAL, &self.changed).await {
+                return;
+            }
+        }
+    }
+
+    /// Applies all pending changes. A failure does not stop the others.
+    async fn follow_all(&self) -> Result<(), ManagerError> {
+        let (catalog, mut outcome) = (self.manager.catalog(), Ok(()));
+        let mut after: Option<PendingRepository> = None;
+        loop {
+            let page = catalog.pending_connected(after.as_ref(), PAGE).await?;
+            let is_last = page.len() < PAGE as usize;
+            for pending in &page {
+                if self.stop.is_cancelled() {
+                    return outcome;
+                }
+                match self.follow_one(pending).await {
+                    Err(error) if error.is_final() => {
+                        let known = pending.repository.map(|id| (id, pending.is_own));
+                        catalog.mark_applied(pending, known, Some(&error.to_string())).await?;
+                    }
+                    Err(error) => outcome = Err(error),
+                    Ok(()) => {}
+                }
+            }
+            after = page.into_iter().last();
+            if is_last {
+                return outcome;
+            }
+        }
+    }
+
+    async fn follow_one(&self, pending: &PendingRepository) -> Result<(), ManagerError> {
+        let caller = caller_of(&pending.tenant);
+        let operations = self.manager.for_caller(&caller);
+        let followed = match (pending.repository, pending.connected.wanted) {
+            (None, false) => None,
+            // The node that owns the repository applies the change.
+            (Some(id), _) if !self.is_here(id) => return Ok(()),
+            (Some(id), false) => {
+                self.remove(&operations, pending, id).await?;
+                None
+            }
+            (Some(id), true) if !pending.is_added => {
+                Some(self.add(&operations, pending, id).await?)
+            }
+            (Some(id), true) => match self.describe(&operations, pending, id).await {
+                // Someone has removed the repository manually. It is added again only when the
+                // forge reports a change to the repository.
+                Err(ManagerError::NotFound { .. }) => None,
+                described => Some(described.map(|()| (id, pending.is_own))?),
+            },
+            (None, true) => {
+                let Some(id) = self.new_id_here(pending) else { return Ok(()) };
+                if !self.manager.catalog().reserve(pending, id).await? {
+                    // Another node adds the repository.
+                    return Ok(());
+                }
+                Some(self.add(&operations, pending, id).await?)
+            }
+        };
+        self.follow_issues(pending, followed.is_some()).await?;
+        Ok(self.manager.catalog().mark_applied(pending, followed, None).await?)
+    }
+
+    /// Adds, renames or removes the collection that holds a repository's issues.
+    async fn follow_issues(
+        &self,
+        pending: &PendingRepository,
+        exists: bool,
+    ) -> Result<(), ManagerError> {
+        let wanted: ConnectionFilter = serde_json::from_str(&pending.filter).unwrap_or_default();
+        let is_wanted = exists && wanted.issues;
+        let catalog = self.manager.catalog();
+        let caller = caller_of(&collection(&pending.tenant, ISSUES));
+        let operations = self.manager.for_caller(&caller);
+        let address = format!("{}/{}", pending.connection, pending.connected.forge_id);
+        let documents = || ForgeFacts { url: format!("{DOCUMENTS}{address}"), ..facts(pending) };
+        match pending.issues {
+            None if !is_wanted => Ok(()),
+            None => {
+                let Some(id) = local_repository_id(self.cluster.as_deref()) else { return Ok(()) };
+                // Store the id first, so that the read permissions are in place before the
+                // documents exist.
+                catalog.set_issues(pending, Some(id)).await?;
+                let called = (&*pending.connected.name, &*address);
+                let added = operations.add_documents(id, called, &ISSUE_BRANCHES).await?;
+                // Policies about issues refer to the attributes of their repository.
+                operations.describe(added, documents()).await?;
+                Ok(catalog.set_issues(pending, Some(added)).await?)
+            }
+            Some(id) if is_wanted => match operations.describe(id, documents()).await {
+                Err(ManagerError::NotFound { .. }) => Ok(catalog.set_issues(pending, None).await?),
+                described => described,
+            },
+            Some(id) => {
+                let removed = match self.is_here(id) {
+                    true => operations.remove(id).await,
+                    // This creates a removal job for the node that owns the documents.
+                    false => Ok(catalog.mark_removed(id).await?),
+                };
+                match removed {
+                    Err(ManagerError::NotFound { .. }) | Ok(()) => {}
+                    Err(error) => return Err(error),
+                }
+                Ok(catalog.set_issues(pending, None).await?)
+            }
+        }
+    }
+
+    /// Returns the id for a new repository, or `None` if another node owns its shard and will add the repository.
+    fn new_id_here(&self, pending: &PendingRepository) -> Option<RepositoryId> {
+        let (tenant, name) = (&pending.tenant, &pending.connected.name);
+        let Some(cluster) = &self.cluster else {
+            return Some(self.manager.index().new_id(tenant, name));
+        };
+        let (id, location) = cluster.served_location(tenant, name)?;
+        matches!(location, Location::Here).then_some(id)
+    }
+
+    pub(super) fn is_here(&self, id: RepositoryId) -> bool {
+        let is_here = |cluster: &aeterna_node_service::cluster::Cluster| {
+            matches!(cluster.location_of(id), Location::Here)
+        };
+        self.cluster.as_deref().is_none_or(is_here)
+    }
+
+    /// Adds a repository. Returns its id, and whether it should be removed when it disappears from the forge (false for
+    /// a manually added repository). An existing repository is fetched, in case pushes were missed.
+    async fn add(
+        &self,
+        operations: &Operations<'_>,
+        pending: &PendingRepository,
+        id: RepositoryId,
+    ) -> Result<(RepositoryId, bool), ManagerError> {
+        let (name, url) = (Some(pending.connected.name.clone()), pending.connected.url.clone());
+        let new = |name| NewUrl { url: url.clone(), name, branches: Vec::new() };
+        let added = match operations.add_as(id, new(name)).await {
+            Err(ManagerError::NameTaken { .. }) => operations.add_as(id, new(None)).await?,
+            added => added?,
+        };
+        // After a crash between adding the repository and recording its id, the repository already exists under `id`.
+        let is_new = added.created || added.repository.id == id;
+        let id = added.repository.id;
+        self.describe(operations, pending, id).await?;
+        if !is_new {
+            self.sync(id).await?;
+        }
+        Ok((id, is_new || self.manager.catalog().is_of_forge(id).await?))
+    }
+
+    /// Applies the forge's description, unless another forge restricts the repository. A new URL would take its indexed
+    /// contents out of the restriction.
+    async fn describe(
+        &self,
+        operations: &Operations<'_>,
+        pending: &PendingRepository,
+        id: RepositoryId,
+    ) -> Result<(), ManagerError> {
+        match self.manager.catalog().is_restricted_by_other_forge(id, pending.connection).await? {
+            true => operations.get(id).await.map(drop),
+            false => operations.describe(id, facts(pending)).await,
+        }
+    }
+
+    async fn remove(
+        &self,
+        operations: &Operations<'_>,
+        pending: &PendingRepository,
+        id: RepositoryId,
+    ) -> Result<(), ManagerError> {
+        let catalog = self.manager.catalog();
+        if pending.is_added && !pending.is_own || catalog.is_wanted_elsewhere(id, pending).await? {
+            return Ok(());
+        }
+        match operations.remove(id).await {
+            Err(ManagerError::NotFound { .. }) => Ok(()),
+            removed => removed,
+        }
+    }
+}
+
+fn facts(pending: &PendingRepository) -> ForgeFacts {
+    let connected = &pending.connected;
+    ForgeFacts {
+        name: connected.name.clone(),
+        url: connected.url.clone(),
+        public: connected.public,
+        fork: connected.fork,
+        archived: connected.archived,
+        topics: connected.topics.clone(),
+        description: connected.description.clone(),
+    }
+}

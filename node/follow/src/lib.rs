@@ -1,0 +1,219 @@
+//! Follows connected forges: adds, updates and removes repositories as their forges do.
+//!
+//! One node at a time lists the repositories of a forge and stores the result in the catalog
+//! (`scan`). Every node then updates the repositories of its own shards accordingly (`follow`).
+//! Each step can be repeated, so a node may stop at any time.
+
+mod accounts;
+mod connect;
+mod filter;
+mod follow;
+mod issues;
+mod missing;
+mod names;
+mod scan;
+mod texts;
+mod widening;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_access::token::Secret;
+use aeterna_access::{Caller, SignIn};
+use aeterna_forge::ResponseCache;
+use aeterna_forge::webhook::{Event, Message};
+use aeterna_index::RepositoryId;
+use aeterna_node_api::connections::ConnectionFilter;
+use aeterna_node_service::cluster::Cluster;
+use aeterna_node_service::config::{Config, ConfiguredConnection};
+use aeterna_repo::catalog::{Connection, JobKind};
+use aeterna_repo::{ManagerError, RepoManager};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
+
+pub use self::connect::{ConnectError, ConnectOutcome, webhook_path};
+pub use self::filter::Filter;
+pub use self::issues::Issues;
+pub use self::widening::{Requester, WIDEN};
+
+/// Time limit for querying a forge about one repository.
+const SCAN_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the addition of a repository waits for the poll that finds out whether it is private.
+const LISTING_TIMEOUT: Duration = Duration::from_secs(15);
+const LISTING_PAUSE: Duration = Duration::from_millis(100);
+
+pub struct Forges {
+    manager: Arc<RepoManager>,
+    cluster: Option<Arc<Cluster>>,
+    allow_http: bool,
+    public_only: bool,
+    interval: Duration,
+    /// How long a forge's permissions remain valid without an update.
+    readers_last: Duration,
+    /// URL at which forges reach this server, if configured.
+    public_url: Option<String>,
+    configured: Vec<ConfiguredConnection>,
+    /// Cached responses of forges, for conditional requests.
+    answers: ResponseCache,
+    /// Cached read permissions, with the time of the query.
+    readers: Mutex<scan::ReaderCache>,
+    /// Wakes the task that queries forges.
+    asked: Notify,
+    /// Wakes the task that updates repositories.
+    changed: Notify,
+    stop: CancellationToken,
+}
+
+impl Forges {
+    pub fn new(
+        manager: Arc<RepoManager>,
+        cluster: Option<Arc<Cluster>>,
+        config: &Config,
+        stop: CancellationToken,
+    ) -> Self {
+        Self {
+            manager,
+            cluster,
+            allow_http: config.allow_http,
+            public_only: !config.allow_private_addresses,
+            interval: Duration::from_secs(config.forge_interval_seconds),
+            readers_last: Duration::from_secs(config.forge_permissions_seconds),
+            public_url: config.public_url.0.clone(),
+            configured: config.connections.0.clone(),
+            answers: ResponseCache::default(),
+            readers: Mutex::default(),
+            asked: Notify::new(),
+            changed: Notify::new(),
+            stop,
+        }
+    }
+
+    pub async fn run(self: Arc<Self>) {
+        tokio::join!(self.connect_configured(), self.run_scans(), self.follow());
+    }
+
+    /// Returns the secrets that sign a connection's webhooks. During a rotation of keys there are
+    /// two.
+    pub async fn webhook_secrets(&self, connection: Uuid) -> Result<Vec<Secret>, ManagerError> {
+        let Some(identities) = self.manager.identities() else { return Ok(Vec::new()) };
+        Ok(identities.derived(&format!("webhook {connection}")).await?)
+    }
+
+    pub async fn handle_webhook(
+        &self,
+        connection: Uuid,
+        message: Message,
+    ) -> Result<(), ManagerError> {
+        let Message { event, repository, ticket } = message;
+        match (event, repository) {
+            (Event::Pushed, Some(repository)) => self.on_push(connection, &repository).await,
+            (Event::Changed, Some(repository)) => self.on_change(connection, &repository).await,
+            (Event::Discussed, Some(repository)) => {
+                self.on_discussion(connection, &repository, ticket).await
+            }
+            (Event::Renamed, Some(repository)) => {
+                self.on_discussion(connection, &repository, Some(issues::NAMES)).await
+            }
+            (Event::Pushed, None) => self.request_scan(connection, false).await,
+            (Event::Changed, None) | (Event::Shared, _) => {
+                self.request_scan(connection, true).await
+            }
+            (Event::Discussed | Event::Renamed, None) | (Event::Other, _) => Ok(()),
+        }
+    }
+
+    /// Fetches a repository after a push. An unknown repository may be new, and is looked up.
+    async fn on_push(&self, connection: Uuid, forge_id: &str) -> Result<(), ManagerError> {
+        match self.manager.catalog().repository_of(connection, forge_id).await? {
+            Some(id) => self.sync(id).await,
+            None => self.on_change(connection, forge_id).await,
+        }
+    }
+
+    /// Queries a forge about a changed repository. If that fails, schedules a scan of all its
+    /// repositories.
+    async fn on_change(&self, connection: Uuid, forge_id: &str) -> Result<(), ManagerError> {
+        let looked = tokio::time::timeout(SCAN_TIMEOUT, self.scan_repository(connection, forge_id));
+        let error = match looked.await {
+            Ok(Ok(())) => return Ok(()),
+            Ok(Err(error)) => error.to_string(),
+            Err(elapsed) => elapsed.to_string(),
+        };
+        tracing::info!(error, "cannot query one repository; scanning the whole forge instead");
+        self.request_scan(connection, false).await
+    }
+
+    /// Reads changed issues of a repository. The issue that the message names is always read.
+    async fn on_discussion(
+        &self,
+        connection: Uuid,
+        forge_id: &str,
+        number: Option<u64>,
+    ) -> Result<(), ManagerError> {
+        let catalog = self.manager.catalog();
+        let Some(id) = catalog.issues_of(connection, forge_id).await? else { return Ok(()) };
+        if let Some(number) = number {
+            catalog.record_issue_notification(connection, forge_id, number).await?;
+        }
+        self.sync(id).await
+    }
+
+    /// Schedules an immediate scan of a forge. With `has_new_members`, the scan also reloads the read permissions.
+    pub async fn request_scan(
+        &self,
+        connection: Uuid,
+        has_new_members: bool,
+    ) -> Result<(), ManagerError> {
+        self.manager.catalog().request_poll(connection, has_new_members).await?;
+        self.asked.notify_one();
+        Ok(())
+    }
+
+    /// Waits for the poll that a new repository is hidden until, if there is one, for at most [`LISTING_TIMEOUT`].
+    pub async fn wait_until_listed(&self, id: RepositoryId) -> Result<(), ManagerError> {
+        let (catalog, started) = (self.manager.catalog(), Instant::now());
+        let mut pause = LISTING_PAUSE;
+        while catalog.request_polls_for_unlisted().await?.contains(&id) {
+            self.asked.notify_one();
+            let left = LISTING_TIMEOUT.saturating_sub(started.elapsed());
+            if left.is_zero() || !self.wait_unless_stopped(pause.min(left), &Notify::new()).await {
+                break;
+            }
+            pause *= 2;
+        }
+        Ok(())
+    }
+
+    /// Fetches a repository as soon as possible.
+    async fn sync(&self, id: RepositoryId) -> Result<(), ManagerError> {
+        match self.is_here(id) {
+            true => match self.manager.sync(id).await {
+                // Restoring the repository fetches it anyway.
+                Err(ManagerError::Archived { .. }) => Ok(()),
+                synced => synced,
+            },
+            // The node that owns the repository finds the job in the catalog.
+            false => Ok(self.manager.catalog().request_job(id, JobKind::Sync).await?),
+        }
+    }
+
+    /// Waits for a time or until woken. Returns false if the node stops.
+    async fn wait_unless_stopped(&self, wait: Duration, woken: &Notify) -> bool {
+        tokio::select! {
+            () = self.stop.cancelled() => false,
+            () = woken.notified() => true,
+            () = tokio::time::sleep(wait) => true,
+        }
+    }
+}
+
+fn filter_of(connection: &Connection) -> ConnectionFilter {
+    serde_json::from_str(&connection.filter).unwrap_or_default()
+}
+
+/// Returns the caller for the node's background work on behalf of a tenant.
+fn caller_of(tenant: &str) -> Caller {
+    Caller { tenant: tenant.to_owned(), sign_in: SignIn::Node, ..Caller::local() }
+}

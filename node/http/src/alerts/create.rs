@@ -1,0 +1,176 @@
+//! Creates alerts: checks the request, generates the secrets and encrypts them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use aeterna_access::token::Secret;
+use aeterna_access::{Caller, Scope};
+use aeterna_node_alerts::delivery::channels::{self, ChannelSecrets, EMAIL, SLACK, TEAMS, WEBHOOK};
+use aeterna_node_alerts::evaluation::check_query;
+use aeterna_node_api::alerts::{Alert, AlertRequest, CreatedAlert};
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_api::summary::one_line;
+use aeterna_node_search::request::access::{Authorized, check_scope};
+use aeterna_node_search::request::extract::{JsonBody, Parameters};
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_repo::ManagerError;
+use aeterna_repo::catalog::alerts::{self as stored, AlertLimits, AlertRefusal, Channel};
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use time::OffsetDateTime;
+use uuid::Uuid;
+
+use super::{audit, check_may_change, check_not_held, described, feed};
+use crate::repos::NoParameters;
+
+const MAX_NAME_CHARS: usize = 100;
+
+/// Creates an alert. Only this response contains its signing secret and the URL of its feed.
+#[utoipa::path(post, path = "/api/v1/alerts", tag = "alerts", operation_id = "create_alert", request_body = AlertRequest, responses(
+    (status = 201, body = CreatedAlert),
+    (status = 400, description = "The name, the query or a destination is refused", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "An administrator paused the caller's alert with this query", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The name is taken, or a limit is reached", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn create(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    JsonBody(request): JsonBody<AlertRequest>,
+) -> Result<(StatusCode, Json<CreatedAlert>), Problem> {
+    check_may_change(&caller)?;
+    check_scope(&caller, Scope::Search)?;
+    let (name, query) = (checked_name(&request.name)?, request.query.trim());
+    check_query(&state, &caller, query).await?;
+    check_replaces_no_held(&state, &caller, query).await?;
+    let signing_secret = request.webhook_url.as_ref().map(|_| channels::new_signing_secret());
+    let signing_secret = signing_secret.transpose().map_err(no_randomness)?;
+    let feed_token = request.feed.then(Secret::random).transpose().map_err(no_randomness)?;
+    let now = OffsetDateTime::now_utc();
+    let new = stored::Alert {
+        id: Uuid::now_v7(),
+        tenant: caller.tenant.clone(),
+        owner: caller.principal.clone(),
+        credential: state.access.alert_credential(&caller),
+        name,
+        query: query.to_owned(),
+        paused: false,
+        problem: None,
+        feed_hash: feed_token.as_ref().map(feed::hash_of),
+        created_at: now,
+        since: now,
+        last_event_at: None,
+    };
+    let channels = channels_of(&state, new.id, &request, signing_secret.as_ref()).await?;
+    let alert = Alert::new(new.clone(), &channels, &caller.principal);
+    audit(&state, &caller, "add", &alert).await?;
+    let limits = AlertLimits {
+        per_owner: state.config.alerts_max_per_person,
+        per_tenant: state.config.alerts_max_per_tenant,
+    };
+    let added = state.manager.catalog().add_alert(&new, &channels, limits).await;
+    added.map_err(ManagerError::from)?.map_err(|refusal| refused(refusal, limits))?;
+    let feed_url = feed_token.map(|token| {
+        Secret::new(format!("{}/feeds/{}?token={}", state.url, new.id, token.expose()))
+    });
+    Ok((StatusCode::CREATED, Json(CreatedAlert { alert, signing_secret, feed_url })))
+}
+
+/// Refuses the query of one of the caller's held alerts, whatever the order and case of its words.
+async fn check_replaces_no_held(
+    state: &ServerState,
+    caller: &Caller,
+    query: &str,
+) -> Result<(), Problem> {
+    let words = |query: &str| -> BTreeSet<String> {
+        query.split_whitespace().map(str::to_lowercase).collect()
+    };
+    let own = state.manager.catalog().alerts(&caller.tenant, Some(&caller.principal)).await;
+    let own = own.map_err(ManagerError::from)?;
+    for alert in own {
+        if alert.paused && words(&alert.query) == words(query) {
+            let alert = described(state, caller, alert).await?;
+            check_not_held(state, caller, "add", &alert).await?;
+        }
+    }
+    Ok(())
+}
+
+fn no_randomness(error: impl std::fmt::Display) -> Problem {
+    tracing::error!(%error, "cannot generate the secret of an alert");
+    Problem::internal()
+}
+
+fn checked_name(name: &str) -> Result<String, Problem> {
+    let name = name.trim();
+    let reason = if !name.contains(char::is_alphanumeric) {
+        "needs a letter or a digit".to_owned()
+    } else if name.chars().count() > MAX_NAME_CHARS {
+        format!("has more than {MAX_NAME_CHARS} characters")
+    } else if one_line(name) != name {
+        "has a control character".to_owned()
+    } else if Uuid::parse_str(name).is_ok() {
+        "looks like an id".to_owned()
+    } else {
+        return Ok(name.to_owned());
+    };
+    Err(Problem::parameter("name", format!("the name {reason}; choose another one")))
+}
+
+async fn channels_of(
+    state: &ServerState,
+    alert: Uuid,
+    request: &AlertRequest,
+    signing_secret: Option<&Secret>,
+) -> Result<Vec<Channel>, Problem> {
+    let channel = |kind: &str, target: String| Channel {
+        id: Uuid::now_v7(),
+        alert,
+        kind: kind.to_owned(),
+        target,
+        sealed: None,
+    };
+    let invalid =
+        |field: &str, reason: String| Problem::parameter(field, format!("`{field}`: {reason}"));
+    let mut all = Vec::new();
+    if let Some(address) = &request.email {
+        let address = channels::allowed_address(&state.config, address);
+        all.push(channel(EMAIL, address.map_err(|reason| invalid("email", reason))?.to_string()));
+    }
+    for (kind, field, url, signing_secret) in [
+        (WEBHOOK, "webhookUrl", &request.webhook_url, signing_secret),
+        (SLACK, "slackUrl", &request.slack_url, None),
+        (TEAMS, "teamsUrl", &request.teams_url, None),
+    ] {
+        let Some(url) = url else { continue };
+        let allowed = channels::allowed_url(&state.config, url);
+        let url = allowed.map_err(|reason| invalid(field, reason))?.url;
+        let mut channel = channel(kind, url.origin().ascii_serialization());
+        let secrets =
+            ChannelSecrets { url: Secret::new(url), signing_secret: signing_secret.cloned() };
+        let store = state.manager.identities().ok_or_else(Problem::internal)?;
+        channel.sealed = Some(secrets.seal(store, channel.id).await.map_err(ManagerError::from)?);
+        all.push(channel);
+    }
+    Ok(all)
+}
+
+fn refused(refusal: AlertRefusal, limits: AlertLimits) -> Problem {
+    let too_many = |whose: &str, most: u64, setting: &str| {
+        let detail =
+            format!("{whose} reached the limit of {most} alerts (`{setting}`); remove one first");
+        Problem::new(StatusCode::CONFLICT, "too-many-alerts", detail)
+    };
+    match refusal {
+        AlertRefusal::NameTaken => {
+            let detail = "you already have an alert with this name; choose another one";
+            Problem::new(StatusCode::CONFLICT, "name-taken", detail)
+        }
+        AlertRefusal::OwnerLimit => too_many("you have", limits.per_owner, "alerts.max_per_person"),
+        AlertRefusal::TenantLimit => {
+            too_many("your tenant has", limits.per_tenant, "alerts.max_per_tenant")
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! The events and deliveries of an alert, and test messages.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_access::Caller;
+use aeterna_index::RepositoryId;
+use aeterna_node_alerts::delivery::{Alerts, SEND_TIMEOUT, TESTS_PER_HOUR};
+use aeterna_node_api::alerts::{AlertDeliveryList, AlertEventList};
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::extract::Parameters;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_node_service::access::PermissionsUnavailable;
+use aeterna_repo::ManagerError;
+use aeterna_repo::catalog::alerts::{DeliveryState, EventContent, NewAlertEvent};
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use serde::Deserialize;
+use utoipa::IntoParams;
+use uuid::Uuid;
+
+use super::{audit, check_may_change, check_not_held, described, not_found, own};
+use crate::repos::{NoParameters, limit_of};
+
+/// How long a test message waits for the outcomes of its deliveries.
+const TEST_TIMEOUT: Duration = SEND_TIMEOUT.saturating_add(Duration::from_secs(2));
+const TEST_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Number of an alert's newest deliveries that are scanned to find the test message.
+const TEST_DELIVERIES: u32 = 200;
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct NewestParameters {
+    /// Number of the newest entries to look at, 1 to 1000; default 100.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<i64>,
+}
+
+pub(super) fn permissions_unavailable(error: PermissionsUnavailable) -> Problem {
+    tracing::warn!(%error, "cannot show the events of an alert");
+    let detail = "permissions cannot be checked now; try again in a moment";
+    Problem::unavailable("catalog-unavailable", detail)
+}
+
+/// Drops the entries about repositories that the caller may not see now.
+pub(super) async fn visible<T>(
+    state: &ServerState,
+    caller: &Caller,
+    mut entries: Vec<T>,
+    repository_of: fn(&T) -> Option<RepositoryId>,
+) -> Result<Vec<T>, Problem> {
+    let repositories: HashSet<RepositoryId> = entries.iter().filter_map(repository_of).collect();
+    for repository in repositories {
+        if !state.access.may_see(caller, repository).await.map_err(permissions_unavailable)? {
+            entries.retain(|entry| repository_of(entry) != Some(repository));
+        }
+    }
+    Ok(entries)
+}
+
+/// Lists the newest events of an alert, without those in repositories that the caller may not see.
+#[utoipa::path(get, path = "/api/v1/alerts/{id}/events", tag = "alerts", operation_id = "list_alert_events",
+    params(("id" = String, Path, description = "Id or name of the alert"), NewestParameters), responses(
+    (status = 200, body = AlertEventList),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn events(
+    State(state): State<Arc<ServerState>>,
+    State(alerts): State<Arc<Alerts>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<NewestParameters>,
+) -> Result<Json<AlertEventList>, Problem> {
+    let alert = own(&state, &caller, &id).await?;
+    let found = state.manager.catalog().alert_events(alert.id, limit_of(parameters.limit)?).await;
+    let found = found.map_err(ManagerError::from)?;
+    let found = visible(&state, &caller, found, |event| event.repository).await?;
+    Ok(Json(AlertEventList { events: alerts.disclose(found).await? }))
+}
+
+/// Lists the newest deliveries of an alert, without those about repositories that the caller may
+/// not see.
+#[utoipa::path(get, path = "/api/v1/alerts/{id}/deliveries", tag = "alerts", operation_id = "list_alert_deliveries",
+    params(("id" = String, Path, description = "Id or name of the alert"), NewestParameters), responses(
+    (status = 200, body = AlertDeliveryList),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn deliveries(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<NewestParameters>,
+) -> Result<Json<AlertDeliveryList>, Problem> {
+    let (alert, limit) = (own(&state, &caller, &id).await?, limit_of(parameters.limit)?);
+    let found = state.manager.catalog().alert_deliveries(alert.id, limit).await;
+    let found = found.map_err(ManagerError::from)?;
+    let found = visible(&state, &caller, found, |delivery| delivery.repository).await?;
+    Ok(Json(AlertDeliveryList { deliveries: found.into_iter().map(Into::into).collect() }))
+}
+
+/// Sends a test message to each channel of an alert once, and waits for the outcomes.
+#[utoipa::path(post, path = "/api/v1/alerts/{id}/test", tag = "alerts", operation_id = "test_alert",
+    params(("id" = String, Path, description = "Id or name of the alert")), responses(
+    (status = 200, body = AlertDeliveryList),
+    (status = 403, description = "An administrator paused the alert", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 429, description = "The caller has sent too many test messages", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn test(
+    State(state): State<Arc<ServerState>>,
+    State(alerts): State<Arc<Alerts>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<AlertDeliveryList>, Problem> {
+    check_may_change(&caller)?;
+    let alert = own(&state, &caller, &id).await?;
+    let id = alert.id;
+    let alert = described(&state, &caller, alert).await?;
+    check_not_held(&state, &caller, "test", &alert).await?;
+    alerts.tests.take(&caller.tenant, &caller.principal).map_err(|wait| {
+        let detail = format!(
+            "you have tested alerts {TESTS_PER_HOUR} times within an hour; try again later"
+        );
+        Problem::new(StatusCode::TOO_MANY_REQUESTS, "rate-limit-exceeded", detail)
+            .retry_after(wait.as_secs() + 1)
+    })?;
+    audit(&state, &caller, "test", &alert).await?;
+    let catalog = state.manager.catalog();
+    let key = format!("test {}", Uuid::now_v7());
+    let new =
+        [NewAlertEvent { alert: id, repository: None, key, content: EventContent::default() }];
+    let added = catalog.add_alert_events(&new).await.map_err(ManagerError::from)?;
+    let event = added.first().copied().ok_or_else(not_found)?;
+    alerts.due.notify_one();
+    let started = Instant::now();
+    loop {
+        let found = catalog.alert_deliveries(id, TEST_DELIVERIES).await;
+        let mut found = found.map_err(ManagerError::from)?;
+        found.retain(|delivery| delivery.event == event);
+        let is_done = found.iter().all(|delivery| delivery.state != DeliveryState::Pending);
+        if is_done || started.elapsed() > TEST_TIMEOUT {
+            let deliveries = found.into_iter().map(Into::into).collect();
+            return Ok(Json(AlertDeliveryList { deliveries }));
+        }
+        tokio::time::sleep(TEST_POLL_INTERVAL).await;
+    }
+}

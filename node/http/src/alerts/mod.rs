@@ -1,0 +1,289 @@
+//! `/api/v1/alerts`. People manage their own alerts. Callers with `ManageTokens` can also list, pause and remove
+//! everyone's alerts, but not read their events. An alert that they pause is held: only they can resume or remove it.
+
+mod create;
+mod events;
+mod feed;
+
+use std::sync::Arc;
+
+use aeterna_access::audit::Object;
+use aeterna_access::policy::Resource;
+use aeterna_access::{Action, Caller, Scope};
+use aeterna_node_alerts::evaluation::check_query;
+use aeterna_node_api::alerts::{Alert, AlertList};
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_search::request::access::{Authorized, check_scope, forbidden};
+use aeterna_node_search::request::extract::Parameters;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_repo::ManagerError;
+use aeterna_repo::catalog::alerts as stored;
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use serde::Deserialize;
+use utoipa::IntoParams;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+use uuid::Uuid;
+
+use super::repos::NoParameters;
+use crate::RouteState;
+
+/// The action name in the audit log. It is not an action that policies can name.
+const AUDITED_AS: &str = "ManageAlerts";
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct AlertParameters {
+    /// List the alerts of the whole tenant, which needs the action `ManageTokens`. Default: only
+    /// the caller's.
+    all: Option<bool>,
+}
+
+pub(crate) fn routes() -> OpenApiRouter<RouteState> {
+    OpenApiRouter::new()
+        .routes(routes!(list, create::create))
+        .routes(routes!(show, remove))
+        .routes(routes!(pause))
+        .routes(routes!(resume))
+        .routes(routes!(events::test))
+        .routes(routes!(events::events))
+        .routes(routes!(events::deliveries))
+        .routes(routes!(feed::feed))
+}
+
+/// Needs the administration scope, so that a search-only token cannot make the server send code to other hosts.
+fn check_may_change(caller: &Caller) -> Result<(), Problem> {
+    check_scope(caller, Scope::Administration)
+}
+
+fn not_found() -> Problem {
+    let detail = "you have no such alert; `aeterna alert list` shows your alerts";
+    Problem::new(StatusCode::NOT_FOUND, "alert-not-found", detail)
+}
+
+/// Finds one of the caller's alerts by id or name.
+async fn own(state: &ServerState, caller: &Caller, what: &str) -> Result<stored::Alert, Problem> {
+    check_scope(caller, Scope::Search)?;
+    let all = state.manager.catalog().alerts(&caller.tenant, Some(&caller.principal)).await;
+    let id = Uuid::parse_str(what).ok();
+    let is_wanted = |alert: &stored::Alert| Some(alert.id) == id || alert.name == what;
+    all.map_err(ManagerError::from)?.into_iter().find(is_wanted).ok_or_else(not_found)
+}
+
+/// Like [`own`], but an administrator also finds the alerts of others by id.
+async fn managed(
+    state: &ServerState,
+    caller: &Caller,
+    what: &str,
+) -> Result<stored::Alert, Problem> {
+    match Uuid::parse_str(what) {
+        Ok(id) if is_administrator(state, caller) => {
+            let alert = state.manager.catalog().alert(id).await.map_err(ManagerError::from)?;
+            alert.filter(|alert| alert.tenant == caller.tenant).ok_or_else(not_found)
+        }
+        _ => own(state, caller, what).await,
+    }
+}
+
+fn is_administrator(state: &ServerState, caller: &Caller) -> bool {
+    state.access.allows(caller, Action::ManageTokens, &Resource::Tenant(&caller.tenant))
+}
+
+async fn described(
+    state: &ServerState,
+    caller: &Caller,
+    alert: stored::Alert,
+) -> Result<Alert, Problem> {
+    let catalog = state.manager.catalog();
+    let held = catalog.held_alerts(&alert.tenant).await.map_err(ManagerError::from)?;
+    let held = held.contains(&alert.id);
+    let channels = catalog.alert_channels(&alert.tenant, Some(&alert.owner)).await;
+    let channels = channels.map_err(ManagerError::from)?;
+    Ok(Alert { held, ..Alert::new(alert, &channels, &caller.principal) })
+}
+
+/// Reads an alert again after a change, since a concurrent one may have prevailed.
+async fn changed(state: &ServerState, caller: &Caller, id: Uuid) -> Result<Json<Alert>, Problem> {
+    let alert = state.manager.catalog().alert(id).await.map_err(ManagerError::from)?;
+    described(state, caller, alert.ok_or_else(not_found)?).await.map(Json)
+}
+
+/// Refuses an operation on a held alert and records the refusal, unless the caller is an administrator.
+async fn check_not_held(
+    state: &ServerState,
+    caller: &Caller,
+    operation: &str,
+    alert: &Alert,
+) -> Result<(), Problem> {
+    if !alert.held || is_administrator(state, caller) {
+        return Ok(());
+    }
+    record(state, caller, operation, alert, false).await?;
+    let detail = format!(
+        "an administrator paused your alert `{}`; ask an administrator to resume or remove it",
+        alert.name
+    );
+    Err(Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail))
+}
+
+/// Records an operation in the audit log, before it is performed.
+async fn audit(
+    state: &ServerState,
+    caller: &Caller,
+    operation: &str,
+    alert: &Alert,
+) -> Result<(), Problem> {
+    record(state, caller, operation, alert, true).await
+}
+
+async fn record(
+    state: &ServerState,
+    caller: &Caller,
+    operation: &str,
+    alert: &Alert,
+    is_allowed: bool,
+) -> Result<(), Problem> {
+    let Alert { id, name, owner, query, .. } = alert;
+    let name = format!("alert {name} of {owner} to [{}]: {query}", alert.destinations());
+    let object = Object { name, url: None, id: Some(id.clone()) };
+    let recorded = state.access.record_as(caller, AUDITED_AS, &object, operation, is_allowed).await;
+    Ok(recorded.map_err(ManagerError::from)?)
+}
+
+/// Lists alerts, by owner and name.
+#[utoipa::path(get, path = "/api/v1/alerts", tag = "alerts", operation_id = "list_alerts", params(AlertParameters), responses(
+    (status = 200, body = AlertList),
+    (status = 403, description = "The caller may not list everyone's alerts", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn list(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Parameters(parameters): Parameters<AlertParameters>,
+) -> Result<Json<AlertList>, Problem> {
+    let owner = match parameters.all {
+        Some(true) if is_administrator(&state, &caller) => None,
+        Some(true) => return Err(forbidden(Action::ManageTokens)),
+        _ => check_scope(&caller, Scope::Search).map(|()| Some(&*caller.principal))?,
+    };
+    let catalog = state.manager.catalog();
+    let alerts = catalog.alerts(&caller.tenant, owner).await.map_err(ManagerError::from)?;
+    let mut channels =
+        catalog.alert_channels(&caller.tenant, owner).await.map_err(ManagerError::from)?;
+    channels.sort_by_key(|channel| channel.alert);
+    let held = catalog.held_alerts(&caller.tenant).await.map_err(ManagerError::from)?;
+    let described = |alert: stored::Alert| {
+        let start = channels.partition_point(|channel| channel.alert < alert.id);
+        let end = channels.partition_point(|channel| channel.alert <= alert.id);
+        let held = held.contains(&alert.id);
+        Alert { held, ..Alert::new(alert, &channels[start..end], &caller.principal) }
+    };
+    Ok(Json(AlertList { alerts: alerts.into_iter().map(described).collect() }))
+}
+
+/// Shows an alert.
+#[utoipa::path(get, path = "/api/v1/alerts/{id}", tag = "alerts", operation_id = "show_alert",
+    params(("id" = String, Path, description = "Id or name of the alert")), responses(
+    (status = 200, body = Alert),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn show(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<Alert>, Problem> {
+    let alert = managed(&state, &caller, &id).await?;
+    described(&state, &caller, alert).await.map(Json)
+}
+
+/// Pauses an alert, and cancels its pending deliveries.
+#[utoipa::path(post, path = "/api/v1/alerts/{id}/pause", tag = "alerts", operation_id = "pause_alert",
+    params(("id" = String, Path, description = "Id or name of the alert")), responses(
+    (status = 200, body = Alert),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn pause(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<Alert>, Problem> {
+    check_may_change(&caller)?;
+    let alert = managed(&state, &caller, &id).await?;
+    let (id, is_own) = (alert.id, alert.owner == caller.principal);
+    let alert = described(&state, &caller, alert).await?;
+    audit(&state, &caller, "pause", &alert).await?;
+    let catalog = state.manager.catalog();
+    let paused = match is_own {
+        true => catalog.pause_alert(id, None).await,
+        false => catalog.hold_alert(id, &caller.principal).await,
+    };
+    paused.map_err(ManagerError::from)?;
+    changed(&state, &caller, id).await
+}
+
+/// Resumes an alert under the caller's current sign-in. Changes during the pause are not reported.
+///
+/// An alert that an administrator paused needs an administrator, and keeps its owner's sign-in.
+#[utoipa::path(post, path = "/api/v1/alerts/{id}/resume", tag = "alerts", operation_id = "resume_alert",
+    params(("id" = String, Path, description = "Id or name of the alert")), responses(
+    (status = 200, body = Alert),
+    (status = 400, description = "The query is no longer valid", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "An administrator paused the alert", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn resume(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<Alert>, Problem> {
+    check_may_change(&caller)?;
+    let alert = managed(&state, &caller, &id).await?;
+    let (id, is_own) = (alert.id, alert.owner == caller.principal);
+    let alert = described(&state, &caller, alert).await?;
+    check_not_held(&state, &caller, "resume", &alert).await?;
+    if is_own {
+        check_scope(&caller, Scope::Search)?;
+        check_query(&state, &caller, &alert.query).await?;
+    } else if !alert.held {
+        return Err(not_found());
+    }
+    audit(&state, &caller, "resume", &alert).await?;
+    let catalog = state.manager.catalog();
+    if alert.held {
+        catalog.release_alert(id).await.map_err(ManagerError::from)?;
+    }
+    if is_own {
+        let credential = state.access.alert_credential(&caller);
+        catalog.resume_alert(id, &credential).await.map_err(ManagerError::from)?;
+    }
+    changed(&state, &caller, id).await
+}
+
+/// Removes an alert with its events and deliveries.
+#[utoipa::path(delete, path = "/api/v1/alerts/{id}", tag = "alerts", operation_id = "remove_alert",
+    params(("id" = String, Path, description = "Id or name of the alert")), responses(
+    (status = 204, description = "The alert was removed"),
+    (status = 403, description = "An administrator paused the alert", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn remove(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<StatusCode, Problem> {
+    check_may_change(&caller)?;
+    let alert = managed(&state, &caller, &id).await?;
+    let id = alert.id;
+    let alert = described(&state, &caller, alert).await?;
+    check_not_held(&state, &caller, "remove", &alert).await?;
+    audit(&state, &caller, "remove", &alert).await?;
+    state.manager.catalog().remove_alert(id).await.map_err(ManagerError::from)?;
+    Ok(StatusCode::NO_CONTENT)
+}

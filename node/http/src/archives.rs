@@ -1,0 +1,186 @@
+//! Routes that archive, restore and pin repositories, and report their usage.
+
+use std::sync::Arc;
+
+use aeterna_access::Caller;
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_api::repos::{Repository, Transition, TransitionList};
+use aeterna_node_api::usage::{DayUsage, RepositoryUsage, Usage};
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::extract::Parameters;
+use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
+use aeterna_node_search::request::visible::may_find;
+use aeterna_node_search::restricted::finds_everything;
+use aeterna_node_search::state::ServerState;
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use super::repos::{EventParameters, NoParameters, limit_of, queued};
+
+const DEFAULT_DAYS: i64 = 30;
+/// Usage statistics are kept for this many days.
+const MAX_DAYS: i64 = 400;
+const MAX_REPOSITORIES: u32 = 1000;
+
+pub async fn shown(
+    state: &ServerState,
+    caller: &Caller,
+    repositories: Vec<aeterna_repo::Repository>,
+) -> Result<Vec<Repository>, Problem> {
+    let keepings = state.manager.for_caller(caller).archive_statuses(&repositories).await?;
+    let shown = repositories.into_iter().map(|repository| {
+        let keeping = keepings.get(&repository.id);
+        Repository::kept(repository, keeping)
+    });
+    Ok(shown.collect())
+}
+
+pub async fn shown_one(
+    state: &ServerState,
+    caller: &Caller,
+    repository: aeterna_repo::Repository,
+) -> Result<Json<Repository>, Problem> {
+    let shown = shown(state, caller, vec![repository]).await?.pop();
+    shown.map(Json).ok_or_else(Problem::internal)
+}
+
+/// Archives a repository: it moves to cold storage, and searches leave it out until it is restored.
+#[utoipa::path(post, path = "/api/v1/repos/{id}/archive", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
+    (status = 202, description = "The repository is being archived, and stays searchable until that ends", body = Repository),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The repository was never indexed", body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn archive(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<(StatusCode, Json<Repository>), Problem> {
+    state.metrics.usage(&by.caller.tenant, "repoArchive");
+    let repository = by.repository(&state, &id).await?;
+    state.manager.for_caller(&by.caller).archive(repository.id).await?;
+    queued(&state, &by.caller, repository.id).await
+}
+
+/// Restores an archived repository, or cancels its pending archival.
+#[utoipa::path(post, path = "/api/v1/repos/{id}/restore", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
+    (status = 202, description = "The repository is being restored", body = Repository),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn restore(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<(StatusCode, Json<Repository>), Problem> {
+    state.metrics.usage(&by.caller.tenant, "repoRestore");
+    let repository = by.repository(&state, &id).await?;
+    state.manager.for_caller(&by.caller).restore(repository.id).await?;
+    queued(&state, &by.caller, repository.id).await
+}
+
+/// Exempts a repository from being archived when it is unused.
+#[utoipa::path(put, path = "/api/v1/repos/{id}/pin", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
+    (status = 200, body = Repository),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn pin(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<Repository>, Problem> {
+    set_pinned(&state, &by, &id, true).await
+}
+
+/// Allows a pinned repository to be archived when it is unused.
+#[utoipa::path(delete, path = "/api/v1/repos/{id}/pin", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
+    (status = 200, body = Repository),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn unpin(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<Repository>, Problem> {
+    set_pinned(&state, &by, &id, false).await
+}
+
+async fn set_pinned(
+    state: &ServerState,
+    by: &Authorized,
+    id: &str,
+    is_pinned: bool,
+) -> Result<Json<Repository>, Problem> {
+    let repository = by.repository(state, id).await?;
+    state.manager.for_caller(&by.caller).pin(repository.id, is_pinned).await?;
+    shown_one(state, &by.caller, repository).await
+}
+
+/// Lists the state changes of a repository, newest first, with their principals and reasons.
+#[utoipa::path(get, path = "/api/v1/repos/{id}/transitions", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), EventParameters), responses(
+    (status = 200, body = TransitionList),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn transitions(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<EventParameters>,
+) -> Result<Json<TransitionList>, Problem> {
+    let limit = limit_of(parameters.limit)?;
+    let repository = by.repository(&state, &id).await?;
+    let all = state.manager.for_caller(&by.caller).transitions(repository.id, limit).await?;
+    Ok(Json(TransitionList { transitions: all.into_iter().map(Transition::from).collect() }))
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct UsageParameters {
+    /// Number of days, today included, 1 to 400; default 30.
+    #[param(minimum = 1, maximum = 400)]
+    days: Option<i64>,
+    /// Restricts the report to the repository with this id, name or URL.
+    repository: Option<String>,
+}
+
+/// Shows how often the repositories that the caller may find were searched and read.
+#[utoipa::path(get, path = "/api/v1/usage", tag = "repositories", params(UsageParameters), responses(
+    (status = 200, body = Usage),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn usage(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Parameters(parameters): Parameters<UsageParameters>,
+) -> Result<Json<Usage>, Problem> {
+    let days = parameters.days.unwrap_or(DEFAULT_DAYS);
+    let days = u32::try_from(days).ok().filter(|_| (1..=MAX_DAYS).contains(&days));
+    let days = days.ok_or_else(|| {
+        Problem::parameter("days", format!("`days` must be from 1 to {MAX_DAYS}"))
+    })?;
+    state.access.refresh_readers().await?;
+    let known = may_find(&state, &caller);
+    let known = if finds_everything(&state, &caller) { None } else { Some(&known as _) };
+    let repositories = state.manager.for_caller(&caller);
+    let (by_day, used) = repositories
+        .usage(parameters.repository.as_deref(), (days, MAX_REPOSITORIES), known)
+        .await?;
+    Ok(Json(Usage {
+        days: by_day.into_iter().map(DayUsage::from).collect(),
+        repositories: used.into_iter().map(RepositoryUsage::from).collect(),
+    }))
+}

@@ -1,0 +1,247 @@
+//! `/api/v1/cluster`: cluster status, shard moves, node draining and Raft recovery.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_node_api::cluster::{
+    ClusterStatus, NodeList, Rebalance, RecoverPlan, RecoverRequest, Shard, ShardList,
+};
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_search::request::extract::{JsonBody, Parameters};
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_node_service::cluster::Cluster;
+use aeterna_node_service::cluster::recover::RecoverRefusal;
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::repos::NoParameters;
+
+/// Time for sending the response before the node stops.
+const RESPONSE_GRACE: Duration = Duration::from_millis(500);
+
+/// Options of a rebalancing.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct RebalanceRequest {
+    /// Only report the planned moves.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+/// The target of a shard move.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct MoveRequest {
+    /// Name of the node.
+    pub to: String,
+}
+
+/// The node to pin a shard to.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct PinRequest {
+    /// Name of the node; null removes the pin.
+    pub to: Option<String>,
+}
+
+/// An empty object.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NoMembers {}
+
+fn cluster_of(state: &ServerState) -> Result<&Arc<Cluster>, Problem> {
+    state.cluster.as_ref().ok_or_else(|| {
+        Problem::new(
+            StatusCode::NOT_FOUND,
+            "no-cluster",
+            "this server is not in a cluster; start it with `cluster.join` to join one",
+        )
+    })
+}
+
+/// Shows the cluster status as this node sees it, without waiting for other nodes.
+#[utoipa::path(get, path = "/api/v1/cluster", tag = "cluster", responses(
+    (status = 200, body = ClusterStatus),
+    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn status(
+    State(state): State<Arc<ServerState>>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<ClusterStatus>, Problem> {
+    let policy_version = state.access.policy_version();
+    Ok(Json(ClusterStatus { policy_version, ..cluster_of(&state)?.status() }))
+}
+
+/// Lists the nodes.
+#[utoipa::path(get, path = "/api/v1/cluster/nodes", tag = "cluster", responses(
+    (status = 200, body = NodeList),
+    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn nodes(
+    State(state): State<Arc<ServerState>>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<NodeList>, Problem> {
+    Ok(Json(NodeList { nodes: cluster_of(&state)?.nodes() }))
+}
+
+/// Lists the shards with their owners and states.
+#[utoipa::path(get, path = "/api/v1/cluster/shards", tag = "cluster", responses(
+    (status = 200, body = ShardList),
+    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn shards(
+    State(state): State<Arc<ServerState>>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<ShardList>, Problem> {
+    Ok(Json(cluster_of(&state)?.shards()))
+}
+
+/// Shows a shard.
+#[utoipa::path(get, path = "/api/v1/cluster/shards/{shard}", tag = "cluster",
+    params(("shard" = u32, Path, description = "Number of the shard")), responses(
+    (status = 200, body = Shard),
+    (status = 404, description = "There is no such shard, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn shard(
+    State(state): State<Arc<ServerState>>,
+    Path(shard): Path<u32>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<Shard>, Problem> {
+    Ok(Json(cluster_of(&state)?.shard(shard)?))
+}
+
+/// Moves a shard to another node: copies it, then changes its owner. Naming the current owner
+/// cancels a move in progress.
+#[utoipa::path(post, path = "/api/v1/cluster/shards/{shard}/move", tag = "cluster",
+    params(("shard" = u32, Path, description = "Number of the shard")), request_body = MoveRequest, responses(
+    (status = 202, description = "The shard is being moved, or stays with its owner", body = Shard),
+    (status = 404, description = "There is no such shard, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The shard cannot be moved to that node", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn move_shard(
+    State(state): State<Arc<ServerState>>,
+    Path(shard): Path<u32>,
+    JsonBody(request): JsonBody<MoveRequest>,
+) -> Result<(StatusCode, Json<Shard>), Problem> {
+    let moved = cluster_of(&state)?.move_shard(shard, &request.to).await?;
+    Ok((StatusCode::ACCEPTED, Json(moved)))
+}
+
+/// Pins a shard to a node regardless of its size, or removes the pin.
+#[utoipa::path(post, path = "/api/v1/cluster/shards/{shard}/pin", tag = "cluster",
+    params(("shard" = u32, Path, description = "Number of the shard")), request_body = PinRequest, responses(
+    (status = 200, body = Shard),
+    (status = 404, description = "There is no such shard, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The shard cannot be pinned to that node", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn pin_shard(
+    State(state): State<Arc<ServerState>>,
+    Path(shard): Path<u32>,
+    JsonBody(request): JsonBody<PinRequest>,
+) -> Result<Json<Shard>, Problem> {
+    Ok(Json(cluster_of(&state)?.pin_shard(shard, request.to.as_deref()).await?))
+}
+
+/// Moves shards from overloaded to underloaded nodes, transferring as few bytes as possible.
+#[utoipa::path(post, path = "/api/v1/cluster/rebalance", tag = "cluster", request_body = RebalanceRequest, responses(
+    (status = 200, body = Rebalance),
+    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "Shards are still being restored", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn rebalance(
+    State(state): State<Arc<ServerState>>,
+    JsonBody(request): JsonBody<RebalanceRequest>,
+) -> Result<Json<Rebalance>, Problem> {
+    Ok(Json(cluster_of(&state)?.rebalance(request.dry_run).await?))
+}
+
+/// Drains a node: moves its shards to the other nodes.
+#[utoipa::path(post, path = "/api/v1/cluster/nodes/{name}/drain", tag = "cluster",
+    params(("name" = String, Path, description = "Name of the node")), request_body = NoMembers, responses(
+    (status = 202, description = "The node is draining", body = NodeList),
+    (status = 404, description = "There is no such node, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "No other node can take over the shards", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn drain(
+    State(state): State<Arc<ServerState>>,
+    Path(name): Path<String>,
+    JsonBody(NoMembers {}): JsonBody<NoMembers>,
+) -> Result<(StatusCode, Json<NodeList>), Problem> {
+    let cluster = cluster_of(&state)?;
+    cluster.drain_node(&name).await?;
+    Ok((StatusCode::ACCEPTED, Json(NodeList { nodes: cluster.nodes() })))
+}
+
+/// Ends the draining of a node, so that it gets shards again.
+#[utoipa::path(delete, path = "/api/v1/cluster/nodes/{name}/drain", tag = "cluster",
+    params(("name" = String, Path, description = "Name of the node")), responses(
+    (status = 200, description = "The node gets shards again", body = NodeList),
+    (status = 404, description = "There is no such node, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn undrain(
+    State(state): State<Arc<ServerState>>,
+    Path(name): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<NodeList>, Problem> {
+    let cluster = cluster_of(&state)?;
+    cluster.undrain_node(&name).await?;
+    Ok(Json(NodeList { nodes: cluster.nodes() }))
+}
+
+/// Recovers the Raft group after most voters were lost permanently. This node restarts, and is the
+/// only voter until others join.
+#[utoipa::path(post, path = "/api/v1/cluster/recover", tag = "cluster", request_body = RecoverRequest, responses(
+    (status = 202, description = "The node restarts, and recovers the group before it joins", body = RecoverPlan),
+    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The group has or can regain a quorum, or the named voters are not the lost ones", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn recover(
+    State(state): State<Arc<ServerState>>,
+    JsonBody(request): JsonBody<RecoverRequest>,
+) -> Result<(StatusCode, Json<RecoverPlan>), Problem> {
+    let cluster = cluster_of(&state)?;
+    let refused =
+        |error: RecoverRefusal| Problem::new(StatusCode::CONFLICT, error.code(), error.to_string());
+    let stays = cluster.check_lost(&request.lost).await.map_err(refused)?;
+    let plan = RecoverPlan { node: cluster.name().to_string(), stays, dry_run: request.dry_run };
+    if !request.dry_run {
+        cluster.recover_at_next_start(&request.lost).map_err(refused)?;
+        tracing::warn!(lost = ?request.lost, "this node restarts to recover the Raft group");
+        let stop = state.stop.clone();
+        tokio::spawn(async move {
+            tokio::time::sleep(RESPONSE_GRACE).await;
+            stop.fail(
+                "the Raft group is recovered at the next start, as asked by an operator".to_owned(),
+            );
+            // Without a leader, the node cannot hand over its shards.
+            stop.forced.cancel();
+        });
+    }
+    Ok((StatusCode::ACCEPTED, Json(plan)))
+}
+
+/// Removes a node that owns no shards.
+#[utoipa::path(delete, path = "/api/v1/cluster/nodes/{name}", tag = "cluster", operation_id = "remove_node",
+    params(("name" = String, Path, description = "Name of the node")), responses(
+    (status = 204, description = "The node was removed"),
+    (status = 404, description = "There is no such node, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The node owns shards, or is alive", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn remove(
+    State(state): State<Arc<ServerState>>,
+    Path(name): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<StatusCode, Problem> {
+    cluster_of(&state)?.remove_node(&name).await?;
+    Ok(StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,129 @@
+//! `/api/v1/repos/{id}/commit`, `/commits` and `/diff`.
+
+use std::sync::Arc;
+
+use aeterna_node_api::commits::{CommitDetails, CommitList, Diff, DiffDetail};
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::blocking;
+use aeterna_node_search::request::extract::Parameters;
+use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
+use aeterna_node_search::state::ServerState;
+use aeterna_repo::manager::Comparison;
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use super::history::{HistorySlots, limit_of};
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct CommitParameters {
+    /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
+    rev: Option<String>,
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct CommitsParameters {
+    /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
+    rev: Option<String>,
+    /// Revision whose commits are left out.
+    base: Option<String>,
+    /// `nextOffset` of the page before. Give commit ids as revisions, since branches move.
+    offset: Option<u32>,
+    /// Maximum number of commits, 50 by default.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<u32>,
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct DiffParameters {
+    /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
+    rev: Option<String>,
+    /// Revision to compare with; the first parent when missing.
+    base: Option<String>,
+    /// Level of detail for each file; `hunks` by default.
+    #[param(inline)]
+    detail: Option<DiffDetail>,
+    /// `nextOffset` of the page before. Give commit ids as revisions, since branches move.
+    offset: Option<u32>,
+    /// Maximum number of files, 50 by default. A page of large files has fewer.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<u32>,
+}
+
+/// Shows a commit.
+#[utoipa::path(get, path = "/api/v1/repos/{id}/commit", tag = "repositories", operation_id = "show_commit",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), CommitParameters), responses(
+    (status = 200, body = CommitDetails),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn commit(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<CommitParameters>,
+) -> Result<Json<CommitDetails>, Problem> {
+    let repository = by.repository(&state, &id).await?;
+    let repositories = state.manager.for_caller(&by.caller);
+    Ok(Json(repositories.commit(repository.id, parameters.rev.as_deref()).await?.into()))
+}
+
+/// Lists the commits of a revision, or those that a base lacks, newest first.
+#[utoipa::path(get, path = "/api/v1/repos/{id}/commits", tag = "repositories", operation_id = "list_commits",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), CommitsParameters), responses(
+    (status = 200, body = CommitList),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 422, description = "Too many commits would have to be read", body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn commits(
+    State(state): State<Arc<ServerState>>,
+    State(histories): State<HistorySlots>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<CommitsParameters>,
+) -> Result<Json<CommitList>, Problem> {
+    let repository = by.repository(&state, &id).await?;
+    let CommitsParameters { rev, base, offset, limit } = parameters;
+    let offset = offset.unwrap_or_default() as usize;
+    let wanted = Comparison { revision: rev, base, offset, limit: limit_of(limit)? };
+    let _permit = histories.take()?;
+    let log = state.manager.for_caller(&by.caller).commit_log(repository.id, wanted).await?;
+    Ok(Json(CommitList::new(log, offset)))
+}
+
+/// Lists the files that differ between two revisions, with their changed lines.
+#[utoipa::path(get, path = "/api/v1/repos/{id}/diff", tag = "repositories", operation_id = "diff_revisions",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), DiffParameters), responses(
+    (status = 200, body = Diff),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn diff(
+    State(state): State<Arc<ServerState>>,
+    State(histories): State<HistorySlots>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<DiffParameters>,
+) -> Result<Response, Problem> {
+    let repository = by.repository(&state, &id).await?;
+    let DiffParameters { rev, base, detail, offset, limit } = parameters;
+    let (detail, offset) = (detail.unwrap_or_default(), offset.unwrap_or_default() as usize);
+    let wanted = Comparison { revision: rev, base, offset, limit: limit_of(limit)? };
+    let _permit = histories.take()?;
+    let repositories = state.manager.for_caller(&by.caller);
+    let diff = repositories.diff(repository.id, wanted, detail != DiffDetail::Names).await?;
+    blocking::run(move || Json(Diff::new(diff, offset, detail)).into_response()).await
+}

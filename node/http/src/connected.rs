@@ -1,0 +1,136 @@
+//! Reports the status of a forge connection's repositories.
+
+use aeterna_access::policy::RepositoryAttributes;
+use aeterna_access::{Action, Caller};
+use aeterna_forge::{ListedRepository, Visibility};
+use aeterna_node_api::connections::RepositoryError;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::restricted::finds_everything;
+use aeterna_node_search::state::ServerState;
+use aeterna_repo::ManagerError;
+use aeterna_repo::catalog::{ConnectedCounts, ConnectedStatus, Connection, Restrictions};
+use uuid::Uuid;
+
+const MAX_ERRORS: u32 = 100;
+
+/// The repositories of a connection that one caller may find.
+pub struct Connected(Source);
+
+enum Source {
+    /// The caller may find all repositories of the connection.
+    Whole(ConnectedCounts),
+    Found(Vec<ConnectedStatus>),
+}
+
+impl Connected {
+    pub async fn read(
+        state: &ServerState,
+        caller: &Caller,
+        connection: &Connection,
+    ) -> Result<Self, Problem> {
+        let catalog = state.manager.catalog();
+        if finds_everything(state, caller) {
+            let counts = catalog.count_connected(connection.id).await;
+            return Ok(Self(Source::Whole(counts.map_err(ManagerError::from)?)));
+        }
+        let mut all =
+            catalog.connected_statuses(connection.id).await.map_err(ManagerError::from)?;
+        state.access.refresh_readers().await?;
+        let restrictions = catalog.restrictions(&connection.tenant).await;
+        let restrictions = restrictions.map_err(ManagerError::from)?;
+        all.retain(|one| finds(state, caller, connection, (one, &restrictions)));
+        Ok(Self(Source::Found(all)))
+    }
+
+    pub fn counts(&self) -> ConnectedCounts {
+        let all = match &self.0 {
+            Source::Whole(counts) => return counts.clone(),
+            Source::Found(all) => all,
+        };
+        let count = |is_one: fn(&ConnectedStatus) -> bool| {
+            all.iter().filter(|one| is_one(one)).count() as u64
+        };
+        ConnectedCounts {
+            wanted: count(|_| true),
+            added: count(|one| one.is_added),
+            failed: count(|one| one.failure.is_some()),
+            broken: count(|one| one.is_broken),
+            incomplete: count(|one| one.problem.is_some()),
+            private: count(|one| !one.public),
+            issues_error: all.iter().find_map(|one| one.issues_error.clone()),
+        }
+    }
+
+    /// Returns the first repositories that cannot be added, or whose data from the forge is
+    /// incomplete.
+    pub async fn errors(
+        &self,
+        state: &ServerState,
+        connection: &Connection,
+    ) -> Result<Vec<RepositoryError>, Problem> {
+        let named = match &self.0 {
+            Source::Whole(_) => {
+                let all = state.manager.catalog().problems(connection.id, MAX_ERRORS).await;
+                all.map_err(ManagerError::from)?
+            }
+            Source::Found(all) => {
+                let reason =
+                    |one: &ConnectedStatus| one.failure.clone().or_else(|| one.problem.clone());
+                let named =
+                    all.iter().filter_map(|one| Some((one.forge_name.clone(), reason(one)?)));
+                named.take(MAX_ERRORS as usize).collect()
+            }
+        };
+        Ok(named.into_iter().map(|(name, error)| RepositoryError { name, error }).collect())
+    }
+}
+
+/// Returns whether a caller may find a repository of a connection, or could if it were added.
+fn finds(
+    state: &ServerState,
+    caller: &Caller,
+    connection: &Connection,
+    (one, restrictions): (&ConnectedStatus, &Restrictions),
+) -> bool {
+    let attributes = RepositoryAttributes {
+        id: one.repository.map_or(Uuid::nil(), |id| id.0),
+        tenant: &connection.tenant,
+        name: &one.name,
+        public: one.public,
+        fork: one.fork,
+        archived: one.archived,
+        topics: &one.topics,
+        description: &one.description,
+        default_branch: &one.default_branch,
+    };
+    if one.repository.is_some() {
+        let resource = aeterna_access::policy::Resource::Repository(attributes);
+        return state.access.allows(caller, Action::SearchRepository, &resource);
+    }
+    let is_shown = match &one.readers {
+        Some(_) if connection.has_outdated_readers => false,
+        Some(names) => names.contains(&caller.principal.to_lowercase()),
+        None => !restrictions.covers_url(&one.url, &one.forge_name, &one.forge_id),
+    };
+    is_shown && state.access.would_find(caller, attributes)
+}
+
+/// Returns whether the policies would let a caller find one of the forge's private repositories, ignoring the forge's
+/// permissions.
+pub fn finds_private(state: &ServerState, caller: &Caller, listed: &[ListedRepository]) -> bool {
+    let mut private = listed.iter().filter(|one| one.shown_to != Visibility::Everyone);
+    private.any(|one| {
+        let attributes = RepositoryAttributes {
+            id: Uuid::nil(),
+            tenant: &caller.tenant,
+            name: &one.name,
+            public: false,
+            fork: one.fork,
+            archived: one.archived,
+            topics: &one.topics,
+            description: &one.description,
+            default_branch: "",
+        };
+        state.access.would_find(caller, attributes)
+    })
+}

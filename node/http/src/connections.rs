@@ -1,0 +1,181 @@
+//! `/api/v1/connections`: connects, rescans and disconnects forges.
+
+use std::sync::Arc;
+
+use aeterna_access::Caller;
+use aeterna_access::policy::Resource;
+use aeterna_forge::Kind;
+use aeterna_node_api::connections::{ConnectRequest, Connection, ConnectionList, Webhook};
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_follow::{ConnectError, ConnectOutcome, Forges, Requester, WIDEN, webhook_path};
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::extract::{JsonBody, Parameters};
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_repo::{ManagerError, catalog};
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use uuid::Uuid;
+
+use super::connected::{Connected, finds_private};
+use super::repos::NoParameters;
+
+fn requester<'a>(state: &ServerState, caller: &'a Caller) -> Requester<'a> {
+    Requester { caller, may_widen: state.access.allows(caller, WIDEN, &Resource::Cluster) }
+}
+
+async fn shown(
+    state: &ServerState,
+    caller: &Caller,
+    found: catalog::Connection,
+) -> Result<Connection, Problem> {
+    let counts = Connected::read(state, caller, &found).await?.counts();
+    Ok(Connection::new(found, counts))
+}
+
+/// Finds a connection of the caller's tenant by id or URL.
+async fn find(
+    state: &ServerState,
+    caller: &Caller,
+    which: &str,
+) -> Result<catalog::Connection, Problem> {
+    let all = state.manager.catalog().connections(Some(&caller.tenant)).await;
+    let all = all.map_err(ManagerError::from)?;
+    let id = Uuid::parse_str(which).ok();
+    all.into_iter().find(|one| Some(one.id) == id).ok_or_else(|| {
+        let detail =
+            "there is no connection with this id; `aeterna connect list` shows all connections";
+        Problem::new(StatusCode::NOT_FOUND, "connection-not-found", detail)
+    })
+}
+
+/// Lists the connections to forges. Counts include only repositories that the caller may find.
+#[utoipa::path(get, path = "/api/v1/connections", tag = "repositories", operation_id = "list_connections", responses(
+    (status = 200, body = ConnectionList),
+    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn list(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<ConnectionList>, Problem> {
+    let found = state.manager.catalog().connections(Some(&caller.tenant)).await;
+    let mut connections = Vec::new();
+    for connection in found.map_err(ManagerError::from)? {
+        connections.push(shown(&state, &caller, connection).await?);
+    }
+    Ok(Json(ConnectionList { connections }))
+}
+
+/// Connects a forge: adds its repositories that pass the filter and keeps them up to date. For a
+/// connected forge, changes the given fields. Lifting a forge's permissions also needs the action `ChangePolicies`.
+#[utoipa::path(post, path = "/api/v1/connections", tag = "repositories", operation_id = "connect", request_body = ConnectRequest, responses(
+    (status = 201, body = Connection),
+    (status = 200, description = "The existing connection was changed", body = Connection),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 422, description = "The forge does not answer, or cannot be read with the credential", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn add(
+    State(state): State<Arc<ServerState>>,
+    State(forges): State<Arc<Forges>>,
+    Authorized { caller, .. }: Authorized,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    JsonBody(body): JsonBody<ConnectRequest>,
+) -> Result<(StatusCode, Json<Connection>), Problem> {
+    let ConnectOutcome { connection, is_new, listed } =
+        forges.connect(requester(&state, &caller), &body).await.map_err(problem_of)?;
+    state.access.refresh_readers().await?;
+    let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
+    let counts = Connected::read(&state, &caller, &connection).await?.counts();
+    let has_private = counts.private > 0 || finds_private(&state, &caller, &listed);
+    let is_open = state.access.is_on() && has_private && !connection.by_forge;
+    let notice = (is_open && body.permissions.is_none()).then(|| notice(&connection.kind));
+    Ok((status, Json(Connection { notice, ..Connection::new(connection, counts) })))
+}
+
+/// Returns the warning that the forge's private repositories are visible to everyone whom the policies allow.
+fn notice(kind: &str) -> String {
+    let way = match kind.parse::<Kind>().is_ok_and(Kind::tells_readers) {
+        true => "`--permissions forge` shows them only to people who may read them on the forge",
+        false => "policies can restrict that",
+    };
+    format!("everyone whom the policies allow finds its private repositories; {way}")
+}
+
+fn problem_of(error: ConnectError) -> Problem {
+    let detail = error.to_string();
+    match error {
+        ConnectError::Request { parameter, .. } => Problem::parameter(parameter, detail),
+        ConnectError::Forge { .. } => {
+            Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "forge-not-connected", detail)
+        }
+        ConnectError::Shown(_) => Problem::new(StatusCode::CONFLICT, "forge-decides", detail),
+        ConnectError::Widens(_) => Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail),
+        ConnectError::Manager(error) => error.into(),
+    }
+}
+
+/// Shows a connection.
+#[utoipa::path(get, path = "/api/v1/connections/{id}", tag = "repositories", operation_id = "show_connection",
+    params(("id" = String, Path, description = "Id of the connection")), responses(
+    (status = 200, body = Connection),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn show(
+    State(state): State<Arc<ServerState>>,
+    State(forges): State<Arc<Forges>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<Connection>, Problem> {
+    let found = find(&state, &caller, &id).await?;
+    let secrets = forges.webhook_secrets(found.id).await?;
+    let path = webhook_path(&found.kind, found.id);
+    let secret = secrets.into_iter().next().filter(|_| found.kind != Kind::List.as_str());
+    let webhook = secret.map(|secret| Webhook { path, secret });
+    let connected = Connected::read(&state, &caller, &found).await?;
+    let errors = connected.errors(&state, &found).await?;
+    Ok(Json(Connection { webhook, errors, ..Connection::new(found, connected.counts()) }))
+}
+
+/// Lists the forge's repositories again immediately.
+#[utoipa::path(post, path = "/api/v1/connections/{id}/sync", tag = "repositories", operation_id = "sync_connection",
+    params(("id" = String, Path, description = "Id of the connection")), responses(
+    (status = 202, description = "The forge's repositories will be listed shortly"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn sync(
+    State(state): State<Arc<ServerState>>,
+    State(forges): State<Arc<Forges>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<StatusCode, Problem> {
+    let found = find(&state, &caller, &id).await?;
+    let asked = forges.request_scan(found.id, true).await;
+    asked?;
+    Ok(StatusCode::ACCEPTED)
+}
+
+/// Removes a connection. Its repositories stay, and no longer follow the forge. A connection with the
+/// forge's permissions also needs the action `ChangePolicies`.
+#[utoipa::path(delete, path = "/api/v1/connections/{id}", tag = "repositories", operation_id = "disconnect",
+    params(("id" = String, Path, description = "Id of the connection")), responses(
+    (status = 204, description = "The connection was removed"),
+    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The connection provides the permissions of repositories that are still on this server", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn remove(
+    State(state): State<Arc<ServerState>>,
+    State(forges): State<Arc<Forges>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<StatusCode, Problem> {
+    let found = find(&state, &caller, &id).await?;
+    forges.disconnect(requester(&state, &caller), &found).await.map_err(problem_of)?;
+    Ok(StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,111 @@
+//! `/api/v1/repos/{id}/file` and `/tree`.
+
+use std::sync::Arc;
+
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_api::repos::{File, Tree, TreeEntry};
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::extract::Parameters;
+use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
+use aeterna_node_search::state::ServerState;
+use aeterna_repo::TreeKind;
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::response::Response;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use super::file_json;
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct PathParameters {
+    /// Path from the repository's root.
+    path: Option<String>,
+    /// The path's bytes in base64, in place of `path`: for paths that are not UTF-8.
+    path_base64: Option<String>,
+    /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
+    rev: Option<String>,
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct TreeParameters {
+    /// Path from the repository's root; the root itself when missing.
+    path: Option<String>,
+    /// The path's bytes in base64, in place of `path`: for paths that are not UTF-8.
+    path_base64: Option<String>,
+    /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
+    rev: Option<String>,
+}
+
+impl PathParameters {
+    pub fn file(self) -> Result<(Vec<u8>, Option<String>), Problem> {
+        let path = path_of(self.path, self.path_base64)?
+            .ok_or_else(|| Problem::parameter("path", "`path` is missing: say which file"))?;
+        Ok((path, self.rev))
+    }
+}
+
+pub fn path_of(text: Option<String>, base64: Option<String>) -> Result<Option<Vec<u8>>, Problem> {
+    match (text, base64) {
+        (Some(_), Some(_)) => {
+            Err(Problem::parameter("pathBase64", "give `path` or `pathBase64`, not both"))
+        }
+        (Some(text), None) => Ok(Some(text.into_bytes())),
+        (None, Some(encoded)) => STANDARD
+            .decode(encoded)
+            .map(Some)
+            .map_err(|_| Problem::parameter("pathBase64", "`pathBase64` is not valid base64")),
+        (None, None) => Ok(None),
+    }
+}
+
+/// Reads a file of a revision.
+#[utoipa::path(get, path = "/api/v1/repos/{id}/file", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), PathParameters), responses(
+    (status = 200, body = File),
+    (status = 400, description = "The path is outside of the repository, or is not a file", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 422, description = "The file is too large", body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn file(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<PathParameters>,
+) -> Result<Response, Problem> {
+    let repository = by.repository(&state, &id).await?;
+    let (path, revision) = parameters.file()?;
+    let repositories = state.manager.for_caller(&by.caller);
+    let file = repositories.file(repository.id, revision.as_deref(), &path).await?;
+    file_json::response(file).await
+}
+
+/// Lists a folder of a revision.
+#[utoipa::path(get, path = "/api/v1/repos/{id}/tree", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), TreeParameters), responses(
+    (status = 200, body = Tree),
+    (status = 400, description = "The path is outside of the repository, or is not a folder", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn tree(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<TreeParameters>,
+) -> Result<Json<Tree>, Problem> {
+    let repository = by.repository(&state, &id).await?;
+    let path = path_of(parameters.path, parameters.path_base64)?.unwrap_or_default();
+    let repositories = state.manager.for_caller(&by.caller);
+    let mut entries = repositories.tree(repository.id, parameters.rev.as_deref(), &path).await?;
+    // The entries are sorted by name, and a stable sort keeps that order within folders and files.
+    entries.sort_by_key(|entry| entry.kind != TreeKind::Folder);
+    Ok(Json(Tree { entries: entries.into_iter().map(TreeEntry::from).collect() }))
+}

@@ -1,0 +1,428 @@
+//! Forwards repository operations to the owner of the repository's shard, as the original HTTP
+//! request. A request is forwarded only once.
+
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_access::Caller;
+use aeterna_cluster::name::NodeName;
+use aeterna_index::RepositoryId;
+use aeterna_node_api::repos::AddRequest;
+use aeterna_node_search::gather::WITHOUT_ACCESS;
+use aeterna_node_search::request::access::{Authorized, Forwarded};
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_node_service::access::encode_caller;
+use aeterna_node_service::cluster::{Cluster, Location, REFRESH_TIMEOUT, map_version_of};
+use aeterna_node_service::telemetry::request::current;
+use aeterna_node_service::telemetry::traces;
+use aeterna_proto as proto;
+use aeterna_repo::ManagerError;
+use axum::Router;
+use axum::body::{Body, Bytes, to_bytes};
+use axum::extract::{FromRequest, MatchedPath, RawPathParams, Request, State};
+use axum::http::response::Parts;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use futures_util::{Stream, StreamExt, stream};
+use tokio::sync::mpsc;
+use tonic::{Code, Status, Streaming};
+use tower::ServiceExt;
+use uuid::Uuid;
+
+use super::context::REQUEST_ID;
+
+/// Maximum size of a response in a single message, which older nodes require.
+pub const MAX_FORWARDED: usize = 64 << 20;
+const PART_BYTES: usize = 256 << 10;
+/// Responses below this size are buffered, so that they have a `Content-Length` and cannot fail halfway.
+const HELD_BYTES: usize = 1 << 20;
+/// Number of body parts that are buffered for the client.
+const PARTS_AHEAD: usize = 16;
+const FORWARD_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a request waits for a new owner to open its shard.
+const SHARD_OPEN_TIMEOUT: Duration = Duration::from_secs(3);
+const OPENING_PAUSE: Duration = Duration::from_millis(50);
+/// Headers that belong to one connection (RFC 9110, 7.6.1), or that each node sets itself.
+const HOP_HEADERS: [HeaderName; 6] = [
+    header::CONNECTION,
+    header::TRANSFER_ENCODING,
+    header::UPGRADE,
+    header::CONTENT_LENGTH,
+    header::ACCEPT_ENCODING,
+    header::HOST,
+];
+
+type Messages = Streaming<proto::ForwardResponse>;
+
+/// The id for a new repository, which determines its shard.
+#[derive(Clone, Copy, Debug)]
+pub struct NewId(pub RepositoryId);
+
+/// Forwards the addition of a repository to the owner of its shard. The id is chosen so that it maps to a shard that is
+/// being served.
+pub async fn add_at_owner(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    request: Request,
+    next: Next,
+) -> Response {
+    let Some(cluster) = state.cluster.clone() else { return next.run(request).await };
+    if request.extensions().get::<Forwarded>().is_some() {
+        return next.run(request).await;
+    }
+    let (parts, body) = request.into_parts();
+    let body = match Bytes::from_request(Request::from_parts(parts.clone(), body), &state).await {
+        Ok(body) => body,
+        Err(rejection) => return rejection.into_response(),
+    };
+    // An invalid body is not refused here: the handler does that, on this node or on the owner.
+    let add = serde_json::from_slice::<AddRequest>(&body).ok();
+    let name = add.map(|add| add.name.unwrap_or(add.url)).unwrap_or_default();
+    let mut request = Request::from_parts(parts, Body::from(body));
+    let (id, place) = cluster.location_for_new(&by.caller.tenant, &name).await;
+    if let Location::Here = place {
+        request.extensions_mut().insert(NewId(id));
+        return next.run(request).await;
+    }
+    match forward(&state, &by.caller, (id, place), request, Some(id)).await {
+        Ok(response) => response,
+        Err((problem, _)) => problem.into_response(),
+    }
+}
+
+/// Forwards a request about a repository to the owner of its shard.
+pub async fn to_owner(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    parameters: RawPathParams,
+    request: Request,
+    next: Next,
+) -> Response {
+    let Some(cluster) = state.cluster.clone() else { return next.run(request).await };
+    if request.extensions().get::<Forwarded>().is_some() {
+        return next.run(request).await;
+    }
+    let what = parameters.iter().find(|(name, _)| *name == "id").map(|(_, value)| value);
+    let what = what.unwrap_or_default();
+    let repository = match by.repository(&state, what).await {
+        Ok(repository) => repository,
+        Err(problem) => return problem.into_response(),
+    };
+    // Only the first part of a split repository is public; clients cannot address the other parts.
+    if repository.is_further_part() {
+        // Respond as for an unknown id.
+        let what = what.chars().take(200).collect();
+        return Problem::from(ManagerError::NotFound { what }).into_response();
+    }
+    match cluster.location_of(repository.id) {
+        Location::Here => next.run(request).await,
+        place => match forward(&state, &by.caller, (repository.id, place), request, None).await {
+            Err((problem, request)) if is_answered_by_the_catalog(&request) => {
+                tracing::debug!(detail = problem.detail(), "answered from the catalog");
+                next.run(request).await
+            }
+            Err((problem, _)) => problem.into_response(),
+            Ok(response) => response,
+        },
+    }
+}
+
+/// Returns whether the request can be answered from the catalog, without the shard's owner. Only job progress is then
+/// missing.
+fn is_answered_by_the_catalog(request: &Request) -> bool {
+    let route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
+    request.method() == Method::GET && route == Some("/api/v1/repos/{id}")
+}
+
+/// Forwards a request to the owner of a repository's shard. `new` is set if the request adds the repository. On
+/// failure, the request is returned with the error.
+pub async fn forward(
+    state: &ServerState,
+    caller: &Caller,
+    (id, place): (RepositoryId, Location),
+    request: Request,
+    new: Option<RepositoryId>,
+) -> Result<Response, (Problem, Request)> {
+    let Some(cluster) = &state.cluster else { return Err((Problem::internal(), request)) };
+    // If the catalog can answer as well, do not wait for the owner.
+    let retry_for =
+        if is_answered_by_the_catalog(&request) { Duration::ZERO } else { SHARD_OPEN_TIMEOUT };
+    // The permit bounds the memory that forwarded requests use.
+    let Ok(_permit) = state.forwards.try_acquire() else {
+        return Err((too_many(state, cluster), request));
+    };
+    let (mut parts, body) = request.into_parts();
+    for (name, value) in traces::outgoing_headers() {
+        if let (Ok(name), Ok(value)) =
+            (HeaderName::from_bytes(name.as_bytes()), HeaderValue::from_str(&value))
+        {
+            parts.headers.insert(name, value);
+        }
+    }
+    let body = Request::from_parts(parts.clone(), body);
+    // `from_request` enforces the configured body limits.
+    let body = match Bytes::from_request(body, state).await {
+        Ok(body) => body,
+        Err(rejection) => return Ok(rejection.into_response()),
+    };
+    let by = Bytes::from(encode_caller(caller));
+    let started = Instant::now();
+    let (mut place, mut tries) = (place, 0);
+    while let Location::There { node, address, shard } = place {
+        let message = proto::ForwardRequest {
+            request_id: current().request,
+            shard: Some(shard),
+            method: parts.method.as_str().to_owned(),
+            uri: parts.uri.path_and_query().map_or("/", |uri| uri.as_str()).to_owned(),
+            headers: headers_of(&parts.headers),
+            body: body.clone(),
+            repository_id: new.map(|id| id.to_string()).unwrap_or_default(),
+            caller: by.clone(),
+        };
+        match call(state, cluster, (&node, &address), message, started).await {
+            Ok(answer) => return Ok(answer),
+            // Retrying is safe, because the node rejected the request: its shard map has another version, or it has not
+            // opened the shard yet.
+            Err(status)
+                if status.code() == Code::FailedPrecondition
+                    && (tries == 0 || started.elapsed() < retry_for) =>
+            {
+                if tries > 0 {
+                    tokio::time::sleep(OPENING_PAUSE).await;
+                }
+                tries += 1;
+                let newer = map_version_of(&status);
+                if let Err(error) = cluster.router().refresh(newer, REFRESH_TIMEOUT).await {
+                    tracing::debug!(%error, "no newer shard map");
+                }
+                place = cluster.location_of(id);
+            }
+            Err(status) => {
+                cluster.metrics().forward_failed();
+                let problem = unavailable(&node, shard.shard, &status);
+                return Err((problem, Request::from_parts(parts, Body::from(body))));
+            }
+        }
+    }
+    let problem = match place {
+        Location::Nowhere(reason) => Problem::shard_unavailable(reason),
+        Location::Here | Location::There { .. } => Problem::shard_unavailable(
+            "the repository's shard is moving to another node; try again in a moment".to_owned(),
+        ),
+    };
+    Err((problem, Request::from_parts(parts, Body::from(body))))
+}
+
+async fn call(
+    state: &ServerState,
+    cluster: &Arc<Cluster>,
+    (node, address): (&NodeName, &str),
+    message: proto::ForwardRequest,
+    started: Instant,
+) -> Result<Response, Status> {
+    let request = || {
+        let mut request = tonic::Request::new(message.clone());
+        request.set_timeout(FORWARD_TIMEOUT.saturating_sub(started.elapsed()));
+        request
+    };
+    let mut client = cluster.client(node, address)?;
+    let (head, body) = match client.forward_in_parts(request()).await {
+        Ok(parts) => {
+            let mut parts = parts.into_inner();
+            let head = parts.message().await?;
+            let head = head.ok_or_else(|| Status::internal("the owner's answer is empty"))?;
+            let patience = Duration::from_secs(state.config.write_timeout_seconds);
+            (head, receive_body(parts, patience).await?)
+        }
+        // Older nodes lack this RPC, and their `forward` RPC would not check permissions.
+        Err(status) if status.code() == Code::Unimplemented && state.access.is_on() => {
+            return Err(Status::unavailable(WITHOUT_ACCESS));
+        }
+        Err(status) if status.code() == Code::Unimplemented => {
+            let mut answer = client.forward(request()).await?.into_inner();
+            let body = Body::from(std::mem::take(&mut answer.body));
+            (answer, body)
+        }
+        Err(status) => return Err(status),
+    };
+    cluster.metrics().forwarded();
+    let status = u16::try_from(head.status).ok().and_then(|code| StatusCode::from_u16(code).ok());
+    let status = status.ok_or_else(|| Status::internal("the owner's answer has no status"))?;
+    let mut response = Response::new(body);
+    *response.status_mut() = status;
+    put_headers(&head.headers, response.headers_mut());
+    Ok(response)
+}
+
+/// Buffers a small body and streams a large one. The client must accept each part within
+/// `patience`, as unread parts block other calls between the two nodes.
+async fn receive_body(mut parts: Messages, patience: Duration) -> Result<Body, Status> {
+    let mut held = Vec::new();
+    while held.len() < HELD_BYTES {
+        match parts.message().await? {
+            Some(part) => held.extend_from_slice(&part.body),
+            None => return Ok(Body::from(held)),
+        }
+    }
+    let (sender, receiver) = mpsc::channel(PARTS_AHEAD);
+    tokio::spawn(pass_on(held.into(), parts, sender, patience));
+    let parts = stream::unfold(Some(receiver), async |receiver| {
+        let mut receiver = receiver?;
+        match receiver.recv().await {
+            Some(Ok(part)) if part.is_empty() => None,
+            Some(Ok(part)) => Some((Ok(part), Some(receiver))),
+            Some(Err(status)) => Some((Err(io::Error::other(status)), None)),
+            None => Some((Err(io::Error::other("the client was too slow")), None)),
+        }
+    });
+    Ok(Body::from_stream(parts))
+}
+
+/// Forwards parts as they arrive, and an empty part to mark the end.
+async fn pass_on(
+    first: Bytes,
+    mut parts: Messages,
+    sender: mpsc::Sender<Result<Bytes, Status>>,
+    patience: Duration,
+) {
+    let mut next = Ok(first);
+    loop {
+        let is_last = next.as_ref().map_or(true, Bytes::is_empty);
+        match tokio::time::timeout(patience, sender.send(next)).await {
+            Ok(Ok(())) if !is_last => {}
+            // The whole body was sent, or the client has disconnected.
+            Ok(_) => return,
+            Err(_) => {
+                return tracing::warn!(
+                    ?patience,
+                    "forwarded response aborted: the client reads too slowly"
+                );
+            }
+        }
+        next = loop {
+            match parts.message().await {
+                Ok(Some(part)) if part.body.is_empty() => {}
+                Ok(Some(part)) => break Ok(part.body),
+                Ok(None) => break Ok(Bytes::new()),
+                Err(status) => break Err(status),
+            }
+        };
+    }
+}
+
+fn too_many(state: &ServerState, cluster: &Cluster) -> Problem {
+    cluster.metrics().forward_shed();
+    Problem::too_many_forwards(cluster.name().as_str(), state.config.concurrent_forwards)
+}
+
+fn unavailable(node: &NodeName, shard: u32, status: &Status) -> Problem {
+    Problem::shard_unavailable(format!(
+        "{node}, which owns the repository's shard {shard}, does not answer ({}); if it stays unreachable, another node takes over: try again in a moment",
+        status.message()
+    ))
+}
+
+fn headers_of(headers: &HeaderMap) -> Vec<proto::Header> {
+    headers
+        .iter()
+        .filter(|(name, _)| !HOP_HEADERS.contains(name))
+        .map(|(name, value)| proto::Header {
+            name: name.as_str().to_owned(),
+            value: value.as_bytes().to_vec().into(),
+        })
+        .collect()
+}
+
+fn put_headers(from: &[proto::Header], into: &mut HeaderMap) {
+    for one in from {
+        if let Ok(name) = HeaderName::from_bytes(one.name.as_bytes())
+            && let Ok(value) = HeaderValue::from_bytes(&one.value)
+            && !HOP_HEADERS.contains(&name)
+        {
+            into.append(name, value);
+        }
+    }
+}
+
+/// Handles a forwarded request. Fails with [`Code::FailedPrecondition`] unless this node owns the
+/// shard under the request's epoch.
+pub async fn answer(
+    state: &ServerState,
+    cluster: &Cluster,
+    router: &Router,
+    message: proto::ForwardRequest,
+) -> Result<Response, Status> {
+    let shard = message
+        .shard
+        .ok_or_else(|| Status::invalid_argument("the forwarded request names no shard"))?;
+    cluster.check_owned(shard)?;
+    let repository = match message.repository_id.as_str() {
+        "" => None,
+        id => Some(RepositoryId(
+            Uuid::parse_str(id).map_err(|_| Status::invalid_argument("invalid repository id"))?,
+        )),
+    };
+    let method = Method::from_bytes(message.method.as_bytes())
+        .map_err(|_| Status::invalid_argument("invalid HTTP method"))?;
+    let mut request = Request::builder()
+        .method(method)
+        .uri(message.uri)
+        .body(Body::from(message.body))
+        .map_err(|_| Status::invalid_argument("invalid request path"))?;
+    put_headers(&message.headers, request.headers_mut());
+    if let Ok(id) = HeaderValue::from_str(&message.request_id) {
+        request.headers_mut().insert(REQUEST_ID, id);
+    }
+    let caller = state.access.decode_caller(&message.caller, &message.request_id)?;
+    request.extensions_mut().insert(Forwarded(caller));
+    if let Some(id) = repository {
+        request.extensions_mut().insert(NewId(id));
+    }
+    let permit = state.forwards.try_acquire();
+    Ok(match &permit {
+        Ok(_) => match router.clone().oneshot(request).await {
+            Ok(response) => response,
+            Err(never) => match never {},
+        },
+        Err(_) => too_many(state, cluster).into_response(),
+    })
+}
+
+/// Encodes a response as one message. Fails if it is too large.
+pub async fn whole(answer: Response) -> Result<proto::ForwardResponse, Status> {
+    let (parts, body) = answer.into_parts();
+    let body = to_bytes(body, MAX_FORWARDED).await.map_err(|_| {
+        Status::resource_exhausted("the answer is too large for a node of an earlier version")
+    })?;
+    Ok(proto::ForwardResponse { body, ..head_of(&parts) })
+}
+
+/// Encodes a response as several messages: status and headers, then the parts of the body.
+pub fn in_parts(answer: Response) -> impl Stream<Item = Result<proto::ForwardResponse, Status>> {
+    let (parts, body) = answer.into_parts();
+    let body = body.into_data_stream().flat_map(|frame| {
+        let (mut left, mut failed) = match frame {
+            Ok(bytes) => (bytes, None),
+            Err(error) => (Bytes::new(), Some(Status::internal(error.to_string()))),
+        };
+        stream::iter(std::iter::from_fn(move || {
+            if left.is_empty() {
+                return failed.take().map(Err);
+            }
+            let body = left.split_to(PART_BYTES.min(left.len()));
+            Some(Ok(proto::ForwardResponse { body, ..Default::default() }))
+        }))
+    });
+    stream::iter([Ok(head_of(&parts))]).chain(body)
+}
+
+fn head_of(parts: &Parts) -> proto::ForwardResponse {
+    proto::ForwardResponse {
+        status: u32::from(parts.status.as_u16()),
+        headers: headers_of(&parts.headers),
+        body: Bytes::new(),
+    }
+}

@@ -1,0 +1,247 @@
+//! `/livez`, `/readyz`, `/metrics` and `/internal/shutdown`.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_node_service::stop::Stop;
+use aeterna_node_service::telemetry::RepositoryGauges;
+use aeterna_repo::{DiskSpace, RepoManager, State as RepositoryState};
+use axum::Json;
+use axum::extract::{Extension, State};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::listener::Peer;
+
+const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+/// The response of the liveness probe.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Alive {
+    /// Always `alive`.
+    status: &'static str,
+    /// Name of the node.
+    node: String,
+    /// Version of the program.
+    version: &'static str,
+    /// Seconds since the node started.
+    uptime_seconds: u64,
+}
+
+impl Alive {
+    pub fn since(started: Instant, node: &str) -> Self {
+        Self {
+            status: "alive",
+            node: node.to_owned(),
+            version: env!("CARGO_PKG_VERSION"),
+            uptime_seconds: started.elapsed().as_secs(),
+        }
+    }
+}
+
+/// The response of the readiness probe.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Ready {
+    /// Always `ready`.
+    status: &'static str,
+    /// Number of running jobs. With access control, this and `jobsWaiting` are only in `/metrics`,
+    /// which needs a permission.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    jobs_running: Option<u64>,
+    /// Number of waiting jobs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    jobs_waiting: Option<u64>,
+    /// Why indexing is paused, such as for a full disk; searches go on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    indexing_paused: Option<String>,
+    /// Present while a cluster node has not seen any other node: describes the shard map that its searches use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    alone: Option<String>,
+}
+
+impl Ready {
+    /// Removes the fields that may reveal hidden repositories: job counts, and the reason for a pause, which can name a
+    /// URL or a path.
+    fn without_repositories(self) -> Self {
+        let reason = "a disk is full or nearly full; the log says more";
+        Self {
+            jobs_running: None,
+            jobs_waiting: None,
+            indexing_paused: self.indexing_paused.map(|_| reason.to_owned()),
+            ..self
+        }
+    }
+}
+
+/// Checks only that the process runs.
+#[utoipa::path(get, path = "/livez", tag = "operation", responses((status = 200, body = Alive)))]
+pub async fn live(State(state): State<Arc<ServerState>>) -> Json<Alive> {
+    Json(Alive::since(state.started, &state.config.node_name))
+}
+
+/// Checks that the node can answer searches and, outside of a cluster, accept jobs. Cluster nodes
+/// keep searching without their database. While a node starts, all other routes fail like this one,
+/// and say what the node is waiting for.
+#[utoipa::path(get, path = "/readyz", tag = "operation", responses(
+    (status = 200, body = Ready),
+    (status = 503, body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn ready(State(state): State<Arc<ServerState>>) -> Result<Json<Ready>, Problem> {
+    let ready = readiness(&state).await?;
+    Ok(Json(if state.access.is_on() { ready.without_repositories() } else { ready }))
+}
+
+/// The readiness probe of the operations listener, which has no sign-in.
+pub(super) async fn ready_for_anyone(
+    State(state): State<Arc<ServerState>>,
+) -> Result<Json<Ready>, Problem> {
+    Ok(Json(readiness(&state).await?.without_repositories()))
+}
+
+async fn readiness(state: &ServerState) -> Result<Ready, Problem> {
+    let not_ready =
+        |detail: String| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "not-ready", detail);
+    if state.stop.asked.is_cancelled() {
+        return Err(not_ready("the server is stopping".to_owned()));
+    }
+    if let Some(why) = state.cluster.as_ref().and_then(|cluster| cluster.missing_map_reason()) {
+        return Err(not_ready(why));
+    }
+    let health = state.manager.health().await;
+    match &state.cluster {
+        None if !health.catalog => {
+            return Err(not_ready("the catalog does not answer; the log says why".to_owned()));
+        }
+        Some(cluster) if !cluster.has_complete_routing() => {
+            return Err(not_ready("the node has not discovered all shard owners yet".to_owned()));
+        }
+        _ => {}
+    }
+    if !health.failed_tasks.is_empty() {
+        let tasks = health.failed_tasks.join(", ");
+        return Err(not_ready(format!("a part of the node failed: {tasks}; restart it")));
+    }
+    Ok(Ready {
+        status: "ready",
+        jobs_running: Some(health.running as u64),
+        jobs_waiting: Some(health.waiting as u64),
+        indexing_paused: health.paused.map(|pause| pause.reason),
+        alone: state.cluster.as_ref().and_then(|cluster| cluster.isolation_warning()),
+    })
+}
+
+/// Metrics for Prometheus, as OpenMetrics text.
+#[utoipa::path(get, path = "/metrics", tag = "operation", responses(
+    (status = 200, body = String, content_type = "application/openmetrics-text"),
+))]
+pub async fn metrics(State(state): State<Arc<ServerState>>) -> Result<Response, Problem> {
+    Ok(openmetrics(measure(&state).await?))
+}
+
+pub(super) fn openmetrics(text: String) -> Response {
+    ([(header::CONTENT_TYPE, OPENMETRICS)], text).into_response()
+}
+
+pub(super) async fn measure(state: &ServerState) -> Result<String, Problem> {
+    let health = state.manager.health().await;
+    // Skip the catalog if it is down: `health` has already waited for it once, and the other metrics matter most during
+    // such an outage.
+    let (by_state, readers) = match health.catalog {
+        true => {
+            let readers = state.manager.catalog().readers_version().await;
+            (
+                count_by_state(&state.manager).await?,
+                readers.map_err(aeterna_repo::ManagerError::from)?,
+            )
+        }
+        false => (Vec::new(), None),
+    };
+    let mut gauges = RepositoryGauges {
+        by_state,
+        waiting: health.waiting as u64,
+        running: health.running as u64,
+        indexing_paused: health.paused.is_some(),
+        outdated_permissions: readers.map_or(0, |readers| readers.outdated.unsigned_abs()),
+        disk: DiskSpace::of(&state.config.data).unwrap_or_default(),
+        healthy: match &state.cluster {
+            Some(cluster) => cluster.alive(),
+            None => u64::from(health.catalog && health.failed_tasks.is_empty()),
+        },
+        history: state.manager.history_totals(),
+        ..RepositoryGauges::default()
+    };
+    // Skip copies: the shard's owner reports their size.
+    let is_copy = |shard| state.manager.searched_copy(shard).is_some();
+    for shard in state.manager.index().shards().iter().filter(|shard| !is_copy(shard.number())) {
+        let stats = shard.stats();
+        gauges.index_bytes += stats.bytes;
+        gauges.index_documents += stats.documents;
+        gauges.index_segments += stats.segments;
+    }
+    if let Some(cluster) = &state.cluster {
+        cluster.metrics().set(&cluster.gauges());
+    }
+    Ok(state.metrics.encode(&gauges))
+}
+
+async fn count_by_state(manager: &RepoManager) -> Result<Vec<(&'static str, u64)>, Problem> {
+    let counts: HashMap<RepositoryState, u64> =
+        manager.count_by_state().await?.into_iter().collect();
+    let count = |state: &RepositoryState| counts.get(state).copied().unwrap_or(0);
+    Ok(RepositoryState::ALL.iter().map(|state| (state.as_str(), count(state))).collect())
+}
+
+/// Stops the server, and responds once its work has ended. Only local callers may do this. A
+/// repeated call or one later signal has no effect; a second signal stops immediately.
+#[utoipa::path(post, path = "/internal/shutdown", tag = "operation", responses(
+    (status = 204, description = "All work has ended or was abandoned; the process exits"),
+    (status = 403, description = "The request is not from the server's machine", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn shutdown(
+    State(state): State<Arc<ServerState>>,
+    peer: Option<Extension<Peer>>,
+) -> Result<StatusCode, Problem> {
+    stop_by(peer, &state.stop).await
+}
+
+/// Stops the server if the peer is local, and waits until its work has ended.
+pub async fn stop_by(peer: Option<Extension<Peer>>, stop: &Stop) -> Result<StatusCode, Problem> {
+    if !peer.is_some_and(|Extension(Peer(address))| address.ip().is_loopback()) {
+        return Err(Problem::new(
+            StatusCode::FORBIDDEN,
+            "loopback-only",
+            "only a process of the same machine may stop the server",
+        ));
+    }
+    stop.begin();
+    tracing::info!("stopping on an API request");
+    stop.drained.cancelled().await;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn anonymous_readiness_names_no_repository() {
+        let ready = Ready {
+            status: "ready",
+            jobs_running: Some(1),
+            jobs_waiting: Some(2),
+            indexing_paused: Some("cannot write /mirrors/acme: the disk is full".to_owned()),
+            alone: None,
+        };
+        let shown = serde_json::to_value(ready.without_repositories()).unwrap();
+        let reason = "a disk is full or nearly full; the log says more";
+        assert_eq!(shown, serde_json::json!({"status": "ready", "indexingPaused": reason}));
+    }
+}

@@ -1,0 +1,117 @@
+//! `/api/v1/repos/{id}/history` and `/blame`.
+
+use std::sync::Arc;
+
+use aeterna_node_api::history::{FileBlame, FileHistory};
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::extract::Parameters;
+use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
+use aeterna_node_search::state::ServerState;
+use axum::Json;
+use axum::extract::{Path, State};
+use serde::Deserialize;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use utoipa::IntoParams;
+
+use super::files::{PathParameters, path_of};
+
+/// Maximum number of histories and diffs read at once; each may occupy a processor for seconds.
+const CONCURRENT: usize = 8;
+const LIMIT: u32 = 50;
+const MAX_LIMIT: u32 = 1_000;
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct HistoryParameters {
+    /// Path of a file or folder from the repository's root.
+    path: Option<String>,
+    /// The path's bytes in base64, in place of `path`: for paths that are not UTF-8.
+    path_base64: Option<String>,
+    /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
+    rev: Option<String>,
+    /// Whether to follow a file to its former paths, like `git log --follow`.
+    follow: Option<bool>,
+    /// `nextCursor` of the page before.
+    cursor: Option<String>,
+    /// Maximum number of commits, 50 by default.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<u32>,
+}
+
+pub fn limit_of(limit: Option<u32>) -> Result<usize, Problem> {
+    match limit.unwrap_or(LIMIT) {
+        limit @ 1..=MAX_LIMIT => Ok(limit as usize),
+        _ => Err(Problem::parameter("limit", format!("`limit` must be from 1 to {MAX_LIMIT}"))),
+    }
+}
+
+/// One permit for each file history or diff that may be read.
+#[derive(Clone)]
+pub struct HistorySlots(Arc<Semaphore>);
+
+impl Default for HistorySlots {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(CONCURRENT)))
+    }
+}
+
+impl HistorySlots {
+    pub fn take(&self) -> Result<SemaphorePermit<'_>, Problem> {
+        self.0.try_acquire().map_err(|_| Problem::too_many_histories(CONCURRENT))
+    }
+}
+
+/// Lists the commits that changed a file or folder, newest first.
+///
+/// A page has a time limit of a few seconds, so it can be empty although older commits exist.
+#[utoipa::path(get, path = "/api/v1/repos/{id}/history", tag = "repositories", operation_id = "file_history",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), HistoryParameters), responses(
+    (status = 200, body = FileHistory),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn history(
+    State(state): State<Arc<ServerState>>,
+    State(histories): State<HistorySlots>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<HistoryParameters>,
+) -> Result<Json<FileHistory>, Problem> {
+    let repository = by.repository(&state, &id).await?;
+    let path = path_of(parameters.path, parameters.path_base64)?;
+    let path = path
+        .filter(|path| !path.is_empty())
+        .ok_or_else(|| Problem::parameter("path", "`path` is missing: say which file"))?;
+    let limit = limit_of(parameters.limit)?;
+    let _permit = histories.take()?;
+    let repositories = state.manager.for_caller(&by.caller);
+    let (revision, file) = (parameters.rev.as_deref(), (&*path, parameters.follow == Some(true)));
+    let log = repositories.path_log(repository.id, revision, file, parameters.cursor, limit);
+    Ok(Json(log.await?.into()))
+}
+
+/// Shows the commit of each line of a file, across renames, within a time limit of a few seconds.
+#[utoipa::path(get, path = "/api/v1/repos/{id}/blame", tag = "repositories", operation_id = "file_blame",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), PathParameters), responses(
+    (status = 200, body = FileBlame),
+    (status = 400, description = "The path is outside of the repository, or is not a file", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 422, description = "The file is too large", body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn blame(
+    State(state): State<Arc<ServerState>>,
+    State(histories): State<HistorySlots>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<PathParameters>,
+) -> Result<Json<FileBlame>, Problem> {
+    let repository = by.repository(&state, &id).await?;
+    let (path, revision) = parameters.file()?;
+    let _permit = histories.take()?;
+    let repositories = state.manager.for_caller(&by.caller);
+    Ok(Json(repositories.line_origins(repository.id, revision.as_deref(), &path).await?.into()))
+}

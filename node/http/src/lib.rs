@@ -1,0 +1,199 @@
+//! The HTTP API: its routes, and the layers that every request passes.
+
+mod agent;
+mod alerts;
+pub mod approvals;
+mod archives;
+mod audit;
+mod cluster;
+mod commits;
+mod connected;
+mod connections;
+mod context;
+mod credentials;
+mod drain;
+mod file_json;
+mod files;
+mod forward;
+pub mod grpc;
+pub mod guard;
+mod health;
+mod history;
+mod hooks;
+pub mod listener;
+mod login;
+mod openapi;
+pub mod operations;
+mod overflow;
+mod parts;
+mod policies;
+mod repos;
+mod requests;
+mod saved;
+mod scip;
+pub mod starting;
+pub mod tls;
+mod tokens;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_node_alerts::delivery::Alerts;
+use aeterna_node_api::navigation::MAX_UPLOAD_BYTES;
+use aeterna_node_follow::Forges;
+use aeterna_node_search::request::{access, in_process};
+use aeterna_node_search::state::ServerState;
+use axum::Router;
+use axum::extract::{DefaultBodyLimit, FromRef};
+use axum::middleware::{from_fn, from_fn_with_state, map_response};
+use tower_http::CompressionLevel;
+use tower_http::catch_panic::CatchPanicLayer;
+use tower_http::compression::CompressionLayer;
+use tower_http::timeout::RequestBodyTimeoutLayer;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use self::forward::{add_at_owner, to_owner};
+use self::guard::Guard;
+
+/// The state of this crate's handlers. Each handler extracts only the fields that it uses.
+#[derive(Clone, FromRef)]
+struct RouteState {
+    server: Arc<ServerState>,
+    forges: Arc<Forges>,
+    alerts: Arc<Alerts>,
+    messages: Arc<hooks::MessageBudget>,
+    renewals: Arc<login::Renewals>,
+    histories: history::HistorySlots,
+    uploads: scip::UploadSlots,
+}
+
+/// Returns the routes of this crate, and their OpenAPI document.
+pub fn routes(state: &Arc<ServerState>, forges: Arc<Forges>, alerts: Arc<Alerts>) -> OpenApiRouter {
+    described(state).with_state(RouteState {
+        server: Arc::clone(state),
+        forges,
+        alerts,
+        messages: Arc::default(),
+        renewals: Arc::default(),
+        histories: history::HistorySlots::default(),
+        uploads: scip::UploadSlots::default(),
+    })
+}
+
+fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
+    let adding = OpenApiRouter::new()
+        .routes(routes!(repos::add))
+        .route_layer(from_fn_with_state(Arc::clone(state), add_at_owner));
+    // The owner of the repository's shard handles these routes.
+    let owned = OpenApiRouter::new()
+        .routes(routes!(repos::show, repos::change, repos::remove))
+        .routes(routes!(repos::sync))
+        .routes(routes!(repos::reindex))
+        .routes(routes!(archives::archive))
+        .routes(routes!(archives::restore))
+        .routes(routes!(repos::not_indexed))
+        .routes(routes!(files::file))
+        .routes(routes!(files::tree))
+        .routes(routes!(history::history))
+        .routes(routes!(history::blame))
+        .routes(routes!(commits::commit))
+        .routes(routes!(commits::commits))
+        .routes(routes!(commits::diff))
+        .routes(routes!(scip::remove))
+        .route_layer(from_fn_with_state(Arc::clone(state), to_owner));
+    let uploading = OpenApiRouter::new()
+        .routes(routes!(scip::upload))
+        .route_layer(from_fn_with_state(Arc::clone(state), to_owner))
+        .route_layer(DefaultBodyLimit::max(MAX_UPLOAD_BYTES));
+    OpenApiRouter::with_openapi(openapi::document())
+        .merge(adding)
+        .merge(owned)
+        .merge(uploading)
+        .merge(alerts::routes())
+        .routes(routes!(saved::list_sets))
+        .routes(routes!(saved::show_set, saved::save_set, saved::delete_set))
+        .routes(routes!(saved::choose_default_set))
+        .routes(routes!(saved::list_saved_searches))
+        .routes(routes!(saved::show_saved_search, saved::save_search, saved::delete_saved_search))
+        .routes(routes!(scip::list))
+        .routes(routes!(repos::list))
+        .routes(routes!(repos::events))
+        .routes(routes!(archives::transitions))
+        .routes(routes!(archives::pin, archives::unpin))
+        .routes(routes!(archives::usage))
+        .routes(routes!(requests::list, requests::create))
+        .routes(routes!(requests::show))
+        .routes(routes!(requests::approve))
+        .routes(routes!(requests::reject))
+        .routes(routes!(requests::cancel))
+        .routes(routes!(connections::list, connections::add))
+        .routes(routes!(connections::show, connections::remove))
+        .routes(routes!(connections::sync))
+        .routes(routes!(hooks::take))
+        .routes(routes!(credentials::list, credentials::add))
+        .routes(routes!(credentials::rotate, credentials::remove))
+        .routes(routes!(credentials::test))
+        .routes(routes!(login::start))
+        .routes(routes!(login::poll))
+        .routes(routes!(login::refresh))
+        .routes(routes!(tokens::me))
+        .routes(routes!(tokens::list, tokens::create))
+        .routes(routes!(tokens::revoke))
+        .routes(routes!(tokens::sign_out))
+        .routes(routes!(policies::show, policies::replace))
+        .routes(routes!(policies::versions))
+        .routes(routes!(policies::check))
+        .routes(routes!(agent::alive))
+        .routes(routes!(agent::list))
+        .routes(routes!(agent::store, agent::remove))
+        .routes(routes!(agent::data))
+        .routes(routes!(audit::list))
+        .routes(routes!(audit::verify))
+        .routes(routes!(cluster::status))
+        .routes(routes!(cluster::nodes))
+        .routes(routes!(cluster::remove))
+        .routes(routes!(cluster::drain, cluster::undrain))
+        .routes(routes!(cluster::recover))
+        .routes(routes!(cluster::shards))
+        .routes(routes!(cluster::shard))
+        .routes(routes!(cluster::move_shard))
+        .routes(routes!(cluster::pin_shard))
+        .routes(routes!(cluster::rebalance))
+        .routes(routes!(health::live))
+        .routes(routes!(health::ready))
+        .routes(routes!(health::metrics))
+        .routes(routes!(health::shutdown))
+        .routes(routes!(openapi::describe))
+}
+
+/// Puts the permission check before all routes of the API, and lets them call each other.
+pub fn api(routes: OpenApiRouter, state: &Arc<ServerState>) -> Router {
+    let (routes, document) = routes.split_for_parts();
+    let routes = routes
+        .layer(axum::Extension(openapi::Document::new(&document)))
+        .layer(from_fn_with_state(Arc::clone(state), access::admit));
+    routes.clone().layer(axum::Extension(in_process::Routes(routes)))
+}
+
+/// Compared with the default of 6, this level makes the page of a long source file 2 % larger and takes 10 % less CPU
+/// time.
+const GZIP_LEVEL: i32 = 4;
+
+/// Adds the layers that every request passes, also those for pages.
+pub fn layered(routes: Router, state: &Arc<ServerState>) -> Router {
+    let body_limit = usize::try_from(state.config.max_body_bytes).unwrap_or(usize::MAX);
+    let read_timeout = Duration::from_secs(state.config.read_timeout_seconds);
+    let guarded = Guard { listen: state.address.ip(), is_signed_in: state.access.is_on() };
+    // The last layer runs first.
+    routes
+        .layer(DefaultBodyLimit::max(body_limit))
+        .layer(RequestBodyTimeoutLayer::new(read_timeout))
+        .layer(from_fn_with_state(guarded, guard::guard))
+        .layer(from_fn(overflow::shed))
+        .layer(from_fn_with_state(Arc::clone(state), drain::end_connections))
+        .layer(CatchPanicLayer::custom(context::panicked))
+        .layer(from_fn_with_state(Arc::clone(state), context::with_context))
+        .layer(map_response(context::with_safe_headers))
+        .layer(CompressionLayer::new().quality(CompressionLevel::Precise(GZIP_LEVEL)))
+}

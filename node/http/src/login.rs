@@ -1,0 +1,216 @@
+//! `/api/v1/login`: sign-in for the command line through the identity provider, on a page in any
+//! browser.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_access::audit::Digest;
+use aeterna_access::oidc::{
+    CLOCK_SKEW, DevicePoll, DeviceSignIn, Provider, ProviderError, SignInError, Tokens,
+};
+use aeterna_access::session::Session;
+use aeterna_node_api::access::{Credential, LoginPoll, LoginSession, LoginStarted};
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_api::{json, time_of};
+use aeterna_node_search::request::extract::{JsonBody, Parameters};
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use parking_lot::Mutex;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::sync::OnceCell;
+
+use super::repos::NoParameters;
+
+/// How long repeated renewal requests receive the same credential.
+const RENEWAL_REUSE_TIME: Duration = Duration::from_secs(60);
+
+fn provider(state: &ServerState) -> Result<&Provider, Problem> {
+    state.access.provider().ok_or_else(|| {
+        let detail = "this server has no identity provider (`openid.issuer`): set AETERNA_TOKEN to an API token, if it asks for one";
+        Problem::new(StatusCode::CONFLICT, "no-identity-provider", detail)
+    })
+}
+
+/// Encodes the sign-in state that the client sends back in its next request. The state holds only the client's own
+/// secrets.
+fn packed(step: &impl Serialize) -> String {
+    URL_SAFE_NO_PAD.encode(json(step))
+}
+
+fn unpacked<T: DeserializeOwned>(session: &LoginSession) -> Result<T, Problem> {
+    let bytes = URL_SAFE_NO_PAD.decode(&session.session).ok();
+    bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok()).ok_or_else(|| {
+        Problem::parameter("session", "`session` is not from this server; sign in again")
+    })
+}
+
+fn failed(error: SignInError) -> Problem {
+    tracing::info!(%error, "a sign-in failed");
+    match error {
+        SignInError::Provider(ProviderError::Unreachable { .. }) => {
+            Problem::unavailable("identity-provider-unavailable", error.to_string())
+        }
+        SignInError::Provider(_) => {
+            Problem::new(StatusCode::BAD_GATEWAY, "identity-provider-failed", error.to_string())
+        }
+        _ => Problem::new(StatusCode::UNAUTHORIZED, "not-signed-in", error.to_string()),
+    }
+}
+
+fn credential(tokens: &Tokens) -> Credential {
+    Credential {
+        token: tokens.id_token.expose().to_owned(),
+        expires_at: time_of(tokens.expires_at),
+        session: packed(tokens),
+    }
+}
+
+/// Starts a sign-in: the person confirms the code on a page of the identity provider.
+#[utoipa::path(post, path = "/api/v1/login", tag = "access", operation_id = "start_login", responses(
+    (status = 200, body = LoginStarted),
+    (status = 409, description = "There is no identity provider", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The identity provider does not answer", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn start(
+    State(state): State<Arc<ServerState>>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<LoginStarted>, Problem> {
+    let started = provider(&state)?.start_device_sign_in().await.map_err(failed)?;
+    Ok(Json(LoginStarted {
+        user_code: started.user_code.clone(),
+        verification_uri: started.verification_uri.to_string(),
+        verification_uri_complete: started
+            .verification_uri_complete
+            .as_ref()
+            .map(ToString::to_string),
+        expires_at: time_of(started.ends_at),
+        session: packed(&started),
+    }))
+}
+
+/// Checks whether the person has confirmed the code.
+#[utoipa::path(post, path = "/api/v1/login/poll", tag = "access", operation_id = "poll_login", request_body = LoginSession, responses(
+    (status = 200, body = LoginPoll),
+    (status = 401, description = "The person refused, or the code has expired", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn poll(
+    State(state): State<Arc<ServerState>>,
+    JsonBody(session): JsonBody<LoginSession>,
+) -> Result<Json<LoginPoll>, Problem> {
+    let mut started: DeviceSignIn = unpacked(&session)?;
+    let polled = provider(&state)?.poll_device(&mut started).await.map_err(failed)?;
+    Ok(Json(match polled {
+        DevicePoll::SignedIn(signed_in) => {
+            LoginPoll::SignedIn { credential: credential(&signed_in.tokens) }
+        }
+        DevicePoll::Pending(after) => {
+            LoginPoll::Pending { poll_after_seconds: after.as_secs(), session: packed(&started) }
+        }
+    }))
+}
+
+/// Replaces an expired credential by a new one, with the roles and groups that the person has now.
+#[utoipa::path(post, path = "/api/v1/login/refresh", tag = "access", operation_id = "refresh_login", request_body = LoginSession, responses(
+    (status = 200, body = Credential),
+    (status = 401, description = "Sign in again", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn refresh(
+    State(state): State<Arc<ServerState>>,
+    State(renewals): State<Arc<Renewals>>,
+    JsonBody(session): JsonBody<LoginSession>,
+) -> Result<Json<Credential>, Problem> {
+    let renewed = renewals.get(&session, || renew(&state, &session)).await?;
+    Ok(Json(renewed))
+}
+
+async fn renew(state: &ServerState, session: &LoginSession) -> Result<Credential, Problem> {
+    let tokens: Tokens = unpacked(session)?;
+    let renewed = provider(state)?.refresh(&tokens).await.map_err(failed)?;
+    if state.access.is_signed_out(&renewed.caller, tokens.id_token.expose()).await {
+        let detail = "an administrator has signed you out; sign in again with `aeterna login`";
+        return Err(Problem::new(StatusCode::UNAUTHORIZED, "not-signed-in", detail));
+    }
+    let mut credential = credential(&renewed.tokens);
+    if credential.token == tokens.id_token.expose() {
+        let expires_at = renewed.tokens.expires_at + CLOCK_SKEW;
+        let session = state.access.begin_command_session(&renewed.caller, expires_at).await;
+        let session = session
+            .map_err(|failure| Problem::unavailable("sign-in-unavailable", failure.to_string()))?;
+        credential.token = session.expose().to_owned();
+    }
+    Ok(credential)
+}
+
+/// Recent renewals. Concurrent commands renew the same sign-in, but many providers accept a refresh
+/// token only once, and end the sign-in at its second use.
+#[derive(Default)]
+pub struct Renewals(Mutex<HashMap<Digest, Renewal>>);
+
+struct Renewal {
+    begun: Instant,
+    credential: Arc<OnceCell<Credential>>,
+}
+
+impl Renewals {
+    /// Renews a session once, and returns the same credential to all concurrent callers.
+    async fn get<F: Future<Output = Result<Credential, Problem>>>(
+        &self,
+        session: &LoginSession,
+        renew: impl FnOnce() -> F,
+    ) -> Result<Credential, Problem> {
+        let key = Session::hash(&session.session);
+        let credential = {
+            let mut all = self.0.lock();
+            all.retain(|_, renewal| renewal.begun.elapsed() < RENEWAL_REUSE_TIME);
+            let begin = || Renewal { begun: Instant::now(), credential: Arc::default() };
+            Arc::clone(&all.entry(key).or_insert_with(begin).credential)
+        };
+        let renewed = credential.get_or_try_init(renew).await.cloned();
+        if renewed.is_err() {
+            self.0.lock().remove(&key);
+        }
+        renewed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    use super::*;
+
+    fn credential_of(number: u32) -> Credential {
+        let (token, text) = (number.to_string(), String::new());
+        Credential { token, expires_at: text.clone(), session: text }
+    }
+
+    #[tokio::test]
+    async fn concurrent_commands_renew_a_sign_in_once() {
+        let (renewals, asked) = (Renewals::default(), AtomicU32::new(0));
+        let session = |name: &str| LoginSession { session: name.to_owned() };
+        let renew = || async {
+            tokio::task::yield_now().await;
+            Ok(credential_of(asked.fetch_add(1, Ordering::Relaxed)))
+        };
+        let (one, other) = (session("one"), session("other"));
+        let (a, b, c) = tokio::join!(
+            renewals.get(&one, renew),
+            renewals.get(&one, renew),
+            renewals.get(&other, renew)
+        );
+        let (a, b, c) = (a.unwrap().token, b.unwrap().token, c.unwrap().token);
+        assert!(a == b && b != c, "{a} {b} {c}");
+        // A failure is not reused for the next request.
+        let failing = session("failing");
+        let failed = renewals.get(&failing, || async { Err(Problem::internal()) }).await;
+        assert!(failed.is_err());
+        renewals.get(&failing, renew).await.unwrap();
+    }
+}

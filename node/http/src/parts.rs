@@ -1,0 +1,96 @@
+//! Operations on repositories that are indexed in parts: each part is handled by its owner.
+
+use std::sync::Arc;
+
+use aeterna_access::Caller;
+use aeterna_index::RepositoryId;
+use aeterna_node_api::repos::NotIndexedList;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_node_service::cluster::Location;
+use aeterna_repo::{ManagerError, Repository};
+use axum::body::{Body, to_bytes};
+use axum::extract::Request;
+use axum::http::{Method, StatusCode};
+use axum::response::Response;
+
+use super::forward::{MAX_FORWARDED, forward};
+
+/// Removes all parts of a repository but the first, which must be removed last.
+///
+/// Fails if the owner of a part is unreachable. Earlier parts stay removed, and a retry is safe.
+pub async fn remove_further(
+    state: &Arc<ServerState>,
+    caller: &Arc<Caller>,
+    repository: &Repository,
+) -> Result<(), Problem> {
+    for part in repository.parts.iter().filter(|part| part.id != repository.id) {
+        let Some(answer) = ask(state, caller, part.id, Method::DELETE, "").await? else {
+            match state.manager.for_caller(caller).remove(part.id).await {
+                Err(ManagerError::NotFound { .. }) | Ok(()) => continue,
+                Err(error) => return Err(error.into()),
+            }
+        };
+        match answer.status() {
+            StatusCode::NO_CONTENT | StatusCode::NOT_FOUND => {}
+            status => return Err(refused(part.shard, status)),
+        }
+    }
+    Ok(())
+}
+
+/// Returns the unindexed files after a cursor from all parts of a repository except the first part. Fails if the owner
+/// of a part is unreachable.
+pub async fn not_indexed_further(
+    state: &Arc<ServerState>,
+    caller: &Arc<Caller>,
+    repository: &Repository,
+    (after, cursor, limit): (Option<&[u8]>, Option<&str>, usize),
+) -> Result<Vec<NotIndexedList>, Problem> {
+    let mut lists = Vec::new();
+    for part in repository.parts.iter().filter(|part| part.id != repository.id) {
+        let cursor = cursor.map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
+        let what = format!("/not-indexed?limit={limit}{cursor}");
+        let Some(answer) = ask(state, caller, part.id, Method::GET, &what).await? else {
+            let after = after.map(<[u8]>::to_vec);
+            let files =
+                state.manager.for_caller(caller).not_indexed(part.id, after, limit + 1).await?;
+            lists.push(NotIndexedList::of(files, limit));
+            continue;
+        };
+        if answer.status() != StatusCode::OK {
+            return Err(refused(part.shard, answer.status()));
+        }
+        let body = to_bytes(answer.into_body(), MAX_FORWARDED).await;
+        let list = body.ok().and_then(|body| serde_json::from_slice(&body).ok());
+        lists.push(list.ok_or_else(Problem::internal)?);
+    }
+    Ok(lists)
+}
+
+/// Calls the owner of a part; returns `None` if this node is the owner.
+async fn ask(
+    state: &Arc<ServerState>,
+    caller: &Arc<Caller>,
+    id: RepositoryId,
+    method: Method,
+    what: &str,
+) -> Result<Option<Response>, Problem> {
+    let Some(cluster) = &state.cluster else { return Ok(None) };
+    let place = match cluster.location_of(id) {
+        Location::Here => return Ok(None),
+        place => place,
+    };
+    let request = Request::builder().method(method).uri(format!("/api/v1/repos/{id}{what}"));
+    let request = request.body(Body::empty()).map_err(|_| Problem::internal())?;
+    match forward(state, caller, (id, place), request, None).await {
+        Ok(answer) => Ok(Some(answer)),
+        Err((problem, _)) => Err(problem),
+    }
+}
+
+fn refused(shard: u32, status: StatusCode) -> Problem {
+    Problem::shard_unavailable(format!(
+        "the owner of shard {shard}, which has a part of the repository, answers with status {status}; try again in a moment"
+    ))
+}

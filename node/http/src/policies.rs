@@ -1,0 +1,234 @@
+//! `/api/v1/policies`: shows, replaces and tests the access policies.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use aeterna_access::action::ResourceKind;
+use aeterna_access::policy::{
+    self, DEFAULT_DOCUMENT, DEFAULT_POLICIES, Holder, Permission, PolicyEvaluator,
+    RequestAttributes, Resource, host_of,
+};
+use aeterna_access::{Action, Caller, SignIn};
+use aeterna_node_api::access::{
+    CheckRequest, Checked, DecisionChange, PermissionChange, Policies, PolicyChanged,
+    PolicyPreview, PolicyRequest, PolicyVersion, PolicyVersionList,
+};
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_api::time_of;
+use aeterna_node_search::request::access::{Authorized, resource_of};
+use aeterna_node_search::request::extract::{JsonBody, Parameters};
+use aeterna_node_search::request::problem::{Problem, invalid_policies};
+use aeterna_node_search::saved::policy_warnings;
+use aeterna_node_search::state::ServerState;
+use aeterna_node_service::access::{PolicyChange, PolicyChangeError, Preview};
+use aeterna_repo::ManagerError;
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use super::repos::NoParameters;
+
+const MAX_VERSIONS: u32 = 100;
+const MAX_PREVIEW_DECISIONS: usize = 1_000;
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct VersionParameter {
+    /// The version; 0 for the built-in policies. The newest when missing.
+    version: Option<u64>,
+}
+
+fn builtin() -> Policies {
+    let version = PolicyVersion { version: 0, created_at: None, created_by: None, comment: None };
+    let documents = [(DEFAULT_DOCUMENT.to_owned(), DEFAULT_POLICIES.to_owned())].into();
+    Policies { version, documents }
+}
+
+/// Shows policies.
+#[utoipa::path(get, path = "/api/v1/policies", tag = "access", operation_id = "show_policies", params(VersionParameter), responses(
+    (status = 200, body = Policies),
+    (status = 404, description = "There is no such version", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn show(
+    State(state): State<Arc<ServerState>>,
+    Parameters(parameters): Parameters<VersionParameter>,
+) -> Result<Json<Policies>, Problem> {
+    if parameters.version == Some(0) {
+        return Ok(Json(builtin()));
+    }
+    let stored = state.manager.catalog().policies(parameters.version).await;
+    match (stored.map_err(ManagerError::from)?, parameters.version) {
+        (Some(set), _) => Ok(Json(set.into())),
+        (None, None) => Ok(Json(builtin())),
+        (None, Some(version)) => {
+            let detail = format!("there is no version {version} of the policies");
+            Err(Problem::new(StatusCode::NOT_FOUND, "no-such-version", detail))
+        }
+    }
+}
+
+/// Lists the last hundred versions of the policies, the newest first.
+#[utoipa::path(get, path = "/api/v1/policies/versions", tag = "access", operation_id = "list_policy_versions", responses(
+    (status = 200, body = PolicyVersionList),
+))]
+pub async fn versions(
+    State(state): State<Arc<ServerState>>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<PolicyVersionList>, Problem> {
+    let versions = state.manager.catalog().policy_versions(None, MAX_VERSIONS).await;
+    let versions = versions.map_err(ManagerError::from)?;
+    let versions = versions.into_iter().map(PolicyVersion::from).collect();
+    Ok(Json(PolicyVersionList { versions }))
+}
+
+/// Replaces all policies if the new ones are valid. Every node applies them within a second.
+#[utoipa::path(put, path = "/api/v1/policies", tag = "access", operation_id = "replace_policies", request_body = PolicyRequest, responses(
+    (status = 200, body = PolicyChanged),
+    (status = 400, description = "The policies are invalid; the previous ones stay in force", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "Another version is the newest, or the policies come from files", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn replace(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    JsonBody(request): JsonBody<PolicyRequest>,
+) -> Result<Json<PolicyChanged>, Problem> {
+    let new = evaluator(&request.documents)?;
+    state.access.check_values(&new).map_err(invalid_policies)?;
+    let warnings = policy_warnings(&state, &caller, &new).await?;
+    if request.dry_run {
+        let version = state.access.policy_version().unwrap_or(0);
+        let preview = match state.access.is_on() {
+            true => Some(shown_preview(state.access.preview(&caller, new).await?)),
+            false => None,
+        };
+        return Ok(Json(PolicyChanged { version, warnings, preview }));
+    }
+    let change = PolicyChange {
+        expected: request.replaces,
+        documents: request.documents,
+        comment: request.comment,
+    };
+    let version = state.access.change_policies(&caller.principal, change).await?;
+    Ok(Json(PolicyChanged { version, warnings, preview: None }))
+}
+
+fn shown_preview(preview: Preview) -> PolicyPreview {
+    let decisions = preview.decisions.into_iter().take(MAX_PREVIEW_DECISIONS).map(|one| {
+        let event = one.event;
+        DecisionChange {
+            tenant: event.tenant,
+            principal: event.principal,
+            action: event.action,
+            resource: event.resource,
+            times: one.times,
+            last_at: time_of(event.at),
+            allowed: one.allowed,
+        }
+    });
+    PolicyPreview {
+        permissions: preview.permissions.into_iter().map(permission_change).collect(),
+        decisions: decisions.collect(),
+        compared: preview.compared,
+        skipped: preview.skipped,
+    }
+}
+
+fn permission_change(change: policy::PermissionChange) -> PermissionChange {
+    let (kind, name) = match change.holder {
+        Holder::Role(name) => ("role", name),
+        Holder::Group(name) => ("group", name),
+    };
+    let word = |permission| match permission {
+        Permission::None => "none",
+        Permission::Own => "own",
+        Permission::Some => "some",
+        Permission::All => "all",
+    };
+    PermissionChange {
+        kind: kind.to_owned(),
+        name,
+        action: change.action.name().to_owned(),
+        before: word(change.before).to_owned(),
+        after: word(change.after).to_owned(),
+        example: change.example,
+    }
+}
+
+fn evaluator(documents: &BTreeMap<String, String>) -> Result<PolicyEvaluator, Problem> {
+    PolicyEvaluator::new(documents).map_err(invalid_policies)
+}
+
+/// Decisions reveal the members of a set, which may be private. So only callers who could put a set
+/// into the policies may test one that is not there yet.
+fn may_resolve_sets(state: &ServerState, caller: &Caller, policies: &PolicyEvaluator) -> bool {
+    let is_in_force =
+        |now: Arc<PolicyEvaluator>| policies.sets().iter().all(|name| now.sets().contains(name));
+    state.access.policies_in_force().is_some_and(is_in_force)
+        || state.access.allows(caller, Action::ChangePolicies, &Resource::Cluster)
+}
+
+/// Evaluates a decision under the current or the given policies, and explains it. Changes nothing.
+#[utoipa::path(post, path = "/api/v1/policies/check", tag = "access", operation_id = "check_policies", request_body = CheckRequest, responses(
+    (status = 200, body = Checked),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "There is no such repository", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn check(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller: checks, .. }: Authorized,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    JsonBody(request): JsonBody<CheckRequest>,
+) -> Result<Json<Checked>, Problem> {
+    let action: Action =
+        request.action.parse().map_err(|error| Problem::parameter("action", format!("{error}")))?;
+    let caller = Caller {
+        principal: request.principal,
+        tenant: checks.tenant.clone(),
+        roles: request.roles,
+        groups: request.groups,
+        sign_in: SignIn::OpenId,
+        scopes: None,
+        request_id: String::new(),
+    };
+    let others = match request.documents.as_ref().map(evaluator).transpose()? {
+        Some(others) if may_resolve_sets(&state, &checks, &others) => {
+            Some(state.access.with_sets(others).await?)
+        }
+        others => others,
+    };
+    let decide = |resource: &Resource<'_>| match &others {
+        Some(others) => Some(others.decide(&caller, action, resource)),
+        None => state.access.decide(&caller, action, resource),
+    };
+    let named = || {
+        let missing = "`resource` is missing: name the repository, or the URL of the request";
+        request.resource.as_deref().ok_or_else(|| Problem::parameter("resource", missing))
+    };
+    let decision = match action.resource() {
+        ResourceKind::Repository => {
+            let repository = state.manager.for_caller(&caller).resolve(named()?).await?;
+            decide(&resource_of(&repository))
+        }
+        ResourceKind::Request => {
+            let url = named()?;
+            let host = &host_of(url);
+            let (tenant, requested_by) = (&*caller.tenant, &*caller.principal);
+            let request = RequestAttributes { id: None, tenant, url, host, requested_by };
+            decide(&Resource::Request(request))
+        }
+        ResourceKind::Tenant => decide(&Resource::Tenant(&caller.tenant)),
+        ResourceKind::Cluster => decide(&Resource::Cluster),
+    };
+    let Some(decision) = decision else {
+        return Err(PolicyChangeError::Off.into());
+    };
+    Ok(Json(Checked {
+        allowed: decision.allowed,
+        explanation: decision.explain(),
+        policies: decision.policies,
+    }))
+}

@@ -1,0 +1,394 @@
+//! `/api/v1/repos`: adds, lists, changes, syncs and removes repositories.
+
+use std::sync::Arc;
+
+use aeterna_access::audit::Object;
+use aeterna_access::policy::Resource;
+use aeterna_access::{Action, Caller};
+use aeterna_index::RepositoryId;
+use aeterna_index::query::About;
+use aeterna_node_api::encode_cursor;
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_api::repos::{
+    AddRequest, ChangeRequest, Event, EventList, NotIndexedList, Repository, RepositoryList,
+};
+use aeterna_node_follow::Forges;
+use aeterna_node_search::request::access::{Authorized, object_of};
+use aeterna_node_search::request::extract::{JsonBody, Parameters};
+use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
+use aeterna_node_search::request::visible::{may_find, visible_repositories_in};
+use aeterna_node_search::restricted::finds_everything;
+use aeterna_node_search::state::ServerState;
+use aeterna_repo::catalog::CatalogError;
+use aeterna_repo::catalog::naming::RepositoryChanges;
+use aeterna_repo::{ListFilter, ManagerError, NewUrl, Stage};
+use axum::Json;
+use axum::extract::{Extension, Path, State};
+use axum::http::StatusCode;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use super::archives::{shown, shown_one};
+use super::forward::NewId;
+use super::parts::{not_indexed_further, remove_further};
+
+const DEFAULT_LIMIT: u32 = 100;
+const MAX_LIMIT: u32 = 1000;
+/// Maximum number of attempts to remove a repository's parts, as new ones may appear meanwhile.
+const MAX_REMOVAL_ATTEMPTS: usize = 3;
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct ListParameters {
+    /// Only repositories whose name contains this text, in any case.
+    name: Option<String>,
+    /// Only repositories in this state.
+    state: Option<String>,
+    /// `nextCursor` of the previous page.
+    cursor: Option<String>,
+    /// Repositories per page, 1 to 1000; default 100.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<i64>,
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct NotIndexedParameters {
+    /// If true, lists the changes whose lines are missing from `type:diff` searches, newest first, rather than files.
+    history: Option<bool>,
+    /// `nextCursor` of the previous page.
+    cursor: Option<String>,
+    /// Entries per page, 1 to 1000; default 100.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<i64>,
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct EventParameters {
+    /// Number of events, 1 to 1000; default 100.
+    #[param(minimum = 1, maximum = 1000)]
+    pub limit: Option<i64>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NoParameters {}
+
+pub fn limit_of(limit: Option<i64>) -> Result<u32, Problem> {
+    let Some(limit) = limit else { return Ok(DEFAULT_LIMIT) };
+    u32::try_from(limit).ok().filter(|limit| (1..=MAX_LIMIT).contains(limit)).ok_or_else(|| {
+        Problem::parameter("limit", format!("`limit` must be from 1 to {MAX_LIMIT}, not {limit}"))
+    })
+}
+
+fn decode_cursor(cursor: &str) -> Result<Vec<u8>, Problem> {
+    URL_SAFE_NO_PAD.decode(cursor).map_err(|_| {
+        Problem::parameter("cursor", "invalid cursor for this list; start without a cursor")
+    })
+}
+
+/// Lists repositories by name.
+#[utoipa::path(get, path = "/api/v1/repos", tag = "repositories", params(ListParameters), responses(
+    (status = 200, body = RepositoryList),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn list(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Parameters(parameters): Parameters<ListParameters>,
+) -> Result<Json<RepositoryList>, Problem> {
+    let limit = limit_of(parameters.limit)?;
+    let stage = parameters.state.map(|word| word.parse::<Stage>()).transpose();
+    let stage = stage.map_err(|error| Problem::parameter("state", error.to_string()))?;
+    if stage == Some(Stage::Removing) {
+        // The list omits repositories that are being removed.
+        return Ok(Json(RepositoryList { repositories: Vec::new(), next_cursor: None }));
+    }
+    let after = parameters.cursor.as_deref().map(decode_cursor).transpose()?;
+    let after = after.map(String::from_utf8).transpose().map_err(|_| {
+        Problem::parameter("cursor", "invalid cursor for this list; start without a cursor")
+    })?;
+    let filter = ListFilter {
+        tenant: caller.tenant.clone(),
+        name: parameters.name,
+        state: None,
+        after,
+        limit: limit + 1,
+    };
+    let mut found = visible_repositories_in(&state, &caller, filter, stage).await?;
+    let more = found.len() > limit as usize;
+    found.truncate(limit as usize);
+    let next_cursor = found.last().filter(|_| more).map(|last| encode_cursor(last.name.as_bytes()));
+    recount_queue_positions(&state, &caller, &mut found).await?;
+    let repositories = shown(&state, &caller, found).await?;
+    Ok(Json(RepositoryList { repositories, next_cursor }))
+}
+
+/// Recomputes queue positions, counting only the repositories that the caller may find.
+pub async fn recount_queue_positions(
+    state: &ServerState,
+    caller: &Caller,
+    repositories: &mut [aeterna_repo::Repository],
+) -> Result<(), Problem> {
+    let is_behind = |one: &aeterna_repo::Repository| one.queue_position > Some(0);
+    if repositories.iter().any(is_behind) && !finds_everything(state, caller) {
+        let visible = state.access.visible(caller, About::Code);
+        let of_caller = state.manager.for_caller(caller);
+        of_caller.set_queue_positions(repositories, |id| visible.contains(id)).await?;
+    }
+    Ok(())
+}
+
+async fn shown_to(
+    state: &ServerState,
+    caller: &Caller,
+    mut repository: aeterna_repo::Repository,
+) -> Result<Json<Repository>, Problem> {
+    recount_queue_positions(state, caller, std::slice::from_mut(&mut repository)).await?;
+    shown_one(state, caller, repository).await
+}
+
+/// Loads the readers of a repository that was just added, so that they find it as soon as the response arrives.
+pub async fn load_readers_of_new(
+    state: &ServerState,
+    forges: &Forges,
+    id: RepositoryId,
+) -> Result<(), Problem> {
+    if state.access.is_on() {
+        forges.wait_until_listed(id).await?;
+        state.access.refresh_readers().await?;
+        state.access.load_readers_of(&[id]).await?;
+    }
+    Ok(())
+}
+
+/// Adds a repository and starts to index it. For a known URL, returns the existing repository if
+/// the caller may find it.
+#[utoipa::path(post, path = "/api/v1/repos", tag = "repositories", request_body = AddRequest, responses(
+    (status = 202, description = "The repository is being indexed", body = Repository),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The name is taken, the URL belongs to a repository that the caller may not find, or the repository exists with another name or other branches", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 422, description = "The URL has no readable git repository", body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn add(
+    State(state): State<Arc<ServerState>>,
+    State(forges): State<Arc<Forges>>,
+    Authorized { caller, .. }: Authorized,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    new: Option<Extension<NewId>>,
+    JsonBody(request): JsonBody<AddRequest>,
+) -> Result<(StatusCode, Json<Repository>), Problem> {
+    state.metrics.usage(&caller.tenant, "repoAdd");
+    let name = request.name.clone();
+    let add = NewUrl { url: request.url, name: request.name, branches: request.branches };
+    let id = match new {
+        Some(Extension(NewId(id))) => id,
+        None => state.manager.index().new_id(&caller.tenant, name.as_ref().unwrap_or(&add.url)),
+    };
+    let repositories = state.manager.for_caller(&caller);
+    // Another node may just have added the same URL.
+    state.access.refresh_readers().await?;
+    let added = repositories.add_among(id, add, may_find(&state, &caller)).await?;
+    if added.created {
+        load_readers_of_new(&state, &forges, added.repository.id).await?;
+    }
+    if !added.created && name.is_some_and(|name| name != added.repository.name) {
+        let aeterna_repo::Repository { url, name, .. } = added.repository;
+        return Err(ManagerError::OtherName { url, name }.into());
+    }
+    Ok((StatusCode::ACCEPTED, shown_to(&state, &caller, added.repository).await?))
+}
+
+/// Shows a repository.
+#[utoipa::path(get, path = "/api/v1/repos/{id}", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
+    (status = 200, body = Repository),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn show(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<Repository>, Problem> {
+    let repository = by.repository(&state, &id).await?;
+    shown_to(&state, &by.caller, repository).await
+}
+
+/// Changes the name or the branches of a repository. Only new branches are indexed. The former name remains an alias
+/// until another repository takes it.
+#[utoipa::path(patch, path = "/api/v1/repos/{id}", tag = "repositories", request_body = ChangeRequest,
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
+    (status = 202, description = "The repository was changed, and new branches are being indexed", body = Repository),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "Another repository has the name, or a connected forge determines the name", body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn change(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    JsonBody(request): JsonBody<ChangeRequest>,
+) -> Result<(StatusCode, Json<Repository>), Problem> {
+    state.metrics.usage(&by.caller.tenant, "repoSet");
+    let repository = by.repository(&state, &id).await?;
+    // A change has the same result as removing and adding the repository, so it needs both
+    // permissions.
+    let tenant = Resource::Tenant(&by.caller.tenant);
+    by.check(&state.access, Action::AddRepository, &tenant, &object_of(&repository)).await?;
+    let to = RepositoryChanges { name: request.name, branches: request.branches };
+    let changed = changed_object(&repository, &to);
+    let repositories = state.manager.for_caller(&by.caller);
+    repositories.update_repository(repository.id, to, may_find(&state, &by.caller)).await?;
+    if let Some(object) = changed {
+        by.record(&state.access, Action::AddRepository, &object, true).await?;
+    }
+    queued(&state, &by.caller, repository.id).await
+}
+
+/// Describes a change for the audit log. Returns `None` if nothing changes.
+fn changed_object(repository: &aeterna_repo::Repository, to: &RepositoryChanges) -> Option<Object> {
+    let list = |globs: &[String]| {
+        if globs.is_empty() { "the default".to_owned() } else { globs.join(" ") }
+    };
+    let name = to.name.as_ref().filter(|name| **name != repository.name);
+    let branches = to.branches.as_ref().filter(|branches| **branches != repository.branches);
+    let changes = [
+        name.map(|name| format!("name to {name}")),
+        branches
+            .map(|new| format!("branches from {} to {}", list(&repository.branches), list(new))),
+    ];
+    let changes = changes.into_iter().flatten().reduce(|all, next| format!("{all}, {next}"))?;
+    Some(Object { name: format!("{}: {changes}", repository.name), ..object_of(repository) })
+}
+
+/// Removes a repository. Searches after the response no longer find it.
+#[utoipa::path(delete, path = "/api/v1/repos/{id}", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
+    (status = 204, description = "The repository was removed"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn remove(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<StatusCode, Problem> {
+    state.metrics.usage(&by.caller.tenant, "repoRemove");
+    let mut tries = MAX_REMOVAL_ATTEMPTS;
+    loop {
+        let repository = by.repository(&state, &id).await?;
+        remove_further(&state, &by.caller, &repository).await?;
+        tries -= 1;
+        match state.manager.for_caller(&by.caller).remove(repository.id).await {
+            // Another part was created in the meantime.
+            Err(ManagerError::Catalog(CatalogError::OtherParts { .. })) if tries > 0 => {}
+            removed => return Ok(removed.map(|()| StatusCode::NO_CONTENT)?),
+        }
+    }
+}
+
+/// Fetches a repository and indexes what changed.
+#[utoipa::path(post, path = "/api/v1/repos/{id}/sync", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
+    (status = 202, body = Repository),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn sync(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<(StatusCode, Json<Repository>), Problem> {
+    state.metrics.usage(&by.caller.tenant, "repoSync");
+    let repository = by.repository(&state, &id).await?;
+    state.manager.for_caller(&by.caller).sync(repository.id).await?;
+    queued(&state, &by.caller, repository.id).await
+}
+
+/// Indexes a repository from scratch.
+#[utoipa::path(post, path = "/api/v1/repos/{id}/reindex", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
+    (status = 202, body = Repository),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn reindex(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<(StatusCode, Json<Repository>), Problem> {
+    state.metrics.usage(&by.caller.tenant, "repoReindex");
+    let repository = by.repository(&state, &id).await?;
+    state.manager.for_caller(&by.caller).reindex(repository.id).await?;
+    queued(&state, &by.caller, repository.id).await
+}
+
+/// Returns the repository with the job that was just queued.
+pub async fn queued(
+    state: &ServerState,
+    caller: &Caller,
+    id: RepositoryId,
+) -> Result<(StatusCode, Json<Repository>), Problem> {
+    let repository = state.manager.for_caller(caller).get(id).await?;
+    Ok((StatusCode::ACCEPTED, shown_to(state, caller, repository).await?))
+}
+
+/// Lists the files whose content is not in the index, with the reason, by path.
+#[utoipa::path(get, path = "/api/v1/repos/{id}/not-indexed", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), NotIndexedParameters), responses(
+    (status = 200, body = NotIndexedList),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn not_indexed(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<NotIndexedParameters>,
+) -> Result<Json<NotIndexedList>, Problem> {
+    let limit = limit_of(parameters.limit)? as usize;
+    let after = parameters.cursor.as_deref().map(decode_cursor).transpose()?;
+    let repository = by.repository(&state, &id).await?;
+    if parameters.history == Some(true) {
+        let operations = state.manager.for_caller(&by.caller);
+        let changes = operations.changes_not_indexed(repository.id, after, limit + 1).await?;
+        return Ok(Json(NotIndexedList::of_changes(changes, limit)));
+    }
+    let page = (after.as_deref(), parameters.cursor.as_deref(), limit);
+    let further = not_indexed_further(&state, &by.caller, &repository, page).await?;
+    let files =
+        state.manager.for_caller(&by.caller).not_indexed(repository.id, after, limit + 1).await?;
+    Ok(Json(NotIndexedList::of(files, limit).united(further, limit)))
+}
+
+/// Lists the events of a repository, newest first.
+#[utoipa::path(get, path = "/api/v1/repos/{id}/events", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), EventParameters), responses(
+    (status = 200, body = EventList),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn events(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<EventParameters>,
+) -> Result<Json<EventList>, Problem> {
+    let limit = limit_of(parameters.limit)?;
+    let repository = by.repository(&state, &id).await?;
+    let events = state.manager.for_caller(&by.caller).events(repository.id, limit).await?;
+    Ok(Json(EventList { events: events.into_iter().map(Event::from).collect() }))
+}

@@ -1,0 +1,377 @@
+//! `/api/v1/requests`: requests to add a repository, and their approval.
+
+use std::sync::Arc;
+
+use aeterna_access::policy::{RequestAttributes, Resource, host_of};
+use aeterna_access::{Action, Caller};
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
+use aeterna_node_follow::Forges;
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::extract::{JsonBody, Parameters};
+use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
+use aeterna_node_search::request::visible::may_find;
+use aeterna_node_search::state::ServerState;
+use aeterna_node_service::cluster::Location;
+use aeterna_repo::catalog::{
+    CatalogError, Decision, NewRequest, RepositoryRequest as Stored, RequestFilter, RequestState,
+};
+use aeterna_repo::{ManagerError, NewUrl};
+use axum::Json;
+use axum::body::Body;
+use axum::extract::{Extension, Path, Request, State};
+use axum::http::{Method, StatusCode, Uri};
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use uuid::Uuid;
+
+use super::approvals;
+use super::forward::{NewId, forward};
+use super::repos::{NoParameters, limit_of, load_readers_of_new, recount_queue_positions};
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct RequestParameters {
+    /// Only requests in this state: `pending`, `approved`, `rejected` or `cancelled`.
+    state: Option<String>,
+    /// Only the caller's own requests.
+    mine: Option<bool>,
+    /// `nextCursor` of the previous page.
+    cursor: Option<String>,
+    /// Requests per page, 1 to 1000; default 100.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<i64>,
+}
+
+fn resource_of<'a>(request: &'a Stored, host: &'a str) -> Resource<'a> {
+    Resource::Request(RequestAttributes {
+        id: Some(request.id),
+        tenant: &request.tenant,
+        url: &request.url,
+        host,
+        requested_by: &request.requested_by,
+    })
+}
+
+fn allows(state: &ServerState, caller: &Caller, action: Action, request: &Stored) -> bool {
+    state.access.allows(caller, action, &resource_of(request, &host_of(&request.url)))
+}
+
+/// Finds a request by id. A request that the caller may not see is reported as missing.
+async fn visible(state: &ServerState, caller: &Caller, id: &str) -> Result<Stored, Problem> {
+    let id = Uuid::parse_str(id).map_err(|_| {
+        Problem::parameter("id", "expected the id of a request, as `aeterna request list` shows it")
+    })?;
+    let found = state.manager.catalog().request(&caller.tenant, id).await;
+    let found = found.map_err(ManagerError::from)?;
+    found
+        .filter(|request| allows(state, caller, Action::ViewRequest, request))
+        .ok_or_else(|| ManagerError::from(CatalogError::RequestNotFound { id }).into())
+}
+
+fn shown(state: &ServerState, caller: &Caller, request: Stored) -> RepositoryRequest {
+    // The reason may name repositories that the caller may not see.
+    let shows_failure =
+        request.failure.is_none() || allows(state, caller, Action::ApproveRepository, &request);
+    let mut shown = RepositoryRequest::from(request);
+    if !shows_failure {
+        let approver = shown.decided_by.as_deref().unwrap_or_default();
+        shown.error = Some(format!("the repository cannot be added; {approver} can see why"));
+    }
+    shown
+}
+
+async fn answer(
+    state: &ServerState,
+    caller: &Caller,
+    request: Stored,
+) -> Result<Json<RepositoryRequest>, Problem> {
+    let repository = match request.repository {
+        Some(id) => match state.manager.for_caller(caller).get(id).await {
+            // The repository was removed after its approval.
+            Err(ManagerError::NotFound { .. }) => None,
+            found => Some(found?),
+        },
+        None => None,
+    };
+    state.access.load_readers_of(repository.as_ref().map(|one| one.id).as_slice()).await?;
+    let mut repository = repository.filter(may_find(state, caller));
+    recount_queue_positions(state, caller, repository.as_mut_slice()).await?;
+    let repository = repository.map(Into::into);
+    Ok(Json(RepositoryRequest { repository, ..shown(state, caller, request) }))
+}
+
+/// Lists requests, the newest first.
+#[utoipa::path(get, path = "/api/v1/requests", tag = "repositories", operation_id = "list_requests", params(RequestParameters), responses(
+    (status = 200, body = RequestList),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn list(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Parameters(parameters): Parameters<RequestParameters>,
+) -> Result<Json<RequestList>, Problem> {
+    let limit = limit_of(parameters.limit)?;
+    let wanted = parameters.state.map(|word| word.parse::<RequestState>()).transpose();
+    let wanted = wanted.map_err(|error| Problem::parameter("state", error.to_string()))?;
+    let after = parameters.cursor.as_deref().map(Uuid::parse_str).transpose().map_err(|_| {
+        Problem::parameter("cursor", "invalid cursor for this list; start without a cursor")
+    })?;
+    let mut filter = RequestFilter {
+        tenant: caller.tenant.clone(),
+        state: wanted,
+        requested_by: (parameters.mine == Some(true)).then(|| caller.principal.clone()),
+        after,
+        limit: limit + 1,
+    };
+    let (limit, mut found) = (limit as usize, Vec::new());
+    while found.len() <= limit {
+        let page = state.manager.catalog().requests(&filter).await.map_err(ManagerError::from)?;
+        let is_last = page.len() <= limit;
+        filter.after = page.last().map(|last| last.id);
+        let is_visible = |request: &Stored| allows(&state, &caller, Action::ViewRequest, request);
+        found.extend(page.into_iter().filter(is_visible));
+        if is_last {
+            break;
+        }
+    }
+    let more = found.len() > limit;
+    found.truncate(limit);
+    let next_cursor = found.last().filter(|_| more).map(|last| last.id.to_string());
+    let requests = found.into_iter().map(|request| shown(&state, &caller, request)).collect();
+    Ok(Json(RequestList { requests, next_cursor }))
+}
+
+/// Requests a repository. If a request for the same URL is pending, returns that one.
+#[utoipa::path(post, path = "/api/v1/requests", tag = "repositories", operation_id = "create_request", request_body = CreateRequest, responses(
+    (status = 201, description = "The request is pending", body = RepositoryRequest),
+    (status = 200, description = "A request for this URL is already pending", body = RepositoryRequest),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "Someone else has requested the repository, or the caller has too many pending requests", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 422, description = "There is no git repository at this path", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn create(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    JsonBody(body): JsonBody<CreateRequest>,
+) -> Result<(StatusCode, Json<RepositoryRequest>), Problem> {
+    let caller = &by.caller;
+    if body.reason.trim().is_empty() {
+        let detail = "`reason` is empty: say why the repository is needed";
+        return Err(Problem::parameter("reason", detail));
+    }
+    let new = NewUrl { url: body.url, name: body.name, branches: body.branches };
+    let url = state.manager.for_caller(caller).check(&new).await;
+    let url = url.map_err(|error| url_problem(&state, caller, error))?;
+    let text = url.to_string();
+    let host = host_of(&text);
+    let resource = Resource::Request(RequestAttributes {
+        id: None,
+        tenant: &caller.tenant,
+        url: &text,
+        host: &host,
+        requested_by: &caller.principal,
+    });
+    by.check(&state.access, Action::RequestRepository, &resource, &text.as_str().into()).await?;
+    let new = NewRequest {
+        tenant: caller.tenant.clone(),
+        url,
+        name: new.name,
+        branches: new.branches,
+        reason: body.reason,
+        requested_by: caller.principal.clone(),
+    };
+    let requested = state.manager.catalog().create_request(&new).await;
+    let requested = requested.map_err(ManagerError::from)?;
+    if requested.created {
+        return Ok((StatusCode::CREATED, Json(requested.request.into())));
+    }
+    if !allows(&state, caller, Action::ViewRequest, &requested.request) {
+        let detail = format!("someone else has requested {text}, which waits for a decision");
+        return Err(Problem::new(StatusCode::CONFLICT, "already-requested", detail));
+    }
+    Ok((StatusCode::OK, Json(requested.request.into())))
+}
+
+/// Replaces errors about a server folder with a generic message for callers who may not add repositories, so that they
+/// learn only whether the folder holds a readable repository.
+fn url_problem(state: &ServerState, caller: &Caller, error: ManagerError) -> Problem {
+    let is_of_folder = matches!(error.code(), "not-a-git-repository" | "repository-not-readable");
+    let tenant = Resource::Tenant(&caller.tenant);
+    if is_of_folder && !state.access.allows(caller, Action::AddRepository, &tenant) {
+        let detail =
+            "the server has no git repository at this path; give an https:// or ssh:// URL";
+        return Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "not-a-git-repository", detail);
+    }
+    error.into()
+}
+
+/// Shows a request.
+#[utoipa::path(get, path = "/api/v1/requests/{id}", tag = "repositories", operation_id = "show_request",
+    params(("id" = String, Path, description = "Id of the request")), responses(
+    (status = 200, body = RepositoryRequest),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn show(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<RepositoryRequest>, Problem> {
+    let request = visible(&state, &caller, &id).await?;
+    answer(&state, &caller, request).await
+}
+
+async fn decide(
+    state: &ServerState,
+    by: &Authorized,
+    id: &str,
+    decision: Decision,
+    body: Option<JsonBody<DecisionRequest>>,
+) -> Result<Stored, Problem> {
+    let caller = &by.caller;
+    let request = visible(state, caller, id).await?;
+    let name = format!("{} (request {})", request.url, request.id);
+    let host = host_of(&request.url);
+    let resource = resource_of(&request, &host);
+    match decision {
+        Decision::Approve => {
+            by.check(&state.access, Action::ApproveRepository, &resource, &name.into()).await?;
+        }
+        Decision::Reject => {
+            by.check(&state.access, Action::RejectRepository, &resource, &name.into()).await?;
+        }
+        // Only the person who made a request may cancel it, regardless of the policies.
+        Decision::Cancel => {
+            let is_own = request.requested_by == caller.principal;
+            let (action, name) = (Action::RequestRepository, format!("{name}: cancel"));
+            by.record(&state.access, action, &name.into(), is_own).await?;
+            if !is_own {
+                let by = &request.requested_by;
+                let detail =
+                    format!("only {by}, who made the request, can cancel it; reject it instead");
+                return Err(Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail));
+            }
+        }
+    }
+    let comment = body.map(|JsonBody(body)| body.comment).unwrap_or_default();
+    let (catalog, by) = (state.manager.catalog(), &caller.principal);
+    let decided = catalog.decide_request(&caller.tenant, request.id, decision, by, &comment).await;
+    Ok(decided.map_err(ManagerError::from)?)
+}
+
+/// Approves a request, and adds and indexes its repository. A repeated approval only retries a
+/// failed addition.
+#[utoipa::path(post, path = "/api/v1/requests/{id}/approve", tag = "repositories", operation_id = "approve_request", request_body = Option<DecisionRequest>,
+    params(("id" = String, Path, description = "Id of the request")), responses(
+    (status = 200, description = "The request is approved; if `added` is false, the repository is added as soon as a node is available", body = RepositoryRequest),
+    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "Another decision was made, or the request conflicts with an existing repository", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 422, description = "The request is approved, but its URL has no readable git repository", body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn approve(
+    State(state): State<Arc<ServerState>>,
+    State(forges): State<Arc<Forges>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    new: Option<Extension<NewId>>,
+    body: Option<JsonBody<DecisionRequest>>,
+) -> Result<Response, Problem> {
+    let mut request = decide(&state, &by, &id, Decision::Approve, body).await?;
+    if request.repository.is_none() {
+        let (tenant, name) = (&request.tenant, request.name.as_ref().unwrap_or(&request.url));
+        let (id, place) = match (new, &state.cluster) {
+            (Some(Extension(NewId(id))), _) => (id, Location::Here),
+            (None, Some(cluster)) => cluster.location_for_new(tenant, name).await,
+            (None, None) => (state.manager.index().new_id(tenant, name), Location::Here),
+        };
+        if let Location::Here = place {
+            state.metrics.usage(&by.caller.tenant, "repoAdd");
+            state.access.refresh_readers().await?;
+            let may_find = may_find(&state, &by.caller);
+            match approvals::add(&state.manager, &by.caller, &request, id, may_find).await {
+                Ok(id) => {
+                    (request.repository, request.failure) = (Some(id), None);
+                    load_readers_of_new(&state, &forges, id).await?;
+                }
+                Err(error) if error.is_final() => return Err(not_added(error)),
+                // The approval is stored, and any node can complete it later.
+                Err(error) => {
+                    tracing::warn!(%error, "cannot add an approved repository yet; will retry");
+                }
+            }
+        } else {
+            match forward(&state, &by.caller, (id, place), repeated_approval(&request)?, Some(id))
+                .await
+            {
+                Ok(answer) => return Ok(answer),
+                Err((problem, _)) => {
+                    let detail = problem.detail();
+                    tracing::warn!(detail, "cannot add an approved repository yet; will retry");
+                }
+            }
+        }
+    }
+    Ok(answer(&state, &by.caller, request).await?.into_response())
+}
+
+/// Builds a copy of the approval for the shard's owner. The request is already approved, so the owner only adds the
+/// repository.
+fn repeated_approval(request: &Stored) -> Result<Request, Problem> {
+    let uri = format!("/api/v1/requests/{}/approve", request.id);
+    let mut again = Request::new(Body::empty());
+    *again.method_mut() = Method::POST;
+    *again.uri_mut() = Uri::try_from(uri).map_err(|_| Problem::internal())?;
+    Ok(again)
+}
+
+fn not_added(error: ManagerError) -> Problem {
+    let (code, problem) = (error.code(), Problem::from(error));
+    let detail = format!("the request is approved, but cannot be fulfilled: {}", problem.detail());
+    Problem::new(problem.status(), code, detail)
+}
+
+/// Rejects a request.
+#[utoipa::path(post, path = "/api/v1/requests/{id}/reject", tag = "repositories", operation_id = "reject_request", request_body = Option<DecisionRequest>,
+    params(("id" = String, Path, description = "Id of the request")), responses(
+    (status = 200, body = RepositoryRequest),
+    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "Another decision was made", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn reject(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    body: Option<JsonBody<DecisionRequest>>,
+) -> Result<Json<RepositoryRequest>, Problem> {
+    let request = decide(&state, &by, &id, Decision::Reject, body).await?;
+    answer(&state, &by.caller, request).await
+}
+
+/// Withdraws one of the caller's own requests.
+#[utoipa::path(post, path = "/api/v1/requests/{id}/cancel", tag = "repositories", operation_id = "cancel_request", request_body = Option<DecisionRequest>,
+    params(("id" = String, Path, description = "Id of the request")), responses(
+    (status = 200, body = RepositoryRequest),
+    (status = 403, description = "Someone else made the request", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "Another decision was made", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn cancel(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    body: Option<JsonBody<DecisionRequest>>,
+) -> Result<Json<RepositoryRequest>, Problem> {
+    let request = decide(&state, &by, &id, Decision::Cancel, body).await?;
+    answer(&state, &by.caller, request).await
+}

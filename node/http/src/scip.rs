@@ -1,0 +1,180 @@
+//! `/api/v1/repos/{id}/scip`: uploads, lists and deletes SCIP indexes.
+
+use std::sync::Arc;
+
+use aeterna_node_api::navigation::{MAX_UPLOAD_BYTES, ScipUploaded, ScipUploads};
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_navigation::scip::{self, BuildError, Built};
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::extract::{Parameters, unread};
+use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
+use aeterna_node_search::state::ServerState;
+use aeterna_repo::ManagerError;
+use aeterna_repo::catalog::scip::{MAX_UPLOADS, Upload};
+use axum::Json;
+use axum::body::Bytes;
+use axum::extract::{FromRequest, Path, Request, State};
+use axum::http::StatusCode;
+use serde::Deserialize;
+use time::OffsetDateTime;
+use tokio::sync::Semaphore;
+use utoipa::IntoParams;
+use uuid::Uuid;
+
+/// Maximum number of uploads that a node converts at once.
+const CONCURRENT: usize = 2;
+const MAX_ROOT_BYTES: usize = 1024;
+
+/// One permit for each SCIP index that may be converted.
+#[derive(Clone)]
+pub struct UploadSlots(Arc<Semaphore>);
+
+impl Default for UploadSlots {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(CONCURRENT)))
+    }
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct UploadParameters {
+    /// The commit that the indexer has read, or a branch or tag at that commit.
+    commit: String,
+    /// The folder in which the indexer ran; the repository's root when missing.
+    root: Option<String>,
+}
+
+/// Stores a SCIP index, which may be compressed with zstd.
+///
+/// The upload replaces an index of the same commit, root and indexer. The indexes of five commits are kept for each
+/// root and indexer.
+#[utoipa::path(post, path = "/api/v1/repos/{id}/scip", tag = "navigation", operation_id = "upload_scip",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), UploadParameters),
+    request_body(content_type = "application/octet-stream", description = "The index"), responses(
+    (status = 201, body = ScipUploaded),
+    (status = 400, description = "The body is not a SCIP index", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The repository or the commit is unknown", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The repository has too many indexes", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 413, description = "The index is too large", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 422, description = "No file of the index matches the commit", body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn upload(
+    State(state): State<Arc<ServerState>>,
+    State(UploadSlots(uploads)): State<UploadSlots>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(UploadParameters { commit, root }): Parameters<UploadParameters>,
+    request: Request,
+) -> Result<(StatusCode, Json<ScipUploaded>), Problem> {
+    let repository = by.repository(&state, &id).await?;
+    let root = root_of(root.as_deref().unwrap_or_default())?;
+    if commit.is_empty() {
+        return Err(Problem::parameter("commit", "`commit` is empty: name the indexed commit"));
+    }
+    let permit = uploads.try_acquire_owned().map_err(|_| {
+        let detail = format!("{CONCURRENT} SCIP indexes are being stored; try again in a moment");
+        Problem::new(StatusCode::TOO_MANY_REQUESTS, "too-many-uploads", detail).retry_after(2)
+    })?;
+    let body = Bytes::from_request(request, &()).await.map_err(|rejection| {
+        let most = MAX_UPLOAD_BYTES >> 20;
+        let reason = match rejection.status() {
+            StatusCode::PAYLOAD_TOO_LARGE => {
+                format!("the body has more than {most} MiB; compress it with zstd")
+            }
+            _ => rejection.body_text(),
+        };
+        unread(rejection.status(), reason)
+    })?;
+    let (repositories, folder) = (state.manager.for_caller(&by.caller), root.clone());
+    // The work continues if the client disconnects, so it holds the permit.
+    let converted = repositories.with_files(repository.id, Some(&commit), move |files| {
+        (scip::build(&body, &folder, files), files.commit().to_owned(), permit)
+    });
+    let (built, commit, _permit) = converted.await?;
+    let built = built.map_err(problem_of)?;
+    if built.files == 0 {
+        return Err(nothing_fits(&built, &commit));
+    }
+    let Built { indexer, files, text_bytes, blocks, skipped_files, skipped_paths } = built;
+    let stored_bytes = blocks.iter().map(|block| block.len() as u64).sum();
+    let (id, created_at) = (Uuid::now_v7(), OffsetDateTime::now_utc());
+    let upload = Upload { id, commit, root, indexer, files, text_bytes, stored_bytes, created_at };
+    if !repositories.add_scip_upload(repository.id, &upload, &blocks).await? {
+        let detail = format!(
+            "the repository has {MAX_UPLOADS} SCIP indexes; delete one with `aeterna scip delete`"
+        );
+        return Err(Problem::new(StatusCode::CONFLICT, "too-many-scip-indexes", detail));
+    }
+    let uploaded = ScipUploaded { upload: upload.into(), skipped_files, skipped_paths };
+    Ok((StatusCode::CREATED, Json(uploaded)))
+}
+
+fn root_of(typed: &str) -> Result<String, Problem> {
+    let parts: Vec<&str> = typed.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
+    if parts.contains(&"..") || typed.len() > MAX_ROOT_BYTES || typed.contains(char::is_control) {
+        let detail = "`root` must be a folder of the repository, such as `web/client`";
+        return Err(Problem::parameter("root", detail));
+    }
+    Ok(parts.join("/"))
+}
+
+fn nothing_fits(built: &Built, commit: &str) -> Problem {
+    let detail = match built.skipped_paths.first() {
+        None => "the index has no files; check the output of the indexer".to_owned(),
+        Some(path) => format!(
+            "no file of the index, such as `{path}`, fits commit {commit}; name the commit that the \
+             indexer has read, and with `--root` the folder in which it ran"
+        ),
+    };
+    Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "scip-does-not-fit", detail)
+}
+
+fn problem_of(error: BuildError) -> Problem {
+    let (status, code) = match error {
+        BuildError::Invalid(_) => (StatusCode::BAD_REQUEST, "invalid-scip"),
+        BuildError::TooLarge(_) => (StatusCode::PAYLOAD_TOO_LARGE, "scip-too-large"),
+        BuildError::Repository(error) => return error.into(),
+    };
+    Problem::new(status, code, error.to_string())
+}
+
+/// Lists the SCIP indexes of a repository.
+#[utoipa::path(get, path = "/api/v1/repos/{id}/scip", tag = "navigation", operation_id = "list_scip",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
+    (status = 200, body = ScipUploads),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn list(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+) -> Result<Json<ScipUploads>, Problem> {
+    let repository = by.repository(&state, &id).await?;
+    let uploads = state.manager.catalog().scip_uploads(repository.id).await;
+    let uploads = uploads.map_err(ManagerError::from)?.into_iter().map(Into::into).collect();
+    Ok(Json(ScipUploads { uploads }))
+}
+
+/// Deletes a SCIP index.
+#[utoipa::path(delete, path = "/api/v1/repos/{id}/scip/{upload}", tag = "navigation", operation_id = "delete_scip",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"),
+        ("upload" = String, Path, description = "Id of the index")), responses(
+    (status = 204),
+    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    ForwardingErrors,
+))]
+pub async fn remove(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path((id, upload)): Path<(String, String)>,
+) -> Result<StatusCode, Problem> {
+    let repository = by.repository(&state, &id).await?;
+    let upload = Uuid::parse_str(&upload).unwrap_or_default();
+    if state.manager.for_caller(&by.caller).remove_scip_upload(repository.id, upload).await? {
+        return Ok(StatusCode::NO_CONTENT);
+    }
+    let detail = "the repository has no SCIP index with this id; `aeterna scip list` lists them";
+    Err(Problem::new(StatusCode::NOT_FOUND, "scip-not-found", detail))
+}

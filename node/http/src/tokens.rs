@@ -1,0 +1,323 @@
+//! `/api/v1/me`, `/api/v1/tokens` and `/api/v1/sign-out`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use aeterna_access::policy::Resource;
+use aeterna_access::token::{self, MAX_LINEAGE, NewToken, NewTokenError, Origin, Ownership};
+use aeterna_access::{Action, Caller, Memberships, Scope, SignIn};
+use aeterna_node_api::access::{
+    CreatedToken, Me, SignOutCounts, SignOutRequest, Token, TokenList, TokenRequest,
+};
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_search::request::access::{Authorized, forbidden};
+use aeterna_node_search::request::extract::{JsonBody, Parameters};
+use aeterna_node_search::request::objects;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_repo::ManagerError;
+use aeterna_repo::catalog::TokenFilter;
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use serde::Deserialize;
+use time::{Duration, OffsetDateTime};
+use utoipa::IntoParams;
+use uuid::Uuid;
+
+use super::repos::{NoParameters, limit_of};
+
+const MAX_DAYS: u32 = 36_500;
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct TokenParameters {
+    /// List the tokens of the whole tenant, which needs the action `ManageTokens`. Default: only
+    /// the caller's.
+    all: Option<bool>,
+    /// `nextCursor` of the previous page.
+    cursor: Option<String>,
+    /// Tokens per page, 1 to 1000; default 100.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<i64>,
+}
+
+/// Shows who the caller is.
+#[utoipa::path(get, path = "/api/v1/me", tag = "access", responses(
+    (status = 200, body = Me),
+    (status = 401, description = "The caller is not signed in", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn me(
+    Authorized { caller, .. }: Authorized,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Json<Me> {
+    Json(Me::from(&*caller))
+}
+
+fn manages(state: &ServerState, caller: &Caller) -> bool {
+    state.access.allows(caller, Action::ManageTokens, &Resource::Tenant(&caller.tenant))
+}
+
+/// Lists tokens, the newest first.
+#[utoipa::path(get, path = "/api/v1/tokens", tag = "access", operation_id = "list_tokens", params(TokenParameters), responses(
+    (status = 200, body = TokenList),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "The caller may not list these tokens", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn list(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Parameters(parameters): Parameters<TokenParameters>,
+) -> Result<Json<TokenList>, Problem> {
+    let caller = &by.caller;
+    let all = parameters.all == Some(true);
+    if all {
+        let tenant = Resource::Tenant(&caller.tenant);
+        let object = "tokens of everyone".into();
+        by.check(&state.access, Action::ManageTokens, &tenant, &object).await?;
+    }
+    let limit = limit_of(parameters.limit)?;
+    let after = parameters.cursor.as_deref().map(id_of).transpose()?;
+    let filter = TokenFilter {
+        tenant: caller.tenant.clone(),
+        principal: (!all).then(|| caller.principal.clone()),
+        after,
+        limit: limit + 1,
+    };
+    let mut found = state.manager.catalog().tokens(&filter).await.map_err(ManagerError::from)?;
+    let more = found.len() > limit as usize;
+    found.truncate(limit as usize);
+    let next_cursor = found.last().filter(|_| more).map(|last| last.id.to_string());
+    let mut tokens = Vec::with_capacity(found.len());
+    for stored in found {
+        let effective = state.access.effective_token(stored).await;
+        let (record, suspended) = effective.map_err(ManagerError::from)?;
+        tokens.push(Token { suspended, ..record.into() });
+    }
+    Ok(Json(TokenList { tokens, next_cursor }))
+}
+
+fn id_of(text: &str) -> Result<Uuid, Problem> {
+    Uuid::parse_str(text).map_err(|_| {
+        Problem::parameter("id", "expected the id of a token, as `aeterna token list` shows it")
+    })
+}
+
+/// Creates a token. Only this response contains its secret.
+#[utoipa::path(post, path = "/api/v1/tokens", tag = "access", operation_id = "create_token", request_body = TokenRequest, responses(
+    (status = 201, body = CreatedToken),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "The token would have permissions that the caller may not grant", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn create(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    JsonBody(request): JsonBody<TokenRequest>,
+) -> Result<(StatusCode, Json<CreatedToken>), Problem> {
+    check_access_control(&state)?;
+    let (caller, now) = (&by.caller, OffsetDateTime::now_utc());
+    let named = (request.roles.is_some(), request.groups.is_some());
+    let mut new = new_token(caller, request, now)?;
+    let is_elsewhere = new.tenant != caller.tenant && caller.sign_in != SignIn::AdministratorToken;
+    if is_elsewhere || exceeds_caller(caller, &new) && !manages(&state, caller) {
+        let object = objects::token(None, (&new.tenant, &new.principal), &new.roles);
+        by.record(&state.access, Action::ManageTokens, &object, false).await?;
+        return Err(forbidden(Action::ManageTokens));
+    }
+    for role in new.roles.difference(&caller.memberships().roles) {
+        state.access.check_role(role).map_err(|detail| Problem::parameter("roles", detail))?;
+    }
+    let origin = origin_of(caller, &new, named);
+    if let Some(parent) = origin.made_with {
+        let latest = expiry_of_parent(&state, parent).await?;
+        new.expires_at = new.expires_at.into_iter().chain(latest).min();
+    }
+    let (secret, record) = token::create(new, now).map_err(|error| match error {
+        NewTokenError::Randomness(_) => {
+            tracing::error!(%error, "cannot create a token");
+            Problem::internal()
+        }
+        _ => Problem::new(StatusCode::BAD_REQUEST, "invalid-token", error.to_string()),
+    })?;
+    let object = objects::of_token(&record);
+    by.record(&state.access, Action::ManageOwnTokens, &object, true).await?;
+    let inserted = state.manager.catalog().insert_token_from(&record, Some(&origin)).await;
+    inserted.map_err(ManagerError::from)?;
+    let secret = secret.expose().to_owned();
+    Ok((StatusCode::CREATED, Json(CreatedToken { secret, token: record.into() })))
+}
+
+fn check_access_control(state: &ServerState) -> Result<(), Problem> {
+    if state.access.is_on() {
+        return Ok(());
+    }
+    let detail = "this server has no access control, and needs no tokens";
+    Err(Problem::new(StatusCode::CONFLICT, "no-access-control", detail))
+}
+
+/// The flags say whether the request named the token's roles and its groups.
+fn origin_of(
+    caller: &Caller,
+    new: &NewToken,
+    (narrows_roles, narrows_groups): (bool, bool),
+) -> Origin {
+    let made_with = match caller.sign_in {
+        SignIn::Token(id) => Some(id),
+        _ => None,
+    };
+    if new.principal != caller.principal || caller.sign_in == SignIn::AdministratorToken {
+        return Origin { made_with, ownership: Ownership::Issued };
+    }
+    let named = Memberships { roles: new.roles.clone(), groups: new.groups.clone() };
+    let granted = named.without(&caller.memberships());
+    Origin { made_with, ownership: Ownership::Own { narrows_roles, narrows_groups, granted } }
+}
+
+/// Returns the expiry of the token with which another is being created.
+async fn expiry_of_parent(
+    state: &ServerState,
+    id: Uuid,
+) -> Result<Option<OffsetDateTime>, Problem> {
+    let lineage = state.manager.catalog().token_lineage(id).await.map_err(ManagerError::from)?;
+    match lineage {
+        Some(lineage) if lineage.has_room() => Ok(lineage.token().expires_at),
+        _ => {
+            let detail = format!(
+                "at most {MAX_LINEAGE} tokens can be made one with the other; create this one with an earlier token, \
+                 or after `aeterna login`"
+            );
+            Err(Problem::new(StatusCode::BAD_REQUEST, "invalid-token", detail))
+        }
+    }
+}
+
+fn new_token(
+    caller: &Caller,
+    request: TokenRequest,
+    now: OffsetDateTime,
+) -> Result<NewToken, Problem> {
+    let scopes = request.scopes.map(|names| names.iter().map(|name| scope(name)).collect());
+    let expires_at = match request.expires_in_days {
+        None => None,
+        Some(days) if (1..=MAX_DAYS).contains(&days) => Some(now + Duration::days(days.into())),
+        Some(_) => {
+            let detail = format!("`expiresInDays` must be from 1 to {MAX_DAYS}");
+            return Err(Problem::parameter("expiresInDays", detail));
+        }
+    };
+    Ok(NewToken {
+        tenant: request.tenant.unwrap_or_else(|| caller.tenant.clone()),
+        principal: request.principal.unwrap_or_else(|| caller.principal.clone()),
+        description: request.description,
+        roles: request.roles.unwrap_or_else(|| caller.memberships().roles),
+        groups: request.groups.unwrap_or_else(|| caller.groups.clone()),
+        // A restricted token must not create one with more permissions.
+        scopes: scopes.transpose()?.or_else(|| caller.scopes.clone()),
+        created_by: caller.principal.clone(),
+        expires_at,
+    })
+}
+
+fn scope(name: &str) -> Result<Scope, Problem> {
+    Scope::ALL.into_iter().find(|scope| scope.as_str() == name).ok_or_else(|| {
+        let all = Scope::ALL.map(Scope::as_str).join(", ");
+        Problem::parameter("scopes", format!("unknown scope; expected one of: {all}"))
+    })
+}
+
+/// Returns whether a new token would belong to another principal, or have roles, groups or scopes that its
+/// creator lacks.
+fn exceeds_caller(caller: &Caller, new: &NewToken) -> bool {
+    let exceeds = |scopes: &BTreeSet<Scope>| match &new.scopes {
+        Some(new) => !new.is_subset(scopes),
+        None => true,
+    };
+    new.principal != caller.principal
+        || !new.roles.is_subset(&caller.memberships().roles)
+        || !new.groups.is_subset(&caller.groups)
+        || caller.scopes.as_ref().is_some_and(exceeds)
+}
+
+/// Revokes a token and those made with it: the next request with any of them is refused.
+#[utoipa::path(delete, path = "/api/v1/tokens/{id}", tag = "access", operation_id = "revoke_token",
+    params(("id" = String, Path, description = "Id of the token")), responses(
+    (status = 204, description = "The token was revoked"),
+    (status = 404, description = "The caller has no such token", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn revoke(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<StatusCode, Problem> {
+    let (caller, id) = (&by.caller, id_of(&id)?);
+    let not_found = || {
+        let detail = "you have no token with this id; `aeterna token list` shows your tokens";
+        Problem::new(StatusCode::NOT_FOUND, "token-not-found", detail)
+    };
+    let record = state.manager.catalog().token(id).await.map_err(ManagerError::from)?;
+    let record = record.filter(|record| record.tenant == caller.tenant).ok_or_else(not_found)?;
+    let object = objects::of_token(&record);
+    if record.principal != caller.principal && !manages(&state, caller) {
+        by.record(&state.access, Action::ManageTokens, &object, false).await?;
+        return Err(not_found());
+    }
+    by.record(&state.access, Action::ManageOwnTokens, &object, true).await?;
+    state.access.revoke_token(&caller.tenant, id).await.map_err(ManagerError::from)?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Ends all sessions, tokens and alerts of a principal, on every node.
+#[utoipa::path(post, path = "/api/v1/sign-out", tag = "access", operation_id = "sign_out_principal", request_body = SignOutRequest, responses(
+    (status = 200, body = SignOutCounts),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "The caller may not manage this tenant's tokens", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn sign_out(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    JsonBody(request): JsonBody<SignOutRequest>,
+) -> Result<Json<SignOutCounts>, Problem> {
+    check_access_control(&state)?;
+    let caller = &by.caller;
+    let principal = (request.tenant.as_deref().unwrap_or(&caller.tenant), &*request.principal);
+    let is_allowed = principal.0 == caller.tenant || caller.sign_in == SignIn::AdministratorToken;
+    by.record(&state.access, Action::ManageTokens, &objects::sign_out(principal), is_allowed)
+        .await?;
+    if !is_allowed {
+        return Err(forbidden(Action::ManageTokens));
+    }
+    if request.principal.is_empty() {
+        return Err(Problem::parameter("principal", "`principal` is empty; name a person"));
+    }
+    let ended = state.access.sign_out(principal, caller).await.map_err(ManagerError::from)?;
+    Ok(Json(SignOutCounts { sessions: ended.sessions, tokens: ended.tokens, alerts: ended.alerts }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn exceeds(caller: &Caller, change: impl FnOnce(&mut TokenRequest)) -> bool {
+        let mut request = TokenRequest::default();
+        change(&mut request);
+        exceeds_caller(caller, &new_token(caller, request, OffsetDateTime::now_utc()).unwrap())
+    }
+
+    #[test]
+    fn a_token_gives_no_more_than_its_creator_has() {
+        let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
+        let all = Caller { roles: names(&["developer"]), ..Caller::local() };
+        assert!(!exceeds(&all, |_| {}));
+        assert!(!exceeds(&all, |request| request.scopes = Some(names(&["search"]))));
+        assert!(exceeds(&all, |request| request.roles = Some(names(&["lead"]))));
+        assert!(exceeds(&all, |request| request.groups = Some(names(&["payments"]))));
+        assert!(exceeds(&all, |request| request.principal = Some("ann".to_owned())));
+        let restricted = Caller { scopes: Some([Scope::Search].into()), ..all };
+        assert!(!exceeds(&restricted, |_| {}));
+        assert!(exceeds(&restricted, |request| request.scopes = Some(names(&["cluster"]))));
+    }
+}

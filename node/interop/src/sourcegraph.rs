@@ -1,0 +1,354 @@
+//! Sourcegraph's search API, for `src search` and other clients.
+//!
+//! Queries are translated to this server's language. If that is impossible, the response is an
+//! alert, and nothing is searched.
+
+pub mod graphql;
+mod parse;
+mod qualifiers;
+mod scan;
+mod types;
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_access::Caller;
+use aeterna_index::search::{Ranked, Relation, SearchRequest, SearchResponse, SkipReason};
+use aeterna_node_api::search::{ResultType, SearchParameters, SearchResult};
+use aeterna_node_api::{json as written, links};
+use aeterna_node_search::answer::read_results;
+use aeterna_node_search::body::{self, Sender};
+use aeterna_node_search::execute::{check_query, request_of, search, start};
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::extract::Parameters;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::sink::Sink;
+use aeterna_node_search::state::ServerState;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::sse::{Event, KeepAlive, Sse};
+use axum::response::{IntoResponse, Response};
+use futures_util::stream;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use utoipa::IntoParams;
+
+use self::parse::{Count, PatternType, Search, parse};
+use self::types::{Alert, Filter, Found, LeftOut, Progress};
+use super::zoekt::{Missing, replace_repositories};
+
+/// Default number of matches, without `count:` and `display`.
+const MATCHES: u64 = 500;
+/// Maximum number of values of each kind in a `filters` event.
+const FILTERS: usize = 24;
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
+const REFUSED: &str = "Unable To Process Query";
+
+/// Sourcegraph's other parameters only tune its engine, and are ignored.
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct StreamParameters {
+    /// The query, in Sourcegraph's language.
+    q: String,
+    /// Version of the language: `V1` takes patterns for regular expressions, `V2` for text, `V3` for text or, between
+    /// slashes, regular expressions.
+    #[serde(default)]
+    v: String,
+    /// Pattern type, in place of the version's: `keyword`, `standard`, `literal` or `regexp`.
+    #[serde(default)]
+    t: String,
+    /// Maximum number of matches to return; further ones are still counted.
+    #[serde(default)]
+    display: Option<i64>,
+    /// `t` returns matches in chunks instead of line by line.
+    #[serde(default)]
+    cm: String,
+    /// Lines of context in chunks; default 1.
+    #[serde(default)]
+    cl: Option<u64>,
+}
+
+impl StreamParameters {
+    fn pattern_type(&self) -> Result<PatternType, Problem> {
+        match (self.t.as_str(), self.v.to_ascii_uppercase().as_str()) {
+            ("", "" | "V3") => Ok(PatternType::Standard),
+            ("", "V2") => Ok(PatternType::Literal),
+            ("", "V1") => Ok(PatternType::Regexp),
+            ("", version) => Err(refused(format!("`v` is `V1`, `V2` or `V3`, not `{version}`"))),
+            (name, _) => PatternType::from_name(name).map_err(refused),
+        }
+    }
+}
+
+/// Searches as Sourcegraph's `/.api/search/stream` does. Its events are `matches`, `progress`, `filters`, `alert`,
+/// `error` and, always last, `done`.
+#[utoipa::path(get, path = "/.api/search/stream", tag = "sourcegraph", params(StreamParameters), responses(
+    (status = 200, description = "Server-sent events; the data of `matches` is a list", body = Found, content_type = "text/event-stream"),
+))]
+pub async fn sourcegraph_stream(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Parameters(parameters): Parameters<StreamParameters>,
+) -> Response {
+    match run(&state, caller, &parameters).await {
+        Ok(response) => response,
+        Err(problem) => {
+            let events = failed(&problem).into_iter().chain([event("done", &json!({}))]);
+            Sse::new(stream::iter(events.map(Ok::<_, Infallible>))).into_response()
+        }
+    }
+}
+
+async fn run(
+    state: &Arc<ServerState>,
+    caller: Arc<Caller>,
+    parameters: &StreamParameters,
+) -> Result<Response, Problem> {
+    let kind = parameters.pattern_type()?;
+    let plan = plan(state, &caller, &parameters.q, kind, MATCHES).await?;
+    let Plan { mut request, matches, missing } = plan;
+    let in_chunks = matches!(parameters.cm.as_str(), "t" | "true" | "1");
+    if in_chunks {
+        let lines = parameters.cl.unwrap_or(1).min(state.config.max_context_lines);
+        request.context_lines = usize::try_from(lines).unwrap_or(usize::MAX);
+    }
+    let display = parameters.display.and_then(|display| u64::try_from(display).ok());
+    let (sender, parts) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
+    let sender = sender.with_slot(&state.searches);
+    let sent =
+        Sent { left: display.map_or(matches, |display| display.min(matches)), ..Sent::default() };
+    let mut events = Events { sender, in_chunks, started: Instant::now(), sent };
+    let search = start(state, caller, request, move |state, caller, request| {
+        // Errors are ignored, as they only mean that the client has disconnected.
+        let _ = match search(state, caller, request, &mut events) {
+            Ok(mut response) => {
+                missing.add_to(&mut response);
+                events.end(&response)
+            }
+            Err(problem) => {
+                failed(&problem).into_iter().try_for_each(|event| events.sender.send(event))
+            }
+        };
+        let _ = events.sender.send(event("done", &json!({})));
+        Ok(())
+    })?;
+    // Sourcegraph's clients do not support comments, which usually keep event streams alive.
+    let alive = KeepAlive::new()
+        .interval(KEEP_ALIVE_INTERVAL)
+        .event(event("progress", &Progress::default()));
+    let events = parts.parts(search).await?;
+    Ok(Sse::new(events).keep_alive(alive).into_response())
+}
+
+struct Plan {
+    request: SearchRequest,
+    matches: u64,
+    missing: Missing,
+}
+
+async fn plan(
+    state: &Arc<ServerState>,
+    caller: &Arc<Caller>,
+    query: &str,
+    kind: PatternType,
+    default: u64,
+) -> Result<Plan, Problem> {
+    check_query(query, state.config.max_query_bytes)?;
+    let mut asked: Search = parse(query, kind).map_err(refused)?;
+    let missing = replace_repositories(state, caller, &mut asked.query).await?;
+    let matches = match asked.count {
+        None => default,
+        Some(Count::Matches(matches)) => matches.min(state.config.max_results),
+        Some(Count::All) => u64::MAX,
+    };
+    let parameters = SearchParameters { q: asked.written(matches), ..SearchParameters::default() };
+    let request = request_of(state, caller, parameters)?;
+    Ok(Plan { request, matches, missing })
+}
+
+fn refused(detail: impl Into<String>) -> Problem {
+    Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail)
+}
+
+fn event(name: &str, data: &impl Serialize) -> Event {
+    Event::default().event(name).data(String::from_utf8_lossy(&written(data)))
+}
+
+fn failed(problem: &Problem) -> Vec<Event> {
+    let failure = match problem.status().is_client_error()
+        && problem.status() != StatusCode::TOO_MANY_REQUESTS
+    {
+        true => event("alert", &Alert::new(REFUSED, problem.detail())),
+        false => event("error", &json!({"message": problem.detail()})),
+    };
+    vec![failure, event("progress", &Progress { done: true, ..Progress::default() })]
+}
+
+struct Events {
+    sender: Sender<Event>,
+    in_chunks: bool,
+    started: Instant,
+    sent: Sent,
+}
+
+#[derive(Default)]
+struct Sent {
+    matches: u64,
+    /// Number of matches that may still be sent.
+    left: u64,
+    repositories: BTreeMap<String, u64>,
+    languages: BTreeMap<String, u64>,
+}
+
+impl Sent {
+    /// Counts a result, and truncates its matches to the display limit.
+    fn add(&mut self, result: SearchResult, in_chunks: bool) -> Option<Found> {
+        if self.left == 0 {
+            return None;
+        }
+        *self.repositories.entry(result.repository.clone()).or_default() += 1;
+        if let Some(language) = &result.language {
+            *self.languages.entry(language.clone()).or_default() += 1;
+        }
+        let mut found = Found::new(result, in_chunks, |result| {
+            page_of(result).trim_start_matches('/').to_owned()
+        });
+        let matches = found.shorten(self.left);
+        self.matches += matches;
+        self.left -= matches;
+        Some(found)
+    }
+
+    fn filters(&self, is_cut: bool) -> Vec<Filter> {
+        let most_frequent = |counts: &BTreeMap<String, u64>| {
+            let mut values: Vec<(String, u64)> =
+                counts.iter().map(|(value, count)| (value.clone(), *count)).collect();
+            values.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+            values.truncate(FILTERS);
+            values
+        };
+        let filter =
+            |kind, value, label, count| Filter { value, label, count, limit_hit: is_cut, kind };
+        let repositories = most_frequent(&self.repositories).into_iter().map(|(name, count)| {
+            filter("repo", format!("repo:^{}$", super::zoekt::regex::quoted(&name)), name, count)
+        });
+        let languages = most_frequent(&self.languages).into_iter().map(|(name, count)| {
+            let value = if name.contains(' ') { format!("\"{name}\"") } else { name.clone() };
+            filter("lang", format!("lang:{value}"), name, count)
+        });
+        repositories.chain(languages).collect()
+    }
+}
+
+impl Events {
+    fn end(&self, response: &SearchResponse) -> ControlFlow<()> {
+        let sent = &self.sent;
+        let skipped = left_out(response, sent.matches);
+        let filters = sent.filters(!skipped.is_empty());
+        if !filters.is_empty() {
+            self.sender.send(event("filters", &filters))?;
+        }
+        if let Some(alert) = alert_of(response) {
+            self.sender.send(event("alert", &alert))?;
+        }
+        let progress = Progress {
+            done: true,
+            repositories_count: sent.repositories.len() as u64,
+            match_count: matches_of(response),
+            duration_ms: milliseconds(self.started.elapsed()),
+            skipped,
+        };
+        self.sender.send(event("progress", &progress))
+    }
+}
+
+impl Sink for Events {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+        let found: Vec<Found> = read_results(&ranked)
+            .filter_map(|result| self.sent.add(result, self.in_chunks))
+            .collect();
+        if found.is_empty() {
+            ControlFlow::Continue(())
+        } else {
+            self.sender.send(event("matches", &found))
+        }
+    }
+
+    fn is_live(&self) -> bool {
+        true
+    }
+}
+
+fn page_of(result: &SearchResult) -> String {
+    if result.kind == ResultType::Repository {
+        return links::repository(&result.repository);
+    }
+    if result.change.is_some() {
+        return links::commit(&result.repository, &result.commit);
+    }
+    let path = aeterna_node_api::bytes_of(&result.path, result.path_base64.as_deref());
+    links::path("file", &result.repository, &path, &result.commit)
+}
+
+/// Counts matches. A file that is selected only by its path or by a qualifier counts as one match.
+fn matches_of(response: &SearchResponse) -> u64 {
+    response.counts.matches.value.max(response.counts.documents.value)
+}
+
+fn milliseconds(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Converts alerts. Their rewrites are dropped, as they are not in Sourcegraph's language.
+fn alert_of(response: &SearchResponse) -> Option<Alert> {
+    let mut messages = response.alerts.iter().map(|alert| alert.message.as_str());
+    let first = messages.next()?;
+    Some(Alert::new(first, messages.collect::<Vec<_>>().join("\n")))
+}
+
+/// Returns the reasons why results may be missing.
+fn left_out(response: &SearchResponse, sent: u64) -> Vec<LeftOut> {
+    let mut all: Vec<LeftOut> = response
+        .skipped
+        .iter()
+        .map(|skipped| LeftOut {
+            reason: reason_of(skipped.reason).to_owned(),
+            title: skipped.message.clone(),
+            message: [skipped.message.as_str(), &skipped.items.join(", ")].join(": "),
+            severity: "warn",
+        })
+        .collect();
+    let counts = &response.counts;
+    let is_bound = [counts.matches, counts.documents]
+        .iter()
+        .any(|count| count.relation == Relation::GreaterOrEqual);
+    let (reason, title) = match is_bound {
+        true => ("shard-match-limit", "there are more results"),
+        false if sent < matches_of(response) => {
+            ("display", "there are more results than are shown")
+        }
+        false => return all,
+    };
+    all.push(LeftOut {
+        reason: reason.to_owned(),
+        title: title.to_owned(),
+        message: "`count:all` in the query returns all of them".to_owned(),
+        severity: "info",
+    });
+    all
+}
+
+fn reason_of(reason: SkipReason) -> &'static str {
+    match reason {
+        SkipReason::ShardTimeout => "shard-timeout",
+        SkipReason::MatchLimit => "shard-match-limit",
+        SkipReason::RepositoryNotIndexed | SkipReason::IndexStale => "repository-cloning",
+        SkipReason::ShardRestoring
+        | SkipReason::ShardUnavailable
+        | SkipReason::RevisionNotIndexed => "repository-missing",
+        SkipReason::FileNotIndexed => "document-not-indexed",
+    }
+}

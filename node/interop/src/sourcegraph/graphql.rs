@@ -1,0 +1,196 @@
+//! The GraphQL query that `src search` sends without `-stream`.
+
+use std::sync::Arc;
+
+use aeterna_access::Caller;
+use aeterna_index::search::{Relation, SkipReason};
+use aeterna_node_search::answer::Collected;
+use aeterna_node_search::execute::{search, start};
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::extract::JsonBody;
+use aeterna_node_search::request::in_process::{InProcess, Routes};
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use utoipa::ToSchema;
+
+use super::parse::PatternType;
+use super::types::{Alert, in_graphql};
+use super::{Plan, REFUSED, matches_of, milliseconds, page_of, plan, refused};
+use crate::contents::contents;
+
+/// Default number of results, without `count:`.
+const RESULTS: u64 = 30;
+
+/// A GraphQL request.
+#[derive(Debug, Deserialize, ToSchema)]
+pub struct Question {
+    /// The GraphQL document.
+    query: String,
+    /// Values of the document's variables.
+    #[serde(default)]
+    variables: Option<Variables>,
+}
+
+/// The variables of `src search`.
+#[derive(Debug, Default, Deserialize, ToSchema)]
+pub struct Variables {
+    /// The query, in Sourcegraph's language.
+    #[serde(default)]
+    query: Option<String>,
+}
+
+/// Answers the GraphQL request of Sourcegraph's `src search`, and no other.
+#[utoipa::path(post, path = "/.api/graphql", tag = "sourcegraph", request_body = Question, responses(
+    (status = 200, description = "`data`, or `errors`", body = Value),
+))]
+pub async fn sourcegraph_graphql(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Extension(Routes(api)): Extension<Routes>,
+    JsonBody(question): JsonBody<Question>,
+) -> Response {
+    let asked = question.variables.and_then(|variables| variables.query);
+    let answer = match asked.filter(|_| is_search(&question.query)) {
+        Some(query) => {
+            let api = InProcess::new(api, Arc::clone(&caller));
+            run(&state, caller, &api, &query).await
+        }
+        None => Err(refused(
+            "only the GraphQL query of `src search` is supported; see /openapi.json for the API of this server",
+        )),
+    };
+    let answer = match answer {
+        Ok(results) => {
+            json!({"data": {"site": {"buildVersion": env!("CARGO_PKG_VERSION")}, "search": {"results": results}}})
+        }
+        Err(problem) => json!({"errors": [{"message": problem.detail()}]}),
+    };
+    Json(answer).into_response()
+}
+
+async fn run(
+    state: &Arc<ServerState>,
+    caller: Arc<Caller>,
+    api: &InProcess,
+    query: &str,
+) -> Result<Value, Problem> {
+    let plan = match plan(state, &caller, query, PatternType::Regexp, RESULTS).await {
+        Ok(plan) => plan,
+        Err(problem) if problem.status() == StatusCode::BAD_REQUEST => {
+            return Ok(without_results(&problem));
+        }
+        Err(problem) => return Err(problem),
+    };
+    let Plan { request, missing, .. } = plan;
+    let found = start(state, caller, request, |state, caller, request| {
+        let mut results = Collected::default();
+        let response = search(state, caller, request, &mut results)?;
+        Ok((response, results.take()))
+    })?;
+    let (mut response, results) = match found.finish().await {
+        Ok(found) => found,
+        Err(problem) if problem.status() == StatusCode::BAD_REQUEST => {
+            return Ok(without_results(&problem));
+        }
+        Err(problem) => return Err(problem),
+    };
+    missing.add_to(&mut response);
+    // If a file cannot be read, its content is missing, and `src` still shows the matching lines.
+    let mut unread = None;
+    let contents = contents(api, &results, &mut 0).await.into_iter();
+    let contents: Vec<Option<String>> = contents
+        .map(|file| match file {
+            Ok(file) => file.map(|file| file.content),
+            Err(problem) => {
+                unread = Some(format!("a file cannot be read whole: {}", problem.detail()));
+                None
+            }
+        })
+        .collect();
+    let shown: Vec<Value> = results
+        .iter()
+        .zip(&contents)
+        .map(|(result, content)| in_graphql(result, &page_of(result), content.as_deref()))
+        .collect();
+    let is_cut =
+        response.next.is_some() || response.counts.documents.relation == Relation::GreaterOrEqual;
+    let named = |reason: SkipReason| -> Vec<Value> {
+        let items = response
+            .skipped
+            .iter()
+            .filter(|skipped| skipped.reason == reason)
+            .flat_map(|skipped| &skipped.items);
+        items.map(|name| json!({"name": name})).collect()
+    };
+    let is_listed =
+        |reason| matches!(reason, SkipReason::RepositoryNotIndexed | SkipReason::ShardTimeout);
+    let gaps = response
+        .skipped
+        .iter()
+        .filter(|skipped| !is_listed(skipped.reason))
+        .map(|skipped| skipped.message.clone());
+    let advice = response.alerts.iter().map(|alert| alert.message.clone());
+    let mut messages = advice.chain(gaps).chain(unread);
+    let alert =
+        messages.next().map(|first| Alert::new(first, messages.collect::<Vec<_>>().join("\n")));
+    Ok(json!({
+        "results": shown,
+        "limitHit": is_cut,
+        "cloning": named(SkipReason::RepositoryNotIndexed),
+        "missing": [],
+        "timedout": named(SkipReason::ShardTimeout),
+        "resultCount": matches_of(&response),
+        "elapsedMilliseconds": milliseconds(response.elapsed),
+        "alert": alert,
+    }))
+}
+
+fn without_results(problem: &Problem) -> Value {
+    json!({
+        "results": [],
+        "limitHit": false,
+        "cloning": [],
+        "missing": [],
+        "timedout": [],
+        "resultCount": 0,
+        "elapsedMilliseconds": 0,
+        "alert": Alert::new(REFUSED, problem.detail()),
+    })
+}
+
+/// Returns whether a document selects only `search`, and optionally `site`.
+fn is_search(document: &str) -> bool {
+    let (mut depth, mut is_fragment, mut fields) = (0_usize, false, Vec::new());
+    let mut word = String::new();
+    let mut parentheses = 0_usize;
+    for c in document.chars().chain([' ']) {
+        if c.is_alphanumeric() || c == '_' {
+            word.push(c);
+            continue;
+        }
+        match std::mem::take(&mut word).as_str() {
+            "" => {}
+            "fragment" if depth == 0 => is_fragment = true,
+            name if depth == 1 && parentheses == 0 && !is_fragment => fields.push(name.to_owned()),
+            _ => {}
+        }
+        match c {
+            '(' => parentheses += 1,
+            ')' => parentheses = parentheses.saturating_sub(1),
+            '{' => depth += 1,
+            '}' => {
+                depth = depth.saturating_sub(1);
+                is_fragment &= depth > 0;
+            }
+            _ => {}
+        }
+    }
+    fields.iter().any(|field| field == "search")
+        && fields.iter().all(|field| ["search", "site"].contains(&field.as_str()))
+}

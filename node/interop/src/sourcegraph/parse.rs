@@ -1,0 +1,292 @@
+//! Parses Sourcegraph's query language, like `internal/search/query` in sourcegraph/sourcegraph.
+
+use std::iter::Peekable;
+use std::vec::IntoIter;
+
+use super::qualifiers::{Meaning, meaning};
+use super::scan::{Parentheses, Token, tokens};
+use crate::zoekt::query::{Case, Pattern, Query, Scope, all_of, any_of, not};
+use crate::zoekt::regex;
+
+const MAX_DEPTH: usize = 100;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PatternType {
+    /// Each word is a separate literal.
+    Keyword,
+    /// All words form one literal, except for regular expressions between slashes.
+    Standard,
+    /// All words form one literal.
+    Literal,
+    /// Each word is a regular expression that must match after the previous word.
+    Regexp,
+}
+
+impl PatternType {
+    pub fn from_name(name: &str) -> Result<Self, String> {
+        match name.to_ascii_lowercase().as_str() {
+            "keyword" => Ok(Self::Keyword),
+            "standard" => Ok(Self::Standard),
+            "literal" => Ok(Self::Literal),
+            "regexp" | "regex" => Ok(Self::Regexp),
+            _ => Err(format!(
+                "the pattern type `{name}` is not supported; use `keyword`, `standard`, `literal` or `regexp`"
+            )),
+        }
+    }
+
+    /// Returns the pattern type that the query names.
+    fn of_query(query: &str) -> Result<Option<Self>, String> {
+        let named = query.split_whitespace().find_map(|word| {
+            let (name, value) = word.trim_matches(['(', ')']).split_once(':')?;
+            name.eq_ignore_ascii_case("patterntype").then_some(value)
+        });
+        named.map(|value| Self::from_name(value.trim_matches(['"', '\'']))).transpose()
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Count {
+    Matches(u64),
+    All,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Search {
+    pub query: Query,
+    /// Options in this server's language, such as `type:symbol`.
+    pub options: Vec<String>,
+    pub count: Option<Count>,
+}
+
+impl Search {
+    /// Writes the query in this server's language, with a limit on documents.
+    pub fn written(&self, documents: u64) -> String {
+        let count = match self.count {
+            Some(Count::All) => "count:all".to_owned(),
+            Some(Count::Matches(_)) | None => format!("count:{documents}"),
+        };
+        format!("{count} {} {}", self.options.join(" "), self.query.written())
+    }
+}
+
+/// Parses a query; `default` applies without `patternType:`. An error is a message for the user.
+pub fn parse(input: &str, default: PatternType) -> Result<Search, String> {
+    let kind = PatternType::of_query(input)?.unwrap_or(default);
+    let mut read = tokens(input, kind, Parentheses::Group)?;
+    if !is_balanced(&read) {
+        read = tokens(input, kind, Parentheses::Text)?;
+    }
+    let (around, rest) = around_alternatives(read);
+    let mut reader = Reader::new(kind, rest);
+    let mut parts = vec![reader.alternatives()?];
+    reader.tokens = around.into_iter().peekable();
+    parts.push(reader.alternatives()?);
+    let is_of_history = |option: &String| option == "type:diff" || option == "type:commit";
+    if let Some(name) = reader.of_commits.filter(|_| !reader.options.iter().any(is_of_history)) {
+        return Err(format!("`{name}:` applies to commits; add `type:diff` or `type:commit`"));
+    }
+    Ok(reader.finish(all_of(parts)))
+}
+
+fn is_balanced(tokens: &[Token]) -> bool {
+    let mut open = 0_usize;
+    for token in tokens {
+        match token {
+            Token::Open => open += 1,
+            Token::Close if open == 0 => return false,
+            Token::Close => open -= 1,
+            _ => {}
+        }
+    }
+    open == 0
+}
+
+/// Extracts the qualifiers that apply to all alternatives, such as both qualifiers in `repo:x a or b lang:go`. If a
+/// qualifier is between patterns, or the query has groups, each qualifier applies only to its own alternative.
+fn around_alternatives(tokens: Vec<Token>) -> (Vec<Token>, Vec<Token>) {
+    let is_pattern = |token: &Token| matches!(token, Token::Pattern { .. });
+    let first = tokens.iter().position(is_pattern);
+    let last = tokens.iter().rposition(is_pattern);
+    let (Some(first), Some(last)) = (first, last) else { return (Vec::new(), tokens) };
+    let is_plain = !tokens.contains(&Token::Open)
+        && tokens[first..=last].iter().all(|token| !matches!(token, Token::Qualifier { .. }))
+        && tokens[..first].iter().chain(&tokens[last + 1..]).all(|token| *token != Token::Or);
+    if !is_plain {
+        return (Vec::new(), tokens);
+    }
+    // A `NOT` directly before the first pattern stays with that pattern; a `NOT` before a qualifier stays with the
+    // qualifier.
+    let start = first - usize::from(first > 0 && tokens[first - 1] == Token::Not);
+    let mut around = tokens;
+    let mut inner: Vec<Token> = around.drain(start..=last).collect();
+    around.retain(|token| *token != Token::And);
+    (around, std::mem::take(&mut inner))
+}
+
+/// Adjacent words that are joined into one pattern.
+#[derive(Default)]
+struct Run(Vec<(String, bool)>);
+
+struct Reader {
+    kind: PatternType,
+    tokens: Peekable<IntoIter<Token>>,
+    depth: usize,
+    options: Vec<String>,
+    count: Option<Count>,
+    is_sensitive: bool,
+    /// Whether a revision is named; otherwise the default branch is searched.
+    has_revision: bool,
+    /// Whether the query has a condition on documents, and not only on repositories.
+    is_about_documents: bool,
+    /// The name of a commit-only qualifier in the query, if it has one.
+    of_commits: Option<&'static str>,
+}
+
+impl Reader {
+    fn new(kind: PatternType, tokens: Vec<Token>) -> Self {
+        Self {
+            kind,
+            tokens: tokens.into_iter().peekable(),
+            depth: 0,
+            options: Vec::new(),
+            count: None,
+            is_sensitive: false,
+            has_revision: false,
+            is_about_documents: false,
+            of_commits: None,
+        }
+    }
+
+    fn finish(mut self, mut query: Query) -> Search {
+        query.set_case(if self.is_sensitive { Case::Yes } else { Case::No });
+        if !self.has_revision {
+            query = all_of(vec![Query::Filter("rev:HEAD".to_owned()), query]);
+        }
+        // A query with only repository qualifiers searches for repositories.
+        let sets_result_type =
+            |option: &String| option.starts_with("type:") || option.starts_with("select:");
+        if !self.is_about_documents && !self.options.iter().any(sets_result_type) {
+            self.options.push("type:repo".to_owned());
+        }
+        Search { query, options: self.options, count: self.count }
+    }
+
+    fn alternatives(&mut self) -> Result<Query, String> {
+        let mut parts = vec![self.conjunction()?];
+        while self.tokens.next_if_eq(&Token::Or).is_some() {
+            parts.push(self.conjunction()?);
+        }
+        if parts.len() > 1 && parts.contains(&Query::All) {
+            return Err(
+                "`or` needs a term on each side; to search for the word, write `content:\"or\"`"
+                    .to_owned(),
+            );
+        }
+        Ok(any_of(parts.into_iter()))
+    }
+
+    fn conjunction(&mut self) -> Result<Query, String> {
+        let (mut parts, mut run) = (Vec::new(), Run::default());
+        loop {
+            match self.tokens.peek() {
+                None | Some(Token::Or | Token::Close) => break,
+                Some(Token::And) => {
+                    self.tokens.next();
+                    parts.extend(run.end(self.kind));
+                }
+                Some(Token::Pattern { .. }) => {
+                    if let Some(Token::Pattern { text, is_regex }) = self.tokens.next() {
+                        self.is_about_documents = true;
+                        run.0.push((text, is_regex));
+                    }
+                }
+                Some(_) => parts.push(self.term()?),
+            }
+        }
+        parts.extend(run.end(self.kind));
+        Ok(all_of(parts))
+    }
+
+    fn term(&mut self) -> Result<Query, String> {
+        if self.depth == MAX_DEPTH {
+            return Err(format!("groups and negations may be nested {MAX_DEPTH} deep"));
+        }
+        self.depth += 1;
+        let query = match self.tokens.next() {
+            Some(Token::Open) => {
+                let inner = self.alternatives()?;
+                self.tokens.next_if_eq(&Token::Close);
+                inner
+            }
+            Some(Token::Not) => not(self.term()?),
+            Some(Token::Pattern { text, is_regex }) => {
+                self.is_about_documents = true;
+                pattern(Scope::Either, &text, is_regex)
+            }
+            Some(Token::Qualifier { name, value, is_negated }) => {
+                let query = self.qualifier(name, &value)?;
+                if is_negated { not(query) } else { query }
+            }
+            None | Some(Token::And | Token::Or | Token::Close) => {
+                return Err("`not` needs a term after it".to_owned());
+            }
+        };
+        self.depth -= 1;
+        Ok(query)
+    }
+
+    fn qualifier(&mut self, name: &'static str, value: &str) -> Result<Query, String> {
+        match meaning(name, value, self.kind)? {
+            Meaning::OfRepositories(query) => return Ok(query),
+            Meaning::OfRevisions(query) => {
+                self.has_revision = true;
+                return Ok(query);
+            }
+            Meaning::OfDocuments(query) => {
+                self.is_about_documents = true;
+                return Ok(query);
+            }
+            Meaning::OfCommits(query) => {
+                self.of_commits = Some(name);
+                return Ok(query);
+            }
+            Meaning::Option(option) => self.options.push(option),
+            Meaning::Count(count) => self.count = Some(count),
+            Meaning::Case(is_sensitive) => self.is_sensitive = is_sensitive,
+        }
+        Ok(Query::All)
+    }
+}
+
+impl Run {
+    /// Takes the collected words, and combines them as the pattern type requires.
+    fn end(&mut self, kind: PatternType) -> Vec<Query> {
+        let parts = std::mem::take(&mut self.0);
+        let has_regex = parts.iter().any(|(_, is_regex)| *is_regex);
+        if kind == PatternType::Keyword || parts.len() < 2 {
+            let each = parts.iter().map(|(text, is_regex)| pattern(Scope::Either, text, *is_regex));
+            return each.collect();
+        }
+        if !has_regex && kind != PatternType::Regexp {
+            let texts: Vec<String> = parts.into_iter().map(|(text, _)| text).collect();
+            return vec![pattern(Scope::Either, &texts.join(" "), false)];
+        }
+        let sources: Vec<String> = parts
+            .iter()
+            .map(|(text, is_regex)| format!("(?:{})", source(text, *is_regex)))
+            .collect();
+        vec![pattern(Scope::Either, &sources.join(".*?"), true)]
+    }
+}
+
+fn source(text: &str, is_regex: bool) -> String {
+    if is_regex { text.to_owned() } else { regex::quoted(text) }
+}
+
+pub fn pattern(scope: Scope, text: &str, is_regex: bool) -> Query {
+    match text {
+        "" => Query::All,
+        _ => Query::Pattern(Pattern { scope, source: source(text, is_regex), case: None }),
+    }
+}

@@ -1,0 +1,237 @@
+//! Translates each Sourcegraph qualifier into a condition on repositories, revisions, documents or commits, or into
+//! a search option.
+
+use aeterna_index::query::{self, AnyLanguage, ParseOptions};
+
+use super::parse::{Count, PatternType, pattern};
+use crate::zoekt::query::{Query, Scope, all_of, any_of};
+use crate::zoekt::regex;
+
+/// The full name of each qualifier, with its aliases.
+const NAMES: [(&str, &[&str]); 27] = [
+    ("after", &["since"]),
+    ("archived", &[]),
+    ("author", &[]),
+    ("before", &["until"]),
+    ("case", &[]),
+    ("committer", &[]),
+    ("content", &[]),
+    ("context", &["set"]),
+    ("count", &[]),
+    ("file", &["f", "path"]),
+    ("fork", &[]),
+    ("index", &[]),
+    ("lang", &["l", "language"]),
+    ("message", &["m", "msg"]),
+    ("patterntype", &[]),
+    ("repo", &["r"]),
+    ("repogroup", &["g"]),
+    ("repohascommitafter", &[]),
+    ("repohasfile", &[]),
+    ("rev", &["revision"]),
+    ("rule", &[]),
+    ("select", &[]),
+    ("stable", &[]),
+    ("timeout", &[]),
+    ("type", &[]),
+    ("visibility", &[]),
+    ("max", &[]),
+];
+
+/// Hosts that prefix repository names in Sourcegraph. Names on this server may lack them.
+const HOSTS: [&str; 3] = ["github.com/", "gitlab.com/", "bitbucket.org/"];
+
+pub enum Meaning {
+    OfRepositories(Query),
+    OfRevisions(Query),
+    OfDocuments(Query),
+    /// Applies only with `type:diff` or `type:commit`.
+    OfCommits(Query),
+    /// An option in this server's language.
+    Option(String),
+    Count(Count),
+    Case(bool),
+}
+
+pub fn name_of(name: &str) -> Option<&'static str> {
+    let is_it = |other: &str| other.eq_ignore_ascii_case(name);
+    let found =
+        NAMES.iter().find(|(full, others)| is_it(full) || others.iter().any(|other| is_it(other)));
+    found.map(|(full, _)| *full)
+}
+
+/// Translates a qualifier. Fails if it has no equivalent here.
+pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, String> {
+    let all = Meaning::OfRepositories(Query::All);
+    let filter = |text: String| Meaning::OfRepositories(Query::Filter(text));
+    let is_regex = kind == PatternType::Regexp;
+    let lower = value.to_ascii_lowercase();
+    match (name, lower.as_str()) {
+        ("repo", _) => repository(value),
+        ("rev", _) => revisions(value).map(Meaning::OfRevisions),
+        ("file", _) => file(value),
+        ("repohasfile", _) => {
+            let file = pattern(Scope::Path, value, true);
+            Ok(Meaning::OfRepositories(Query::Repositories(Box::new(file))))
+        }
+        ("lang", _) => {
+            Ok(Meaning::OfDocuments(Query::Filter(format!("lang:{}", in_quotes(value)))))
+        }
+        ("content", _) => Ok(Meaning::OfDocuments(pattern(Scope::Content, value, is_regex))),
+        ("case", "yes" | "y" | "true" | "t" | "1") => Ok(Meaning::Case(true)),
+        ("case", "no" | "n" | "false" | "f" | "0") => Ok(Meaning::Case(false)),
+        ("case", _) => Err(format!("`case:` is `yes` or `no`, not `{value}`")),
+        ("count", "all") => Ok(Meaning::Count(Count::All)),
+        ("count" | "max", _) => match value.parse() {
+            Ok(count) if count > 0 => Ok(Meaning::Count(Count::Matches(count))),
+            _ => Err(format!("`count:` must be a positive number or `all`, not `{value}`")),
+        },
+        ("archived" | "fork", "yes" | "no" | "only") => Ok(filter(format!("{name}:{lower}"))),
+        ("archived" | "fork", _) => {
+            Err(format!("`{name}:` is `yes`, `no` or `only`, not `{value}`"))
+        }
+        ("visibility", "any") => Ok(all),
+        ("visibility", "public" | "private") => Ok(filter(format!("is:{lower}"))),
+        ("context", _) => Ok(filter(format!("set:{}", in_quotes(value)))),
+        // These have no effect here: everything is indexed, and the order is always stable.
+        ("index", "yes" | "only") | ("stable", _) | ("patterntype", _) => Ok(all),
+        ("type", "diff" | "commit") => Ok(Meaning::Option(format!("type:{lower}"))),
+        ("type" | "select" | "timeout", _) => {
+            let option = format!("{name}:{}", in_quotes(value));
+            validate(&option)?;
+            Ok(Meaning::Option(format!("{name}:{lower}")))
+        }
+        ("before" | "after", _) => {
+            let term = format!("{name}:{}", in_quotes(value));
+            validate(&term)?;
+            Ok(Meaning::OfCommits(Query::Filter(term)))
+        }
+        ("author" | "committer" | "message", _) => {
+            Ok(Meaning::OfCommits(Query::Filter(format!("{name}:/{}/", regex::translated(value)))))
+        }
+        _ => Err(advice(name, value)),
+    }
+}
+
+fn in_quotes(text: &str) -> String {
+    format!("\"{}\"", text.replace('\\', r"\\").replace('"', "\\\""))
+}
+
+/// Checks that this server's parser accepts a translated qualifier.
+fn validate(term: &str) -> Result<(), String> {
+    match query::parse(term, &ParseOptions::new(&AnyLanguage)) {
+        Ok(_) => Ok(()),
+        Err(error) => Err(error.to_string()),
+    }
+}
+
+/// Returns the parser's advice on an unknown qualifier.
+fn advice(name: &str, value: &str) -> String {
+    let term = format!("{name}:{value}");
+    validate(&term).err().unwrap_or_else(|| format!("`{term}` is not supported here"))
+}
+
+fn repository(value: &str) -> Result<Meaning, String> {
+    if let Some((call, argument)) = call(value) {
+        let inner = match call {
+            "has.path" | "contains.path" => pattern(Scope::Path, argument, true),
+            "has.content" | "contains.content" => pattern(Scope::Content, argument, true),
+            "has.file" | "contains.file" | "contains" => file_with(argument)?,
+            _ => {
+                return Err(format!(
+                    "`repo:{call}(…)` is not supported here; there are `has.path`, `has.content` and `has.file`"
+                ));
+            }
+        };
+        return Ok(Meaning::OfRepositories(Query::Repositories(Box::new(inner))));
+    }
+    let (name, revision) = match value.split_once('@') {
+        Some((name, revision)) => (name, Some(revision)),
+        None => (value, None),
+    };
+    let name = match name {
+        "" => Query::All,
+        _ => Query::Filter(format!("repo:/{}/", regex::translated(&without_host(name)))),
+    };
+    Ok(match revision.filter(|revision| !revision.is_empty()) {
+        Some(revision) => Meaning::OfRevisions(all_of(vec![name, revisions(revision)?])),
+        None => Meaning::OfRepositories(name),
+    })
+}
+
+/// Makes a leading host, such as `github.com/`, optional in a regular expression for repository names.
+fn without_host(name: &str) -> String {
+    let (anchor, rest) = match name.strip_prefix('^') {
+        Some(rest) => ("^", rest),
+        None => ("", name),
+    };
+    for host in HOSTS {
+        for written in [host.to_owned(), host.replace('.', r"\.")] {
+            if let Some(rest) = rest.strip_prefix(&written) {
+                return format!("{anchor}(?:{})?{rest}", regex::quoted(host));
+            }
+        }
+    }
+    name.to_owned()
+}
+
+/// Translates `at.time(…)`, or a list of alternative branches, tags or commits, separated by `:`.
+fn revisions(value: &str) -> Result<Query, String> {
+    if value.starts_with("at.time(") {
+        let term = format!("rev:{}", in_quotes(value));
+        validate(&term)?;
+        return Ok(Query::Filter(term));
+    }
+    let mut any = Vec::new();
+    for name in value.split(':').filter(|name| !name.is_empty()) {
+        // `*refs/heads/*` is a glob; the leading asterisk only marks it.
+        let name = name.strip_prefix('*').filter(|glob| glob.starts_with("refs/")).unwrap_or(name);
+        if name.starts_with('^')
+            || name.contains(|c: char| c.is_whitespace() || r#"?[\"()"#.contains(c))
+        {
+            return Err(format!("`{name}` is not a valid branch, tag or commit name"));
+        }
+        any.push(Query::Filter(match name.contains('*') {
+            true => format!("rev:{name}"),
+            false => format!("rev:\"{name}\""),
+        }));
+    }
+    Ok(if any.is_empty() { Query::Filter("rev:HEAD".to_owned()) } else { any_of(any.into_iter()) })
+}
+
+fn file(value: &str) -> Result<Meaning, String> {
+    let query = match call(value) {
+        Some(("has.content" | "contains.content", argument)) => {
+            pattern(Scope::Content, argument, true)
+        }
+        Some((call, _)) => {
+            return Err(format!("`file:{call}(…)` is not supported here; there is `has.content`"));
+        }
+        None => pattern(Scope::Path, value, true),
+    };
+    Ok(Meaning::OfDocuments(query))
+}
+
+/// Splits a predicate such as `has.path(x)` into its name and argument.
+fn call(value: &str) -> Option<(&str, &str)> {
+    let (name, rest) = value.split_once('(')?;
+    let is_call = name == "contains" || name.starts_with("has.") || name.starts_with("contains.");
+    is_call.then_some((name, rest.strip_suffix(')')?.trim()))
+}
+
+/// Translates an argument such as `path:x content:y`.
+fn file_with(argument: &str) -> Result<Query, String> {
+    let (mut parts, mut rest) = (Vec::new(), argument);
+    while !rest.is_empty() {
+        let (scope, value) = match (rest.strip_prefix("path:"), rest.strip_prefix("content:")) {
+            (Some(value), _) => (Scope::Path, value),
+            (_, Some(value)) => (Scope::Content, value),
+            _ => return Err(format!("`has.file(…)` takes `path:` and `content:`, not `{rest}`")),
+        };
+        let end = [" path:", " content:"].iter().filter_map(|next| value.find(next)).min();
+        let (value, after) = value.split_at(end.unwrap_or(value.len()));
+        parts.push(pattern(scope, value.trim(), true));
+        rest = after.trim_start();
+    }
+    Ok(all_of(parts))
+}

@@ -1,0 +1,299 @@
+//! The API of Zoekt's webserver: `POST /api/search`, `POST /api/list`, `/print` and its gRPC
+//! service.
+
+pub mod grpc;
+pub mod list;
+mod message;
+mod parse;
+pub mod print;
+pub mod query;
+pub mod regex;
+mod stream;
+mod types;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_access::Caller;
+use aeterna_index::search::{SearchRequest, SearchResponse, Skipped};
+use aeterna_node_api::repos::File;
+use aeterna_node_api::search::{SearchParameters, SearchResult};
+use aeterna_node_search::answer::Collected;
+use aeterna_node_search::execute::{check_query, request_of, search, start};
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::blocking;
+use aeterna_node_search::request::in_process::{InProcess, Routes};
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::request::visible::visible_repositories;
+use aeterna_node_search::state::ServerState;
+use aeterna_repo::{ListFilter, ManagerError, Repository};
+use axum::body::Bytes;
+use axum::extract::State;
+use axum::extract::rejection::BytesRejection;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use serde::Serialize;
+
+use self::query::Query;
+use self::types::{
+    Returned, ZoektError, ZoektOptions, ZoektReply, ZoektRequest, current, number_of, read,
+};
+use super::contents::contents;
+
+/// Maximum number of `type:repo` terms in a query; each needs a search of its own.
+const MAX_REPOSITORY_SEARCHES: usize = 8;
+/// Page size for scanning all repositories, which is needed to resolve Zoekt's numeric ids.
+const LISTED_AT_ONCE: u32 = 1000;
+
+/// Searches as Zoekt's `/api/search` does, with a query in its language. Accepts any
+/// `Content-Type`.
+#[utoipa::path(post, path = "/api/search", tag = "zoekt", request_body = ZoektRequest, responses(
+    (status = 200, body = ZoektReply),
+    (status = 400, body = ZoektError),
+    (status = 429, body = ZoektError),
+))]
+pub async fn zoekt_search(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Extension(Routes(api)): Extension<Routes>,
+    body: Result<Bytes, BytesRejection>,
+) -> Response {
+    let by = Requester { api: InProcess::new(api, Arc::clone(&caller)), state, caller };
+    answered(async { run(&by, &body_of(body)?).await }.await).await
+}
+
+pub struct Requester {
+    state: Arc<ServerState>,
+    caller: Arc<Caller>,
+    api: InProcess,
+}
+
+fn body_of(body: Result<Bytes, BytesRejection>) -> Result<Bytes, Problem> {
+    body.map_err(|rejection| {
+        Problem::new(rejection.status(), "invalid-body", rejection.body_text())
+    })
+}
+
+async fn answered(outcome: Result<impl Serialize + Send + 'static, Problem>) -> Response {
+    let written = match outcome {
+        Ok(reply) => blocking::run(move || Json(reply).into_response()).await,
+        Err(problem) => Err(problem),
+    };
+    written.unwrap_or_else(|problem| {
+        let error = ZoektError { error: problem.detail().to_owned() };
+        (problem.status(), Json(error)).into_response()
+    })
+}
+
+async fn run(by: &Requester, body: &[u8]) -> Result<ZoektReply, Problem> {
+    let asked: ZoektRequest = read(body).map_err(|error| {
+        refused(format!("the body is not a valid JSON search request: {error}"))
+    })?;
+    if asked.q.is_empty() {
+        return Err(refused("missing query"));
+    }
+    check_query(&asked.q, by.state.config.max_query_bytes)?;
+    let mut query = parse::parse(&asked.q).map_err(refused)?;
+    if let Some(ids) = asked.repo_ids {
+        let ids = ids.into_iter().map(current).collect();
+        let names = names_of(&by.state, &by.caller, &ids).await?;
+        query.restrict(query::repositories(names.values().map(String::as_str)));
+    }
+    answer(by, query, asked.opts).await
+}
+
+async fn answer(
+    by: &Requester,
+    query: Query,
+    options: ZoektOptions,
+) -> Result<ZoektReply, Problem> {
+    let Requester { state, caller, api } = by;
+    let (request, missing) = plan(by, query, &options).await?;
+    let (mut response, results) = collected(state, caller, request).await?;
+    missing.add_to(&mut response);
+    let urls = urls_of(state, caller, &results).await?;
+    let contents = whole_files(api, &results, &options, &mut 0).await?;
+    let mut returned = Returned::new(options);
+    let files = returned.files(results, contents);
+    Ok(ZoektReply::new(response, files, &returned).with_urls(&urls))
+}
+
+/// The items that the `type:repo` sub-searches skipped.
+pub struct Missing {
+    skipped: Vec<Skipped>,
+    is_complete: bool,
+}
+
+impl Missing {
+    pub fn add_to(mut self, response: &mut SearchResponse) {
+        response.complete &= self.is_complete;
+        self.skipped.retain(|skipped| !response.skipped.contains(skipped));
+        response.skipped.extend(self.skipped);
+    }
+}
+
+async fn plan(
+    by: &Requester,
+    mut query: Query,
+    options: &ZoektOptions,
+) -> Result<(SearchRequest, Missing), Problem> {
+    let Requester { state, caller, .. } = by;
+    let missing = replace_repositories(state, caller, &mut query).await?;
+    let mut request = request_for(state, caller, query.written())?;
+    apply(state, options, &mut request);
+    request.chunks = !query.wants_names() && !options.estimate_doc_count;
+    Ok((request, missing))
+}
+
+/// Reads the whole files of results if the options ask for them. `bytes` is the running total for the response.
+async fn whole_files(
+    api: &InProcess,
+    results: &[SearchResult],
+    options: &ZoektOptions,
+    bytes: &mut u64,
+) -> Result<Vec<Option<File>>, Problem> {
+    match options.whole && !options.estimate_doc_count {
+        true => contents(api, results, bytes).await.into_iter().collect(),
+        false => Ok(Vec::new()),
+    }
+}
+
+/// Returns the remote URL of each repository among the results, by name.
+async fn urls_of(
+    state: &ServerState,
+    caller: &Caller,
+    results: &[SearchResult],
+) -> Result<BTreeMap<String, String>, Problem> {
+    let ids: BTreeSet<&str> = results.iter().map(|one| one.repository_id.as_str()).collect();
+    let repositories = state.manager.for_caller(caller);
+    let mut urls = BTreeMap::new();
+    for id in ids {
+        match repositories.resolve(id).await {
+            Ok(repository) => _ = urls.insert(repository.name, repository.url),
+            // The repository was removed after the search.
+            Err(ManagerError::NotFound { .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(urls)
+}
+
+/// Replaces each `type:repo` term by the repositories that it finds.
+pub async fn replace_repositories(
+    state: &Arc<ServerState>,
+    caller: &Arc<Caller>,
+    query: &mut Query,
+) -> Result<Missing, Problem> {
+    let mut missing = Missing { skipped: Vec::new(), is_complete: true };
+    for _ in 0..MAX_REPOSITORY_SEARCHES {
+        let Some(part) = query.find_repositories() else { break };
+        let text = format!("select:repo count:all {}", part.written());
+        let (response, results) = found(state, caller, text).await?;
+        let names: BTreeSet<&str> = results.iter().map(|one| one.repository.as_str()).collect();
+        *part = query::repositories(names);
+        missing.skipped.extend(response.skipped);
+        missing.is_complete &= response.complete;
+    }
+    if query.find_repositories().is_some() {
+        return Err(refused(format!(
+            "the query has more than {MAX_REPOSITORY_SEARCHES} `type:repo`"
+        )));
+    }
+    Ok(missing)
+}
+
+fn refused(detail: impl Into<String>) -> Problem {
+    Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail)
+}
+
+/// Builds the request for a query in this server's language.
+fn request_for(
+    state: &ServerState,
+    caller: &Caller,
+    query: String,
+) -> Result<SearchRequest, Problem> {
+    // The default set is not applied, because Zoekt's responses cannot report it.
+    let q = format!("{}{query}", aeterna_node_search::saved::NO_DEFAULT);
+    // Zoekt's statistics are derived from the explanation.
+    let parameters = SearchParameters { q, explain: Some(true), ..SearchParameters::default() };
+    request_of(state, caller, parameters)
+}
+
+/// Runs a query in this server's language, and returns results without content.
+async fn found(
+    state: &Arc<ServerState>,
+    caller: &Arc<Caller>,
+    query: String,
+) -> Result<(SearchResponse, Vec<SearchResult>), Problem> {
+    let request = request_for(state, caller, query)?;
+    collected(state, caller, SearchRequest { chunks: false, ..request }).await
+}
+
+async fn collected(
+    state: &Arc<ServerState>,
+    caller: &Arc<Caller>,
+    request: SearchRequest,
+) -> Result<(SearchResponse, Vec<SearchResult>), Problem> {
+    start(state, Arc::clone(caller), request, move |state, caller, request| {
+        let mut results = Collected::default();
+        let response = search(state, caller, request, &mut results)?;
+        Ok((response, results.take()))
+    })?
+    .finish()
+    .await
+}
+
+/// Returns the names of the repositories with these Zoekt ids.
+async fn names_of(
+    state: &ServerState,
+    caller: &Caller,
+    ids: &BTreeSet<u32>,
+) -> Result<BTreeMap<u32, String>, Problem> {
+    let id_of = |one: &Repository| number_of(one.id.0);
+    let wanted = repositories_where(state, caller, |one| ids.contains(&id_of(one))).await?;
+    Ok(wanted.into_iter().map(|repository| (id_of(&repository), repository.name)).collect())
+}
+
+/// Returns the repositories that pass the filter and that the caller may find, by name.
+async fn repositories_where(
+    state: &ServerState,
+    caller: &Caller,
+    is_wanted: impl Fn(&Repository) -> bool,
+) -> Result<Vec<Repository>, Problem> {
+    let mut wanted = Vec::new();
+    let mut filter = ListFilter {
+        tenant: caller.tenant.clone(),
+        name: None,
+        state: None,
+        after: None,
+        limit: LISTED_AT_ONCE,
+    };
+    loop {
+        let page = visible_repositories(state, caller, filter.clone()).await?;
+        let is_last = page.len() < LISTED_AT_ONCE as usize;
+        filter.after = page.last().map(|last| last.name.clone());
+        wanted.extend(page.into_iter().filter(&is_wanted));
+        if is_last {
+            return Ok(wanted);
+        }
+    }
+}
+
+fn apply(state: &ServerState, options: &ZoektOptions, search: &mut SearchRequest) {
+    let config = &state.config;
+    let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
+    let given = |number: i64| u64::try_from(number).ok().filter(|number| *number > 0);
+    // Each document has at least one match, so this many documents suffice. A match limit in the search itself would
+    // drop any document that exceeds the limit.
+    let enough = [options.max_doc_display_count, options.total_max_match_count];
+    let documents = enough.into_iter().filter_map(given).min().unwrap_or(u64::MAX);
+    search.page_size = size(documents.min(config.max_page_size));
+    let context = given(options.num_context_lines).unwrap_or(0);
+    search.context_lines = size(context.min(config.max_context_lines));
+    if let Some(nanoseconds) = given(options.max_wall_time) {
+        let longest = Duration::from_secs(config.max_search_timeout_seconds);
+        search.limits.deadline = Duration::from_nanos(nanoseconds).min(longest);
+    }
+}

@@ -1,0 +1,125 @@
+//! Zoekt's gRPC service. As in Zoekt's webserver, it shares the port of the HTTP API.
+
+use std::sync::Arc;
+
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::in_process::{InProcess, Routes};
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_proto::zoekt::list_options::RepoListField;
+use aeterna_proto::zoekt::webserver_service_server::{WebserverService, WebserverServiceServer};
+use aeterna_proto::zoekt::{
+    ListRequest, ListResponse, Q, SearchRequest, SearchResponse, StreamSearchRequest,
+    StreamSearchResponse,
+};
+use axum::Extension;
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::StatusCode;
+use axum::response::Response;
+use futures_util::stream::BoxStream;
+use tonic::{Code, Status};
+use tower::ServiceExt;
+
+use super::list::list;
+use super::query::Query;
+use super::stream::stream;
+use super::types::ZoektOptions;
+use super::{Requester, answer, message, names_of, refused};
+
+/// Zoekt's gRPC service `zoekt.webserver.v1.WebserverService`: `Search`, `StreamSearch` and `List`.
+#[utoipa::path(post, path = "/zoekt.webserver.v1.WebserverService/{method}", tag = "zoekt",
+    params(("method" = String, Path, description = "`Search`, `StreamSearch` or `List`")),
+    request_body(content = String, content_type = "application/grpc"), responses(
+    (status = 200, description = "Messages, and the status in a trailer", content_type = "application/grpc"),
+))]
+pub async fn zoekt_grpc(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Extension(Routes(api)): Extension<Routes>,
+    request: Request,
+) -> Response {
+    let most = usize::try_from(state.config.max_body_bytes).unwrap_or(usize::MAX);
+    let by = Requester { api: InProcess::new(api, Arc::clone(&caller)), state, caller };
+    let service = WebserverServiceServer::new(by).max_decoding_message_size(most);
+    match service.oneshot(request).await {
+        Ok(response) => response.map(Body::new),
+        Err(never) => match never {},
+    }
+}
+
+impl Requester {
+    async fn query(&self, query: Option<Q>) -> Result<Query, Problem> {
+        let Some(query) = query else { return Ok(Query::All) };
+        let ids = message::ids_in(&query).map_err(refused)?;
+        let names = match ids.is_empty() {
+            true => Default::default(),
+            false => names_of(&self.state, &self.caller, &ids).await?,
+        };
+        message::read(query, &names).map_err(refused)
+    }
+
+    async fn search(&self, request: SearchRequest) -> Result<SearchResponse, Status> {
+        let options = ZoektOptions::from(request.opts.unwrap_or_default());
+        let query = self.query(request.query).await.map_err(|problem| status(&problem))?;
+        let reply = answer(self, query, options).await.map_err(|problem| status(&problem))?;
+        Ok(reply.into())
+    }
+}
+
+#[tonic::async_trait]
+impl WebserverService for Requester {
+    async fn search(
+        &self,
+        request: tonic::Request<SearchRequest>,
+    ) -> Result<tonic::Response<SearchResponse>, Status> {
+        self.search(request.into_inner()).await.map(tonic::Response::new)
+    }
+
+    type StreamSearchStream = BoxStream<'static, Result<StreamSearchResponse, Status>>;
+
+    async fn stream_search(
+        &self,
+        request: tonic::Request<StreamSearchRequest>,
+    ) -> Result<tonic::Response<Self::StreamSearchStream>, Status> {
+        let SearchRequest { query, opts } = request.into_inner().request.unwrap_or_default();
+        let chunks = async {
+            let query = self.query(query).await?;
+            stream(self, query, opts.unwrap_or_default().into()).await
+        };
+        match chunks.await {
+            Ok(chunks) => Ok(tonic::Response::new(Box::pin(chunks))),
+            Err(problem) => Err(status(&problem)),
+        }
+    }
+
+    async fn list(
+        &self,
+        request: tonic::Request<ListRequest>,
+    ) -> Result<tonic::Response<ListResponse>, Status> {
+        let ListRequest { query, opts } = request.into_inner();
+        let as_map = opts.unwrap_or_default().field() == RepoListField::ReposMap;
+        let listed = async {
+            let query = self.query(query).await?;
+            list(&self.state, &self.caller, query, as_map).await
+        };
+        match listed.await {
+            Ok(reply) => Ok(tonic::Response::new(reply.into())),
+            Err(problem) => Err(status(&problem)),
+        }
+    }
+}
+
+pub fn status(problem: &Problem) -> Status {
+    let code = match problem.status() {
+        StatusCode::UNAUTHORIZED => Code::Unauthenticated,
+        StatusCode::FORBIDDEN => Code::PermissionDenied,
+        StatusCode::NOT_FOUND => Code::NotFound,
+        StatusCode::TOO_MANY_REQUESTS => Code::ResourceExhausted,
+        StatusCode::SERVICE_UNAVAILABLE | StatusCode::BAD_GATEWAY => Code::Unavailable,
+        StatusCode::GATEWAY_TIMEOUT => Code::DeadlineExceeded,
+        status if status.is_client_error() => Code::InvalidArgument,
+        _ => Code::Internal,
+    };
+    Status::new(code, problem.detail())
+}

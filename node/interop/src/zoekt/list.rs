@@ -1,0 +1,64 @@
+//! `POST /api/list` of Zoekt's webserver.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use aeterna_access::Caller;
+use aeterna_node_search::execute::check_query;
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use axum::body::Bytes;
+use axum::extract::State;
+use axum::extract::rejection::BytesRejection;
+use axum::response::Response;
+
+use super::query::Query;
+use super::types::{ZoektError, ZoektListReply, ZoektListRequest, read};
+use super::{answered, body_of, found, parse, refused, replace_repositories, repositories_where};
+
+/// Lists repositories as Zoekt's `/api/list` does: those with a document that satisfies a query in its language.
+#[utoipa::path(post, path = "/api/list", tag = "zoekt", request_body = ZoektListRequest, responses(
+    (status = 200, body = ZoektListReply),
+    (status = 400, body = ZoektError),
+    (status = 429, body = ZoektError),
+))]
+pub async fn zoekt_list(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    body: Result<Bytes, BytesRejection>,
+) -> Response {
+    answered(async { run(&state, &caller, &body_of(body)?).await }.await).await
+}
+
+async fn run(
+    state: &Arc<ServerState>,
+    caller: &Arc<Caller>,
+    body: &[u8],
+) -> Result<ZoektListReply, Problem> {
+    let asked: ZoektListRequest = read(body)
+        .map_err(|error| refused(format!("the body is not a valid JSON list request: {error}")))?;
+    let as_map = asked.opts.wants_map().map_err(refused)?;
+    check_query(&asked.q, state.config.max_query_bytes)?;
+    list(state, caller, parse::parse(&asked.q).map_err(refused)?, as_map).await
+}
+
+pub async fn list(
+    state: &Arc<ServerState>,
+    caller: &Arc<Caller>,
+    mut query: Query,
+    as_map: bool,
+) -> Result<ZoektListReply, Problem> {
+    if query == Query::All {
+        let all = repositories_where(state, caller, |_| true).await?;
+        return Ok(ZoektListReply::new(all, as_map, 0));
+    }
+    let missing = replace_repositories(state, caller, &mut query).await?;
+    let text = format!("select:repo count:all {}", query.written());
+    let (mut response, results) = found(state, caller, text).await?;
+    missing.add_to(&mut response);
+    let names: BTreeSet<&str> = results.iter().map(|one| one.repository.as_str()).collect();
+    let listed = repositories_where(state, caller, |one| names.contains(one.name.as_str())).await?;
+    let crashes = if response.complete { 0 } else { response.skipped.len().max(1) as u64 };
+    Ok(ZoektListReply::new(listed, as_map, crashes))
+}

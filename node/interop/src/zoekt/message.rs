@@ -1,0 +1,220 @@
+//! Translates queries of Zoekt's gRPC service, which are trees instead of text.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use aeterna_proto::zoekt::q::Query as Message;
+use aeterna_proto::zoekt::raw_config::Flag;
+use aeterna_proto::zoekt::r#type::Kind;
+use aeterna_proto::zoekt::{Q, RawConfig, Type};
+use roaring::RoaringBitmap;
+
+use super::parse::{branch, language, repository};
+use super::query::{Case, Pattern, Query, Scope, all_of, any_of, not, repositories};
+use super::regex;
+use super::types::current;
+
+/// Returns the repository ids in a query. Fails if they cannot be decoded.
+pub fn ids_in(query: &Q) -> Result<BTreeSet<u32>, String> {
+    let mut ids = BTreeSet::new();
+    let mut queries = vec![query];
+    while let Some(query) = queries.pop() {
+        match &query.query {
+            Some(Message::RepoIds(of)) => ids.extend(ids_of(&of.repos)?),
+            Some(Message::BranchesRepos(of)) => {
+                for one in &of.list {
+                    ids.extend(ids_of(&one.repos)?);
+                }
+            }
+            Some(Message::And(of)) => queries.extend(&of.children),
+            Some(Message::Or(of)) => queries.extend(&of.children),
+            Some(Message::Not(of)) => queries.extend(of.child.as_deref()),
+            Some(Message::Type(of)) => queries.extend(of.child.as_deref()),
+            Some(Message::Boost(of)) => queries.extend(of.child.as_deref()),
+            _ => {}
+        }
+    }
+    Ok(ids)
+}
+
+fn ids_of(bitmap: &[u8]) -> Result<impl Iterator<Item = u32> + use<>, String> {
+    let ids = RoaringBitmap::deserialize_from(bitmap)
+        .map_err(|error| format!("the ids of repositories cannot be read: {error}"))?;
+    Ok(ids.into_iter().map(|id| current(id.into())))
+}
+
+/// Converts a query. `names` maps its ids to the repositories that the caller may find. Fails on
+/// terms without an equivalent here.
+pub fn read(query: Q, names: &BTreeMap<u32, String>) -> Result<Query, String> {
+    let each = |children: Vec<Q>| {
+        children.into_iter().map(|child| read(child, names)).collect::<Result<Vec<_>, _>>()
+    };
+    let inner = |child: Option<Box<Q>>| match child {
+        Some(child) => read(*child, names),
+        None => Err("a part of the query lacks its child".to_owned()),
+    };
+    let named = |bitmap: &[u8]| {
+        let found: Vec<String> = ids_of(bitmap)?.filter_map(|id| names.get(&id).cloned()).collect();
+        Ok::<_, String>(repositories(found.iter().map(String::as_str)))
+    };
+    let message = query.query.ok_or("a part of the query is empty, or not known here")?;
+    Ok(match message {
+        Message::RawConfig(RawConfig { flags }) => all_of(flags.into_iter().map(flag).collect()),
+        Message::Regexp(of) => {
+            pattern(scope(of.file_name, of.content), of.regexp, of.case_sensitive)
+        }
+        Message::Substring(of) => {
+            let source = regex::quoted(&of.pattern);
+            pattern(scope(of.file_name, of.content), source, of.case_sensitive)
+        }
+        Message::Symbol(of) => match inner(of.expr)? {
+            Query::Pattern(pattern) => Query::Pattern(Pattern { scope: Scope::Symbol, ..pattern }),
+            _ => return Err("a symbol is searched by text or a regular expression".to_owned()),
+        },
+        Message::Language(of) => language(&of.language),
+        Message::Const(true) => Query::All,
+        Message::Const(false) => Query::Nothing,
+        Message::Repo(of) => repository(&of.regexp),
+        Message::RepoRegexp(of) => repository(&of.regexp),
+        Message::BranchesRepos(of) => {
+            let mut parts = Vec::with_capacity(of.list.len());
+            for one in of.list {
+                parts.push(all_of(vec![branch(&one.branch, true), named(&one.repos)?]));
+            }
+            any_of(parts.into_iter())
+        }
+        Message::RepoIds(of) => named(&of.repos)?,
+        Message::RepoSet(of) => {
+            let names = of.set.iter().filter(|(_, is_in)| **is_in).map(|(name, _)| name.as_str());
+            repositories(names.collect::<BTreeSet<_>>())
+        }
+        Message::FileNameSet(of) => {
+            let names: Vec<String> = of.set.iter().map(|name| regex::quoted(name)).collect();
+            match names.is_empty() {
+                true => Query::Nothing,
+                false => pattern(Scope::Path, format!(r"\A(?:{})\z", names.join("|")), true),
+            }
+        }
+        Message::Type(of) => {
+            let Type { child, r#type } = *of;
+            let child = inner(child)?;
+            match Kind::try_from(r#type) {
+                Ok(Kind::FileName) => Query::Names(Box::new(child)),
+                Ok(Kind::Repo) => Query::Repositories(Box::new(child)),
+                Ok(Kind::FileMatch | Kind::UnknownUnspecified) => child,
+                Err(_) => return Err(format!("the type {} of results is not known", r#type)),
+            }
+        }
+        Message::And(of) => all_of(each(of.children)?),
+        Message::Or(of) => any_of(each(of.children)?.into_iter()),
+        Message::Not(of) => not(inner(of.child)?),
+        Message::Branch(of) => branch(&of.pattern, of.exact),
+        // The boost only affects the ranking, so it is ignored.
+        Message::Boost(of) => inner(of.child)?,
+        Message::Meta(_) => {
+            return Err("`meta` is not supported: repositories have no such data here".to_owned());
+        }
+    })
+}
+
+fn scope(file_name: bool, content: bool) -> Scope {
+    match (file_name, content) {
+        (true, false) => Scope::Path,
+        (false, true) => Scope::Content,
+        (true, true) | (false, false) => Scope::Either,
+    }
+}
+
+fn pattern(scope: Scope, source: String, is_sensitive: bool) -> Query {
+    match source.is_empty() {
+        true => Query::All,
+        false => {
+            let case = Some(if is_sensitive { Case::Yes } else { Case::No });
+            Query::Pattern(Pattern { scope, source, case })
+        }
+    }
+}
+
+fn flag(flag: i32) -> Query {
+    let filter = match Flag::try_from(flag) {
+        Ok(Flag::OnlyPublic) => "is:public",
+        Ok(Flag::OnlyPrivate) => "is:private",
+        Ok(Flag::OnlyForks) => "fork:only",
+        Ok(Flag::NoForks) => "fork:no",
+        Ok(Flag::OnlyArchived) => "archived:only",
+        Ok(Flag::NoArchived) => "archived:no",
+        Ok(Flag::UnknownUnspecified) | Err(_) => return Query::All,
+    };
+    Query::Filter(filter.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_proto::zoekt::{
+        And, Branch, BranchRepos, BranchesRepos, Language, Not, Regexp, RepoIds, RepoSet,
+        Substring, Symbol,
+    };
+
+    use super::*;
+
+    fn q(query: Message) -> Q {
+        Q { query: Some(query) }
+    }
+
+    fn text(text: &str) -> Substring {
+        Substring { pattern: text.to_owned(), ..Substring::default() }
+    }
+
+    #[test]
+    fn trees_mean_what_they_mean_in_zoekt() {
+        let names = BTreeMap::from([(7, "x/y".to_owned())]);
+        let mut bitmap = Vec::new();
+        RoaringBitmap::from_iter([7_u32, 8]).serialize_into(&mut bitmap).unwrap();
+        let sensitive = Regexp {
+            regexp: "a.b".into(),
+            content: true,
+            case_sensitive: true,
+            ..Regexp::default()
+        };
+        for (query, written) in [
+            (Message::Substring(text("a.b (c)")), r#""a.b (c)""#),
+            (Message::Substring(Substring { file_name: true, ..text("a.b") }), r"path:/a\.b/"),
+            (Message::Regexp(sensitive), "(case:yes content:/a.b/)"),
+            (
+                Message::Symbol(Box::new(Symbol {
+                    expr: Some(Box::new(q(Message::Substring(text("f"))))),
+                })),
+                "sym:/f/",
+            ),
+            (Message::Language(Language { language: "go".into() }), "lang:\"Go\""),
+            (Message::Const(true), ""),
+            (Message::RepoIds(RepoIds { repos: bitmap.clone().into() }), r"repo:/\A(?-i:x\/y)\z/"),
+            (
+                Message::BranchesRepos(BranchesRepos {
+                    list: vec![BranchRepos { branch: "dev".into(), repos: bitmap.into() }],
+                }),
+                r#"(rev:"dev" repo:/\A(?-i:x\/y)\z/)"#,
+            ),
+            (
+                Message::RepoSet(RepoSet {
+                    set: [("a/b".to_owned(), true), ("c/d".to_owned(), false)].into(),
+                }),
+                r"repo:/\A(?-i:a\/b)\z/",
+            ),
+            (
+                Message::And(And {
+                    children: vec![
+                        q(Message::Branch(Branch { pattern: "HEAD".into(), exact: true })),
+                        q(Message::Not(Box::new(Not {
+                            child: Some(Box::new(q(Message::Substring(text("x"))))),
+                        }))),
+                        q(Message::RawConfig(RawConfig { flags: vec![Flag::NoForks as i32] })),
+                    ],
+                }),
+                r#"(rev:HEAD -"x" fork:no)"#,
+            ),
+        ] {
+            assert_eq!(read(q(query.clone()), &names).unwrap().written(), written, "{query:?}");
+        }
+        assert!(read(Q::default(), &names).is_err());
+    }
+}

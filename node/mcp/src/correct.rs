@@ -1,0 +1,88 @@
+//! Replaces a query that has no results with a corrected query, and tells the agent about the correction.
+
+use aeterna_index::query::{AlertCode, as_phrase};
+use aeterna_node_api::saved::DEFAULT_SET;
+use aeterna_node_api::search::Alert;
+
+use super::answer::Answer;
+use super::api::{Api, Failure};
+use super::gaps::note_replaced;
+use super::query::{is_malformed, refuse_count};
+use super::results::{Content, Page, sample};
+
+/// Maximum number of suggested queries that one call tries.
+const MAX_SUGGESTIONS: usize = 3;
+/// Code of the alert about a qualifier that selects nothing.
+const MATCHES_NOTHING: &str = "matches-nothing";
+
+/// Returns the first page of a query. If that page is empty, returns the first page of the first correction with
+/// results.
+pub async fn first_page(
+    api: &impl Api,
+    typed: &str,
+    content: Content,
+    answer: &mut Answer,
+) -> Result<Page, Failure> {
+    refuse_count(typed)?;
+    let mut page = Page::first(api, typed, content).await?;
+    // The qualifiers of a malformed query count as text, so the server cannot tell which of them selects nothing.
+    if page.is_empty() && page.found.corrected.is_none() && is_malformed(typed) {
+        let phrase = as_phrase(typed);
+        refuse_count(&phrase)?;
+        page = Page::first(api, &phrase, content).await?;
+    }
+    if !page.is_empty() {
+        return Ok(page);
+    }
+    for (query, note) in corrections(&page).into_iter().take(MAX_SUGGESTIONS) {
+        refuse_count(&query)?;
+        let corrected = Page::first(api, &query, content).await?;
+        if !corrected.is_empty() {
+            note_replaced(&page.found, answer);
+            answer.note(note);
+            return Ok(corrected);
+        }
+    }
+    Ok(page)
+}
+
+/// Returns the queries that the server suggests, the likeliest first, each with the note for its results.
+fn corrections(page: &Page) -> Vec<(String, String)> {
+    let generic = |query: &str| format!("no match as typed; these are the results of {query}");
+    let corrected = page.found.corrected.iter();
+    let corrected = corrected.map(|corrected| (corrected.query.clone(), generic(&corrected.query)));
+    // `rm NOT rf` has many results, but is rarely what `rm -rf` was meant to find.
+    let alerts = page.found.alerts.iter().filter(|alert| !is(alert, AlertCode::LooksLikeOption));
+    // Searching outside of the default set is the user's choice, so it is never applied automatically.
+    let alerts = alerts.filter(|alert| alert.code != DEFAULT_SET);
+    let rewritten = alerts.filter_map(|alert| {
+        let query = alert.rewrite.clone()?;
+        let note = match alert.code == MATCHES_NOTHING {
+            true => format!("{} These are its results", alert.message),
+            false => generic(&query),
+        };
+        Some((query, note))
+    });
+    corrected.chain(rewritten).collect()
+}
+
+/// Adds a page's alerts to the answer as notes. A suggested query is included only if it has results.
+pub async fn note_alerts(api: &impl Api, page: &Page, answer: &mut Answer) -> Result<(), Failure> {
+    // If pasted code has results, the agent needs no advice on quoting it.
+    let is_needed = |alert: &&Alert| page.is_empty() || !is(alert, AlertCode::LiteralQuery);
+    for (number, alert) in page.found.alerts.iter().filter(is_needed).enumerate() {
+        let mut note = alert.message.clone();
+        if let Some(rewrite) = alert.rewrite.as_ref().filter(|_| number < MAX_SUGGESTIONS)
+            && refuse_count(rewrite).is_ok()
+            && !sample(api, rewrite, 1).await?.results.is_empty()
+        {
+            note.push_str(&format!(" (try: {rewrite})"));
+        }
+        answer.note(note);
+    }
+    Ok(())
+}
+
+fn is(alert: &Alert, code: AlertCode) -> bool {
+    alert.code == code.as_str()
+}

@@ -1,0 +1,266 @@
+//! The tool `definitions`, which finds definitions by name and prints their bodies or signatures.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use aeterna_index::query::regex::escaped;
+use aeterna_index::symbols::SymbolKind;
+use aeterna_node_api::search::{SearchResult, Symbol};
+
+use super::answer::{Answer, Group, Row};
+use super::api::{Api, Failure};
+use super::correct::{first_page, note_alerts};
+use super::cursor::Cursor;
+use super::listing::{Listing, View, write};
+use super::query::{filtered, split_name, symbol};
+use super::results::{Content, Page, Results};
+use super::rows::{self, indentation, one_line, pieces};
+use super::source::Source;
+
+const MAX_NAMES: usize = 10;
+/// Definitions are shown whole if there are at most this many for each name.
+const MAX_WHOLE: usize = 4;
+/// A type or module with more lines is shown as a list of its members.
+const MAX_TYPE_LINES: u32 = 60;
+
+#[derive(Debug)]
+pub struct Names {
+    /// The names without qualifiers; `None` selects all definitions.
+    wanted: Option<Vec<String>>,
+}
+
+impl Names {
+    pub fn exactly(names: Vec<String>) -> Self {
+        Self { wanted: Some(names) }
+    }
+
+    fn selects(&self, symbol: &Symbol) -> bool {
+        let Some(wanted) = &self.wanted else { return true };
+        // `Impl` symbols (a method's receiver, or the type of an `impl` block) use a type without defining it.
+        symbol.kind != SymbolKind::Impl.as_str() && wanted.iter().any(|name| is_named(symbol, name))
+    }
+
+    pub fn symbols<'a>(&'a self, result: &'a SearchResult) -> impl Iterator<Item = &'a Symbol> {
+        let all = result.chunks.iter().flat_map(|chunk| &chunk.symbols);
+        all.filter(|symbol| self.selects(symbol))
+    }
+
+    fn all<'a>(&'a self, page: &'a Page) -> impl Iterator<Item = &'a Symbol> {
+        page.found.results.iter().flat_map(|result| self.symbols(result))
+    }
+
+    /// Returns the first line of each selected definition, under a heading that names its enclosing type.
+    pub fn signatures(&self, result: &SearchResult, context: u64) -> Option<Group<Vec<Row>>> {
+        let by_line: BTreeMap<u32, &Symbol> =
+            self.symbols(result).map(|symbol| (symbol.range.start.line, symbol)).collect();
+        let mut group =
+            rows::selected(result, context, |_, range| by_line.contains_key(&range.start.line))?;
+        for row in &mut group.rows {
+            let symbol = row.line.and_then(|line| by_line.get(&line));
+            let container = symbol.and_then(|symbol| symbol.container.as_deref());
+            row.scope = container_heading(container, &result.path, &row.text);
+        }
+        Some(group)
+    }
+}
+
+/// Returns whether a symbol has this name. The last component suffices, as in the namespace `Acme.Net`.
+fn is_named(symbol: &Symbol, name: &str) -> bool {
+    let before = symbol.name.strip_suffix(name);
+    before.is_some_and(|before| before.is_empty() || before.ends_with(['.', ':', '\\']))
+}
+
+/// Returns `in Type`, unless the definition's line or its file names the type.
+fn container_heading(container: Option<&str>, path: &str, line: &str) -> Option<String> {
+    let container = container.filter(|container| !line.contains(*container))?;
+    let stem = path.rsplit('/').next().and_then(|name| name.split('.').next());
+    (stem != Some(container)).then(|| format!("in {}", one_line(container)))
+}
+
+/// Finds the definitions of comma-separated names. If there are none, tries the names without their qualifiers, and
+/// then similar names.
+pub async fn definitions(
+    api: &impl Api,
+    (text, filter, context): (&str, Option<&str>, u64),
+    mut answer: Answer,
+    from: Option<Cursor>,
+) -> Result<Listing, Failure> {
+    let typed = split_list(text)?;
+    let content = Content::Lines(context);
+    let bare: Vec<String> = typed.iter().map(|name| split_name(name).1).collect();
+    let names = Names::exactly(bare.clone());
+    let mut queries = vec![exact_query(&typed), exact_query(&bare)];
+    queries.dedup();
+    for query in queries {
+        let page = first_page(api, &filtered(&query, filter)?, content, &mut answer).await?;
+        let has_more = page.found.next_cursor.is_some();
+        let count = names.all(&page).count();
+        if count == 0 && !has_more {
+            answer.note(format!("no definition is named exactly {}", typed.join(" or ")));
+            continue;
+        }
+        for (typed, bare) in typed.iter().zip(&bare).filter(|_| !has_more) {
+            if !names.all(&page).any(|symbol| is_named(symbol, bare)) {
+                answer.note(format!("no definition is named exactly {typed}"));
+            }
+        }
+        let view = match has_more || count > MAX_WHOLE * typed.len() {
+            true => {
+                answer.note("first lines only: qualify the name or add a filter".to_owned());
+                View::Signatures(names)
+            }
+            false => View::Definitions(names),
+        };
+        return show(api, page, &view, answer, from).await;
+    }
+    let similar = any_of(bare.iter().map(|name| symbol(name)));
+    let page = first_page(api, &filtered(&similar, filter)?, content, &mut answer).await?;
+    show(api, page, &View::Signatures(Names { wanted: None }), answer, from).await
+}
+
+async fn show(
+    api: &impl Api,
+    page: Page,
+    view: &View,
+    mut answer: Answer,
+    from: Option<Cursor>,
+) -> Result<Listing, Failure> {
+    note_alerts(api, &page, &mut answer).await?;
+    let results = Results::new(api, page, &mut answer).await?;
+    write(api, results, view, answer, from).await
+}
+
+/// Splits at commas, except those between type arguments as in `Map<K, V>::get`.
+pub fn split_list(text: &str) -> Result<Vec<String>, Failure> {
+    let mut depth = 0usize;
+    let parts = text.split(|c| {
+        match c {
+            '<' => depth += 1,
+            '>' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        c == ',' && depth == 0
+    });
+    let names: Vec<String> =
+        parts.map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect();
+    match (1..=MAX_NAMES).contains(&names.len()) {
+        true => Ok(names),
+        false => Err(Failure(format!("`name` must have 1 to {MAX_NAMES} names between commas"))),
+    }
+}
+
+/// Returns a query that finds a superset of the definitions of these names. The query language matches qualified names
+/// only by substring, so [`Names`] filters the results.
+pub fn exact_query(names: &[String]) -> String {
+    let terms = names.iter().map(|name| match split_name(name) {
+        (Some(_), _) => symbol(name),
+        (None, last) => format!("sym:/^{}$/", escaped(&last)),
+    });
+    format!("{} case:yes", any_of(terms))
+}
+
+fn any_of(terms: impl Iterator<Item = String>) -> String {
+    format!("({})", terms.collect::<Vec<_>>().join(" OR "))
+}
+
+/// Returns the lines of the definitions that a search has matched by name.
+pub fn bodies<'a>(
+    source: &Source,
+    path: &str,
+    symbols: impl Iterator<Item = &'a Symbol>,
+    context: u64,
+) -> Vec<Row> {
+    let context = u32::try_from(context).unwrap_or_default();
+    let mut printer = Printer::new(source);
+    for symbol in symbols {
+        let line = symbol.range.start.line;
+        let index = source.definitions.iter().position(|one| {
+            one.line == line && one.name == symbol.name && one.kind != SymbolKind::Impl
+        });
+        let (numbers, note) = match index {
+            Some(index) => line_numbers(source, index, context),
+            None => (around(line, line, context).collect(), None),
+        };
+        let text = printer.line(line).unwrap_or_default();
+        printer.add(numbers, note, container_heading(symbol.container.as_deref(), path, text));
+    }
+    printer.rows
+}
+
+/// Returns the rows of the whole definitions that enclose these lines.
+pub fn enclosing(source: &Source, path: &str, lines: impl Iterator<Item = u32>) -> Vec<Row> {
+    let mut printer = Printer::new(source);
+    for line in lines {
+        let Some(index) = source.owner(line) else {
+            printer.add(BTreeSet::from([line]), None, None);
+            continue;
+        };
+        let (mut numbers, note) = line_numbers(source, index, 0);
+        numbers.insert(line);
+        let definition = &source.definitions[index];
+        let container = source.container(definition).map(|one| one.name.as_str());
+        let text = printer.line(definition.line).unwrap_or_default();
+        printer.add(numbers, note, container_heading(container, path, text));
+    }
+    printer.rows
+}
+
+/// Formats each line of a file at most once, omitting blank lines and the indentation of the enclosing definition.
+struct Printer<'a> {
+    lines: Vec<&'a str>,
+    shown: BTreeSet<u32>,
+    rows: Vec<Row>,
+}
+
+impl<'a> Printer<'a> {
+    fn new(source: &'a Source) -> Self {
+        Self { lines: source.text.lines().collect(), shown: BTreeSet::new(), rows: Vec::new() }
+    }
+
+    fn line(&self, number: u32) -> Option<&'a str> {
+        self.lines.get((number as usize).checked_sub(1)?).copied()
+    }
+
+    fn add(&mut self, mut numbers: BTreeSet<u32>, note: Option<String>, scope: Option<String>) {
+        numbers.retain(|line| self.shown.insert(*line));
+        let note = note.filter(|_| numbers.len() > 1);
+        let numbered = numbers.into_iter().filter_map(|line| Some((line, self.line(line)?)));
+        let numbered: Vec<_> = numbered.filter(|(_, text)| !text.trim().is_empty()).collect();
+        let indent = indentation(numbered.iter().map(|(_, text)| *text));
+        let body = numbered
+            .into_iter()
+            .flat_map(|(line, text)| pieces(line as usize, text.get(indent..).unwrap_or(text)));
+        let body = body.chain(note.map(Row::plain));
+        self.rows.extend(body.map(|row| Row { scope: scope.clone(), ..row }));
+    }
+}
+
+fn around(first: u32, last: u32, context: u32) -> RangeInclusive<u32> {
+    first.saturating_sub(context)..=last.saturating_add(context)
+}
+
+/// Returns the numbers of the lines to show of a definition, and a remark if some lines are omitted.
+fn line_numbers(source: &Source, index: usize, context: u32) -> (BTreeSet<u32>, Option<String>) {
+    let definition = &source.definitions[index];
+    let (first, last) = (*definition.extent.start(), *definition.extent.end());
+    let members = source.definitions.iter().filter(|one| one.container == Some(index));
+    let members: Vec<u32> = members.map(|member| member.line).collect();
+    let is_long = last.saturating_sub(first) >= MAX_TYPE_LINES;
+    if definition.kind.is_callable() || members.is_empty() || !is_long {
+        return (around(first, last, context).collect(), None);
+    }
+    let note = format!("(members only: read lines {first}-{last} for all of it)");
+    (around(definition.line, definition.line, context).chain(members).collect(), Some(note))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_separated_by_commas() {
+        assert_eq!(split_list("a, Map<K, V>::get,b,").unwrap(), ["a", "Map<K, V>::get", "b"]);
+        assert!(split_list(",").is_err());
+        assert!(split_list(&"a,".repeat(MAX_NAMES + 1)).is_err());
+    }
+}

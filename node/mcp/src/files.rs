@@ -1,0 +1,163 @@
+//! The tools that read files and folders.
+
+use aeterna_index::query::quoted;
+use aeterna_node_api::repos::{File, Tree};
+
+use super::answer::{Answer, Group, Row};
+use super::api::{Api, Call, Failure, Location, ask};
+use super::cursor::{Cursor, Digest, outdated};
+use super::rows::{one_line, pieces};
+
+/// Parses `owner/name:path`, the format of titles in answers.
+pub fn location(text: &str, revision: Option<&str>) -> Location {
+    let (repository, path) = text.split_once(':').unwrap_or((text, ""));
+    Location {
+        repository: repository.trim().to_owned(),
+        path: path.trim_matches('/').to_owned(),
+        revision: revision.map(str::to_owned),
+    }
+}
+
+/// Returns the query for the files that match a glob; `None` if the path is not a glob.
+pub fn glob(location: &Location) -> Option<String> {
+    if !location.path.contains(['*', '?', '{']) {
+        return None;
+    }
+    let is_plain = |c: char| c.is_alphanumeric() || "*{},._-+@#/".contains(c);
+    // `?` matches any character, including those that would end a word of the query.
+    let path: String = location.path.chars().map(|c| if is_plain(c) { c } else { '?' }).collect();
+    let revision = location.revision.as_ref();
+    let revision = revision.map_or(String::new(), |name| format!(" rev:{}", quoted(name)));
+    Some(format!("type:path repo:{} path:{path}{revision}", quoted(&location.repository)))
+}
+
+pub async fn folder(
+    api: &impl Api,
+    location: Location,
+    answer: Answer,
+    from: Option<Cursor>,
+) -> Result<String, Failure> {
+    let title = one_line(&format!("{}:{}", location.repository, location.path));
+    let folder: Tree = ask(api, Call::Folder(location)).await?;
+    let names = folder.entries.iter().map(|entry| {
+        let end = if entry.kind == "folder" { "/" } else { "" };
+        one_line(&format!("{}{end}", entry.name))
+    });
+    let names: Vec<String> = names.collect();
+    let version = Digest::default().with(&[&title]);
+    let version = names.iter().fold(version, |version, name| version.with(&[name]));
+    let total = names.len();
+    let rows = names.into_iter().map(Row::plain);
+    let slash = if title.ends_with(':') { "" } else { "/" };
+    let group = Group { title: format!("{title}{slash}"), rows };
+    write_group(answer, group, version, from, |shown| format!("{shown} of {total} entries so far"))
+}
+
+/// Reads a file, or the lines of a range such as `40-80`.
+pub async fn file(
+    api: &impl Api,
+    location: Location,
+    lines: Option<&str>,
+    answer: Answer,
+    from: Option<Cursor>,
+) -> Result<String, Failure> {
+    let name = one_line(&format!("{}:{}", location.repository, location.path));
+    let file: File = ask(api, Call::File(location)).await?;
+    if file.content.contains('\0') {
+        return Err(Failure(format!("{name} is a binary file of {} bytes", file.size_bytes)));
+    }
+    let total = file.content.lines().count();
+    let (first, last) = range(lines, total)?;
+    let version =
+        Digest::default().with(&[&name, &file.object, &first.to_string(), &last.to_string()]);
+    let title = match (total, lines) {
+        (0, _) => format!("{name} (empty)"),
+        (_, None) => format!("{name} ({total} lines)"),
+        (_, Some(_)) => format!("{name} (lines {first}-{last} of {total})"),
+    };
+    let wanted = file.content.lines().enumerate().take(last).skip(first.saturating_sub(1));
+    let rows = wanted.flat_map(|(index, line)| pieces(index + 1, line));
+    write_group(answer, Group { title, rows }, version, from, |_| "The file goes on".to_owned())
+}
+
+/// Writes a single group as the answer, starting at a cursor.
+fn write_group(
+    mut answer: Answer,
+    group: Group<impl Iterator<Item = Row>>,
+    version: Digest,
+    from: Option<Cursor>,
+    shown: impl Fn(usize) -> String,
+) -> Result<String, Failure> {
+    let digest = version.short();
+    let from = from.unwrap_or(Cursor { digest, ..Cursor::default() });
+    if from.digest != digest {
+        return Err(outdated());
+    }
+    Ok(match answer.add(group, from.rows) {
+        Some(rows) => answer.cut(&shown(rows), Cursor { rows, digest, ..Cursor::default() }),
+        None => answer.whole(),
+    })
+}
+
+/// Parses `40-80`, `40-` or `40` into the first and last line, for a file of `total` lines.
+fn range(lines: Option<&str>, total: usize) -> Result<(usize, usize), Failure> {
+    let Some(text) = lines else { return Ok((1, total)) };
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    let number = |text: &str, missing: usize| match text.trim() {
+        "" => Ok(missing),
+        text => text.parse(),
+    };
+    match (number(first, 1), number(last, total)) {
+        (Ok(first), Ok(_)) if first > total => {
+            Err(Failure(format!("the file has {total} lines, and `lines` begins at {first}")))
+        }
+        (Ok(first), Ok(last)) if 1 <= first && first <= last => Ok((first, last.min(total))),
+        _ => Err(Failure(format!("`lines` must be a range such as 40-80 or 40-, not `{text}`"))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_index::query::{AnyLanguage, ParseOptions, parse};
+
+    use super::*;
+
+    #[test]
+    fn a_title_names_a_location() {
+        let of = |text| {
+            let Location { repository, path, .. } = location(text, None);
+            (repository, path)
+        };
+        assert_eq!(of("a/b:src/x:y.rs"), ("a/b".to_owned(), "src/x:y.rs".to_owned()));
+        assert_eq!(of("a/b:/src/"), ("a/b".to_owned(), "src".to_owned()));
+        assert_eq!(of("a/b"), ("a/b".to_owned(), String::new()));
+    }
+
+    #[test]
+    fn globs_become_queries_without_alerts() {
+        assert_eq!(glob(&location("a/b:src", None)), None);
+        for text in ["a/b:src/**/*.rs", "a/b:*.{c,h}", "a/b:my files/(x) \"y\"*", "a/b:ä?"] {
+            let query = glob(&location(text, Some("release/1"))).unwrap();
+            let parsed = parse(&query, &ParseOptions::new(&AnyLanguage)).unwrap();
+            assert_eq!(parsed.alerts.len(), 0, "{query}");
+        }
+    }
+
+    #[test]
+    fn ranges_are_within_the_file() {
+        for (text, expected) in [
+            (None, (1, 9)),
+            (Some("3-5"), (3, 5)),
+            (Some("3-"), (3, 9)),
+            (Some("-5"), (1, 5)),
+            (Some(" 3 - 99"), (3, 9)),
+            (Some("7"), (7, 7)),
+        ] {
+            assert_eq!(range(text, 9), Ok(expected), "{text:?}");
+        }
+        for bad in ["0-3", "5-3", "10-", "a", "1-2-3", "1:2"] {
+            assert!(range(Some(bad), 9).is_err(), "{bad}");
+        }
+        assert_eq!(range(None, 0), Ok((1, 0)));
+    }
+}

@@ -1,0 +1,107 @@
+//! Tells the agent what a search left out.
+
+use aeterna_index::query::quoted;
+use aeterna_index::query::regex::escaped;
+use aeterna_index::search::SkipReason;
+use aeterna_node_api::repos::NotIndexedList;
+use aeterna_node_api::search::{SearchAnswer, Skipped};
+
+use super::answer::Answer;
+use super::api::{Api, Call, Failure, ask};
+use super::query::{repository_qualifiers, restricted};
+use super::results::{Page, sample};
+use super::rows::one_line;
+
+/// Omitted files are counted instead of named if there are more than this.
+const MAX_NAMED: usize = 3;
+/// Maximum number of repositories that are checked for omitted files.
+const MAX_REPOSITORIES: i64 = 10;
+/// Maximum number of omitted files that are checked against the query's filters; each check is a search.
+const MAX_TESTED: usize = 8;
+
+#[derive(Debug)]
+pub struct Gaps {
+    /// The first page's messages about omitted files. Later pages repeat them with different counts.
+    reported: Vec<String>,
+}
+
+impl Gaps {
+    /// Notes the files that a search omitted, by name if possible.
+    pub async fn of_first_page(api: &impl Api, page: &Page, answer: &mut Answer) -> Self {
+        let mut reported = Vec::new();
+        for skipped in page.found.skipped.iter().filter(|skipped| is_about_files(skipped)) {
+            // If the names cannot be fetched, the server's message still reports the gap.
+            answer.gap(match name_files(api, page, skipped).await {
+                Ok(Some(names)) => format!("not searched: {names}"),
+                Ok(None) | Err(_) => describe(skipped),
+            });
+            reported.push(skipped.message.clone());
+        }
+        Self { reported }
+    }
+
+    /// Notes all other gaps of a page.
+    pub fn note(&self, found: &SearchAnswer, answer: &mut Answer) {
+        let new = found.skipped.iter().filter(|skipped| !self.reported.contains(&skipped.message));
+        new.for_each(|skipped| answer.gap(describe(skipped)));
+        if !found.complete && found.skipped.is_empty() {
+            answer.gap("some files that may match were not searched".to_owned());
+        }
+    }
+}
+
+/// Notes the gaps of a search whose empty result is replaced by that of another query.
+pub fn note_replaced(found: &SearchAnswer, answer: &mut Answer) {
+    let gaps = found.skipped.iter().filter(|skipped| !is_about_files(skipped));
+    gaps.for_each(|skipped| answer.gap(describe(skipped)));
+}
+
+fn is_about_files(skipped: &Skipped) -> bool {
+    skipped.reason == SkipReason::FileNotIndexed.as_str()
+}
+
+fn describe(skipped: &Skipped) -> String {
+    match skipped.items.as_slice() {
+        [] => skipped.message.clone(),
+        items => format!("{}: {}", skipped.message, items.join(", ")),
+    }
+}
+
+/// Returns the omitted files with their reasons; `None` unless all of them can be named. A search only counts them, so
+/// the names come from each repository's list of files that are not indexed.
+async fn name_files(
+    api: &impl Api,
+    page: &Page,
+    skipped: &Skipped,
+) -> Result<Option<String>, Failure> {
+    // Each item is `COUNT: reason`.
+    let items = skipped.items.iter().filter_map(|item| item.split_once(": "));
+    let (counts, reasons): (Vec<&str>, Vec<&str>) = items.unzip();
+    let counts = counts.into_iter().map(|count| count.parse().unwrap_or(usize::MAX));
+    let count = counts.fold(0, usize::saturating_add);
+    if !(1..=MAX_NAMED).contains(&count) {
+        return Ok(None);
+    }
+    let selection = format!("type:repo {}", repository_qualifiers(&page.query));
+    let repositories = sample(api, &selection, MAX_REPOSITORIES).await?;
+    let mut names = Vec::new();
+    let mut tested = 0;
+    for repository in repositories.results.into_iter().map(|result| result.repository) {
+        let list: NotIndexedList = ask(api, Call::NotIndexed(repository.clone())).await?;
+        for file in list.files.iter().filter(|file| reasons.contains(&file.message.as_str())) {
+            let only = format!("repo:{} path:/^{}$/", quoted(&repository), escaped(&file.path));
+            let Some(query) = restricted(&page.query, &only).filter(|_| tested < MAX_TESTED) else {
+                return Ok(None);
+            };
+            tested += 1;
+            let gaps = sample(api, &query, 1).await?.skipped;
+            if gaps.iter().any(|gap| gap.message == skipped.message) {
+                names.push(format!("{repository}:{} ({})", one_line(&file.path), file.message));
+            }
+            if names.len() == count {
+                return Ok(Some(names.join(", ")));
+            }
+        }
+    }
+    Ok(None)
+}

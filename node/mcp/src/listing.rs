@@ -1,0 +1,260 @@
+//! Writes results into an answer, starting at a cursor, until the answer is full.
+
+use std::collections::{HashMap, HashSet};
+
+use aeterna_node_api::search::{Count, Relation, SearchResult};
+
+use super::answer::{Answer, Group, Row};
+use super::api::{Api, Failure};
+use super::cursor::{Cursor, Digest, outdated};
+use super::definitions::{self, Names};
+use super::query::known_prefix;
+use super::references::Uses;
+use super::results::{Content, Results, Section};
+use super::rows::{self, Context, one_line};
+use super::shorten::{best_first, shorten};
+use super::source::Sources;
+
+/// With more results than this, each file shows at most [`FEW_MATCHES`] lines.
+const FEW_FILES: usize = 3;
+/// Maximum number of matching lines shown per file if there are many results.
+const FEW_MATCHES: usize = 10;
+/// Replaces [`FEW_MATCHES`] if there are at most [`FEW_FILES`] results, and when uses are listed.
+const MANY_MATCHES: usize = 30;
+/// Maximum number of matching lines shown per generated file.
+const GENERATED_MATCHES: usize = 2;
+/// Up to this many matching lines fit into an answer of the default size. In such a search, only files with more than
+/// [`MANY_MATCHES`] rows are shortened.
+const FEW_LINES: u64 = 100;
+/// Number of top results of `search` whose lines are labelled with their enclosing function.
+const FILES_WITH_SCOPES: usize = 3;
+/// With more results than this, no functions are labelled, since the agent is probably choosing among files.
+const MAX_FILES_FOR_SCOPES: usize = 10;
+
+#[derive(Debug)]
+pub enum View {
+    /// Matching lines. `with_owners` also collects the enclosing definitions in [`Listing::owners`].
+    Matches {
+        context: Context,
+        with_owners: bool,
+    },
+    /// The whole definition around each matching line.
+    Enclosing(Context),
+    /// Lines that use a name. If they are appended to other results, no cursor can continue them, so no file is
+    /// shortened.
+    Uses {
+        uses: Uses,
+        is_appended: bool,
+    },
+    /// The first line of each selected definition.
+    Signatures(Names),
+    /// The whole body of each selected definition.
+    Definitions(Names),
+    Paths,
+}
+
+impl View {
+    /// Returns the rows of a result; `None` if it has no rows to show.
+    async fn group(
+        &self,
+        api: &impl Api,
+        (result, section, context): (&SearchResult, Section, u64),
+        sources: &mut Sources,
+        answer: &mut Answer,
+    ) -> Option<Group<Vec<Row>>> {
+        match self {
+            // A passage is shown whole, including lines that have no word of the question.
+            _ if section == Section::Related => Some(rows::matches(result, u64::MAX)),
+            Self::Matches { context, .. } => Some(rows::matches(result, *context)),
+            Self::Enclosing(context) => {
+                let matches = rows::matches(result, *context);
+                let Some(source) = sources.read(api, result, answer).await else {
+                    return Some(matches);
+                };
+                let lines = matches.rows.iter().filter_map(|row| row.line);
+                let mut rows = definitions::enclosing(&source, &result.path, lines);
+                rows.extend(matches.rows.into_iter().filter(|row| row.line.is_none()));
+                Some(Group { title: matches.title, rows })
+            }
+            Self::Uses { uses, .. } => uses.group(result, context),
+            Self::Signatures(names) => names.signatures(result, context),
+            Self::Definitions(names) => {
+                let signatures = names.signatures(result, context)?;
+                let Some(source) = sources.read(api, result, answer).await else {
+                    return Some(signatures);
+                };
+                let rows =
+                    definitions::bodies(&source, &result.path, names.symbols(result), context);
+                Some(Group { rows, ..signatures })
+            }
+            Self::Paths => Some(rows::path(result)),
+        }
+    }
+
+    /// Returns the number of matching lines that are shown of a file. `files` is the number of results, if known.
+    fn cap(&self, section: Section, files: Option<usize>) -> Option<usize> {
+        match (self, section, files) {
+            (Self::Definitions(_) | Self::Enclosing(_) | Self::Paths, ..)
+            | (Self::Uses { is_appended: true, .. }, ..)
+            | (_, Section::Related, _)
+            | (_, _, Some(1)) => None,
+            (_, Section::Generated, _) => Some(GENERATED_MATCHES),
+            (Self::Uses { .. }, ..) | (_, _, Some(..=FEW_FILES)) => Some(MANY_MATCHES),
+            _ => Some(FEW_MATCHES),
+        }
+    }
+
+    fn names_scopes(&self, section: Section, position: usize, files: Option<usize>) -> bool {
+        match self {
+            _ if section == Section::Generated => false,
+            Self::Matches { with_owners: false, .. } => {
+                position < FILES_WITH_SCOPES
+                    && files.is_some_and(|files| files <= MAX_FILES_FOR_SCOPES)
+            }
+            Self::Uses { .. } | Self::Matches { with_owners: true, .. } => true,
+            Self::Signatures(_) | Self::Definitions(_) | Self::Enclosing(_) | Self::Paths => false,
+        }
+    }
+}
+
+/// An answer with the results that fit into it.
+#[derive(Debug)]
+pub struct Listing {
+    pub answer: Answer,
+    /// The query that was run, which may be a corrected one.
+    pub query: String,
+    /// How much was shown, and the cursor for the rest, if the answer is full.
+    pub rest: Option<(String, Cursor)>,
+    /// The definitions that the matching lines belong to, if [`View::Matches`] asks for them.
+    pub owners: Vec<String>,
+}
+
+impl Listing {
+    pub fn text(self) -> String {
+        match self.rest {
+            Some((shown, cursor)) => self.answer.cut(&shown, cursor),
+            None => self.answer.whole(),
+        }
+    }
+}
+
+pub async fn write(
+    api: &impl Api,
+    mut results: Results,
+    view: &View,
+    mut answer: Answer,
+    from: Option<Cursor>,
+) -> Result<Listing, Failure> {
+    let from = from.unwrap_or_default();
+    let context = match results.content {
+        Content::Lines(context) => context,
+        Content::None => 0,
+    };
+    let mut digest = Digest::default().with(&[&results.query, &context.to_string()]);
+    let mut is_checked = from == Cursor::default();
+    let mut sources = Sources::default();
+    let mut versions = Versions::default();
+    let (mut count, mut owners, mut rest) = (0, Vec::new(), None);
+    let prefix = known_prefix(&results.query).filter(|_| !matches!(view, View::Paths));
+    while let Some((result, section)) = results.next(api, &mut answer).await? {
+        let (position, before) = (count, digest);
+        count += 1;
+        let commit = result.change.as_ref().map(|_| &*result.commit);
+        let object = commit.or(result.object.as_deref()).unwrap_or_default();
+        digest = digest.with(&[&result.repository, &result.path, object]);
+        let revision = versions.revision_to_name(&result).filter(|_| commit.is_none());
+        if position < from.results {
+            continue;
+        }
+        let group = view.group(api, (&result, section, context), &mut sources, &mut answer).await;
+        let length = group.as_ref().map(|group| group.rows.len());
+        let hides_nothing = section == Section::Main
+            && results.lines.is_some_and(|lines| lines <= FEW_LINES)
+            && length.is_some_and(|length| length <= MANY_MATCHES);
+        let cap = view.cap(section, results.few).filter(|_| !hides_nothing);
+        // A cursor can point to a row within a result, so the digest also covers the number of rows and their limit.
+        let within = digest.with(&[&format!("{length:?} {cap:?}")]);
+        let cursor = |rows, is_for_one_file| Cursor {
+            results: position,
+            rows,
+            digest: if rows > 0 { within } else { before }.short(),
+            is_for_one_file,
+        };
+        let skipped = if position == from.results { from.rows } else { 0 };
+        if !is_checked && cursor(skipped, from.is_for_one_file) != from {
+            return Err(outdated());
+        }
+        is_checked = true;
+        let Some(Group { mut title, mut rows }) = group else { continue };
+        if let Some(cap) = cap {
+            if context == 0 {
+                rows = best_first(&result, rows, cap);
+            }
+            if !from.is_for_one_file {
+                shorten(&mut rows, cap, context, |rows| cursor(rows, true));
+            }
+        }
+        if view.names_scopes(section, position, results.few)
+            && rows.iter().any(|row| row.line.is_some())
+            && let Some(source) = sources.read(api, &result, &mut answer).await
+        {
+            let shown: HashSet<u32> = rows.iter().filter_map(|row| row.line).collect();
+            for row in &mut rows {
+                row.scope = row.line.and_then(|line| source.scope(line, &shown));
+            }
+            if matches!(view, View::Matches { with_owners: true, .. }) && section == Section::Main {
+                let matches = result.chunks.iter().flat_map(|chunk| &chunk.ranges);
+                let found = matches.filter_map(|range| source.owner(range.start.line));
+                owners.extend(found.map(|index| source.definitions[index].name.clone()));
+            }
+        }
+        if let Some(path) = prefix.as_ref().and_then(|prefix| title.strip_prefix(prefix)) {
+            title = path.to_owned();
+        }
+        if let Some(revision) = revision {
+            title.push_str(&format!(" (revision {})", one_line(revision)));
+        }
+        title.push_str(match section {
+            Section::Main => "",
+            Section::Generated => " (generated)",
+            Section::Related => " (related, not exact)",
+        });
+        if let Some(rows) = answer.add(Group { title, rows }, skipped) {
+            let shown = match from.is_for_one_file {
+                true => "The file has more matches".to_owned(),
+                false => format!("{position} of {} results so far", describe(results.total)),
+            };
+            rest = Some((shown, cursor(rows, from.is_for_one_file)));
+            break;
+        }
+        if from.is_for_one_file {
+            break;
+        }
+    }
+    if is_checked {
+        Ok(Listing { answer, query: results.query, rest, owners })
+    } else {
+        Err(outdated())
+    }
+}
+
+/// Returns `7` or `at least 7`.
+pub fn describe(count: Count) -> String {
+    match count.relation {
+        Relation::Eq => count.value.to_string(),
+        Relation::Gte => format!("at least {}", count.value),
+    }
+}
+
+/// The first content that was seen at each path of each repository.
+#[derive(Debug, Default)]
+struct Versions(HashMap<(String, String), Option<String>>);
+
+impl Versions {
+    /// Returns the result's revision if an earlier result had the same path but different content.
+    fn revision_to_name<'a>(&mut self, result: &'a SearchResult) -> Option<&'a str> {
+        let key = (result.repository.clone(), result.path.clone());
+        let first = self.0.entry(key).or_insert_with(|| result.object.clone());
+        result.branches.first().map(String::as_str).filter(|_| *first != result.object)
+    }
+}

@@ -1,0 +1,166 @@
+//! The tools `definitions` and `references` for the name at a position.
+
+use aeterna_node_api::navigation::{
+    Confidence, DEFAULT_FILES, Lookup, Navigation, Place, PositionParameters,
+};
+
+use super::answer::{Answer, Group, Row};
+use super::api::{Api, Call, Failure, ask};
+use super::cursor::{Cursor, Digest, outdated};
+use super::query::split_name;
+use super::rows::{one_line, pieces};
+use super::source::Sources;
+use super::tools::{Arguments, Task};
+
+/// With more definitions than this, only their first lines are shown.
+const MAX_WHOLE: usize = 4;
+const MAX_LINES: usize = 200;
+
+enum AnswerItem<'a> {
+    Heading(String),
+    /// A definition, and whether to show its whole body.
+    Definition(&'a Place, bool),
+    /// The uses in one file.
+    Uses(Vec<&'a Place>),
+}
+
+pub async fn at(
+    api: &impl Api,
+    task: Task,
+    arguments: &Arguments,
+    mut answer: Answer,
+    from: Option<Cursor>,
+) -> Result<String, Failure> {
+    let position = position(arguments)?;
+    let (mut definitions, mut uses) = (Navigation::default(), Navigation::default());
+    if task == Task::Definitions {
+        definitions = find(api, Lookup::Definitions, &position, &mut answer).await?;
+    }
+    if task == Task::References || arguments.then().is_some() {
+        uses = find(api, Lookup::References, &position, &mut answer).await?;
+    }
+    if let Some(hover) = definitions.hover.as_ref().filter(|_| definitions.results.is_empty()) {
+        answer.heading(hover.clone());
+    }
+    let places = definitions.results.iter().chain(&uses.results);
+    let version = places.fold(Digest::default(), |version, place| {
+        version.with(&[&place.commit, &place.path, &place.line.to_string()])
+    });
+    let digest = version.short();
+    let from = from.unwrap_or(Cursor { digest, ..Cursor::default() });
+    if from.digest != digest {
+        return Err(outdated());
+    }
+    let (parts, mut sources) = (parts(&definitions.results, &uses.results), Sources::default());
+    for (index, part) in parts.iter().enumerate().skip(from.results) {
+        let skipped = if index == from.results { from.rows } else { 0 };
+        let group = group(api, part, &mut sources, &mut answer).await;
+        if let Some(rows) = answer.add(group, skipped) {
+            let next = Cursor { results: index, rows, digest, ..Cursor::default() };
+            return Ok(answer.cut("There are more", next));
+        }
+    }
+    Ok(answer.whole())
+}
+
+async fn find(
+    api: &impl Api,
+    lookup: Lookup,
+    position: &PositionParameters,
+    answer: &mut Answer,
+) -> Result<Navigation, Failure> {
+    let found: Navigation = ask(api, Call::position(lookup, position)).await?;
+    found.skipped.iter().for_each(|gap| answer.gap(gap.message.clone()));
+    if found.next_cursor.is_some() {
+        answer.gap(
+            "only the nearest files are listed; call `references` without `at` for all".to_owned(),
+        );
+    }
+    if found.name.is_none() && found.complete {
+        let (line, name) = (position.line, position.name.as_deref().unwrap_or_default());
+        return Err(Failure(format!("the code of line {line} has no name `{name}`")));
+    }
+    Ok(found)
+}
+
+fn position(arguments: &Arguments) -> Result<PositionParameters, Failure> {
+    if arguments.text("filter").is_some() {
+        return Err(Failure("give `at` or `filter`, not both".to_owned()));
+    }
+    let at = arguments.text("at").unwrap_or_default().trim();
+    let line = PositionParameters::of_line(at)
+        .ok_or_else(|| Failure(format!("`at` must be like owner/name:src/a.rs:40, not `{at}`")))?;
+    let (_, name) = split_name(arguments.text("name").unwrap_or_default().trim());
+    Ok(PositionParameters {
+        rev: arguments.text("revision").map(str::to_owned),
+        name: Some(name),
+        context: Some(arguments.context() as u32),
+        files: Some(DEFAULT_FILES),
+        ..line
+    })
+}
+
+fn parts<'a>(definitions: &'a [Place], uses: &'a [Place]) -> Vec<AnswerItem<'a>> {
+    let mut parts = Vec::new();
+    // Keep only the definitions with the highest confidence; the others would mislead the agent.
+    let best = definitions.chunk_by(|one, next| one.confidence == next.confidence).next();
+    let best = best.unwrap_or_default();
+    if let Some(first) = best.first().filter(|first| first.confidence != Confidence::Sure) {
+        parts.push(AnswerItem::Heading(format!("Definitions, {}:", first.confidence.label())));
+    }
+    parts.extend(best.iter().map(|place| AnswerItem::Definition(place, best.len() <= MAX_WHOLE)));
+    let uses: Vec<&Place> = uses.iter().filter(|place| !place.is_definition).collect();
+    for group in uses.chunk_by(|one, next| one.confidence == next.confidence) {
+        parts.push(AnswerItem::Heading(format!("Uses, {}:", group[0].confidence.label())));
+        let files = group.chunk_by(|one, next| one.is_in_file_of(next));
+        parts.extend(files.map(|file| AnswerItem::Uses(file.to_vec())));
+    }
+    parts
+}
+
+async fn group(
+    api: &impl Api,
+    part: &AnswerItem<'_>,
+    sources: &mut Sources,
+    answer: &mut Answer,
+) -> Group<Vec<Row>> {
+    let (first, needs_source) = match part {
+        AnswerItem::Heading(title) => return Group { title: title.clone(), rows: Vec::new() },
+        AnswerItem::Definition(place, is_whole) => (*place, *is_whole),
+        AnswerItem::Uses(places) => (places[0], places[0].confidence != Confidence::SameName),
+    };
+    let source = if needs_source { sources.of_place(api, first, answer).await } else { None };
+    let mut rows = Vec::new();
+    if let AnswerItem::Uses(places) = part {
+        let shown = places.iter().map(|place| place.line).collect();
+        for place in places {
+            let scope = source.as_ref().and_then(|source| source.scope(place.line, &shown));
+            let around = with_context(place).filter(|row| {
+                row.line.is_some_and(|line| line == place.line || !shown.contains(&line))
+            });
+            rows.extend(around.map(|row| Row { scope: scope.clone(), ..row }));
+        }
+    } else if let Some(source) = &source
+        && let Some(found) = source.definitions.iter().find(|one| one.line == first.line)
+    {
+        let start = found.extent.start().saturating_sub(first.before.len() as u32).max(1) as usize;
+        let end = *found.extent.end() as usize;
+        let lines = (1..=end).zip(source.text.lines()).skip(start - 1);
+        rows.extend(lines.take(MAX_LINES).flat_map(|(number, line)| pieces(number, line)));
+        if end >= start + MAX_LINES {
+            rows.push(Row::plain(format!("… continues to line {end}")));
+        }
+    } else {
+        rows.extend(with_context(first));
+    }
+    Group { title: one_line(&format!("{}:{}", first.repository, first.path)), rows }
+}
+
+fn with_context(place: &Place) -> impl Iterator<Item = Row> {
+    let first = place.line.saturating_sub(place.before.len() as u32);
+    let lines = place.before.iter().chain([&place.text]).chain(&place.after);
+    (first..).zip(lines).map(|(number, text)| {
+        let sign = if number == place.line { ':' } else { '-' };
+        Row::numbered(number, format!("{number}{sign}{}", one_line(text.trim())))
+    })
+}

@@ -1,0 +1,216 @@
+//! Fetches the results of a query page by page, with generated files last.
+
+use std::collections::VecDeque;
+
+use aeterna_index::search::{Intent, intent};
+use aeterna_node_api::question::SearchMode;
+use aeterna_node_api::search::{
+    Count, Relation, ResultType, SearchAnswer, SearchParameters, SearchResult,
+};
+
+use super::answer::Answer;
+use super::api::{Api, Call, Failure, ask};
+use super::gaps::Gaps;
+use super::query::{lists_files, restricted, selects};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Content {
+    /// Matching lines, each with this many lines around it.
+    Lines(u64),
+    /// Paths only.
+    None,
+}
+
+#[derive(Debug)]
+pub struct Page {
+    pub query: String,
+    pub content: Content,
+    pub found: SearchAnswer,
+}
+
+impl Page {
+    pub async fn first(api: &impl Api, query: &str, content: Content) -> Result<Self, Failure> {
+        let found = search(api, parameters(query, content)).await?;
+        Ok(Self { query: query.to_owned(), content, found })
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.found.results.is_empty() && self.found.next_cursor.is_none()
+    }
+
+    fn total(&self) -> Count {
+        let SearchAnswer { results, stats, next_cursor, .. } = &self.found;
+        match results.first().map(|first| &first.kind) {
+            Some(ResultType::Symbol) => stats.match_count,
+            // With `select:repo`, the server's count is of files, so count the listed repositories instead.
+            Some(ResultType::Repository) if selects(&self.query) => Count {
+                value: results.len() as u64,
+                relation: next_cursor
+                    .as_ref()
+                    .map_or(stats.document_count.relation, |_| Relation::Gte),
+            },
+            _ => stats.document_count,
+        }
+    }
+}
+
+/// Fetches at most `size` results of a query, without their content.
+pub async fn sample(api: &impl Api, query: &str, size: i64) -> Result<SearchAnswer, Failure> {
+    search(api, SearchParameters { page_size: Some(size), ..parameters(query, Content::None) })
+        .await
+}
+
+fn parameters(query: &str, content: Content) -> SearchParameters {
+    let (context, chunks) = match content {
+        Content::Lines(0) => (None, None),
+        Content::Lines(context) => (Some(i64::try_from(context).unwrap_or(i64::MAX)), None),
+        Content::None => (None, Some(false)),
+    };
+    SearchParameters { q: query.to_owned(), context, chunks, ..SearchParameters::default() }
+}
+
+/// Searches without related results, unless the parameters or the query ask for them.
+async fn search(api: &impl Api, mut parameters: SearchParameters) -> Result<SearchAnswer, Failure> {
+    if parameters.mode.is_some() || intent(&parameters.q) != Intent::Either {
+        return ask(api, Call::Search(Box::new(parameters))).await;
+    }
+    parameters.mode = Some(SearchMode::Exact);
+    match ask(api, Call::Search(Box::new(parameters.clone()))).await {
+        // `aeterna mcp` may be newer than its server. A server that rejects `mode` always searches exactly.
+        Err(Failure(text)) if text.contains("unknown field `mode`") => {
+            ask(api, Call::Search(Box::new(SearchParameters { mode: None, ..parameters }))).await
+        }
+        found => found,
+    }
+}
+
+/// Fetches the `size` files that answer a query best, if it is read as a question.
+pub async fn best_answers(api: &impl Api, query: &str, size: i64) -> Result<Page, Failure> {
+    let content = Content::Lines(0);
+    let (mode, page_size) = (Some(SearchMode::Question), Some(size));
+    let mut found =
+        search(api, SearchParameters { mode, page_size, ..parameters(query, content) }).await?;
+    found.next_cursor = None;
+    Ok(Page { query: query.to_owned(), content, found })
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Section {
+    Main,
+    /// Matches in generated files, if other files match too.
+    Generated,
+    /// Files with the best passages for a question, which are not matches.
+    Related,
+}
+
+/// The unread results of one section.
+#[derive(Debug)]
+struct Queue {
+    section: Section,
+    query: String,
+    results: VecDeque<SearchResult>,
+    next_page: Option<String>,
+}
+
+impl Queue {
+    fn fill(&mut self, found: SearchAnswer) {
+        let results = if self.section == Section::Related { found.related } else { found.results };
+        (self.results, self.next_page) = (results.into(), found.next_cursor);
+    }
+}
+
+/// The results of a query, in the order in which they are shown.
+#[derive(Debug)]
+pub struct Results {
+    pub query: String,
+    pub content: Content,
+    /// Number of results on all pages.
+    pub total: Count,
+    /// Number of results, if all fit on the first page.
+    pub few: Option<usize>,
+    /// Number of matching lines, if all results fit on the first page.
+    pub lines: Option<u64>,
+    queues: VecDeque<Queue>,
+    gaps: Gaps,
+}
+
+impl Results {
+    /// Starts from the first page of a query, and notes what the search left out.
+    pub async fn new(api: &impl Api, page: Page, answer: &mut Answer) -> Result<Self, Failure> {
+        let found = &page.found;
+        let mut results = Self {
+            query: page.query.clone(),
+            content: page.content,
+            total: page.total(),
+            few: found.next_cursor.is_none().then_some(found.results.len()),
+            lines: found.next_cursor.is_none().then_some(found.stats.line_count.value),
+            queues: VecDeque::new(),
+            gaps: Gaps::of_first_page(api, &page, answer).await,
+        };
+        if !page.found.related.is_empty() {
+            results.append_related(page, answer);
+            return Ok(results);
+        }
+        match results.split(api).await? {
+            Some((written, generated)) => {
+                results.push(Section::Main, written, answer);
+                results.push(Section::Generated, generated, answer);
+            }
+            None => results.push(Section::Main, page, answer),
+        }
+        Ok(results)
+    }
+
+    pub fn append_related(&mut self, page: Page, answer: &mut Answer) {
+        self.total.value += page.found.related.len() as u64;
+        self.push(Section::Related, page, answer);
+    }
+
+    /// Searches hand-written and generated files separately, if both kinds match.
+    async fn split(&self, api: &impl Api) -> Result<Option<(Page, Page)>, Failure> {
+        let is_single = self.few.is_some_and(|count| count < 2);
+        if is_single || !lists_files(&self.query) {
+            return Ok(None);
+        }
+        let (Some(written), Some(generated)) =
+            (restricted(&self.query, "-is:generated"), restricted(&self.query, "is:generated"))
+        else {
+            return Ok(None);
+        };
+        let generated = Page::first(api, &generated, self.content).await?;
+        if generated.is_empty() {
+            return Ok(None);
+        }
+        let written = Page::first(api, &written, self.content).await?;
+        Ok((!written.is_empty()).then_some((written, generated)))
+    }
+
+    fn push(&mut self, section: Section, Page { query, found, .. }: Page, answer: &mut Answer) {
+        self.gaps.note(&found, answer);
+        let mut queue = Queue { section, query, results: VecDeque::new(), next_page: None };
+        queue.fill(found);
+        self.queues.push_back(queue);
+    }
+
+    /// Returns the next result, and notes what further pages left out.
+    pub async fn next(
+        &mut self,
+        api: &impl Api,
+        answer: &mut Answer,
+    ) -> Result<Option<(SearchResult, Section)>, Failure> {
+        while let Some(queue) = self.queues.front_mut() {
+            if let Some(result) = queue.results.pop_front() {
+                return Ok(Some((result, queue.section)));
+            }
+            let Some(cursor) = queue.next_page.take() else {
+                self.queues.pop_front();
+                continue;
+            };
+            let first = parameters(&queue.query, self.content);
+            let found = search(api, SearchParameters { cursor: Some(cursor), ..first }).await?;
+            self.gaps.note(&found, answer);
+            queue.fill(found);
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,139 @@
+//! The tool `search`, which runs a query exactly, as a phrase or as a question.
+
+use aeterna_index::search::{Intent, intent, together};
+use aeterna_node_api::search::{Count, Relation, SearchResult};
+
+use super::answer::Answer;
+use super::api::{Api, Failure};
+use super::correct::{first_page, note_alerts};
+use super::cursor::Cursor;
+use super::listing::{Listing, View, describe, write};
+use super::query::refuse_count;
+use super::results::{Content, Page, Results, best_answers, sample};
+use super::rows::Context;
+
+/// A query of words that matches fewer files than this is also searched as a question.
+const ENOUGH_FILES: usize = 3;
+/// Number of files shown for a question without `patterntype:question`, including files with exact matches.
+const ANSWERS: i64 = 5;
+const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who", "why"];
+
+pub async fn search(
+    api: &impl Api,
+    (query, context): (&str, Context),
+    view: &View,
+    mut answer: Answer,
+    from: Option<Cursor>,
+) -> Result<Listing, Failure> {
+    refuse_count(query)?;
+    let content = Content::Lines(context.before.max(context.after));
+    let results = match as_question(api, query, content).await? {
+        Some(page) => {
+            note_alerts(api, &page, &mut answer).await?;
+            Results::new(api, page, &mut answer).await?
+        }
+        None => matches(api, query, content, &mut answer).await?,
+    };
+    write(api, results, view, answer, from).await
+}
+
+/// Returns the first page of results if the query is a question, or `None` if it should be searched exactly. Files that
+/// contain every word of "how does it expire" are usually just long, so an exact search is preferred only if a file
+/// contains the phrase or the question has no results.
+async fn as_question(
+    api: &impl Api,
+    query: &str,
+    content: Content,
+) -> Result<Option<Page>, Failure> {
+    match intent(query) {
+        Intent::Question => return Ok(Some(Page::first(api, query, content).await?)),
+        Intent::Either if begins_like_a_question(query) => {}
+        Intent::Either | Intent::Exact => return Ok(None),
+    }
+    if let Some(readings) = together(query)
+        && !sample(api, &readings.phrase, 1).await?.results.is_empty()
+    {
+        return Ok(None);
+    }
+    // Errors are ignored here; the exact search that follows reports them.
+    let page = best_answers(api, query, ANSWERS).await.ok();
+    Ok(page.filter(|page| !page.found.related.is_empty()))
+}
+
+fn begins_like_a_question(query: &str) -> bool {
+    let first = query.split_whitespace().find(|word| !word.contains(':'));
+    first.is_some_and(|first| QUESTION_WORDS.iter().any(|word| word.eq_ignore_ascii_case(first)))
+}
+
+/// Returns the matches of a query. If its words do not occur as a phrase and match few files, files that contain most
+/// of the words are appended.
+async fn matches(
+    api: &impl Api,
+    query: &str,
+    content: Content,
+    answer: &mut Answer,
+) -> Result<Results, Failure> {
+    let page = first_page(api, query, content, answer).await?;
+    note_alerts(api, &page, answer).await?;
+    if let Some(phrase) = as_phrase(api, &page).await? {
+        let counts = (page.found.stats.document_count, phrase.found.stats.document_count);
+        words_apart(counts).into_iter().for_each(|note| answer.note(note));
+        return Results::new(api, phrase, answer).await;
+    }
+    let related = related(api, &page, answer).await;
+    let mut results = Results::new(api, page, answer).await?;
+    related.into_iter().for_each(|page| results.append_related(page, answer));
+    Ok(results)
+}
+
+/// Returns the best files for the words of a page with few matches, without the files that match.
+async fn related(api: &impl Api, page: &Page, answer: &mut Answer) -> Option<Page> {
+    let matched = &page.found.results;
+    let has_few = matched.len() < ENOUGH_FILES && page.found.next_cursor.is_none();
+    if !has_few || intent(&page.query) != Intent::Either {
+        return None;
+    }
+    let best = best_answers(api, &page.query, ANSWERS).await;
+    let mut best =
+        best.map_err(|error| answer.note(format!("no related results: {error}"))).ok()?;
+    let is_match = |one: &SearchResult| {
+        matched.iter().any(|other| other.repository == one.repository && other.path == one.path)
+    };
+    best.found.related.retain(|one| !is_match(one));
+    Some(best)
+}
+
+/// Lists the results of a query that a tool has built.
+pub async fn list(
+    api: &impl Api,
+    query: &str,
+    view: View,
+    mut answer: Answer,
+    from: Option<Cursor>,
+) -> Result<String, Failure> {
+    let page = first_page(api, query, Content::None, &mut answer).await?;
+    note_alerts(api, &page, &mut answer).await?;
+    let results = Results::new(api, page, &mut answer).await?;
+    Ok(write(api, results, &view, answer, from).await?.text())
+}
+
+/// Searches the words of a query as one phrase. Returns `None` for a single word, or if no file contains the phrase.
+async fn as_phrase(api: &impl Api, page: &Page) -> Result<Option<Page>, Failure> {
+    let Some(readings) = together(&page.query).filter(|_| !page.is_empty()) else {
+        return Ok(None);
+    };
+    let phrase = Page::first(api, &readings.phrase, page.content).await?;
+    Ok((!phrase.is_empty()).then_some(phrase))
+}
+
+/// Returns a note about the files that contain all the words, but not as a phrase.
+fn words_apart((words, phrase): (Count, Count)) -> Option<String> {
+    let more = Count { value: words.value.saturating_sub(phrase.value), ..words };
+    let files = match (phrase.relation, more.relation, more.value) {
+        (Relation::Eq, Relation::Eq, 0) => return None,
+        (Relation::Eq, Relation::Eq, 1) => "1 more file has".to_owned(),
+        (Relation::Eq, _, 1..) => format!("{} more files have", describe(more)),
+        _ => "more files may have".to_owned(),
+    };
+    Some(format!("{files} the words apart: join them with AND"))
+}

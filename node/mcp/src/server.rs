@@ -1,0 +1,192 @@
+//! The MCP server, which lists the tools and runs them.
+
+use std::time::Duration;
+
+use rmcp::model::{
+    CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, ErrorData,
+    Implementation, JsonObject, ListToolsResult, PaginatedRequestParams, ServerCapabilities,
+    ServerConfig,
+};
+use rmcp::service::RequestContext;
+use rmcp::{RoleServer, ServerHandler};
+use tokio::time::timeout;
+
+use super::answer::Answer;
+use super::api::{Api, Failure};
+use super::cursor::Cursor;
+use super::definitions::{definitions, split_list};
+use super::files;
+use super::follow_up::{with_owners_uses, with_uses};
+use super::listing::View;
+use super::positions;
+use super::query::file_qualifiers;
+use super::references::references;
+use super::rows::Context;
+use super::search::{list, search};
+use super::tools::{Arguments, TOOLS, Task, ToolSpec};
+
+/// How long a call may take: clients give up after a minute.
+const CALL_TIME: Duration = Duration::from_secs(50);
+
+#[derive(Clone, Debug)]
+pub struct Tools<A> {
+    api: A,
+}
+
+impl<A: Api> Tools<A> {
+    pub fn new(api: A) -> Self {
+        Self { api }
+    }
+
+    async fn call(
+        &self,
+        tool: &ToolSpec,
+        arguments: Option<JsonObject>,
+        limit: Duration,
+    ) -> Result<String, Failure> {
+        let arguments = tool.arguments(arguments)?;
+        timeout(limit, self.run(tool, &arguments)).await.unwrap_or_else(|_| {
+            Err(Failure(format!(
+                "no answer within {} s: narrow the query, for example by repo:owner/name",
+                limit.as_secs()
+            )))
+        })
+    }
+
+    async fn run(&self, tool: &ToolSpec, arguments: &Arguments) -> Result<String, Failure> {
+        let api = &self.api;
+        let from: Option<Cursor> = arguments.text("cursor").map(str::parse).transpose()?;
+        let answer = Answer::new(arguments.tokens());
+        let text = |name| arguments.text(name).unwrap_or_default();
+        let lookup = (text("name"), arguments.text("filter"), arguments.context());
+        match tool.task {
+            Task::Search => {
+                let context = Context { before: arguments.before(), after: arguments.context() };
+                let view = match arguments.then() {
+                    Some(Task::Definitions) => View::Enclosing(context),
+                    then => View::Matches {
+                        context,
+                        with_owners: matches!(then, Some(Task::References)),
+                    },
+                };
+                let listing = search(api, (text("query"), context), &view, answer, from).await?;
+                match view {
+                    View::Matches { with_owners: true, .. } => {
+                        let filter = file_qualifiers(&listing.query);
+                        with_owners_uses(api, listing, &filter).await
+                    }
+                    _ => Ok(listing.text()),
+                }
+            }
+            Task::Read => {
+                let location = files::location(text("file"), arguments.text("revision"));
+                files::file(api, location, arguments.text("lines"), answer, from).await
+            }
+            Task::List => self.list(arguments, answer, from).await,
+            Task::Definitions | Task::References if arguments.text("at").is_some() => {
+                positions::at(api, tool.task, arguments, answer, from).await
+            }
+            Task::Definitions | Task::References if arguments.text("revision").is_some() => {
+                Err(Failure("`revision` needs `at`; use `rev:` in `filter`".to_owned()))
+            }
+            Task::Definitions => {
+                let listing = definitions(api, lookup, answer, from).await?;
+                match arguments.then() {
+                    Some(_) => with_uses(api, listing, split_list(lookup.0)?, lookup.1).await,
+                    None => Ok(listing.text()),
+                }
+            }
+            Task::References => references(api, lookup, answer, from).await,
+        }
+    }
+
+    async fn list(
+        &self,
+        arguments: &Arguments,
+        answer: Answer,
+        from: Option<Cursor>,
+    ) -> Result<String, Failure> {
+        let Some(path) = arguments.text("path") else {
+            if arguments.text("revision").is_some() {
+                return Err(Failure("`revision` needs a `path`".to_owned()));
+            }
+            let view = View::Matches { context: Context::default(), with_owners: false };
+            return list(&self.api, "type:repo", view, answer, from).await;
+        };
+        let location = files::location(path, arguments.text("revision"));
+        match files::glob(&location) {
+            Some(query) => list(&self.api, &query, View::Paths, answer, from).await,
+            None => files::folder(&self.api, location, answer, from).await,
+        }
+    }
+}
+
+impl<A: Api> ServerHandler for Tools<A> {
+    fn get_info(&self) -> ServerConfig {
+        let server = Implementation::new("aeterna", env!("CARGO_PKG_VERSION"));
+        ServerConfig::new(ServerCapabilities::builder().enable_tools().build())
+            .with_server_info(server.with_title("Aeterna Code Search"))
+    }
+
+    async fn list_tools(
+        &self,
+        _: Option<PaginatedRequestParams>,
+        _: RequestContext<RoleServer>,
+    ) -> Result<ListToolsResult, ErrorData> {
+        Ok(ListToolsResult::with_all_items(TOOLS.iter().map(ToolSpec::tool).collect()))
+    }
+
+    async fn call_tool(
+        &self,
+        request: CallToolRequestParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<CallToolResponse, ErrorData> {
+        let Some(tool) = TOOLS.iter().find(|tool| tool.name == request.name) else {
+            let names = TOOLS.map(|tool| tool.name).join(", ");
+            let message = format!("there is no tool `{}`; there are {names}", request.name);
+            return Err(ErrorData::invalid_params(message, None));
+        };
+        let outcome = tokio::select! {
+            outcome = self.call(tool, request.arguments, CALL_TIME) => outcome,
+            // The agent no longer wants the response. Dropping the call cancels its API requests.
+            () = context.ct.cancelled() => Err(Failure("cancelled".to_owned())),
+        };
+        let result = match outcome {
+            Ok(text) => CallToolResult::success(vec![ContentBlock::text(text)]),
+            Err(Failure(text)) => CallToolResult::error(vec![ContentBlock::text(text)]),
+        };
+        Ok(result.into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+
+    use super::*;
+    use crate::api::Call;
+
+    struct Silent;
+
+    impl Api for Silent {
+        async fn ask(&self, _: Call) -> Result<Vec<u8>, Failure> {
+            pending().await
+        }
+    }
+
+    #[tokio::test]
+    async fn a_call_times_out_if_the_server_does_not_answer() {
+        let tools = Tools::new(Silent);
+        for tool in &TOOLS {
+            let arguments = match tool.task {
+                Task::Search => serde_json::json!({"query": "x"}),
+                Task::Read => serde_json::json!({"file": "a/b:c"}),
+                Task::List => serde_json::json!({}),
+                Task::Definitions | Task::References => serde_json::json!({"name": "x"}),
+            };
+            let arguments = arguments.as_object().cloned();
+            let ended = tools.call(tool, arguments, Duration::from_millis(1)).await;
+            assert!(ended.unwrap_err().0.starts_with("no answer within"), "{}", tool.name);
+        }
+    }
+}

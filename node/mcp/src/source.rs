@@ -1,0 +1,177 @@
+//! Reads the files of results and finds the extents of their definitions, which a search does not return.
+
+use std::collections::HashSet;
+use std::ops::RangeInclusive;
+
+use aeterna_index::languages::Language;
+use aeterna_index::symbols::{Extractor, Limits, SymbolKind};
+use aeterna_node_api::navigation::Place;
+use aeterna_node_api::repos::File;
+use aeterna_node_api::search::SearchResult;
+use tokio::task::spawn_blocking;
+
+use super::answer::Answer;
+use super::api::{Api, Call, Failure, Location, ask};
+use super::rows::one_line;
+
+const MAX_FILES: usize = 60;
+/// Size of the largest file that is parsed.
+const MAX_BYTES: usize = 4 << 20;
+const MAX_DEFINITIONS: usize = 20_000;
+
+/// A definition in a file. Lines count from 1.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Definition {
+    pub name: String,
+    pub kind: SymbolKind,
+    /// Index of the enclosing definition.
+    pub container: Option<usize>,
+    /// Line of the name.
+    pub line: u32,
+    pub extent: RangeInclusive<u32>,
+}
+
+#[derive(Debug)]
+pub struct Source {
+    pub text: String,
+    pub definitions: Vec<Definition>,
+}
+
+impl Source {
+    fn parse(language: Language, text: String) -> Result<Self, Failure> {
+        let limits = Limits { size: MAX_BYTES, symbols: MAX_DEFINITIONS, ..Limits::default() };
+        let symbols = Extractor::new()
+            .extract(language, text.as_bytes(), &limits)
+            .map_err(|_| Failure("it is too large or too complex to parse".to_owned()))?;
+        let line_ends: Vec<usize> = text.match_indices('\n').map(|(at, _)| at).collect();
+        let line = |offset: u32| line_ends.partition_point(|end| *end < offset as usize) as u32 + 1;
+        let definitions = symbols.iter().map(|symbol| {
+            let name = text.get(symbol.name.start as usize..symbol.name.end as usize);
+            Definition {
+                name: one_line(name.unwrap_or_default()),
+                kind: symbol.kind,
+                container: symbol.container.map(|index| index as usize),
+                line: line(symbol.name.start),
+                extent: line(symbol.extent.start)..=line(symbol.extent.end.saturating_sub(1)),
+            }
+        });
+        Ok(Self { definitions: definitions.collect(), text })
+    }
+
+    /// Returns the heading for a line, such as `in Parser.next 40-62`. Returns `None` if all lines from the
+    /// definition's name to this line are already shown.
+    pub fn scope(&self, line: u32, shown: &HashSet<u32>) -> Option<String> {
+        let (_, inner) = self.innermost(line, |one| one.extent.start() < one.extent.end())?;
+        let mut between = inner.line.min(line)..=inner.line.max(line);
+        if between.all(|other| shown.contains(&other)) {
+            return None;
+        }
+        let (first, last) = (inner.extent.start(), inner.extent.end());
+        Some(format!("in {} {first}-{last}", self.qualified_name(inner)))
+    }
+
+    /// Returns the index of the definition that a line belongs to.
+    pub fn owner(&self, line: u32) -> Option<usize> {
+        self.innermost(line, |_| true).map(|(index, _)| index)
+    }
+
+    /// Returns the innermost function around a line, or else the innermost type or constant, with its index.
+    fn innermost(
+        &self,
+        line: u32,
+        admits: fn(&Definition) -> bool,
+    ) -> Option<(usize, &Definition)> {
+        let all = self.definitions.iter().enumerate();
+        all.filter(|(_, one)| one.extent.contains(&line) && !is_module(one) && admits(one))
+            .min_by_key(|(_, one)| (!one.kind.is_callable(), one.extent.end() - one.extent.start()))
+    }
+
+    pub fn container(&self, definition: &Definition) -> Option<&Definition> {
+        self.definitions.get(definition.container?).filter(|outer| !is_module(outer))
+    }
+
+    pub fn qualified_name(&self, definition: &Definition) -> String {
+        match self.container(definition) {
+            Some(outer) => format!("{}.{}", outer.name, definition.name),
+            None => definition.name.clone(),
+        }
+    }
+}
+
+fn is_module(definition: &Definition) -> bool {
+    matches!(definition.kind, SymbolKind::Module | SymbolKind::Namespace)
+}
+
+#[derive(Debug, Default)]
+pub struct Sources {
+    read: usize,
+}
+
+impl Sources {
+    /// Returns the file of a result, if its language has definitions. A failure becomes a note, since the matching
+    /// lines can be shown without the file.
+    pub async fn read(
+        &mut self,
+        api: &impl Api,
+        result: &SearchResult,
+        answer: &mut Answer,
+    ) -> Option<Source> {
+        if result.page.is_some() || result.path_base64.is_some() {
+            return None;
+        }
+        let file = [&result.repository, &result.path, &result.commit];
+        self.of_file(api, file, result.language.as_deref(), answer).await
+    }
+
+    pub async fn of_place(
+        &mut self,
+        api: &impl Api,
+        place: &Place,
+        answer: &mut Answer,
+    ) -> Option<Source> {
+        let file = [&place.repository, &place.path, &place.commit];
+        self.of_file(api, file, place.language.as_deref(), answer).await
+    }
+
+    async fn of_file(
+        &mut self,
+        api: &impl Api,
+        file: [&String; 3],
+        language: Option<&str>,
+        answer: &mut Answer,
+    ) -> Option<Source> {
+        let language = language.and_then(Language::from_name);
+        let language = language.filter(|language| Extractor::supports(*language))?;
+        if self.read == MAX_FILES {
+            answer.note(format!("functions are named in the first {MAX_FILES} files only"));
+            return None;
+        }
+        self.read += 1;
+        let [repository, path, commit] = file.map(String::clone);
+        let location = Location { repository, path: path.clone(), revision: Some(commit) };
+        let source = fetch(api, location, language).await;
+        let path = one_line(&path);
+        source.map_err(|error| answer.note(format!("no functions shown for {path}: {error}"))).ok()
+    }
+}
+
+async fn fetch(api: &impl Api, location: Location, language: Language) -> Result<Source, Failure> {
+    let file: File = ask(api, Call::File(location)).await?;
+    let parsed = spawn_blocking(move || Source::parse(language, file.content)).await;
+    parsed.map_err(|error| Failure(format!("the parser failed: {error}")))?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_is_in_its_innermost_function_or_type() {
+        let text =
+            "use a;\nstruct A {\n    x: u8,\n}\nimpl A {\n    fn b() {\n        c();\n    }\n}\n";
+        let source = Source::parse(Language::from_name("Rust").unwrap(), text.to_owned()).unwrap();
+        let scopes = [1, 3, 6, 7].map(|line| source.scope(line, &HashSet::from([line])));
+        let scopes = scopes.each_ref().map(Option::as_deref);
+        assert_eq!(scopes, [None, Some("in A 2-4"), None, Some("in A.b 6-8")]);
+    }
+}

@@ -1,0 +1,207 @@
+//! Finds the definitions of a name: from a SCIP index if one has the file, and otherwise by syntax.
+
+use std::collections::HashSet;
+use std::ops::Range;
+use std::time::Duration;
+
+use aeterna_index::query::quoted;
+use aeterna_node_api::navigation::{Confidence, Lookup};
+use aeterna_node_search::request::problem::Problem;
+use aeterna_syntax::SymbolKind;
+use aeterna_syntax::languages::Language;
+use aeterna_syntax::navigation::{FileId, Limits, Resolver};
+
+use super::candidates::Cursor;
+use super::exact::{Indexes, Known};
+use super::references::Page;
+use super::workspace::{HOME, Workspace, symbol};
+
+/// Time after which the resolver stops following imports and types.
+const RESOLVER_TIME: Duration = Duration::from_secs(10);
+/// Maximum number of files in other repositories that are checked for the definition of an external symbol.
+const MAX_EXTERNAL_FILES: usize = 20;
+pub const MAX_HITS: usize = 5_000;
+/// For each file on a page of references, the resolver's limits on searches and on files both grow by this number.
+const LIMITS_PER_FILE: usize = 4;
+/// Languages whose files use each other's definitions.
+const FAMILIES: &[&[&str]] = &[
+    &["C", "C++", "Objective-C", "Cuda"],
+    &["JavaScript", "TypeScript", "TSX"],
+    &["Java", "Kotlin", "Scala"],
+];
+
+pub fn family(language: Option<Language>) -> Vec<&'static str> {
+    let Some(language) = language.map(Language::name) else { return Vec::new() };
+    let family = FAMILIES.iter().find(|family| family.contains(&language));
+    family.map_or_else(|| vec![language], |family| family.to_vec())
+}
+
+#[derive(Clone)]
+pub struct Hit {
+    pub file: FileId,
+    pub range: Range<u32>,
+    pub confidence: Confidence,
+    pub is_definition: bool,
+    pub kind: Option<SymbolKind>,
+    pub container: Option<String>,
+}
+
+impl Hit {
+    pub fn new(
+        file: &FileId,
+        range: Range<u32>,
+        confidence: Confidence,
+        is_definition: bool,
+    ) -> Self {
+        Self { file: file.clone(), range, confidence, is_definition, kind: None, container: None }
+    }
+}
+
+pub struct Subject<'a> {
+    pub name: String,
+    /// Empty unless a SCIP index knows the name.
+    pub symbols: Vec<Known>,
+    pub(super) file: FileId,
+    pub(super) offset: u32,
+    max_files: usize,
+    pub(super) workspace: &'a Workspace,
+    pub(super) indexes: Indexes<'a>,
+    pub(super) resolver: Resolver<'a>,
+}
+
+impl<'a> Subject<'a> {
+    /// Returns the first name that is found at one of these byte offsets.
+    pub fn at(
+        workspace: &'a Workspace,
+        file: FileId,
+        offsets: &[u32],
+        max_files: usize,
+    ) -> Option<Self> {
+        let (source, indexes) = (workspace.source(&file)?, Indexes::new(workspace));
+        let (offset, name, symbols) = offsets.iter().find_map(|&offset| {
+            let parsed = source.parsed.as_ref().and_then(|parsed| parsed.name_at(offset));
+            let (range, symbols) = indexes.at(&file, offset).unzip();
+            let name = parsed.map(|(name, _)| name).or(range.map(|range| source.slice(&range)))?;
+            Some((offset, name.to_owned(), symbols.unwrap_or_default()))
+        })?;
+        let mut limits = Limits::default();
+        limits.files += LIMITS_PER_FILE * max_files;
+        limits.searches += LIMITS_PER_FILE * max_files;
+        limits.time = RESOLVER_TIME;
+        let resolver = Resolver::new(workspace, limits);
+        Some(Self { name, symbols, file, offset, max_files, workspace, indexes, resolver })
+    }
+
+    /// Returns the results, highest confidence first, and the cursor of the next page.
+    pub fn find(
+        &mut self,
+        lookup: Lookup,
+        page: Page,
+    ) -> Result<(Vec<Hit>, Option<Cursor>), Problem> {
+        let (mut hits, next) = match lookup {
+            Lookup::Definitions => (self.definitions(), None),
+            Lookup::References => self.references(page)?,
+            Lookup::Implementations => (self.implementations(), None),
+        };
+        if self.resolver.was_cut() {
+            self.workspace.limit_reached("not all imports and types were followed");
+        }
+        let mut seen = HashSet::new();
+        hits.retain(|hit| seen.insert((hit.file.clone(), hit.range.start)));
+        hits.sort_by_key(|hit| hit.confidence);
+        if hits.len() > MAX_HITS {
+            hits.truncate(MAX_HITS);
+            self.workspace.limit_reached(&format!("only {MAX_HITS} places are listed"));
+        }
+        let mut files = HashSet::new();
+        hits.retain(|hit| {
+            let is_listed = files.contains(&hit.file)
+                || (files.len() < self.max_files && files.insert(hit.file.clone()));
+            if !is_listed {
+                self.note_more_files();
+            }
+            is_listed
+        });
+        Ok((hits, next))
+    }
+
+    fn note_more_files(&self) {
+        let message = format!("more than {} files have this name", self.max_files);
+        self.workspace.limit_reached(&message);
+    }
+
+    /// Returns the definitions of these symbols within their own SCIP indexes.
+    fn indexed_definitions(&self, symbols: impl Iterator<Item = Known>) -> Vec<Hit> {
+        let mut hits = Vec::new();
+        let files = symbols.flat_map(|known| {
+            known.defining_files().into_iter().map(move |file| (known.clone(), file))
+        });
+        for (number, (known, file)) in files.enumerate() {
+            if number == self.max_files {
+                self.note_more_files();
+                break;
+            }
+            let ranges = self.indexes.definitions_in(&known, &file).into_iter();
+            hits.extend(ranges.map(|range| Hit::new(&file, range, Confidence::Sure, true)));
+        }
+        hits
+    }
+
+    /// Returns the definitions of the symbols, from their own SCIP index or else from the index of another repository.
+    pub(super) fn exact_definitions(&self) -> Vec<Hit> {
+        let mut hits = self.indexed_definitions(self.symbols.iter().cloned());
+        let is_external =
+            |known: &Known| known.symbol().key != 0 && known.symbol().defining_files.is_empty();
+        if !hits.is_empty() || !self.symbols.iter().any(is_external) {
+            return hits;
+        }
+        for scope in [self.workspace.within(HOME), self.workspace.outside(HOME)] {
+            let query = format!("{scope} {} {}", symbol(&self.name), self.languages());
+            for (file, _) in self.workspace.search(&query, MAX_EXTERNAL_FILES, None).files {
+                let words = self.indexes.words(&file, &self.name, &self.symbols);
+                let defining = words.into_iter().flatten().filter(|word| word.is_definition);
+                hits.extend(defining.map(|one| Hit::new(&file, one.range, Confidence::Sure, true)));
+            }
+        }
+        hits
+    }
+
+    fn definitions(&mut self) -> Vec<Hit> {
+        let exact = self.exact_definitions();
+        if !exact.is_empty() {
+            return exact;
+        }
+        let target = self.resolver.definitions(&self.file, self.offset);
+        let definitions = target.into_iter().flat_map(|target| target.definitions);
+        let mut hits = Vec::new();
+        for found in definitions {
+            let mut hit = Hit::new(&found.file, found.name, found.confidence.into(), true);
+            (hit.kind, hit.container) = (found.kind, found.container);
+            if !self.symbols.is_empty()
+                && let Some(words) = self.indexes.words(&hit.file, &self.name, &self.symbols)
+                && words.iter().any(|word| word.range == hit.range && !word.is_wanted)
+            {
+                hit.confidence = Confidence::SameName;
+            }
+            hits.push(hit);
+        }
+        hits
+    }
+
+    fn implementations(&self) -> Vec<Hit> {
+        if self.symbols.is_empty() {
+            let message = "implementations come from a SCIP index, and none has this version of \
+                           the file; see `aeterna scip upload`";
+            self.workspace.gap("noScipIndex", message, None);
+        }
+        let symbols = self.symbols.iter().flat_map(|known| self.indexes.implementations(known));
+        self.indexed_definitions(symbols)
+    }
+
+    /// Returns a query term for the languages that can refer to the name.
+    pub(super) fn languages(&self) -> String {
+        let family = family(self.workspace.source(&self.file).and_then(|source| source.language));
+        let terms: Vec<String> = family.iter().map(|one| format!("lang:{}", quoted(one))).collect();
+        if terms.is_empty() { String::new() } else { format!("({})", terms.join(" OR ")) }
+    }
+}

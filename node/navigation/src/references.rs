@@ -1,0 +1,137 @@
+//! Finds the references to a name, one page of files at a time.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use aeterna_node_api::navigation::Confidence;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_syntax::navigation::{FileId, Target};
+use axum::http::StatusCode;
+
+use super::candidates::{Candidates, Cursor};
+use super::lookup::{Hit, MAX_HITS, Subject};
+use super::workspace::{HOME, folder_of, word};
+
+/// [`Page::bytes`] for a first page that must return quickly.
+pub const QUICK_PAGE_BYTES: usize = 96 << 10;
+pub const PAGE_BYTES: usize = 4 << 20;
+/// Time limit for a page. It is shorter than the resolver's time limit.
+const PAGE_TIME: Duration = Duration::from_secs(5);
+/// The first page always includes the file with the name and the file with its definition, regardless of the limits.
+const FIRST_FILES: usize = 2;
+
+#[derive(Clone, Copy)]
+pub struct Page {
+    pub cursor: Option<Cursor>,
+    pub files: usize,
+    /// Limit on the bytes of the page's files and, separately, on the work of resolving their names. Cached files count
+    /// too, so that the same request always gets the same page.
+    pub bytes: usize,
+}
+
+impl<'a> Subject<'a> {
+    pub fn references(&mut self, page: Page) -> Result<(Vec<Hit>, Option<Cursor>), Problem> {
+        // In files without a SCIP index, names are resolved by syntax and compared with this definition.
+        let exact = self.exact_definitions().into_iter().next();
+        let target = exact
+            .as_ref()
+            .and_then(|hit| self.resolver.definitions(&hit.file, hit.range.start))
+            .filter(|target| target.name == self.name)
+            .or_else(|| self.resolver.definitions(&self.file, self.offset));
+        let mut candidates = self.candidates(exact.map(|hit| hit.file), target.as_ref());
+        let start = page.cursor.map_or(0, |cursor| cursor.files);
+        if page.cursor.is_some_and(|cursor| cursor != candidates.cursor(start, self.offset)) {
+            let detail =
+                "the cursor is for another name, or the index has changed; start again without it";
+            return Err(Problem::new(StatusCode::GONE, "cursor-expired", detail));
+        }
+        let (workspace, started) = (self.workspace, Instant::now());
+        let (mut hits, mut text_left, mut work) = (Vec::new(), page.bytes, 0);
+        let mut position = start;
+        while let files @ [file, ..] = candidates.starting_at(position) {
+            let files_left = start + page.files - position;
+            let is_required = position == start || position < FIRST_FILES;
+            let is_full =
+                work >= page.bytes || started.elapsed() >= PAGE_TIME || self.resolver.was_cut();
+            if files_left == 0 || (is_full && !is_required) {
+                break;
+            }
+            if !is_required && !workspace.is_loaded(file) {
+                text_left -= workspace.load(&files[..files.len().min(files_left)], text_left);
+                if !workspace.is_loaded(file) {
+                    break;
+                }
+            }
+            let before = workspace.work();
+            let found = self.references_in(file, target.as_ref());
+            if position > start && hits.len() + found.len() > MAX_HITS {
+                break;
+            }
+            hits.extend(found);
+            work += workspace.work() - before;
+            position += 1;
+        }
+        let has_more = !candidates.starting_at(position).is_empty();
+        Ok((hits, has_more.then(|| candidates.cursor(position, self.offset))))
+    }
+
+    fn references_in(&mut self, file: &FileId, target: Option<&Target>) -> Vec<Hit> {
+        let Some(source) = self.workspace.source(file) else { return Vec::new() };
+        if source.parsed.is_none() && source.language.is_some() {
+            let message = "files that are too complex to parse are skipped";
+            self.workspace.gap("fileNotIndexed", message, Some(&file.path));
+        }
+        let words = match self.symbols.is_empty() {
+            true => None,
+            false => self.indexes.words(file, &self.name, &self.symbols),
+        };
+        // A word that is missing from the file's SCIP index is rarely a reference.
+        let best = if words.is_some() { Confidence::Likely } else { Confidence::Sure };
+        let mut hits = BTreeMap::new();
+        for found in target.map(|target| self.resolver.references(target, file)).unwrap_or_default()
+        {
+            let confidence = best.max(found.confidence.into());
+            let hit = Hit::new(file, found.name, confidence, found.is_definition);
+            hits.insert(hit.range.end, hit);
+        }
+        for word in words.unwrap_or_default() {
+            let confidence = if word.is_wanted { Confidence::Sure } else { Confidence::SameName };
+            hits.insert(word.range.end, Hit::new(file, word.range, confidence, word.is_definition));
+        }
+        hits.into_values().collect()
+    }
+
+    /// Lists the files that a SCIP index names, then the files that contain the word: first in this repository, then in
+    /// the definition's repository, then in all others.
+    fn candidates(&self, exact: Option<FileId>, target: Option<&Target>) -> Candidates<'a> {
+        let definition = target.and_then(|target| target.definitions.first());
+        let origin = exact.or(definition.map(|one| one.file.clone())).unwrap_or(self.file.clone());
+        let workspace = self.workspace;
+        let mut candidates = Candidates::new(workspace, &self.file, &origin);
+        for known in &self.symbols {
+            candidates.add_files(known.defining_files());
+            candidates.add_files(known.using_files());
+        }
+        let is_local = match self.symbols.is_empty() {
+            true => target.is_some_and(|target| target.is_local),
+            false => self.symbols.iter().all(|known| known.symbol().key == 0),
+        };
+        if is_local {
+            return candidates;
+        }
+        let uses = format!("{} {}", word(&self.name), self.languages());
+        // Files that name the type or the module of the definition are more likely to use it.
+        let container = definition.and_then(|one| one.container.as_deref());
+        let parts = container.into_iter().chain(origin.path.rsplit(['/', '.']).skip(1).take(2));
+        let hints: Vec<String> = parts.filter(|part| !part.is_empty()).map(word).collect();
+        for root in std::iter::once(HOME).chain((origin.root != HOME).then_some(origin.root)) {
+            let own = [&self.file, &origin].into_iter().filter(|file| file.root == root);
+            let mut preferred: Vec<String> = own.filter_map(|file| folder_of(&file.path)).collect();
+            preferred.dedup();
+            preferred.extend_from_slice(&hints);
+            candidates.add_search(format!("{} {uses}", workspace.within(root)), preferred);
+        }
+        candidates.add_search(format!("{} {uses}", workspace.outside(origin.root)), hints);
+        candidates
+    }
+}

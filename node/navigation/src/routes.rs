@@ -1,0 +1,287 @@
+//! `/api/v1/definitions`, `/references` and `/implementations`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_node_api::navigation::{
+    DEFAULT_FILES, Lookup, MAX_FILES, Navigation, Place, PositionParameters,
+};
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_search::execute::{permit_of, within};
+use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::blocking;
+use aeterna_node_search::request::extract::Parameters;
+use aeterna_node_search::request::in_process::{InProcess, Routes};
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_node_service::telemetry::request::{current, for_request};
+use aeterna_repo::Repository;
+use aeterna_syntax::navigation::FileId;
+use axum::extract::State;
+use axum::{Extension, Json};
+use tokio_util::sync::CancellationToken;
+use tracing::Span;
+use utoipa::IntoResponses;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use crate::lookup::{Hit, Subject};
+use crate::navigator::{CONCURRENT, Navigator};
+use crate::references::{PAGE_BYTES, Page, QUICK_PAGE_BYTES};
+use crate::source::Source;
+use crate::workspace::{self, HOME, Root, Workspace};
+
+const MAX_CONTEXT: u64 = 20;
+/// Maximum number of occurrences of `name` in the line that are tried.
+const MAX_TRIES: usize = 16;
+
+#[derive(Clone)]
+struct RouteState {
+    server: Arc<ServerState>,
+    navigator: Arc<Navigator>,
+}
+
+pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
+    OpenApiRouter::new()
+        .routes(routes!(definitions))
+        .routes(routes!(references))
+        .routes(routes!(implementations))
+        .with_state(RouteState { server: Arc::clone(state), navigator: Arc::default() })
+}
+
+#[derive(IntoResponses)]
+#[expect(dead_code, reason = "only the API description uses it")]
+enum LookupErrors {
+    /// A parameter is wrong, or the position is outside of the file.
+    #[response(status = 400, content_type = "application/problem+json")]
+    Invalid(#[to_schema] ProblemBody),
+    /// The repository, the revision or the file is unknown.
+    #[response(status = 404, content_type = "application/problem+json")]
+    Missing(#[to_schema] ProblemBody),
+    /// The index has changed since the cursor was returned.
+    #[response(status = 410, content_type = "application/problem+json")]
+    Expired(#[to_schema] ProblemBody),
+    /// The file is too large.
+    #[response(status = 422, content_type = "application/problem+json")]
+    TooLarge(#[to_schema] ProblemBody),
+    /// Too many lookups run; `Retry-After` says when to try again.
+    #[response(status = 429, content_type = "application/problem+json")]
+    TooMany(#[to_schema] ProblemBody),
+}
+
+/// Finds the definitions of the name at a position, the best first.
+#[utoipa::path(
+    get,
+    path = "/api/v1/definitions",
+    tag = "navigation",
+    params(PositionParameters),
+    responses((status = 200, body = Navigation), LookupErrors)
+)]
+async fn definitions(
+    State(state): State<RouteState>,
+    Extension(routes): Extension<Routes>,
+    by: Authorized,
+    Parameters(position): Parameters<PositionParameters>,
+) -> Result<Json<Navigation>, Problem> {
+    answer(state, routes, by, position, Lookup::Definitions).await
+}
+
+/// Finds the references to the name at a position, with its definitions.
+///
+/// Each page covers some files, the nearest files first. Without `files`, the first page is small, so that it returns
+/// quickly.
+#[utoipa::path(
+    get,
+    path = "/api/v1/references",
+    tag = "navigation",
+    params(PositionParameters),
+    responses((status = 200, body = Navigation), LookupErrors)
+)]
+async fn references(
+    State(state): State<RouteState>,
+    Extension(routes): Extension<Routes>,
+    by: Authorized,
+    Parameters(position): Parameters<PositionParameters>,
+) -> Result<Json<Navigation>, Problem> {
+    answer(state, routes, by, position, Lookup::References).await
+}
+
+/// Finds the implementations of the interface or method at a position, in its SCIP index.
+#[utoipa::path(
+    get,
+    path = "/api/v1/implementations",
+    tag = "navigation",
+    params(PositionParameters),
+    responses((status = 200, body = Navigation), LookupErrors)
+)]
+async fn implementations(
+    State(state): State<RouteState>,
+    Extension(routes): Extension<Routes>,
+    by: Authorized,
+    Parameters(position): Parameters<PositionParameters>,
+) -> Result<Json<Navigation>, Problem> {
+    answer(state, routes, by, position, Lookup::Implementations).await
+}
+
+async fn answer(
+    RouteState { server: state, navigator }: RouteState,
+    Routes(routes): Routes,
+    by: Authorized,
+    position: PositionParameters,
+    lookup: Lookup,
+) -> Result<Json<Navigation>, Problem> {
+    let page = page(&position, lookup)?;
+    let context = within("context", position.context.unwrap_or(0).into(), 0, MAX_CONTEXT)? as u32;
+    let repository = by.repository(&state, &position.repo).await?;
+    let longest = Duration::from_secs(state.config.search_queue_seconds);
+    let permit = permit_of(&state, &navigator.lookups, longest).await.ok_or_else(|| {
+        Problem::too_many(format!("{CONCURRENT} names are being looked up; try again in a moment"))
+    })?;
+    let api = InProcess::new(routes, Arc::clone(&by.caller)).uncounted();
+    let file = FileId { root: HOME, path: position.path.trim_matches('/').into() };
+    let revision = position.rev.as_deref().unwrap_or_default();
+    let (source, read) =
+        workspace::read(&navigator, &api, repository.id, &file.path, revision).await?;
+    let cancel = CancellationToken::new();
+    let _disconnected = cancel.clone().drop_guard();
+    let (ids, span) = (current(), Span::current());
+    let work = move || {
+        let (_permit, _entered) = (permit, span.enter());
+        let offsets = offsets(&source, &position)?;
+        let workspace =
+            Workspace::new(state, navigator, by.caller, api, home(repository, &read), cancel);
+        workspace.insert(file.clone(), Some(source));
+        let start = Start { file, read, context };
+        start.navigate(&workspace, lookup, &offsets, page).map(Json)
+    };
+    blocking::run(move || for_request(ids, work)).await?
+}
+
+fn page(position: &PositionParameters, lookup: Lookup) -> Result<Page, Problem> {
+    let files =
+        within("files", position.files.unwrap_or(DEFAULT_FILES).into(), 1, MAX_FILES.into())?
+            as usize;
+    let cursor = position.cursor.as_deref().map(|cursor| {
+        cursor.parse().ok().filter(|_| lookup == Lookup::References).ok_or_else(|| {
+            Problem::parameter(
+                "cursor",
+                "`cursor` must be the `nextCursor` of a page of references",
+            )
+        })
+    });
+    let is_quick = position.files.is_none() && cursor.is_none();
+    let bytes = if is_quick { QUICK_PAGE_BYTES } else { PAGE_BYTES };
+    Ok(Page { cursor: cursor.transpose()?, files, bytes })
+}
+
+/// Returns the indexed revision to search: the requested revision if it is indexed, and otherwise the default branch.
+fn home(repository: Repository, (revision, commit): &(String, String)) -> Root {
+    let indexed = &repository.revisions;
+    let named = |name: &String| indexed.iter().find(|one| one.name == *name);
+    let searched = named(revision)
+        .or_else(|| indexed.iter().find(|one| one.commit == *commit))
+        .or_else(|| named(repository.default_branch.as_ref()?))
+        .or(indexed.first());
+    let (revision, commit) = match searched {
+        Some(other) if other.name != *revision => (other.name.clone(), other.commit.clone()),
+        _ => (revision.clone(), commit.clone()),
+    };
+    Root { repository, revision, commit }
+}
+
+/// Returns the candidate byte offsets of the requested name in its line, the nearest first.
+fn offsets(source: &Source, position: &PositionParameters) -> Result<Vec<u32>, Problem> {
+    let (start, line) = source.line(position.line).ok_or_else(|| {
+        let detail = format!("`line` must be from 1 to {} in this file", source.lines());
+        Problem::parameter("line", detail)
+    })?;
+    let columns = || line.char_indices().map(|(at, _)| at).chain([line.len()]);
+    let at = position.column.and_then(|column| columns().nth((column as usize).checked_sub(1)?));
+    let found = match (position.name.as_deref().filter(|name| !name.is_empty()), at) {
+        (Some(name), at) => {
+            let is_word = |character: char| character.is_alphanumeric() || character == '_';
+            let mut found: Vec<usize> = line.match_indices(name).map(|(at, _)| at).collect();
+            found.retain(|at| {
+                !line[..*at].ends_with(is_word) && !line[at + name.len()..].starts_with(is_word)
+            });
+            let wanted = at.unwrap_or(if position.column > Some(1) { line.len() } else { 0 });
+            found.sort_by_key(|at| at.abs_diff(wanted));
+            found.truncate(if position.column.is_some() { 1 } else { MAX_TRIES });
+            found
+        }
+        (None, Some(at)) => vec![at],
+        (None, None) => {
+            let detail = format!("give `column`, from 1 to {}, or `name`", columns().count());
+            return Err(Problem::parameter("column", detail));
+        }
+    };
+    Ok(found.into_iter().map(|at| start + at as u32).collect())
+}
+
+/// The file in which a lookup starts.
+struct Start {
+    file: FileId,
+    /// The name of the revision that was read, and its commit id.
+    read: (String, String),
+    context: u32,
+}
+
+impl Start {
+    fn navigate(
+        &self,
+        workspace: &Workspace,
+        lookup: Lookup,
+        offsets: &[u32],
+        page: Page,
+    ) -> Result<Navigation, Problem> {
+        let mut answer = Navigation::default();
+        if let Some(mut subject) = Subject::at(workspace, self.file.clone(), offsets, page.files) {
+            let (hits, next) = subject.find(lookup, page)?;
+            answer.results =
+                hits.into_iter().filter_map(|hit| self.place(workspace, hit)).collect();
+            answer.next_cursor = next.map(|cursor| cursor.to_string());
+            answer.hover = subject.symbols.iter().find_map(|known| subject.indexes.hover(known));
+            (answer.name, answer.exact) = (Some(subject.name), !subject.symbols.is_empty());
+            let home = workspace.root(HOME);
+            if home.commit != self.read.1 {
+                let message =
+                    format!("this commit is not indexed; other files are from {}", home.revision);
+                workspace.gap("revisionNotIndexed", &message, None);
+            }
+        } else if let Some(source) = workspace.source(&self.file)
+            && source.parsed.is_none()
+        {
+            let message = "the file's language is unknown, or the file is too complex to parse";
+            workspace.gap("fileNotIndexed", message, Some(&self.file.path));
+        }
+        answer.skipped = workspace.gaps();
+        Ok(Navigation { complete: answer.skipped.is_empty(), ..answer })
+    }
+
+    fn place(&self, workspace: &Workspace, hit: Hit) -> Option<Place> {
+        let (source, root) = (workspace.source(&hit.file)?, workspace.root(hit.file.root));
+        let (revision, commit) = match hit.file == self.file {
+            true => self.read.clone(),
+            false => (root.revision.clone(), root.commit.clone()),
+        };
+        let (line, column) = source.position(hit.range.start);
+        let excerpt = |number| source.excerpt(number, 0);
+        Some(Place {
+            repository: root.repository.name.clone(),
+            revision,
+            commit,
+            path: hit.file.path.to_string(),
+            language: source.language.map(|language| language.name().to_owned()),
+            line,
+            column,
+            end_column: column + source.slice(&hit.range).chars().count() as u32,
+            confidence: hit.confidence,
+            is_definition: hit.is_definition,
+            kind: hit.kind.map(|kind| kind.as_str().to_owned()),
+            container: hit.container,
+            text: source.excerpt(line, hit.range.start)?,
+            before: (line.saturating_sub(self.context)..line).filter_map(excerpt).collect(),
+            after: (line + 1..=line + self.context).filter_map(excerpt).collect(),
+        })
+    }
+}

@@ -1,0 +1,410 @@
+//! The repositories and files of one lookup. They are searched and read through the API on behalf of the caller, so
+//! permissions and forwarding to shard owners work as for any other request.
+//!
+//! All methods block. A failure does not end the lookup: it becomes a gap in the answer.
+
+use std::cell::{Cell, RefCell};
+use std::collections::HashMap;
+use std::future::ready;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_access::{Action, Caller};
+use aeterna_index::RepositoryId;
+use aeterna_index::query::quoted;
+use aeterna_index::query::regex::escaped;
+use aeterna_node_api::json;
+use aeterna_node_api::question::SearchMode;
+use aeterna_node_api::repos::File;
+use aeterna_node_api::search::{SearchAnswer, SearchParameters, SearchResult, Skipped};
+use aeterna_node_search::request::access::resource_of;
+use aeterna_node_search::request::blocking;
+use aeterna_node_search::request::in_process::InProcess;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_repo::Repository;
+use aeterna_syntax::SymbolKind;
+use aeterna_syntax::navigation::{FileId, MAX_FILE_BYTES};
+use axum::http::{Method, StatusCode};
+use futures_util::{StreamExt, stream};
+use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep_until};
+use tokio_util::sync::CancellationToken;
+
+use super::source::Source;
+use crate::navigator::Navigator;
+
+/// Time after which a lookup makes no further request.
+const DEADLINE: Duration = Duration::from_secs(20);
+/// Maximum memory of the files of one lookup.
+const MAX_HELD_BYTES: usize = 96 << 20;
+const READ_AT_ONCE: usize = 4;
+/// The work charged for one search: parsing this many bytes takes about as long.
+const SEARCH_BYTES: usize = 6 << 10;
+const MAX_ITEMS_OF_GAP: usize = 10;
+/// Index of the [`Root`] in which the lookup starts.
+pub const HOME: u32 = 0;
+
+/// The repository, path and object id of a file. The id alone is not a safe key, because a repository may refer to an
+/// object that only another repository has.
+pub type SourceKey = (RepositoryId, Arc<str>, String);
+
+/// A repository at the revision that is searched.
+pub struct Root {
+    pub repository: Repository,
+    pub revision: String,
+    pub commit: String,
+}
+
+pub struct Workspace {
+    pub state: Arc<ServerState>,
+    pub navigator: Arc<Navigator>,
+    caller: Arc<Caller>,
+    api: InProcess,
+    runtime: Handle,
+    cancel: CancellationToken,
+    deadline: Instant,
+    roots: RefCell<Vec<Rc<Root>>>,
+    /// Maps repository ids to indexes into `roots`; `None` if the repository cannot be read.
+    numbers: RefCell<HashMap<String, Option<u32>>>,
+    /// The object id of each file that a search has found, and a commit that has it.
+    found: RefCell<HashMap<FileId, (String, String)>>,
+    sources: RefCell<HashMap<FileId, Option<Arc<Source>>>>,
+    searches: RefCell<HashMap<String, FilePage>>,
+    held_bytes: Cell<usize>,
+    work: Cell<usize>,
+    gaps: RefCell<Vec<Skipped>>,
+}
+
+#[derive(Clone, Default)]
+pub struct FilePage {
+    /// With `select:symbol`, a file is listed with the kind of each of its symbols.
+    pub files: Vec<(FileId, Option<SymbolKind>)>,
+    pub next: Option<String>,
+}
+
+/// A file that may still have to be parsed.
+enum Fetched {
+    Parsed(Arc<Source>),
+    Text(SourceKey, String),
+}
+
+impl Fetched {
+    fn of(
+        navigator: &Navigator,
+        repository: RepositoryId,
+        path: &Arc<str>,
+        file: File,
+    ) -> Result<Self, Problem> {
+        if file.content.len() > MAX_FILE_BYTES {
+            let most = MAX_FILE_BYTES >> 20;
+            let detail =
+                format!("names are not looked up in files of more than {most} MiB: {path}");
+            return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "file-too-large", detail));
+        }
+        let key = (repository, Arc::clone(path), file.object);
+        Ok(match navigator.sources.lookup(&key) {
+            Some(source) => Self::Parsed(source),
+            None => Self::Text(key, file.content),
+        })
+    }
+
+    fn text_bytes(&self) -> usize {
+        match self {
+            Self::Parsed(source) => source.text.len(),
+            Self::Text(_, text) => text.len(),
+        }
+    }
+
+    async fn parse(self, navigator: &Navigator) -> Result<Arc<Source>, Problem> {
+        match self {
+            Self::Parsed(source) => Ok(source),
+            Self::Text(key, text) => {
+                let (_, path, object) = key.clone();
+                let source =
+                    Arc::new(blocking::run(move || Source::parse(&path, object, text)).await?);
+                navigator.sources.insert(key, Arc::clone(&source), source.size());
+                Ok(source)
+            }
+        }
+    }
+}
+
+impl Workspace {
+    pub fn new(
+        state: Arc<ServerState>,
+        navigator: Arc<Navigator>,
+        caller: Arc<Caller>,
+        api: InProcess,
+        home: Root,
+        cancel: CancellationToken,
+    ) -> Self {
+        Self {
+            state,
+            navigator,
+            caller,
+            api,
+            runtime: Handle::current(),
+            cancel,
+            deadline: Instant::now() + DEADLINE,
+            numbers: RefCell::new([(home.repository.id.to_string(), Some(HOME))].into()),
+            roots: RefCell::new(vec![Rc::new(home)]),
+            found: RefCell::default(),
+            sources: RefCell::default(),
+            searches: RefCell::default(),
+            held_bytes: Cell::new(0),
+            work: Cell::new(0),
+            gaps: RefCell::default(),
+        }
+    }
+
+    pub fn root(&self, number: u32) -> Rc<Root> {
+        Rc::clone(&self.roots.borrow()[number as usize])
+    }
+
+    pub fn gap(&self, reason: &str, message: &str, item: Option<&str>) {
+        let items = item.map(str::to_owned).into_iter().collect();
+        self.add_gap(Skipped { reason: reason.to_owned(), message: message.to_owned(), items });
+    }
+
+    pub fn limit_reached(&self, message: &str) {
+        self.gap("limitReached", message, None);
+    }
+
+    fn add_gap(&self, gap: Skipped) {
+        let mut gaps = self.gaps.borrow_mut();
+        let is_same = |known: &&mut Skipped| {
+            known.reason == gap.reason && (gap.items.len() == 1 || known.message == gap.message)
+        };
+        let Some(known) = gaps.iter_mut().find(is_same) else { return gaps.push(gap) };
+        for item in gap.items {
+            if known.items.len() < MAX_ITEMS_OF_GAP && !known.items.contains(&item) {
+                known.items.push(item);
+            }
+        }
+    }
+
+    pub fn gaps(&self) -> Vec<Skipped> {
+        self.gaps.take()
+    }
+
+    /// Waits for a request, until the deadline or until the client disconnects.
+    pub fn wait<T>(&self, request: impl Future<Output = Result<T, Problem>>) -> Option<T> {
+        let answer = self.runtime.block_on(async {
+            tokio::select! {
+                biased;
+                () = self.cancel.cancelled() => None,
+                () = sleep_until(self.deadline) => None,
+                answer = request => Some(answer),
+            }
+        });
+        match answer {
+            Some(Ok(answer)) => return Some(answer),
+            Some(Err(problem)) => self.gap("requestFailed", problem.detail(), None),
+            None => self.limit_reached(&format!("the lookup ended after {DEADLINE:?}")),
+        }
+        None
+    }
+
+    pub fn within(&self, root: u32) -> String {
+        let root = self.root(root);
+        format!("repo:{} rev:{}", quoted(&root.repository.name), quoted(&root.revision))
+    }
+
+    /// Returns the qualifiers that select the default branches of all repositories except this root and [`HOME`].
+    pub fn outside(&self, root: u32) -> String {
+        let [home, other] = [HOME, root].map(|one| quoted(&self.root(one).repository.name));
+        let other = if root == HOME { String::new() } else { format!(" -repo:{other}") };
+        format!("-repo:{home}{other} rev:HEAD")
+    }
+
+    /// Returns the work so far: the bytes of text loaded, plus [`SEARCH_BYTES`] for each search.
+    pub fn work(&self) -> usize {
+        self.work.get()
+    }
+
+    /// Returns the first page of a search. The result is cached for the rest of the lookup.
+    pub fn search_once(&self, query: &str, files: usize) -> FilePage {
+        let mut searches = self.searches.borrow_mut();
+        searches.entry(query.to_owned()).or_insert_with(|| self.search(query, files, None)).clone()
+    }
+
+    pub fn search(&self, query: &str, files: usize, cursor: Option<String>) -> FilePage {
+        self.work.set(self.work.get() + SEARCH_BYTES);
+        let parameters = SearchParameters {
+            q: format!("{}{query} case:yes", aeterna_node_search::saved::NO_DEFAULT),
+            page_size: i64::try_from(self.state.config.max_page_size.min(files as u64)).ok(),
+            cursor,
+            chunks: Some(false),
+            mode: Some(SearchMode::Exact),
+            ..SearchParameters::default()
+        };
+        let answer = self.wait(async {
+            let body =
+                self.api.ask(Method::POST, "/api/v1/search", Some(json(&parameters))).await?;
+            serde_json::from_slice::<SearchAnswer>(&body).map_err(|error| {
+                tracing::error!(%error, "cannot parse a search response");
+                Problem::internal()
+            })
+        });
+        let Some(answer) = answer else { return FilePage::default() };
+        if !answer.complete {
+            answer.skipped.into_iter().for_each(|gap| self.add_gap(gap));
+        }
+        let files = answer.results.into_iter().filter_map(|result| {
+            let name = result.symbol.as_ref().map(|symbol| symbol.kind.as_str());
+            let kind = SymbolKind::ALL.iter().copied().find(|kind| Some(kind.as_str()) == name);
+            Some((self.file_of(result)?, kind))
+        });
+        FilePage { files: files.collect(), next: answer.next_cursor }
+    }
+
+    fn file_of(&self, result: SearchResult) -> Option<FileId> {
+        if result.path_base64.is_some() {
+            self.gap("fileNotIndexed", "paths that are not UTF-8 are skipped", Some(&result.path));
+            return None;
+        }
+        let known = self.numbers.borrow().get(&result.repository_id).copied();
+        let root = known.unwrap_or_else(|| {
+            let root = self.add_root(&result);
+            self.numbers.borrow_mut().insert(result.repository_id.clone(), root);
+            root
+        })?;
+        let file = FileId { root, path: result.path.into() };
+        if let Some(object) = result.object {
+            self.found.borrow_mut().insert(file.clone(), (object, result.commit));
+        }
+        Some(file)
+    }
+
+    /// Adds the repository of a result as a root. Read permission is checked here, because cached files bypass the API.
+    fn add_root(&self, result: &SearchResult) -> Option<u32> {
+        let repositories = self.state.manager.for_caller(&self.caller);
+        let repository =
+            self.wait(async { Ok(repositories.resolve(&result.repository_id).await?) })?;
+        let resource = resource_of(&repository);
+        if !self.state.access.allows(&self.caller, Action::ReadRepository, &resource) {
+            let message = "repositories whose files you may not read are skipped";
+            self.gap("notPermitted", message, Some(&repository.name));
+            return None;
+        }
+        let (revision, commit) = (result.branches.first()?.clone(), result.commit.clone());
+        let mut roots = self.roots.borrow_mut();
+        roots.push(Rc::new(Root { repository, revision, commit }));
+        Some(roots.len() as u32 - 1)
+    }
+
+    pub fn insert(&self, file: FileId, source: Option<Arc<Source>>) {
+        if let Some(source) = &source {
+            self.held_bytes.set(self.held_bytes.get() + source.size());
+            self.work.set(self.work.get() + source.text.len());
+        }
+        self.sources.borrow_mut().insert(file, source);
+    }
+
+    pub fn is_loaded(&self, file: &FileId) -> bool {
+        self.sources.borrow().contains_key(file)
+    }
+
+    /// Returns a file; `None` if its revision lacks it, or if it cannot be read.
+    pub fn source(&self, file: &FileId) -> Option<Arc<Source>> {
+        self.load(std::slice::from_ref(file), usize::MAX);
+        self.sources.borrow().get(file)?.clone()
+    }
+
+    /// Reads and parses files concurrently, stopping before the first file that would exceed `max_bytes` of text.
+    /// Returns the number of bytes loaded.
+    pub fn load(&self, files: &[FileId], max_bytes: usize) -> usize {
+        let missing: Vec<&FileId> = files.iter().filter(|file| !self.is_loaded(file)).collect();
+        if missing.is_empty() {
+            return 0;
+        }
+        let has_room = |_: &&FileId| {
+            let has_room = self.held_bytes.get() < MAX_HELD_BYTES;
+            if !has_room {
+                self.limit_reached(&format!("{} MiB of files were read", MAX_HELD_BYTES >> 20));
+            }
+            has_room
+        };
+        let fetches = missing.into_iter().take_while(has_room);
+        let fetches = fetches.map(|file| async move { (file, self.fetch(file).await) });
+        let mut bytes = 0;
+        let fitting = stream::iter(fetches).buffered(READ_AT_ONCE).take_while(|(_, fetched)| {
+            let size = fetched.as_ref().map_or(0, Fetched::text_bytes);
+            let fits = size <= max_bytes - bytes;
+            bytes += if fits { size } else { 0 };
+            ready(fits)
+        });
+        let parses = fitting.map(|(file, fetched)| async move {
+            let source = async { fetched?.parse(&self.navigator).await }.await;
+            self.insert(file.clone(), self.readable(file, source));
+        });
+        self.wait(async {
+            parses.buffer_unordered(READ_AT_ONCE).count().await;
+            Ok(())
+        });
+        bytes
+    }
+
+    async fn fetch(&self, file: &FileId) -> Result<Fetched, Problem> {
+        let root = self.root(file.root);
+        let (repository, found) = (root.repository.id, self.found.borrow().get(file).cloned());
+        let (object, commit) = found.unzip();
+        let key = object.map(|object| (repository, Arc::clone(&file.path), object));
+        if let Some(source) = key.and_then(|key| self.navigator.sources.lookup(&key)) {
+            return Ok(Fetched::Parsed(source));
+        }
+        let commit = commit.as_ref().unwrap_or(&root.commit);
+        let read = self.api.file(&repository.to_string(), file.path.as_bytes(), commit).await?;
+        Fetched::of(&self.navigator, repository, &file.path, read)
+    }
+
+    pub fn source_at(&self, file: &FileId, commit: &str) -> Option<Arc<Source>> {
+        let repository = self.root(file.root).repository.id;
+        let read = read(&self.navigator, &self.api, repository, &file.path, commit);
+        let read = self.wait(async { Ok(read.await) })?;
+        self.readable(file, read.map(|(source, _)| source))
+    }
+
+    /// Converts a failed read to `None`, and records a gap unless the file does not exist.
+    fn readable(&self, file: &FileId, read: Result<Arc<Source>, Problem>) -> Option<Arc<Source>> {
+        match read {
+            Ok(source) => return Some(source),
+            Err(problem) if problem.status() == StatusCode::NOT_FOUND => {}
+            Err(problem) => self.gap("requestFailed", problem.detail(), Some(&file.path)),
+        }
+        None
+    }
+}
+
+/// Reads and parses a file. Also returns the name and the commit of the revision.
+pub async fn read(
+    navigator: &Navigator,
+    api: &InProcess,
+    repository: RepositoryId,
+    path: &Arc<str>,
+    revision: &str,
+) -> Result<(Arc<Source>, (String, String)), Problem> {
+    let file = api.file(&repository.to_string(), path.as_bytes(), revision).await?;
+    let at = (file.revision.clone(), file.commit.clone());
+    Ok((Fetched::of(navigator, repository, path, file)?.parse(navigator).await?, at))
+}
+
+/// Returns a term that matches a name as a whole word.
+pub fn word(name: &str) -> String {
+    let is_word = |character: char| character.is_alphanumeric() || character == '_';
+    let edges = [name.starts_with(is_word), name.ends_with(is_word)];
+    let [start, end] = edges.map(|is_word| if is_word { "\\b" } else { "" });
+    format!("content:/{start}{}{end}/", escaped(name))
+}
+
+/// Returns a term that matches the files that define a name.
+pub fn symbol(name: &str) -> String {
+    format!("sym:/^{}$/", escaped(name))
+}
+
+/// Returns a term that matches the files in and below the folder of a path, unless that is the root.
+pub fn folder_of(path: &str) -> Option<String> {
+    path.rsplit_once('/').map(|(folder, _)| format!("path:/^{}\\//", escaped(folder)))
+}

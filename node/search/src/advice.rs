@@ -1,0 +1,214 @@
+//! Advice for searches without results: the results of the query as other search tools would interpret it, and alerts
+//! about qualifiers that match nothing.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_access::Caller;
+use aeterna_index::query::{About, Condition, ConditionOn, Interpretations};
+use aeterna_index::search::{
+    SearchRequest, SearchResponse, SkipReason, about, conditions, interpretations,
+};
+use aeterna_node_api::search::{Alert, Corrected, SearchAnswer, SearchResult, Span};
+use aeterna_node_api::similar::{nearest, nearest_repository};
+
+use super::answer::Collected;
+use crate::execute::of_one_kind;
+use crate::saved::NO_DEFAULT;
+use crate::state::ServerState;
+
+/// Total time limit for the extra searches.
+const TIME_LIMIT: Duration = Duration::from_secs(3);
+const MAX_CONDITIONS: usize = 8;
+/// Maximum number of repository names that are compared with a mistyped name.
+const MAX_NAMES: usize = 10_000;
+
+pub fn advise(
+    state: &Arc<ServerState>,
+    caller: &Caller,
+    request: &SearchRequest,
+    answer: &mut SearchAnswer,
+) {
+    let stats = &answer.stats;
+    let is_empty = stats.document_count.value == 0 && stats.match_count.value == 0;
+    if !is_empty || request.cursor.is_some() || about(&request.query) == About::Any {
+        return;
+    }
+    let spent = Duration::from_secs_f64(stats.duration_ms.max(0.0) / 1e3);
+    let left = request.limits.deadline.saturating_sub(spent).min(TIME_LIMIT);
+    let advisor = Advisor { state, caller, request, until: Instant::now() + left };
+    advisor.correct(answer);
+    if answer.corrected.is_none() {
+        advisor.explain(answer);
+    }
+}
+
+struct Advisor<'a> {
+    state: &'a Arc<ServerState>,
+    caller: &'a Caller,
+    request: &'a SearchRequest,
+    until: Instant,
+}
+
+impl Advisor<'_> {
+    /// Runs another query. Returns `None` if it fails or no time is left.
+    fn search(
+        &self,
+        query: &str,
+        page_size: usize,
+        chunks: bool,
+    ) -> Option<(Vec<SearchResult>, SearchResponse)> {
+        let left = self.until.saturating_duration_since(Instant::now());
+        if left.is_zero() || self.request.cancel.is_cancelled() {
+            return None;
+        }
+        let mut request = SearchRequest {
+            query: query.to_owned(),
+            page_size,
+            chunks,
+            facets: false,
+            explain: false,
+            require_complete: false,
+            ..self.request.clone()
+        };
+        request.limits.deadline = left;
+        // Ignore `count:`, as all of these results are held in memory.
+        request.limits.documents = page_size;
+        let mut found = Collected::default();
+        let response = of_one_kind(self.state, self.caller, &request, &mut found).ok()?;
+        Some((found.take(), response))
+    }
+
+    /// Adds the results of the first corrected query that has any.
+    fn correct(&self, answer: &mut SearchAnswer) {
+        let Interpretations { alerts, queries } = interpretations(&self.request.query);
+        let alerts = alerts.into_iter().map(aeterna_index::search::Alert::from);
+        answer.alerts.extend(alerts.map(Alert::from));
+        for query in queries {
+            let found = self.search(&query, self.request.page_size, self.request.chunks);
+            let Some((results, response)) = found else { return };
+            if results.is_empty() {
+                // The suggested query has no results either, so remove the suggestion.
+                let suggests_this_query =
+                    |alert: &&mut Alert| alert.rewrite.as_ref() == Some(&query);
+                let alerts = answer.alerts.iter_mut().filter(suggests_this_query);
+                alerts.for_each(|alert| alert.rewrite = None);
+                continue;
+            }
+            let shards = answer.stats.shards.total;
+            let SearchAnswer { stats, next_cursor, .. } = SearchAnswer::new(response, shards);
+            answer.corrected = Some(Box::new(Corrected { query, results, stats, next_cursor }));
+            return;
+        }
+    }
+
+    /// Adds an alert for each qualifier that matches nothing on its own.
+    fn explain(&self, answer: &mut SearchAnswer) {
+        for condition in conditions(&self.request.query).into_iter().take(MAX_CONDITIONS) {
+            let written = &self.request.query[condition.position.clone()];
+            let query = match condition.on {
+                ConditionOn::Repository | ConditionOn::Organisation => {
+                    format!("type:repo {}", without_revision(written))
+                }
+                ConditionOn::Revision | ConditionOn::Language | ConditionOn::Path => {
+                    written.to_owned()
+                }
+            };
+            let query = format!("{NO_DEFAULT}{query}");
+            let Some((results, response)) = self.search(&query, 1, false) else { return };
+            if !results.is_empty() || !is_certain(&response) {
+                continue;
+            }
+            answer.alerts.extend(self.alert(&condition));
+        }
+    }
+
+    fn alert(&self, condition: &Condition) -> Option<Alert> {
+        let value = condition.value.as_str();
+        let name = value.split('@').next().unwrap_or(value);
+        let (message, instead) = match condition.on {
+            ConditionOn::Repository => {
+                let names = self.repositories(|one| vec![one.repository]);
+                let near = nearest_repository(name, &names);
+                let hint = near.map_or_else(
+                    || "`type:repo` lists all repositories".to_owned(),
+                    |near| format!("did you mean `{near}`?"),
+                );
+                (format!("no repository `{name}`; {hint}"), near.map(|near| format!("repo:{near}")))
+            }
+            ConditionOn::Organisation => {
+                let owner = |one: SearchResult| {
+                    one.repository.split('/').next().map(str::to_owned).into_iter().collect()
+                };
+                let near = nearest(name, &self.repositories(owner)).map(str::to_owned);
+                let hint = near.as_ref().map(|near| format!("; did you mean `{near}`?"));
+                let message = format!("no organisation `{name}`{}", hint.unwrap_or_default());
+                (message, near.map(|near| format!("org:{near}")))
+            }
+            // A revision that is not indexed is already reported as skipped.
+            ConditionOn::Revision => {
+                let names = self.repositories(|one| one.branches);
+                let near = nearest(value, &names)?;
+                let message = format!("no branch or tag `{value}`; did you mean `{near}`?");
+                (message, Some(format!("rev:{near}")))
+            }
+            ConditionOn::Language => (format!("no file is in the language `{value}`"), None),
+            ConditionOn::Path => (format!("no path matches `{value}`"), None),
+        };
+        let query = &self.request.query;
+        let rewrite = instead.map(|instead| {
+            let (before, after) =
+                (&query[..condition.position.start], &query[condition.position.end..]);
+            [before, &instead, after].concat()
+        });
+        let finds = |rewrite: &String| {
+            self.search(rewrite, 1, false).is_some_and(|(results, _)| !results.is_empty())
+        };
+        Some(Alert {
+            code: "matches-nothing".to_owned(),
+            message,
+            rewrite: rewrite.filter(finds),
+            position: Some(Span::from((condition.position.start, condition.position.end))),
+        })
+    }
+
+    /// Lists the repositories that the caller may find, and returns the names that `names` extracts from them.
+    fn repositories(&self, names: impl Fn(SearchResult) -> Vec<String>) -> Vec<String> {
+        let found = self.search(&format!("{NO_DEFAULT}type:repo"), MAX_NAMES, false);
+        let results = found.map(|(results, _)| results).unwrap_or_default();
+        let mut names: Vec<String> = results.into_iter().flat_map(names).collect();
+        names.sort_unstable();
+        names.dedup();
+        names
+    }
+}
+
+/// Turns `repo:a/b@main` into `repo:a/b`.
+fn without_revision(written: &str) -> &str {
+    let is_plain = !written.contains('"') && !written.contains(":/");
+    written.split_once('@').filter(|_| is_plain).map_or(written, |(name, _)| name)
+}
+
+/// Returns whether the search covered everything that could match.
+fn is_certain(response: &SearchResponse) -> bool {
+    let is_no_loss =
+        |reason| matches!(reason, SkipReason::FileNotIndexed | SkipReason::RevisionNotIndexed);
+    response.archived.is_empty() && response.skipped.iter().all(|one| is_no_loss(one.reason))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_revision_is_stripped_from_a_repo_qualifier() {
+        for (written, expected) in [
+            ("repo:a/b@main", "repo:a/b"),
+            ("r:x", "r:x"),
+            ("repo:/a@b/", "repo:/a@b/"),
+            ("repo:\"a b\"", "repo:\"a b\""),
+        ] {
+            assert_eq!(without_revision(written), expected);
+        }
+    }
+}

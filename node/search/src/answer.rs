@@ -1,0 +1,80 @@
+//! Writes the JSON response of a search while the search runs.
+
+use std::ops::ControlFlow;
+
+use aeterna_index::search::Ranked;
+use aeterna_node_api::json;
+use aeterna_node_api::search::{SearchAnswer, SearchResult};
+
+use super::body::Writer;
+use crate::sink::Sink;
+
+/// The start of every serialised [`SearchAnswer`].
+const START: &[u8] = b"{\"results\":[";
+
+/// Estimated size of the fields after the results.
+const END_BYTES: usize = 1_024;
+
+/// Streams the JSON of a [`SearchAnswer`].
+pub struct Answer {
+    writer: Writer,
+    results: u64,
+}
+
+impl Answer {
+    pub fn new(writer: Writer) -> Self {
+        Self { writer, results: 0 }
+    }
+
+    /// Finishes the JSON with the fields that follow `results`.
+    pub fn end(self, rest: SearchAnswer) {
+        debug_assert!(rest.results.is_empty());
+        let rest = json(&rest);
+        let Self { mut writer, results } = self;
+        let from = if results == 0 { 0 } else { START.len() };
+        // Errors are ignored, as they only mean that the client has disconnected.
+        let _ = writer.write(&rest[from..]).is_continue() && writer.flush().is_continue();
+    }
+}
+
+impl Sink for Answer {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+        let written = || ranked.iter().flat_map(|one| &one.results);
+        self.writer.expect(written().map(|result| result.len() + 1).sum::<usize>() + END_BYTES);
+        for result in written() {
+            let before = if self.results == 0 { START } else { b"," };
+            self.writer.write(before)?;
+            self.writer.write(result)?;
+            self.results += 1;
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Collected(Vec<SearchResult>);
+
+impl Collected {
+    pub fn take(self) -> Vec<SearchResult> {
+        self.0
+    }
+}
+
+impl Sink for Collected {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+        self.0.extend(read_results(&ranked));
+        ControlFlow::Continue(())
+    }
+}
+
+/// Parses results that [`write_result`](crate::api::result::write_result) wrote.
+pub fn read_results(ranked: &[Ranked]) -> impl Iterator<Item = SearchResult> {
+    let written = ranked.iter().flat_map(|one| &one.results);
+    written.filter_map(|written| match serde_json::from_slice(written) {
+        Ok(result) => Some(result),
+        Err(error) => {
+            tracing::error!(%error, "a result cannot be read");
+            None
+        }
+    })
+}

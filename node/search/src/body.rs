@@ -1,0 +1,155 @@
+//! Response bodies that are sent while a search produces them.
+
+use std::io;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Body, Bytes};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use futures_util::{Stream, stream};
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, mpsc};
+
+use crate::execute::RunningSearch;
+use crate::request::problem::Problem;
+use crate::slots::Slot;
+
+const BLOCK_BYTES: usize = 256 << 10;
+/// Responses below this size are sent in one piece, with a `Content-Length`.
+const WHOLE_BYTES: usize = 1 << 20;
+const PARTS_AHEAD: usize = 4;
+
+pub struct Sender<T> {
+    parts: mpsc::Sender<T>,
+    runtime: Handle,
+    patience: Duration,
+    slot: Option<Slot>,
+}
+
+pub struct Receiver<T>(mpsc::Receiver<T>);
+
+/// Creates the channel of a response. The client must accept each part within `patience`.
+///
+/// Panics outside of a runtime.
+pub fn channel<T>(patience: Duration) -> (Sender<T>, Receiver<T>) {
+    let (parts, receiver) = mpsc::channel(PARTS_AHEAD);
+    (Sender { parts, runtime: Handle::current(), patience, slot: None }, Receiver(receiver))
+}
+
+impl<T> Sender<T> {
+    /// Makes the sender release the search's concurrency slot while it waits for a slow client.
+    pub fn with_slot(self, slots: &Arc<Semaphore>) -> Self {
+        Self { slot: Some(Slot::new(slots)), ..self }
+    }
+
+    /// Blocks until the part is queued. Returns `Break` if the client has gone or is too slow.
+    pub fn send(&self, part: T) -> ControlFlow<()> {
+        let send = async { tokio::time::timeout(self.patience, self.parts.send(part)).await };
+        let sent = match &self.slot {
+            Some(slot) => slot.wait(&self.runtime, send),
+            None => self.runtime.block_on(send),
+        };
+        match sent {
+            Ok(Ok(())) => ControlFlow::Continue(()),
+            Ok(Err(_)) => ControlFlow::Break(()),
+            Err(_) => {
+                tracing::warn!(patience = ?self.patience, "response aborted: the client reads too slowly");
+                ControlFlow::Break(())
+            }
+        }
+    }
+
+    pub fn try_send(&self, part: T) {
+        // The part is dropped if the channel is full, so callers use this only for optional parts.
+        let _ = self.parts.try_send(part);
+    }
+}
+
+impl<T> Receiver<T> {
+    /// Yields the parts in `ready`, then those from the channel. If the search fails, the stream
+    /// ends with an error, which aborts the response.
+    fn stream(
+        self,
+        ready: impl Iterator<Item = T>,
+        search: RunningSearch<()>,
+    ) -> impl Stream<Item = Result<T, io::Error>> {
+        stream::unfold((ready, self.0, Some(search)), async |(mut ready, mut parts, mut search)| {
+            let next = match ready.next() {
+                Some(part) => Some(part),
+                None => parts.recv().await,
+            };
+            let part = match next {
+                Some(part) => Ok(part),
+                None => match search.take()?.finish().await {
+                    Ok(()) => return None,
+                    Err(problem) => Err(io::Error::other(problem.detail().to_owned())),
+                },
+            };
+            Some((part, (ready, parts, search)))
+        })
+    }
+
+    /// Returns the parts that `search` sends, or its error if it fails before the first part.
+    pub async fn parts(
+        mut self,
+        search: RunningSearch<()>,
+    ) -> Result<impl Stream<Item = Result<T, io::Error>>, Problem> {
+        match self.0.recv().await {
+            Some(first) => Ok(self.stream(std::iter::once(first), search)),
+            None => {
+                search.finish().await?;
+                // A successful search always sends at least one part.
+                Err(Problem::internal())
+            }
+        }
+    }
+}
+
+pub struct Writer {
+    sender: Sender<Bytes>,
+    block: Vec<u8>,
+    /// The block is sent when it reaches this many bytes.
+    limit: usize,
+    expected: usize,
+}
+
+impl Writer {
+    pub fn new(sender: Sender<Bytes>) -> Self {
+        Self { sender, block: Vec::new(), limit: WHOLE_BYTES, expected: 0 }
+    }
+
+    /// Size hint: about this many bytes will be written next.
+    pub fn expect(&mut self, bytes: usize) {
+        self.expected = bytes;
+    }
+
+    /// Appends bytes. Blocks like [`Sender::send`] when the block is full.
+    pub fn write(&mut self, bytes: &[u8]) -> ControlFlow<()> {
+        if self.block.capacity() == 0 {
+            self.block.reserve(self.expected.clamp(bytes.len(), self.limit + bytes.len()));
+        }
+        self.block.extend_from_slice(bytes);
+        if self.block.len() < self.limit { ControlFlow::Continue(()) } else { self.flush() }
+    }
+
+    pub fn flush(&mut self) -> ControlFlow<()> {
+        self.limit = BLOCK_BYTES;
+        self.sender.send(Bytes::from(std::mem::take(&mut self.block)))
+    }
+}
+
+impl Receiver<Bytes> {
+    /// Returns a response with the JSON that `search` writes.
+    pub async fn response(mut self, search: RunningSearch<()>) -> Result<Response, Problem> {
+        let (first, second) = (self.0.recv().await, self.0.recv().await);
+        let json = [(header::CONTENT_TYPE, "application/json")];
+        if second.is_none() {
+            search.finish().await?;
+            return Ok((json, first.unwrap_or_default()).into_response());
+        }
+        let ready = first.into_iter().chain(second);
+        Ok((json, Body::from_stream(self.stream(ready, search))).into_response())
+    }
+}

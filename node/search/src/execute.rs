@@ -1,0 +1,273 @@
+//! Validates a search, queues it for a concurrency slot, and runs it on this node or the cluster.
+
+use std::collections::HashSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_access::Caller;
+use aeterna_index::query::{About, AnyLanguage, ParseOptions, parse};
+use aeterna_index::search::{
+    Alert, Cancel, Limits, SearchRequest, SearchResponse, about, history_kind,
+};
+use aeterna_node_api::search::SearchParameters;
+use aeterna_node_service::config::Config;
+use aeterna_node_service::telemetry::request::{current, for_request};
+use aeterna_node_service::telemetry::{Metrics, traces};
+use axum::http::StatusCode;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::{JoinError, JoinHandle, spawn_blocking};
+use tokio::time::timeout;
+
+use super::mixed;
+use super::restricted::{Restricted, finds_everything, restrict};
+use crate::request::problem::Problem;
+use crate::sink::Sink;
+use crate::state::ServerState;
+use crate::{gather, saved};
+
+/// Maximum number of waiting searches, from clients and from other nodes.
+pub const MAX_WAITING: usize = 4096;
+
+/// Builds the engine's request, and checks every number against its limit.
+pub fn request_of(
+    state: &ServerState,
+    caller: &Caller,
+    parameters: SearchParameters,
+) -> Result<SearchRequest, Problem> {
+    let config = &state.config;
+    check_query(&parameters.q, config.max_query_bytes)?;
+    let page_size = match parameters.page_size {
+        None => config.page_size,
+        Some(size) => within("pageSize", size, 1, config.max_page_size)?,
+    };
+    let context_lines = match parameters.context {
+        None => 0,
+        Some(lines) => within("context", lines, 0, config.max_context_lines)?,
+    };
+    let visible = state.access.visible(caller, about(&parameters.q));
+    let deadline = deadline_of(&parameters.q, config);
+    Ok(SearchRequest {
+        page_size: usize::try_from(page_size).unwrap_or(usize::MAX),
+        context_lines: usize::try_from(context_lines).unwrap_or(usize::MAX),
+        chunks: parameters.chunks != Some(false),
+        facets: parameters.facets == Some(true),
+        require_complete: parameters.require_complete == Some(true),
+        explain: parameters.explain == Some(true),
+        cursor: parameters.cursor,
+        unindexed: state.manager.unindexed(),
+        caller: number_of(caller),
+        limits: Limits {
+            deadline,
+            documents: usize::try_from(config.max_results).unwrap_or(usize::MAX),
+            held_bytes: usize::try_from(config.held_bytes).unwrap_or(usize::MAX),
+            ..Limits::default()
+        },
+        ..SearchRequest::new(parameters.q, visible)
+    })
+}
+
+/// Hashes the tenant and principal into the id by which the engine tells callers apart.
+pub fn number_of(caller: &Caller) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (&caller.tenant, &caller.principal).hash(&mut hasher);
+    hasher.finish()
+}
+
+/// Enforces `search.max_query_bytes`. The parser has a separate length limit.
+pub fn check_query(query: &str, max_bytes: u64) -> Result<(), Problem> {
+    if query.len() as u64 > max_bytes {
+        return Err(Problem::new(
+            StatusCode::BAD_REQUEST,
+            "query-too-long",
+            format!(
+                "the query has {} bytes; at most {max_bytes} are allowed (`search.max_query_bytes`)",
+                query.len()
+            ),
+        ));
+    }
+    Ok(())
+}
+
+fn requested_timeout(query: &str) -> Option<Duration> {
+    // This avoids a second parse of most queries.
+    if !query.contains("timeout:") {
+        return None;
+    }
+    parse(query, &ParseOptions::new(&AnyLanguage)).ok()?.options.timeout
+}
+
+/// Returns the default deadline, or the maximum one if the query has `timeout:`; the engine then applies that value.
+fn deadline_of(query: &str, config: &Config) -> Duration {
+    Duration::from_secs(match requested_timeout(query) {
+        Some(_) => config.max_search_timeout_seconds,
+        None => config.search_timeout_seconds,
+    })
+}
+
+/// Returns an alert if `timeout:` exceeds the maximum.
+fn timeout_alert(request: &SearchRequest) -> Option<Alert> {
+    let longest = request.limits.deadline;
+    requested_timeout(&request.query).filter(|asked| *asked > longest).map(|_| Alert {
+        code: "timeout-shortened".to_owned(),
+        message: format!(
+            "a search may take {} s at most (`search.max_timeout_seconds`); `timeout:` asked for more",
+            longest.as_secs()
+        ),
+        rewrite: None,
+        position: None,
+    })
+}
+
+pub fn within(name: &str, value: i64, low: u64, high: u64) -> Result<u64, Problem> {
+    u64::try_from(value).ok().filter(|value| (low..=high).contains(value)).ok_or_else(|| {
+        Problem::parameter(name, format!("`{name}` must be from {low} to {high}, not {value}"))
+    })
+}
+
+/// A search on a blocking thread. Dropping it, as a closed connection does, cancels the search.
+pub struct RunningSearch<T> {
+    task: JoinHandle<Result<T, Problem>>,
+    cancel: Cancel,
+    metrics: Arc<Metrics>,
+}
+
+impl<T> RunningSearch<T> {
+    pub async fn finish(mut self) -> Result<T, Problem> {
+        (&mut self.task).await.unwrap_or_else(|error| Err(panicked(&self.metrics, &error)))
+    }
+}
+
+fn panicked(metrics: &Metrics, error: &JoinError) -> Problem {
+    tracing::error!(%error, "a search task failed");
+    metrics.search_ended("failed");
+    Problem::internal()
+}
+
+impl<T> Drop for RunningSearch<T> {
+    fn drop(&mut self) {
+        self.cancel.cancel();
+        // This has no effect on a search that has started; `cancel` ends it.
+        self.task.abort();
+    }
+}
+
+/// Runs a search on a blocking thread as soon as a slot is free.
+pub fn start<T: Send + 'static>(
+    state: &Arc<ServerState>,
+    caller: Arc<Caller>,
+    request: SearchRequest,
+    run: impl FnOnce(&Arc<ServerState>, &Caller, &SearchRequest) -> Result<T, Problem> + Send + 'static,
+) -> Result<RunningSearch<T>, Problem> {
+    let permit = Arc::clone(&state.searches).try_acquire_owned().ok();
+    if permit.is_none() && state.waiting.available_permits() == 0 {
+        return Err(busy(state));
+    }
+    let shared = Arc::clone(state);
+    let cancel = request.cancel.clone();
+    let (span, ids) = (tracing::Span::current(), current());
+    let work = move |permit: OwnedSemaphorePermit| {
+        let _permit = permit;
+        shared.metrics.usage(&caller.tenant, "search");
+        let _running = shared.metrics.search_running();
+        let _entered = span.enter();
+        for_request(ids, || run(&shared, &caller, &request))
+    };
+    let task = match permit {
+        Some(permit) => spawn_blocking(move || work(permit)),
+        None => {
+            let state = Arc::clone(state);
+            let longest = Duration::from_secs(state.config.search_queue_seconds);
+            tokio::spawn(async move {
+                let Some(permit) = permit_of(&state, &state.searches, longest).await else {
+                    return Err(busy(&state));
+                };
+                let searched = spawn_blocking(move || work(permit)).await;
+                searched.unwrap_or_else(|error| Err(panicked(&state.metrics, &error)))
+            })
+        }
+    };
+    Ok(RunningSearch { task, cancel, metrics: Arc::clone(&state.metrics) })
+}
+
+pub async fn permit_of(
+    state: &ServerState,
+    of: &Arc<Semaphore>,
+    longest: Duration,
+) -> Option<OwnedSemaphorePermit> {
+    let _place = state.waiting.try_acquire().ok()?;
+    timeout(longest, Arc::clone(of).acquire_owned()).await.ok()?.ok()
+}
+
+fn busy(state: &ServerState) -> Problem {
+    state.metrics.search_ended("busy");
+    Problem::too_many(format!(
+        "{} searches run already (`search.concurrent_searches`), and none ended in time for this one \
+         (`search.queue_seconds`); try again in a moment",
+        state.config.concurrent_searches
+    ))
+}
+
+/// Searches documents of one kind, without counting the search in metrics or usage.
+pub fn of_one_kind(
+    state: &Arc<ServerState>,
+    caller: &Caller,
+    request: &SearchRequest,
+    sink: &mut dyn Sink,
+) -> Result<SearchResponse, Problem> {
+    if state.config.history_max_commits == 0 && history_kind(&request.query).is_some() {
+        let detail = "the history is not indexed on this server; `history.max_commits` turns it on";
+        return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
+    }
+    saved::with_sets(state, caller, request, |request| match &state.cluster {
+        Some(cluster) => {
+            let here = (cluster, &state.access, &state.pages);
+            gather::search(here, caller, request, sink).map_err(Problem::from)
+        }
+        None => state.pages.search(request, sink).map_err(Problem::from),
+    })
+}
+
+/// Searches this node or its cluster, sends the results to the sink, and counts the search.
+pub fn search(
+    state: &Arc<ServerState>,
+    caller: &Caller,
+    request: &SearchRequest,
+    sink: &mut dyn Sink,
+) -> Result<SearchResponse, Problem> {
+    let is_restricted = !finds_everything(state, caller);
+    let sink: &mut dyn Sink = if is_restricted { &mut Restricted::new(sink) } else { sink };
+    let answer = match about(&request.query) {
+        About::Any => mixed::search(state, caller, request, sink),
+        About::Code | About::Tickets(_) => of_one_kind(state, caller, request, sink),
+    };
+    match answer {
+        Ok(mut response) => {
+            if is_restricted {
+                restrict(&mut response);
+            }
+            state.manager.count_search(&caller.tenant);
+            response.alerts.extend(timeout_alert(request));
+            response.alerts.extend(saved::default_alert(state, caller, &request.query));
+            let steps: Vec<_> =
+                response.steps.iter().map(|step| (step.step, step.elapsed)).collect();
+            state.metrics.search(response.elapsed, &steps);
+            traces::searched(steps.into_iter());
+            state.metrics.search_ended(if response.complete { "complete" } else { "incomplete" });
+            let reasons: HashSet<_> = response.skipped.iter().map(|gap| gap.reason).collect();
+            for reason in reasons {
+                state.metrics.search_lacks(reason.as_str());
+            }
+            Ok(response)
+        }
+        Err(problem) => {
+            let outcome = match problem.status() {
+                _ if request.cancel.is_cancelled() => "cancelled",
+                status if status.is_server_error() => "failed",
+                _ => "refused",
+            };
+            state.metrics.search_ended(outcome);
+            Err(problem)
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! The cache key of a search's first page.
+
+use aeterna_index::search::{Limits, SearchRequest, Visible, depends_on_time, history_kind};
+use aeterna_node_service::cache::{Digester, Key, Kind, RepositorySets};
+use aeterna_repo::RepoManager;
+
+/// Each shard's number, with a value that identifies the state of its snapshot.
+pub type States = Vec<(u32, u64)>;
+
+/// Returns the cache key for a request, and the states of the shards that it searches. Returns
+/// `None` for responses that cannot be cached: later pages, explanations, queries that depend on
+/// the time, and queries of the history, whose changes these states do not reflect.
+///
+/// The key contains the repositories that the caller may find instead of the caller, so callers
+/// with the same permissions share cached pages.
+pub fn key_of(
+    sets: &RepositorySets,
+    manager: &RepoManager,
+    request: &SearchRequest,
+) -> Option<(Key, States)> {
+    // The pattern has no `..`, so that a new field causes a compile error until it is added to the key or ignored.
+    let SearchRequest {
+        query,
+        visible,
+        unindexed,
+        page_size,
+        context_lines,
+        chunks,
+        facets,
+        facet_values,
+        require_complete,
+        explain,
+        shards,
+        share,
+        first,
+        cursor,
+        limits,
+        cancel: _,
+        caller: _,
+        weights,
+    } = request;
+    // The deadline and the memory limit do not affect the content of a complete response.
+    let Limits {
+        deadline: _,
+        held_bytes: _,
+        bytes,
+        matches,
+        documents,
+        ranges_per_document,
+        line_bytes,
+    } = limits;
+    if cursor.is_some() || *explain || depends_on_time(query) || history_kind(query).is_some() {
+        return None;
+    }
+    let visible = match visible {
+        Visible::All => None,
+        Visible::Only(ids) => Some(sets.of_ids(ids)?),
+    };
+    let unindexed = sets.of_unindexed(unindexed)?;
+    // Like a search, read the visible repositories first and the states of the shards second.
+    let states = states(manager, shards.as_deref())?;
+    let options = (page_size, context_lines, chunks, facets, facet_values, require_complete);
+    let budgets = (bytes, matches, documents, ranges_per_document, line_bytes);
+    let place = (share, first, manager.index().count(), &states);
+    let digest = Digester::of_release()
+        .with(query)
+        .with(format!("{options:?} {budgets:?} {place:?} {weights:?}"))
+        .with(visible.as_ref().map_or(&[][..], |digest| digest))
+        .with(unindexed)
+        .finish();
+    Some((Key { kind: Kind::FirstPage, digest }, states))
+}
+
+/// Returns the states of the searched shards; `None` if one of the shards is not open.
+fn states(manager: &RepoManager, asked: Option<&[u32]>) -> Option<States> {
+    let mut open = manager.index().shards();
+    if let Some(asked) = asked {
+        open.retain(|shard| asked.contains(&shard.number()));
+        if !asked.iter().all(|number| open.iter().any(|shard| shard.number() == *number)) {
+            return None;
+        }
+    }
+    Some(open.iter().map(|shard| (shard.number(), shard.snapshot().state())).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, HashSet};
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    use aeterna_index::search::{NotInIndex, UnindexedRepository};
+    use aeterna_index::{ForgeTexts, RepositoryId, RepositoryInfo};
+    use aeterna_repo::ManagerConfig;
+    use uuid::Uuid;
+
+    use super::*;
+
+    type Change = fn(&mut SearchRequest);
+
+    fn only(ids: impl IntoIterator<Item = u128>) -> Visible {
+        let ids = ids.into_iter().map(|id| RepositoryId(Uuid::from_u128(id)));
+        Visible::Only(Arc::new(ids.collect::<HashSet<_>>()))
+    }
+
+    fn unindexed(name: &str, why: NotInIndex) -> Arc<BTreeMap<RepositoryId, UnindexedRepository>> {
+        let info = RepositoryInfo {
+            id: RepositoryId(Uuid::from_u128(9)),
+            tenant: "default".to_owned(),
+            name: name.to_owned(),
+            default_branch: None,
+            fork: false,
+            archived: false,
+            public: false,
+            license: None,
+            part: None,
+        };
+        Arc::new(
+            [(info.id, UnindexedRepository { info, texts: ForgeTexts::default(), why })].into(),
+        )
+    }
+
+    const OTHERS: &[Change] = &[
+        |request| request.query.push('s'),
+        |request| request.visible = Visible::All,
+        |request| request.visible = only([]),
+        |request| request.visible = only([1]),
+        |request| request.visible = only([1, 2, 3]),
+        |request| request.unindexed = unindexed("a/b", NotInIndex::Waiting),
+        |request| request.unindexed = unindexed("a/c", NotInIndex::Waiting),
+        |request| request.unindexed = unindexed("a/b", NotInIndex::Archived),
+        |request| request.page_size += 1,
+        |request| request.context_lines += 1,
+        |request| request.chunks = false,
+        |request| request.facets = true,
+        |request| request.facet_values += 1,
+        |request| request.require_complete = true,
+        |request| request.shards = Some(vec![0, 1]),
+        |request| request.share += 1,
+        |request| request.first = Some(10),
+        |request| request.limits.bytes += 1,
+        |request| request.limits.matches += 1,
+        |request| request.limits.documents += 1,
+        |request| request.limits.ranges_per_document += 1,
+        |request| request.limits.line_bytes += 1,
+        |request| request.weights.definition += 1.0,
+    ];
+    const SAME: &[Change] = &[
+        |_| {},
+        |request| request.visible = only([2, 1]),
+        |request| request.caller += 1,
+        |request| request.limits.deadline += Duration::from_secs(1),
+    ];
+    const NONE: &[Change] = &[
+        |request| request.cursor = Some("next".to_owned()),
+        |request| request.explain = true,
+        |request| request.query.push_str(" updated:<30d"),
+        |request| request.shards = Some(vec![0, 1_000_000]),
+        |request| request.visible = only(0..200_000),
+    ];
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_key_has_everything_that_a_page_depends_on() {
+        let data = tempfile::tempdir().unwrap();
+        let manager = RepoManager::open(ManagerConfig::new(data.path())).await.unwrap();
+        let sets = RepositorySets::default();
+        let key = |change: &Change| {
+            let mut request = SearchRequest::new("needle", only([1, 2]));
+            change(&mut request);
+            key_of(&sets, &manager, &request).map(|(key, _)| key)
+        };
+        let keys: HashSet<Key> = SAME.iter().filter_map(key).collect();
+        assert_eq!(keys.len(), 1);
+        let others: HashSet<Key> = OTHERS.iter().filter_map(key).chain(keys).collect();
+        assert_eq!(others.len(), OTHERS.len() + 1);
+        assert!(NONE.iter().all(|change| key(change).is_none()));
+        manager.shutdown().await;
+    }
+}

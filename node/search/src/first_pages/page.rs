@@ -1,0 +1,89 @@
+//! The encoding of a cached first page.
+
+use std::time::Duration;
+
+use aeterna_index::RepositoryId;
+use aeterna_index::search::{Ending, RankKey, Ranked, SearchResponse};
+use aeterna_node_api::json;
+use uuid::Uuid;
+use wincode::{SchemaRead, SchemaWrite};
+
+/// The messages of a search up to its end or its first pause.
+#[derive(Clone, Debug, Default, SchemaRead, SchemaWrite)]
+pub struct Page {
+    /// Cursor of the first result, which names the searched snapshots.
+    pub begin: String,
+    /// Results for repositories that are indexed in parts.
+    pub in_parts: Vec<StoredResult>,
+    pub ranked: Vec<StoredResult>,
+    /// The repositories among the results, with their tenants, for usage statistics.
+    pub found: Vec<(String, u128)>,
+    /// [`Ending`] in JSON.
+    pub ending: Vec<u8>,
+    /// Whether the search paused here, so that more results may follow.
+    pub has_paused: bool,
+}
+
+/// An encodable copy of [`Ranked`].
+#[derive(Clone, Debug, SchemaRead, SchemaWrite)]
+pub struct StoredResult {
+    key: Vec<u8>,
+    results: Vec<Vec<u8>>,
+    window: u64,
+    within: u64,
+}
+
+pub struct DecodedPage {
+    pub begin: String,
+    pub in_parts: Vec<Ranked>,
+    pub ranked: Vec<Ranked>,
+    pub found: Vec<(String, RepositoryId)>,
+    pub response: SearchResponse,
+    pub has_paused: bool,
+}
+
+impl Page {
+    pub fn end(&mut self, response: &SearchResponse, has_paused: bool) {
+        // The durations belong to the search that filled the cache.
+        let response = SearchResponse { steps: Vec::new(), ..response.clone() };
+        self.ending = json(&Ending::from(response));
+        self.has_paused = has_paused;
+    }
+
+    /// Decodes the page; `None` if it is invalid.
+    pub fn read(self, elapsed: Duration) -> Option<DecodedPage> {
+        let ending: Ending = serde_json::from_slice(&self.ending).ok()?;
+        let ranked = |found: Vec<StoredResult>| {
+            found.into_iter().map(StoredResult::read).collect::<Option<_>>()
+        };
+        let found = self.found.into_iter();
+        Some(DecodedPage {
+            begin: self.begin,
+            in_parts: ranked(self.in_parts)?,
+            ranked: ranked(self.ranked)?,
+            found: found.map(|(tenant, id)| (tenant, RepositoryId(Uuid::from_u128(id)))).collect(),
+            response: ending.into_response(elapsed),
+            has_paused: self.has_paused,
+        })
+    }
+}
+
+impl StoredResult {
+    /// Returns the approximate size in bytes.
+    pub fn size(&self) -> usize {
+        let results = self.results.iter().map(|result| result.len() + size_of::<u64>());
+        size_of::<Self>() + self.key.len() + results.sum::<usize>()
+    }
+
+    fn read(self) -> Option<Ranked> {
+        let Self { key, results, window, within } = self;
+        Some(Ranked { key: RankKey::decode(&key)?, results, window, within })
+    }
+}
+
+impl From<&Ranked> for StoredResult {
+    fn from(ranked: &Ranked) -> Self {
+        let Ranked { key, results, window, within } = ranked;
+        Self { key: key.encode(), results: results.clone(), window: *window, within: *within }
+    }
+}

@@ -1,0 +1,213 @@
+//! A search of this node's shards, whose events come from the cache or from the index.
+
+use std::collections::{HashMap, VecDeque};
+use std::mem;
+use std::time::Instant;
+
+use aeterna_index::search::{
+    Intent, Match, Ranked, Search, SearchError, SearchEvent, SearchRequest, SearchResponse, intent,
+};
+use aeterna_index::{IndexError, RepositoryId};
+use aeterna_node_api::result::write_result;
+use aeterna_node_service::cache::Lookup;
+
+use super::FirstPages;
+use super::key::key_of;
+use super::page::{DecodedPage, Page};
+use super::recorder::Recorder;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reader {
+    Client,
+    /// A client that reads results as they are found. Its searches bypass the cache, because recording a page delays
+    /// the results.
+    LiveClient,
+    /// A node that merges the results with those of other nodes.
+    Merger,
+}
+
+/// Yields events like [`Search`]. Dropping it records a search in the usage statistics of each repository with results.
+pub struct LocalSearch<'a> {
+    pages: &'a FirstPages,
+    request: &'a SearchRequest,
+    reader: Reader,
+    /// `None` while the events come from a cached page.
+    search: Option<Search<'a>>,
+    /// `None` if the page is not to be cached.
+    recorder: Option<Recorder<'a>>,
+    /// Results that are held back until the recorder has shared them. Otherwise a deadlock is possible: identical
+    /// searches wait for this search, which waits for its reader, which waits for those searches.
+    held: Vec<Ranked>,
+    ready: VecDeque<SearchEvent>,
+    /// Whether `search` repeats a cached page.
+    is_repeated: bool,
+    /// Number of results from the cache that `search` has not repeated yet.
+    to_skip: usize,
+    /// Repositories of the cached results, with their tenants.
+    found: HashMap<RepositoryId, String>,
+    /// Set when no events follow those in `ready`.
+    end: Option<End>,
+}
+
+struct End {
+    response: SearchResponse,
+    can_resume: bool,
+}
+
+impl<'a> LocalSearch<'a> {
+    /// Blocks while an identical search fills the cache.
+    pub fn start(pages: &'a FirstPages, request: &'a SearchRequest, reader: Reader) -> Self {
+        let started = Instant::now();
+        let mut this = Self {
+            pages,
+            request,
+            reader,
+            search: None,
+            recorder: None,
+            held: Vec::new(),
+            ready: VecDeque::new(),
+            is_repeated: false,
+            to_skip: 0,
+            found: HashMap::new(),
+            end: None,
+        };
+        let FirstPages { manager, cache } = pages;
+        if cache.is_on()
+            && reader != Reader::LiveClient
+            && let Some((key, states)) = key_of(&cache.sets, manager, request)
+        {
+            let is_wanted = || !request.cancel.is_cancelled();
+            match cache.look_up::<Page>(key, started + request.limits.deadline, &is_wanted) {
+                Lookup::Found(page) => match page.read(started.elapsed()) {
+                    Some(page) => return this.with_page(page),
+                    None => tracing::error!("a cached page cannot be read"),
+                },
+                Lookup::Missing(computation) => {
+                    this.recorder = Some(Recorder::new(computation, states));
+                }
+            }
+        }
+        this.search_index(request);
+        this
+    }
+
+    fn with_page(mut self, page: DecodedPage) -> Self {
+        let DecodedPage { begin, in_parts, ranked, found, response, has_paused } = page;
+        self.to_skip = ranked.len();
+        self.ready.push_back(SearchEvent::Pinned { cursor: begin, closed: Vec::new() });
+        self.ready.extend((!in_parts.is_empty()).then_some(SearchEvent::InParts(in_parts)));
+        self.release(ranked);
+        self.found = found.into_iter().map(|(tenant, id)| (id, tenant)).collect();
+        self.end = Some(End { response, can_resume: has_paused });
+        self
+    }
+
+    fn search_index(&mut self, request: &SearchRequest) {
+        let search = self.pages.manager.index().start(request, &write);
+        self.search = Some(if self.reader == Reader::Merger { search.merged() } else { search });
+    }
+
+    /// Returns the response without its results. Valid only after the iterator has ended without an error.
+    pub fn response(&self) -> Result<SearchResponse, SearchError> {
+        let end = self.end.as_ref().filter(|_| !self.request.cancel.is_cancelled());
+        end.map(|end| end.response.clone()).ok_or(SearchError::Cancelled)
+    }
+
+    pub fn can_resume(&self) -> bool {
+        self.end.as_ref().is_some_and(|end| end.can_resume)
+    }
+
+    /// Resumes a paused search. If the first page came from the cache, searches the index and skips the results of that
+    /// page.
+    pub fn resume(&mut self) {
+        let Some(End { response, .. }) = self.end.take_if(|end| end.can_resume) else { return };
+        if let Some(search) = &mut self.search {
+            return search.resume();
+        }
+        tracing::debug!(had = self.to_skip, "the request needs more results than are cached");
+        self.is_repeated = true;
+        self.search_index(&SearchRequest {
+            cursor: Some(response.pinned),
+            first: Some(2 * self.to_skip.max(1)),
+            ..self.request.clone()
+        });
+    }
+
+    /// Handles the next event of the index search, or records that the search has ended.
+    fn pull(&mut self) -> Result<(), SearchError> {
+        let Some(search) = &mut self.search else { return Err(SearchError::Cancelled) };
+        let Some(event) = search.next().transpose()? else {
+            let (response, can_resume) = (search.response()?, search.can_resume());
+            if can_resume && self.to_skip > 0 {
+                search.resume();
+                return Ok(());
+            }
+            if let Some(recorder) = &mut self.recorder {
+                recorder.share(&response, can_resume, &search.repositories());
+            }
+            self.release(Vec::new());
+            self.end = Some(End { response, can_resume });
+            return Ok(());
+        };
+        self.recorder.take_if(|recorder| !recorder.record(&event));
+        match event {
+            SearchEvent::Results(ranked) if self.recorder.is_some() => self.held.extend(ranked),
+            SearchEvent::Results(mut ranked) => {
+                let skipped = self.to_skip.min(ranked.len());
+                self.to_skip -= skipped;
+                ranked.drain(..skipped);
+                self.release(ranked);
+            }
+            SearchEvent::Pinned { .. } | SearchEvent::InParts(_) if self.is_repeated => {}
+            event => self.ready.push_back(event),
+        }
+        Ok(())
+    }
+
+    /// Queues the held results, followed by `ranked`.
+    fn release(&mut self, ranked: Vec<Ranked>) {
+        let mut all = mem::take(&mut self.held);
+        all.extend(ranked);
+        if !all.is_empty() {
+            self.ready.push_back(SearchEvent::Results(all));
+        }
+    }
+}
+
+impl Iterator for LocalSearch<'_> {
+    type Item = Result<SearchEvent, SearchError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        while self.ready.is_empty() && self.end.is_none() {
+            if let Err(error) = self.pull() {
+                self.recorder = None;
+                return Some(Err(match error {
+                    // The expired cursor came from the cache, not from the client, so this is a server error.
+                    SearchError::ExpiredCursor if self.is_repeated => IndexError::Cancelled.into(),
+                    error => error,
+                }));
+            }
+        }
+        self.ready.pop_front().map(Ok)
+    }
+}
+
+impl Drop for LocalSearch<'_> {
+    fn drop(&mut self) {
+        // The node that answers the client counts questions, because only that node knows which repositories the
+        // preceding exact search has already counted. The check for a colon saves parsing most queries again.
+        let query = &self.request.query;
+        if query.contains(':') && intent(query) == Intent::Question {
+            return;
+        }
+        let searched = self.search.iter().flat_map(Search::repositories);
+        self.found.extend(searched.map(|info| (info.whole(), info.tenant.clone())));
+        for (id, tenant) in &self.found {
+            self.pages.manager.count_found(tenant, *id);
+        }
+    }
+}
+
+fn write(found: Match, into: &mut Vec<u8>) {
+    write_result(&found, into);
+}

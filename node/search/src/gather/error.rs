@@ -1,0 +1,70 @@
+//! Errors of a search over several nodes, or of one node's part of it.
+
+use std::time::Duration;
+
+use aeterna_cluster::name::NodeName;
+use aeterna_index::search::SearchError;
+use aeterna_node_api::problem::Refusal;
+
+/// Error code for an incomplete response to a request with `require_complete`.
+pub const INCOMPLETE: &str = "incomplete";
+
+#[derive(Debug, thiserror::Error)]
+pub enum GatherError {
+    #[error(transparent)]
+    Search(#[from] SearchError),
+    /// The search needs a node that has just reported overload.
+    #[error("{node} has too many searches; try again in a moment")]
+    Busy {
+        node: NodeName,
+        /// Time until the node accepts searches again.
+        left: Duration,
+    },
+    #[error("{}", .0.body.detail)]
+    Refused(Refusal),
+}
+
+impl GatherError {
+    /// Returns when to retry, if the only problem is overload.
+    pub fn busy_for(&self) -> Option<Duration> {
+        let seconds = match self {
+            Self::Busy { left, .. } => left.as_secs(),
+            Self::Refused(refusal) if refusal.body.status == 429 => {
+                refusal.retry_after_seconds.unwrap_or_default()
+            }
+            _ => return None,
+        };
+        Some(Duration::from_secs(seconds.max(1)))
+    }
+
+    /// Returns whether the request itself is at fault, so that every node would refuse it.
+    pub fn is_of_request(&self) -> bool {
+        match self {
+            Self::Search(error) => matches!(
+                error,
+                SearchError::Query { .. } | SearchError::BadCursor | SearchError::ExpiredCursor
+            ),
+            Self::Busy { .. } => false,
+            Self::Refused(refusal) => {
+                (400..500).contains(&refusal.body.status) && self.busy_for().is_none()
+            }
+        }
+    }
+
+    /// Returns whether the request's cursor or another resource that it refers to has expired.
+    pub fn is_gone(&self) -> bool {
+        match self {
+            Self::Search(error) => matches!(error, SearchError::ExpiredCursor),
+            Self::Busy { .. } => false,
+            Self::Refused(refusal) => refusal.body.status == 410,
+        }
+    }
+
+    pub fn is_incomplete(&self) -> bool {
+        match self {
+            Self::Search(error) => matches!(error, SearchError::Incomplete(_)),
+            Self::Busy { .. } => false,
+            Self::Refused(refusal) => refusal.body.code == INCOMPLETE,
+        }
+    }
+}

@@ -1,0 +1,356 @@
+//! Searches over all nodes: each node searches its shards, and the results are merged in rank
+//! order.
+//!
+//! Nodes send keepalives while they search. If a node falls silent, other holders of its shards are
+//! asked, even if some of its results were already returned. If there are no other holders, the
+//! response names the missing shards and is otherwise complete.
+
+mod calls;
+mod cursor;
+mod error;
+mod part;
+mod plan;
+mod remote;
+mod shards;
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_access::Caller;
+use aeterna_cluster::name::NodeName;
+use aeterna_index::search::{
+    Cancel, Ending, Gather, Held, Progress, Ranked, SearchError, SearchRequest, SearchResponse,
+    SkipReason, Skipped, Step, cursor_at, history_kind, names_past_revision, page_of,
+};
+use aeterna_node_api::result::unite_results;
+use aeterna_node_service::access::Access;
+use aeterna_node_service::cluster::Cluster;
+use tokio::runtime::Handle;
+
+use self::calls::Call;
+use self::cursor::{ClusterCursor, NodeCursor};
+pub use self::error::{GatherError, INCOMPLETE};
+pub use self::part::{PartSlot, ShardEpochs, start as start_part};
+use self::plan::{Assignment, Plan, shard_names};
+pub use self::remote::{WITHOUT_ACCESS, encoded};
+use self::shards::{UnservedShard, unserved_warnings};
+use crate::first_pages::FirstPages;
+use crate::sink::Sink;
+
+const BATCH: usize = 64;
+/// Maximum size of such a batch; a single result may be larger.
+const BATCH_BYTES: usize = 256 << 10;
+/// Extra time for a node beyond the search's deadline, to format and transfer its results.
+const DEADLINE_SLACK: Duration = Duration::from_secs(2);
+
+/// A message from a node about its part of a search.
+#[derive(Debug)]
+pub enum Message {
+    /// Always the first message.
+    Begin(Begin),
+    /// Repositories that are indexed in parts. Sent before the results, and only if the search is
+    /// for repositories.
+    InParts(Vec<Ranked>),
+    /// Results in rank order.
+    Ranked(Vec<Ranked>),
+    /// A keepalive, with the progress if it is known.
+    Progress(Option<Progress>),
+    /// The node has sent its expected share of the page, and waits for a request for more. If no
+    /// request comes, this is the node's last message.
+    Paused(Box<Ending>),
+    End(Box<Ending>),
+    Failed(PartFailure),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Begin {
+    pub map_version: u64,
+    /// The requested shards that the node does not search.
+    pub away: Vec<UnservedShard>,
+    /// A cursor at the first result, which identifies the searched snapshots.
+    pub pinned: String,
+}
+
+/// Reasons why a node contributes no results.
+#[derive(Debug)]
+pub enum PartFailure {
+    /// The request is wrong or its cursor has expired, which applies to all nodes; or this node is
+    /// overloaded.
+    Refused(GatherError),
+    /// The node has stopped sending keepalives.
+    Silent,
+    /// The call failed or was interrupted.
+    Broken(String),
+}
+
+impl PartFailure {
+    fn outcome(&self) -> &'static str {
+        match self {
+            Self::Refused(_) => "refused",
+            Self::Silent => "silent",
+            Self::Broken(_) => "broken",
+        }
+    }
+
+    fn skipped(&self, node: &NodeName, shards: impl Iterator<Item = u32>) -> Skipped {
+        let (reason, message) = (SkipReason::ShardUnavailable, self.message(node));
+        Skipped { reason, message, items: shard_names(shards) }
+    }
+
+    fn message(&self, node: &NodeName) -> String {
+        match self {
+            Self::Silent => format!("{node} does not answer"),
+            Self::Broken(why) => format!("{node} does not answer: {why}"),
+            Self::Refused(error) => format!("{node} refuses: {error}"),
+        }
+    }
+}
+
+/// Searches the whole cluster, and sends the results to the sink. Blocks.
+///
+/// # Errors
+///
+/// When the query or the cursor is invalid, or when the response must be complete and is not.
+pub fn search(
+    (cluster, access, pages): (&Arc<Cluster>, &Arc<Access>, &Arc<FirstPages>),
+    caller: &Caller,
+    request: &SearchRequest,
+    sink: &mut dyn Sink,
+) -> Result<SearchResponse, GatherError> {
+    let started = Instant::now();
+    let runtime = Handle::current();
+    runtime.block_on(cluster.refresh_stale_map());
+    let plan = Plan::of(cluster, request)?;
+    if request.require_complete && !plan.skipped.is_empty() {
+        return Err(SearchError::Incomplete(plan.skipped).into());
+    }
+    shed(cluster, &plan)?;
+    cluster.metrics().scattered(plan.assignments.len());
+    let page = page_of(request)?;
+    let begins: Vec<_> = plan.assignments.iter().map(|assignment| assignment.begin).collect();
+    let mut gathering = Gathering {
+        access,
+        pages,
+        caller,
+        runtime,
+        until: started + request.limits.deadline + DEADLINE_SLACK,
+        request,
+        plan,
+        cluster,
+        gather: Gather::new(&begins, page),
+        page,
+        calls: Vec::new(),
+        away: Vec::new(),
+        reported_map_version: 0,
+        progress: None,
+        // History searches are not hedged: copies of shards have no history, so their answers
+        // would be incomplete.
+        slow_after: cluster.hedging().bound().filter(|_| {
+            history_kind(&request.query).is_none() && !names_past_revision(&request.query)
+        }),
+        held_back: Vec::new(),
+        held: request.require_complete.then(Held::default),
+    };
+    gathering.gather.pass_over(gathering.plan.repeats.clone());
+    gathering.gather.pass_over_united(gathering.plan.united);
+    gathering.start();
+    gathering.deliver(sink)?;
+    gathering.wait_for_ends()?;
+    if request.cancel.is_cancelled() {
+        return Err(SearchError::Cancelled.into());
+    }
+    let Gathering { mut gather, mut plan, held_back, away, .. } = gathering;
+    plan.missing.extend(away.iter().map(|away| away.shard));
+    for skipped in plan.skipped.iter().cloned().chain(unserved_warnings(&away)) {
+        gather.miss(skipped);
+    }
+    let gathered = gather.finish(started.elapsed());
+    let mut response = gathered.response;
+    if request.require_complete && !response.complete {
+        return Err(SearchError::Incomplete(response.skipped).into());
+    }
+    if !held_back.is_empty() && sink.send(held_back).is_break() {
+        return Err(SearchError::Cancelled.into());
+    }
+    plan.united = gathered.united;
+    response.next = gathered.more.then(|| next(plan, gathered.cursors, gathered.repeats));
+    Ok(response)
+}
+
+/// Refuses a search early if it needs a node that has just reported overload.
+fn shed(cluster: &Arc<Cluster>, plan: &Plan) -> Result<(), GatherError> {
+    for assignment in &plan.assignments {
+        let Some(left) = cluster.busy().left(&assignment.node) else { continue };
+        let shards: Vec<u32> = assignment.shards.keys().copied().collect();
+        if !plan::replacements(cluster, assignment, &shards).1.is_empty() {
+            cluster.metrics().part("shed");
+            return Err(GatherError::Busy { node: assignment.node.clone(), left });
+        }
+    }
+    Ok(())
+}
+
+struct Gathering<'a> {
+    access: &'a Arc<Access>,
+    pages: &'a Arc<FirstPages>,
+    caller: &'a Caller,
+    runtime: Handle,
+    until: Instant,
+    request: &'a SearchRequest,
+    plan: Plan,
+    cluster: &'a Arc<Cluster>,
+    gather: Gather,
+    /// Number of results wanted.
+    page: usize,
+    /// The calls in progress, in the order of `plan.assignments`.
+    calls: Vec<Call>,
+    /// Shards that no queried node serves.
+    away: Vec<UnservedShard>,
+    /// The newest version of the shard map that a queried node has. Gossip may not show it yet.
+    reported_map_version: u64,
+    /// Progress of all nodes, until the sink has received it.
+    progress: Option<Progress>,
+    /// How long a node may take for its first results before it counts as slow.
+    slow_after: Option<Duration>,
+    /// With `require_complete`, results are held back here until the response is known to be
+    /// complete.
+    held_back: Vec<Ranked>,
+    /// Memory reserved for `held_back`; `None` if results are sent immediately.
+    held: Option<Held>,
+}
+
+impl Gathering<'_> {
+    fn start(&mut self) {
+        for place in 0..self.plan.assignments.len() {
+            self.start_call(place);
+        }
+    }
+
+    /// Sends results in rank order until the page is full or none is left.
+    fn deliver(&mut self, sink: &mut dyn Sink) -> Result<(), GatherError> {
+        let mut batch: Vec<Ranked> = Vec::new();
+        let mut bytes = 0;
+        loop {
+            match self.gather.step() {
+                Step::Take(mut ranked) => {
+                    if ranked.key.is_repository() {
+                        unite_results(&mut ranked.results);
+                    }
+                    bytes += ranked.results.iter().map(Vec::len).sum::<usize>();
+                    batch.push(ranked);
+                }
+                Step::Resume(source) => {
+                    self.cluster.metrics().resumed();
+                    self.calls[source].resume();
+                    continue;
+                }
+                Step::Wait(source) => {
+                    self.receive(source)?;
+                    if let Some(progress) = self.progress.take() {
+                        sink.progress(progress);
+                    }
+                    continue;
+                }
+                Step::Done => {
+                    return Ok(_ = self.send(&mut batch, sink));
+                }
+            }
+            if batch.len() >= BATCH || bytes >= BATCH_BYTES {
+                bytes = 0;
+                if self.send(&mut batch, sink).is_break() {
+                    return Ok(());
+                }
+            }
+        }
+    }
+
+    fn send(&mut self, batch: &mut Vec<Ranked>, sink: &mut dyn Sink) -> ControlFlow<()> {
+        if batch.is_empty() {
+            return ControlFlow::Continue(());
+        }
+        let bytes: usize = batch.iter().flat_map(|one| &one.results).map(Vec::len).sum();
+        let limit = self.request.limits.held_bytes;
+        if let Some(held) = self.held.as_ref().filter(|held| held.has_room(limit)) {
+            held.add(bytes);
+            self.held_back.append(batch);
+            return ControlFlow::Continue(());
+        }
+        // There is not enough memory to hold more. If a shard turns out to be missing now, the
+        // response is aborted.
+        self.held = None;
+        let mut batch = std::mem::take(batch);
+        let mut all = std::mem::take(&mut self.held_back);
+        all.append(&mut batch);
+        let before = Instant::now();
+        let sent = sink.send(all);
+        if sent.is_break() {
+            self.request.cancel.cancel();
+        }
+        // Time that the client took to read does not count against the deadline.
+        self.until += before.elapsed();
+        sent
+    }
+
+    /// Waits for the summary that each node sends as its last message.
+    fn wait_for_ends(&mut self) -> Result<(), GatherError> {
+        let mut source = 0;
+        // The list may grow during the loop, as replacement nodes are added.
+        while source < self.calls.len() {
+            while self.calls[source].is_open() && !self.request.cancel.is_cancelled() {
+                if self.gather.end_paused(source) {
+                    self.answered(source);
+                } else {
+                    self.receive(source)?;
+                }
+            }
+            source += 1;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the cursor of the next page.
+fn next(
+    plan: Plan,
+    cursors: Vec<Option<(String, aeterna_index::search::Place)>>,
+    repeats: Vec<u128>,
+) -> String {
+    let mut missing = plan.missing;
+    let mut parts = Vec::new();
+    // Nodes that were replaced have no shards left.
+    for (assignment, cursor) in
+        plan.assignments.iter().zip(cursors).filter(|(assignment, _)| !assignment.shards.is_empty())
+    {
+        let cursor = cursor.and_then(|(pinned, at)| cursor_at(&pinned, at.window, at.within));
+        match cursor {
+            Some(cursor) => {
+                let shards =
+                    assignment.shards.iter().map(|(shard, epoch)| (*shard, *epoch)).collect();
+                parts.push(NodeCursor { node: assignment.node.clone(), shards, cursor });
+            }
+            // Without a cursor, later pages cannot continue on these shards, and report them as
+            // missing.
+            None => missing.extend(assignment.shards.keys()),
+        }
+    }
+    ClusterCursor { request: plan.request, parts, missing, repeats, united: plan.united }.encode()
+}
+
+fn part_request(
+    request: &SearchRequest,
+    assignment: &Assignment,
+    nodes: usize,
+    page: usize,
+) -> SearchRequest {
+    SearchRequest {
+        cursor: assignment.cursor.clone(),
+        share: u32::try_from(nodes).unwrap_or(u32::MAX),
+        // Each node first sends an equal share of the page. Formatting unneeded results costs more
+        // than a second request.
+        first: Some(page.div_ceil(nodes.max(1))),
+        facet_values: usize::MAX,
+        cancel: Cancel::default(),
+        ..request.clone()
+    }
+}

@@ -1,0 +1,188 @@
+//! Plans which node searches which shards.
+
+use std::sync::Arc;
+
+use aeterna_cluster::name::{NodeName, ShardId};
+use aeterna_cluster::router::{Target, Unavailable};
+use aeterna_index::search::{Place, SearchError, SearchRequest, SkipReason, Skipped, place_of};
+use aeterna_node_service::cluster::Cluster;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::GatherError;
+use super::cursor::ClusterCursor;
+use super::part::ShardEpochs;
+
+#[derive(Debug)]
+pub struct Plan {
+    /// Hash of the query and of the request's `facets` flag.
+    pub request: u64,
+    pub assignments: Vec<Assignment>,
+    /// Shards that no node serves.
+    pub missing: Vec<u32>,
+    /// Warnings about the shards in `missing`.
+    pub skipped: Vec<Skipped>,
+    /// Results of earlier pages that nodes will send again.
+    pub repeats: Vec<u128>,
+    /// Number of repositories on earlier pages that are indexed in several parts.
+    pub united: usize,
+}
+
+#[derive(Clone, Debug)]
+pub struct Assignment {
+    pub node: NodeName,
+    pub address: String,
+    pub shards: ShardEpochs,
+    /// The cursor of the node's last page.
+    pub cursor: Option<String>,
+    /// Position at which the node's results begin.
+    pub begin: Place,
+    /// Nodes that were asked for these shards and failed.
+    pub tried: Vec<NodeName>,
+}
+
+impl Assignment {
+    /// Returns a request for the first page, without shards yet.
+    fn of(target: Target, tried: Vec<NodeName>) -> Self {
+        let Target { name: node, address, .. } = target;
+        let shards = ShardEpochs::new();
+        Self { node, address, shards, cursor: None, begin: Place::default(), tried }
+    }
+
+    /// Returns all nodes that were asked for these shards, including the current target.
+    fn all_tried(&self) -> Vec<NodeName> {
+        self.tried.iter().chain([&self.node]).cloned().collect()
+    }
+}
+
+impl Plan {
+    /// Plans a search by the shard map, or continues the search of the request's cursor.
+    ///
+    /// # Errors
+    ///
+    /// When the cursor is invalid or its snapshots are gone.
+    pub fn of(cluster: &Arc<Cluster>, request: &SearchRequest) -> Result<Self, GatherError> {
+        let hash = xxh3_64(format!("{}\0{}", request.query, request.facets).as_bytes());
+        if let Some(text) = &request.cursor {
+            let cursor = ClusterCursor::decode(text).ok_or(SearchError::BadCursor)?;
+            if cursor.request != hash {
+                return Err(SearchError::BadCursor.into());
+            }
+            let missing = cursor.missing.clone();
+            let skipped = match missing.is_empty() {
+                true => Vec::new(),
+                false => vec![Skipped {
+                    reason: SkipReason::ShardUnavailable,
+                    message: "these shards were missing from earlier pages".to_owned(),
+                    items: shard_names(missing.iter().copied()),
+                }],
+            };
+            let (repeats, united) = (cursor.repeats.clone(), cursor.united);
+            let assignments = resumed(cluster, cursor)?;
+            return Ok(Self { request: hash, assignments, missing, skipped, repeats, united });
+        }
+        let plan = cluster.router().plan_search();
+        let assignments = plan.by_node.iter().map(|(target, shards)| Assignment {
+            shards: shards.iter().map(|(shard, epoch)| (shard.0, epoch.0)).collect(),
+            ..Assignment::of(target.clone(), Vec::new())
+        });
+        let assignments = assignments.collect();
+        let skipped = unavailable(&plan.unavailable);
+        let missing = plan.unavailable.iter().map(|(shard, _)| shard.0).collect();
+        Ok(Self { request: hash, assignments, missing, skipped, repeats: Vec::new(), united: 0 })
+    }
+}
+
+pub fn shard_names(shards: impl Iterator<Item = u32>) -> Vec<String> {
+    shards.map(|shard| format!("shard {shard}")).collect()
+}
+
+/// Returns the warnings about shards that no node serves.
+fn unavailable(shards: &[(ShardId, Unavailable)]) -> Vec<Skipped> {
+    let Some((_, why)) = shards.first() else { return Vec::new() };
+    let message = match shards.len() {
+        1 => format!("a shard is not served: {why}"),
+        more => format!("{more} shards are not served, the first because {why}"),
+    };
+    let items = shard_names(shards.iter().map(|(shard, _)| shard.0));
+    vec![Skipped { reason: SkipReason::ShardUnavailable, message, items }]
+}
+
+/// Returns the requests that continue a cursor, to the same nodes or to others that hold the same
+/// shards. Each node checks itself whether it still has the snapshots.
+fn resumed(cluster: &Arc<Cluster>, cursor: ClusterCursor) -> Result<Vec<Assignment>, GatherError> {
+    let assignments = cursor.parts.into_iter().map(|part| {
+        let (window, within) = place_of(&part.cursor).ok_or(SearchError::BadCursor)?;
+        let shards: Vec<u32> = part.shards.iter().map(|(shard, _)| *shard).collect();
+        let holders = holders_of_all(cluster, &shards, &[]);
+        let place = holders.iter().position(|target| target.name == part.node).unwrap_or(0);
+        let target = holders.into_iter().nth(place).ok_or(SearchError::ExpiredCursor)?;
+        Ok(Assignment {
+            shards: with_epochs(cluster, &shards),
+            cursor: Some(part.cursor),
+            begin: Place { window, within },
+            ..Assignment::of(target, Vec::new())
+        })
+    });
+    assignments.collect()
+}
+
+fn with_epochs(cluster: &Cluster, shards: &[u32]) -> ShardEpochs {
+    let map = cluster.map();
+    let epoch = |shard: u32| map.shard(ShardId(shard)).map_or(0, |shard| shard.epoch.0);
+    shards.iter().map(|shard| (*shard, epoch(*shard))).collect()
+}
+
+fn holders_of_all(cluster: &Cluster, shards: &[u32], tried: &[NodeName]) -> Vec<Target> {
+    let Some((first, others)) = shards.split_first() else { return Vec::new() };
+    let holders = |shard: u32| cluster.router().holders(ShardId(shard)).0;
+    let mut all = holders(*first);
+    all.retain(|target| !tried.contains(&target.name));
+    for shard in others {
+        if all.is_empty() {
+            break;
+        }
+        let these = holders(*shard);
+        all.retain(|target| these.iter().any(|other| other.name == target.name));
+    }
+    all
+}
+
+/// Returns requests to other nodes for shards that a node failed to search, and the shards that no
+/// other node holds. Pages after the first continue one node's results, so another node must hold
+/// all of its shards.
+pub fn replacements(
+    cluster: &Arc<Cluster>,
+    assignment: &Assignment,
+    shards: &[u32],
+) -> (Vec<Assignment>, Vec<u32>) {
+    let tried = assignment.all_tried();
+    if assignment.cursor.is_some() {
+        let other = holders_of_all(cluster, shards, &tried).into_iter().next();
+        return match other {
+            Some(Target { name: node, address, .. }) => {
+                let shards = with_epochs(cluster, shards);
+                (
+                    vec![Assignment { node, address, shards, tried, ..assignment.clone() }],
+                    Vec::new(),
+                )
+            }
+            None => (Vec::new(), shards.to_vec()),
+        };
+    }
+    let (mut assignments, mut left): (Vec<Assignment>, _) = (Vec::new(), Vec::new());
+    for shard in shards {
+        let (holders, epoch) = cluster.router().holders(ShardId(*shard));
+        let other = holders.into_iter().find(|target| !tried.contains(&target.name));
+        let Some(target) = other else {
+            left.push(*shard);
+            continue;
+        };
+        let place =
+            assignments.iter().position(|other| other.node == target.name).unwrap_or_else(|| {
+                assignments.push(Assignment::of(target, tried.clone()));
+                assignments.len() - 1
+            });
+        assignments[place].shards.insert(*shard, epoch.0);
+    }
+    (assignments, left)
+}

@@ -1,0 +1,337 @@
+//! Another node's part of a search, received over a streaming call.
+
+use std::str::FromStr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use aeterna_access::{Caller, SignIn};
+use aeterna_cluster::name::NodeName;
+use aeterna_cluster::peers::NodeClient;
+use aeterna_index::search::{Ending, Place, Progress, RankKey, Ranked, SearchRequest};
+use aeterna_node_api::json;
+use aeterna_node_api::problem::Refusal;
+use aeterna_node_service::access::encode_caller;
+use aeterna_node_service::cluster::Cluster;
+use aeterna_node_service::telemetry::request::current;
+use aeterna_node_service::telemetry::traces;
+use aeterna_proto::{self as proto, search_part};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+use tonic::metadata::AsciiMetadataKey;
+use tonic::{Code, Status};
+use tracing::Instrument;
+use uuid::Uuid;
+
+use super::part::{CancelOnDrop, MessageStream};
+use super::plan::Assignment;
+use super::shards::UnservedShard;
+use super::{Begin, GatherError, Message, PartFailure};
+
+/// Error text for a node that would ignore the caller's permissions.
+pub const WITHOUT_ACCESS: &str =
+    "it has no access control; upgrade it, or give it the settings of this node";
+/// Capacity of the channel, in messages.
+const PARTS_AHEAD: usize = 4;
+
+/// Starts a search on another node. It fails if the node sends nothing for [`Cluster::peer_timeout`].
+pub fn start(
+    cluster: &Arc<Cluster>,
+    caller: &Caller,
+    request: SearchRequest,
+    assignment: &Assignment,
+    until: Instant,
+) -> MessageStream {
+    let (sender, parts) = mpsc::channel(PARTS_AHEAD);
+    let (more, wanted_more) = mpsc::channel(1);
+    let guard = CancelOnDrop::new(request.cancel.clone());
+    let client = cluster.client(&assignment.node, &assignment.address);
+    let left = until.saturating_duration_since(Instant::now());
+    let message = message(caller, &request, assignment, left);
+    let has_signed_in = caller.sign_in != SignIn::Local;
+    let peer_timeout = cluster.peer_timeout();
+    let responded = Arc::new(AtomicBool::new(false));
+    let timer = LatencyTimer {
+        cluster: Arc::clone(cluster),
+        node: assignment.node.clone(),
+        responded: Arc::clone(&responded),
+        since: Instant::now(),
+        has_signed_in,
+    };
+    let span = tracing::debug_span!(
+        "search on another node",
+        otel.kind = "client",
+        node = %assignment.node,
+        shards = assignment.shards.len()
+    );
+    let call = async move {
+        let call = async {
+            let to = (&sender, wanted_more);
+            match ask_node(client, message, (left, peer_timeout), &timer, to).await {
+                Ok(()) => {}
+                Err(failed) => {
+                    traces::failed(|| match &failed {
+                        // The reason may quote the query, which must not appear in traces.
+                        PartFailure::Refused(_) => format!("{} refuses", timer.node),
+                        failed => failed.message(&timer.node),
+                    });
+                    drop(sender.send(Message::Failed(failed)).await);
+                }
+            }
+        };
+        // Dropping the call cancels the search on the other node.
+        tokio::select! {
+            () = call => {}
+            () = sender.closed() => {}
+        }
+    };
+    tokio::spawn(call.instrument(span));
+    MessageStream { parts, responded, more, _guard: guard }
+}
+
+/// Records the time to the first results, for metrics and hedging.
+struct LatencyTimer {
+    cluster: Arc<Cluster>,
+    node: NodeName,
+    responded: Arc<AtomicBool>,
+    since: Instant,
+    /// Whether the caller has signed in, so that the node must check permissions.
+    has_signed_in: bool,
+}
+
+impl LatencyTimer {
+    fn observe(&self, part: &Message) {
+        if matches!(part, Message::Ranked(_) | Message::Paused(_) | Message::End(_))
+            && !self.responded.swap(true, Ordering::AcqRel)
+        {
+            let elapsed = self.since.elapsed();
+            self.cluster.hedging().record_latency(elapsed);
+            self.cluster.metrics().waited_for(self.node.as_str(), elapsed);
+            traces::searched(std::iter::once(("first_results", elapsed)));
+        }
+    }
+}
+
+impl Drop for LatencyTimer {
+    fn drop(&mut self) {
+        // Also record nodes that failed, or whose hedged calls were faster.
+        if !self.responded.load(Ordering::Acquire) {
+            self.cluster.metrics().waited_for(self.node.as_str(), self.since.elapsed());
+        }
+    }
+}
+
+fn message(
+    caller: &Caller,
+    request: &SearchRequest,
+    assignment: &Assignment,
+    left: Duration,
+) -> proto::SearchRequest {
+    let deadline = request.limits.deadline.min(left);
+    let ids = current();
+    proto::SearchRequest {
+        request_id: ids.request,
+        trace_id: ids.trace,
+        tenant: caller.tenant.clone(),
+        caller: encode_caller(caller).into(),
+        query: request.query.clone(),
+        page_size: request.page_size as u64,
+        context_lines: request.context_lines as u64,
+        chunks: request.chunks,
+        facets: request.facets,
+        explain: request.explain,
+        require_complete: request.require_complete,
+        shards: assignment
+            .shards
+            .iter()
+            .map(|(shard, epoch)| proto::ShardAt { shard: *shard, epoch: *epoch })
+            .collect(),
+        cursor: request.cursor.clone().unwrap_or_default(),
+        deadline_ms: u64::try_from(deadline.as_millis()).unwrap_or(u64::MAX),
+        share: request.share,
+        max_results: request.limits.documents as u64,
+        held_bytes: request.limits.held_bytes as u64,
+        max_matches: request.limits.matches,
+        first: request.first.unwrap_or_default() as u64,
+        search: Uuid::new_v4().as_u64_pair().1,
+    }
+}
+
+/// Wraps a message for another node, with the headers of the current trace.
+pub fn traced_request<T>(message: T) -> tonic::Request<T> {
+    let mut request = tonic::Request::new(message);
+    for (name, value) in traces::outgoing_headers() {
+        if let (Ok(name), Ok(value)) = (AsciiMetadataKey::from_str(&name), value.parse()) {
+            request.metadata_mut().insert(name, value);
+        }
+    }
+    request
+}
+
+async fn ask_node(
+    client: Result<NodeClient, Status>,
+    message: proto::SearchRequest,
+    (left, peer_timeout): (Duration, Duration),
+    timer: &LatencyTimer,
+    (sender, mut wanted_more): (&mpsc::Sender<Message>, mpsc::Receiver<()>),
+) -> Result<(), PartFailure> {
+    let mut client = client.map_err(failed)?;
+    let search = message.search;
+    let mut request = traced_request(message);
+    request.set_timeout(left);
+    let peer_timeout = peer_timeout.min(left);
+    let answered =
+        timeout(peer_timeout, client.search(request)).await.map_err(|_| PartFailure::Silent)?;
+    let mut stream = answered.map_err(failed)?.into_inner();
+    loop {
+        let part = tokio::select! {
+            part = timeout(peer_timeout, stream.message()) => part,
+            Some(()) = wanted_more.recv() => {
+                resume(&mut client, search, peer_timeout).await?;
+                continue;
+            }
+        };
+        let Some(part) = part.map_err(|_| PartFailure::Silent)?.map_err(failed)? else { break };
+        let part = decoded(part, timer.has_signed_in);
+        let part = part.map_err(|what| PartFailure::Broken(what.to_owned()))?;
+        timer.observe(&part);
+        let ended = matches!(part, Message::End(_));
+        if sender.send(part).await.is_err() || ended {
+            return Ok(());
+        }
+    }
+    Err(PartFailure::Broken("it broke off".to_owned()))
+}
+
+async fn resume(
+    client: &mut NodeClient,
+    search: u64,
+    peer_timeout: Duration,
+) -> Result<(), PartFailure> {
+    let mut request = tonic::Request::new(proto::ResumeRequest { search });
+    request.set_timeout(peer_timeout);
+    let resumed = timeout(peer_timeout, client.resume(request)).await;
+    resumed.map_err(|_| PartFailure::Silent)?.map_err(failed)?;
+    Ok(())
+}
+
+fn failed(status: Status) -> PartFailure {
+    if let Ok(refusal) = serde_json::from_slice::<Refusal>(status.details()) {
+        return PartFailure::Refused(GatherError::Refused(refusal));
+    }
+    match status.code() {
+        Code::DeadlineExceeded | Code::Cancelled => PartFailure::Silent,
+        _ => PartFailure::Broken(status.message().to_owned()),
+    }
+}
+
+/// Decodes a message. Refuses a node without access control if the caller has signed in.
+fn decoded(part: proto::SearchPart, has_signed_in: bool) -> Result<Message, &'static str> {
+    const MALFORMED: &str = "it sent a malformed message";
+    // Nodes of a later version may send other messages, which count as keepalives.
+    let Some(part) = part.part else { return Ok(Message::Progress(None)) };
+    Ok(match part {
+        search_part::Part::Found(found) => Message::Ranked(ranked(found).ok_or(MALFORMED)?),
+        search_part::Part::InParts(found) => Message::InParts(ranked(found).ok_or(MALFORMED)?),
+        search_part::Part::Begin(begin) if has_signed_in && !begin.for_caller => {
+            return Err(WITHOUT_ACCESS);
+        }
+        search_part::Part::Begin(begin) => {
+            let away = begin.away.into_iter();
+            let away =
+                away.map(|away| UnservedShard { shard: away.shard, elsewhere: away.elsewhere });
+            let (map_version, pinned) = (begin.map_version, begin.pinned);
+            Message::Begin(Begin { map_version, away: away.collect(), pinned })
+        }
+        search_part::Part::Progress(progress) => {
+            Message::Progress(progress.known.then_some(Progress {
+                verified: progress.verified,
+                candidates: progress.candidates,
+            }))
+        }
+        search_part::Part::End(end) => Message::End(Box::new(ending(end).ok_or(MALFORMED)?)),
+        search_part::Part::Paused(end) => Message::Paused(Box::new(ending(end).ok_or(MALFORMED)?)),
+    })
+}
+
+fn ranked(found: proto::Found) -> Option<Vec<Ranked>> {
+    let ranked = found.ranked.into_iter().map(|one| {
+        let key = RankKey::decode(&one.key)?;
+        let results = one.results.into_iter().map(|result| result.to_vec()).collect();
+        Some(Ranked { key, results, window: one.window, within: one.within })
+    });
+    ranked.collect()
+}
+
+fn encoded_ranked(ranked: Vec<Ranked>) -> proto::Found {
+    let ranked = ranked.into_iter().map(|one| proto::Ranked {
+        key: one.key.encode().into(),
+        results: one.results.into_iter().map(Into::into).collect(),
+        window: one.window,
+        within: one.within,
+    });
+    proto::Found { ranked: ranked.collect() }
+}
+
+fn ending(end: proto::End) -> Option<Ending> {
+    Some(Ending {
+        summary: serde_json::from_slice(&end.summary).ok()?,
+        pinned: end.pinned,
+        next: end.more.then_some(Place { window: end.window, within: end.within }),
+    })
+}
+
+fn encoded_ending(end: &Ending) -> proto::End {
+    let place = end.next.unwrap_or_default();
+    proto::End {
+        summary: json(&end.summary).into(),
+        pinned: end.pinned.clone(),
+        more: end.next.is_some(),
+        window: place.window,
+        within: place.within,
+    }
+}
+
+/// Encodes a message. `for_caller` states whether this node has access control.
+pub fn encoded(part: Message, for_caller: bool) -> Result<proto::SearchPart, PartFailure> {
+    let part = match part {
+        Message::Ranked(ranked) => search_part::Part::Found(encoded_ranked(ranked)),
+        Message::InParts(ranked) => search_part::Part::InParts(encoded_ranked(ranked)),
+        Message::Begin(Begin { map_version, away, pinned }) => {
+            let away = away.into_iter();
+            let away =
+                away.map(|away| proto::Away { shard: away.shard, elsewhere: away.elsewhere });
+            let away = away.collect();
+            search_part::Part::Begin(proto::Begin { map_version, away, pinned, for_caller })
+        }
+        Message::Progress(None) => search_part::Part::Progress(proto::Progress::default()),
+        Message::Progress(Some(progress)) => search_part::Part::Progress(proto::Progress {
+            known: true,
+            verified: progress.verified,
+            candidates: progress.candidates,
+        }),
+        Message::Paused(end) => search_part::Part::Paused(encoded_ending(&end)),
+        Message::End(end) => search_part::Part::End(encoded_ending(&end)),
+        Message::Failed(failed) => return Err(failed),
+    };
+    Ok(proto::SearchPart { part: Some(part) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nodes_without_access_control_refuse_signed_in_callers() {
+        let begin = || Begin { map_version: 7, away: Vec::new(), pinned: String::new() };
+        let guarded = encoded(Message::Begin(begin()), true).unwrap();
+        let open = encoded(Message::Begin(begin()), false).unwrap();
+        let old = proto::Begin { map_version: 7, ..Default::default() };
+        let old = proto::SearchPart { part: Some(search_part::Part::Begin(old)) };
+        assert!(decoded(guarded, true).is_ok());
+        for open in [open, old] {
+            assert!(decoded(open.clone(), false).is_ok());
+            assert_eq!(decoded(open, true).err(), Some(WITHOUT_ACCESS));
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! Determines which of the requested shards a node can search.
+
+use std::time::Duration;
+
+use aeterna_access::Caller;
+use aeterna_cluster::name::ShardId;
+use aeterna_cluster::shard_map::ShardMap;
+use aeterna_index::query::About;
+use aeterna_index::search::{SkipReason, Skipped, Visible};
+use aeterna_node_service::access::Access;
+use aeterna_repo::RepoManager;
+use tokio::runtime::Handle;
+use tokio::time::timeout;
+
+use super::ShardEpochs;
+use super::plan::shard_names;
+
+/// The requested shards, split into those that this node can search and those that it cannot.
+#[derive(Debug, Default)]
+pub struct LocalShards {
+    pub serving: Vec<u32>,
+    pub away: Vec<UnservedShard>,
+    /// Warnings about outdated shards and repositories.
+    pub stale: Vec<Skipped>,
+}
+
+/// A shard that a node does not search.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UnservedShard {
+    pub shard: u32,
+    /// Whether another node owns the shard now; otherwise this node is about to open it.
+    pub elsewhere: bool,
+}
+
+/// Returns the warnings about shards that no queried node serves.
+pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Skipped> {
+    let kinds = [
+        (SkipReason::ShardRestoring, "shards are being restored", false),
+        (SkipReason::ShardUnavailable, "shards have changed hands", true),
+    ];
+    let warnings = kinds.into_iter().filter_map(|(reason, message, elsewhere)| {
+        let of_kind = away.iter().filter(|away| away.elsewhere == elsewhere);
+        let items = shard_names(of_kind.map(|away| away.shard));
+        let message = format!("{} {message}", items.len());
+        (!items.is_empty()).then_some(Skipped { reason, message, items })
+    });
+    warnings.collect()
+}
+
+/// Returns the shards that this node can search, and the repositories in them that the caller may
+/// find. Blocks.
+///
+/// The shards are checked before and after the visible repositories are read. The list of visible
+/// repositories is complete only for shards that are open both times, so a shard that was opened or
+/// closed in between is not searched.
+///
+/// Copies of shards are first compared with the catalog, so that they contain or report everything
+/// that was indexed before the search. If the catalog does not answer, the copies are reported as
+/// possibly outdated.
+pub fn searchable_shards(
+    (manager, access): (&RepoManager, &Access),
+    map: &ShardMap,
+    wanted: &ShardEpochs,
+    (caller, about): (&Caller, About),
+) -> (LocalShards, Visible) {
+    let before = classify(manager, map, wanted, true);
+    let has_copies = before.serving.iter().any(|shard| manager.searched_copy(*shard).is_some());
+    let are_compared = !has_copies || compare_copies(manager);
+    let visible = access.visible(caller, about);
+    let serving = before.serving.iter().filter_map(|shard| Some((*shard, *wanted.get(shard)?)));
+    let mut local = classify(manager, map, &serving.collect(), are_compared);
+    local.away.extend(before.away);
+    local.stale.extend(outdated(manager, &local.serving, &visible));
+    (local, visible)
+}
+
+/// Compares copies of shards with the catalog, and returns whether the catalog answered. Failures
+/// are logged by the task that updates the copies.
+fn compare_copies(manager: &RepoManager) -> bool {
+    let compared = async { timeout(CATALOG_TIMEOUT, manager.compare_copies()).await };
+    match Handle::current().block_on(compared) {
+        Ok(Ok(())) => true,
+        Ok(Err(error)) => {
+            tracing::debug!(%error, "cannot compare copies of shards with the catalog; they may be outdated");
+            false
+        }
+        Err(_) => {
+            tracing::debug!("the catalog does not answer; copies of shards may be outdated");
+            false
+        }
+    }
+}
+
+/// How long a search of copies waits for the catalog.
+const CATALOG_TIMEOUT: Duration = Duration::from_millis(500);
+/// Maximum number of outdated repositories that a warning names.
+const LISTED: usize = 10;
+
+/// Returns a warning about repositories whose newest index was lost with a node.
+fn outdated(manager: &RepoManager, serving: &[u32], visible: &Visible) -> Option<Skipped> {
+    let mut items = manager.outdated_of(serving, visible);
+    let message = format!(
+        "{} repositories are older than they were before a node was lost, and are being indexed again",
+        items.len()
+    );
+    items.truncate(LISTED);
+    let reason = SkipReason::IndexStale;
+    (!items.is_empty()).then_some(Skipped { reason, message, items })
+}
+
+/// Checks each requested shard against the newer of the caller's shard map and this node's. A shard
+/// that this map assigns to another node is not searched, even if it is still open here.
+///
+/// Copies are searched regardless of the current owner, as they follow the uploads of every owner.
+/// A copy is reported as stale if it is too old, or if it could not be compared with the catalog.
+fn classify(
+    manager: &RepoManager,
+    map: &ShardMap,
+    wanted: &ShardEpochs,
+    are_compared: bool,
+) -> LocalShards {
+    let mut local = LocalShards::default();
+    let mut stale = Vec::new();
+    for (shard, epoch) in wanted {
+        let newest = map.shard(ShardId(*shard)).map_or(0, |shard| shard.epoch.0).max(*epoch);
+        let is_newest = |open: Option<u64>| open.is_some_and(|epoch| epoch >= newest);
+        let open = manager.searches(*shard);
+        if is_newest(open) {
+            local.serving.push(*shard);
+        } else if let Some(copy) = manager.searched_copy(*shard) {
+            local.serving.push(*shard);
+            if copy.is_stale || !are_compared {
+                stale.push(*shard);
+            }
+        } else if is_newest(manager.searches(*shard)) {
+            // This node held a copy of the shard, and became its owner between the two checks.
+            local.serving.push(*shard);
+        } else {
+            // A shard that is open under an older epoch belongs to another node now. A shard that
+            // is not open is about to be opened here.
+            local.away.push(UnservedShard { shard: *shard, elsewhere: open.is_some() });
+        }
+    }
+    if !stale.is_empty() {
+        local.stale.push(Skipped {
+            reason: SkipReason::IndexStale,
+            message: format!("{} shards were searched in copies that may be old", stale.len()),
+            items: shard_names(stale.into_iter()),
+        });
+    }
+    local
+}

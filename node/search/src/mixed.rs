@@ -1,0 +1,275 @@
+//! Searches with `type:any`: one search for each kind of document, whose results alternate in one
+//! list.
+//!
+//! Scores of different kinds are not comparable. So the best result of each kind comes first, then
+//! the second best, and so on. When a kind has no more results, the others fill its positions.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_access::Caller;
+use aeterna_index::query::About;
+use aeterna_index::search::{
+    Counts, EachKind, Ending, FACET_VALUES, FacetValue, Gather, Place, Ranked, SearchError,
+    SearchRequest, SearchResponse, of_each_kind, page_of,
+};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::execute::of_one_kind;
+use crate::request::problem::Problem;
+use crate::sink::Sink;
+use crate::state::ServerState;
+
+/// Prefix that distinguishes `type:any` cursors from other cursors.
+const START: &str = "a1.";
+/// Maximum size of a cursor, which holds a cluster cursor for each kind.
+const MAX_BYTES: usize = 8 << 20;
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Cursor {
+    /// Hash of the query.
+    query: u64,
+    kinds: Vec<Position>,
+    /// Index of the kind that supplies the next result.
+    turn: usize,
+    /// The counts of the first page.
+    counts: Counts,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+enum Position {
+    First,
+    After(String),
+    End,
+}
+
+impl Cursor {
+    fn encode(&self) -> String {
+        // Serialisation cannot fail: the cursor has only strings and numbers.
+        format!("{START}{}", URL_SAFE_NO_PAD.encode(serde_json::to_vec(self).unwrap_or_default()))
+    }
+
+    fn decode(text: &str) -> Option<Self> {
+        let encoded = text.strip_prefix(START).filter(|_| text.len() <= MAX_BYTES)?;
+        serde_json::from_slice(&URL_SAFE_NO_PAD.decode(encoded).ok()?).ok()
+    }
+}
+
+struct KindSearch {
+    about: About,
+    query: String,
+    next: Position,
+    found: Vec<Ranked>,
+}
+
+/// Searches all kinds, and sends a page of results.
+pub fn search(
+    state: &Arc<ServerState>,
+    caller: &Caller,
+    request: &SearchRequest,
+    sink: &mut dyn Sink,
+) -> Result<SearchResponse, Problem> {
+    let started = Instant::now();
+    let EachKind { queries, alerts } = of_each_kind(&request.query)?;
+    let query = xxh3_64(request.query.as_bytes());
+    let before = match &request.cursor {
+        Some(text) => {
+            let is_of_it = |one: &Cursor| one.query == query && one.kinds.len() == queries.len();
+            Some(Cursor::decode(text).filter(is_of_it).ok_or(SearchError::BadCursor)?)
+        }
+        None => None,
+    };
+    let turn = before.as_ref().map_or(0, |before| before.turn);
+    let nexts =
+        before.as_ref().map_or(vec![Position::First; queries.len()], |one| one.kinds.clone());
+    let kind = |((about, query), next)| KindSearch { about, query, next, found: Vec::new() };
+    let mut kinds: Vec<KindSearch> = queries.into_iter().zip(nexts).map(kind).collect();
+    let (mut endings, mut counted) = (Vec::new(), Vec::new());
+    let (mut wanted, mut is_first) = (page_of(request)?, true);
+    loop {
+        let shares = shares(&kinds, turn, wanted);
+        let mut taken = 0;
+        for (kind, share) in kinds.iter_mut().zip(&shares) {
+            // On the first page, a kind that contributes no results is still searched for its counts.
+            let is_counted = is_first && (kind.next != Position::End || request.facets);
+            if *share == 0 && !is_counted {
+                continue;
+            }
+            let left = request.limits.deadline.saturating_sub(started.elapsed());
+            let (number, response) = kind.search(state, caller, (request, left), *share)?;
+            taken += number;
+            if is_first {
+                let count = response.counts.documents.value;
+                counted.push(FacetValue { value: kind.about.as_str().to_owned(), count });
+                endings.push(SearchResponse { alerts: Vec::new(), ..response });
+            }
+        }
+        wanted -= taken.min(wanted);
+        if wanted == 0 || shares.iter().all(|share| *share == 0) {
+            break;
+        }
+        is_first = false;
+    }
+    let mut response = merge(endings, started.elapsed());
+    response.alerts.splice(0..0, alerts);
+    if let Some(facets) = &mut response.facets {
+        counted.retain(|one| one.count > 0);
+        facets.kind = counted;
+    }
+    if let Some(before) = before {
+        response.counts = before.counts;
+    }
+    let nexts: Vec<Position> = kinds.iter().map(|kind| kind.next.clone()).collect();
+    let has_more = nexts.iter().any(|next| *next != Position::End);
+    let (results, turn) = interleave(kinds, turn);
+    response.next =
+        has_more.then(|| Cursor { query, kinds: nexts, turn, counts: response.counts }.encode());
+    if sink.send(results).is_break() {
+        return Err(SearchError::Cancelled.into());
+    }
+    Ok(response)
+}
+
+impl KindSearch {
+    /// Fetches up to `number` more results, or only counts if it is 0. Returns how many it fetched.
+    fn search(
+        &mut self,
+        state: &Arc<ServerState>,
+        caller: &Caller,
+        (request, deadline): (&SearchRequest, Duration),
+        number: usize,
+    ) -> Result<(usize, SearchResponse), Problem> {
+        let mut request = SearchRequest {
+            query: self.query.clone(),
+            visible: state.access.visible(caller, self.about),
+            page_size: number.max(1),
+            facet_values: usize::MAX,
+            cursor: match &self.next {
+                Position::After(cursor) => Some(cursor.clone()),
+                Position::First | Position::End => None,
+            },
+            ..request.clone()
+        };
+        request.limits.deadline = deadline;
+        request.limits.documents = number.max(1);
+        let mut found: Vec<Ranked> = Vec::new();
+        let response = of_one_kind(state, caller, &request, &mut found)?;
+        if number == 0 {
+            if found.is_empty() {
+                self.next = Position::End;
+            }
+            return Ok((0, response));
+        }
+        let taken = found.len();
+        let next = response.next.clone().filter(|_| taken > 0);
+        self.next = next.map_or(Position::End, Position::After);
+        self.found.extend(found);
+        Ok((taken, response))
+    }
+}
+
+fn merge(responses: Vec<SearchResponse>, elapsed: Duration) -> SearchResponse {
+    let is_cut = |response: &SearchResponse| {
+        let facets = response.facets.iter();
+        let mut lists = facets.flat_map(|one| [&one.repository, &one.author, &one.language]);
+        lists.any(|list| list.len() == FACET_VALUES)
+    };
+    let is_exact = !responses.iter().any(is_cut);
+    let mut gather = Gather::new(&vec![Place::default(); responses.len()], 0);
+    for (source, response) in responses.into_iter().enumerate() {
+        gather.end(source, Ending::from(response));
+    }
+    let mut response = gather.finish(elapsed).response;
+    response.facets.iter_mut().for_each(|facets| facets.exact &= is_exact);
+    response
+}
+
+/// Distributes the wanted results over the kinds. Each next result goes to the kind that has the fewest so far.
+fn shares(kinds: &[KindSearch], turn: usize, wanted: usize) -> Vec<usize> {
+    let mut shares = vec![0; kinds.len()];
+    for _ in 0..wanted {
+        let open = (0..kinds.len()).filter(|number| kinds[*number].next != Position::End);
+        let place = |number: &usize| {
+            (
+                kinds[*number].found.len() + shares[*number],
+                position_in_round(*number, turn, kinds.len()),
+            )
+        };
+        let Some(next) = open.min_by_key(place) else { break };
+        shares[next] += 1;
+    }
+    shares
+}
+
+/// Returns the position of kind `number` in a round-robin that starts with kind `turn`.
+fn position_in_round(number: usize, turn: usize, kinds: usize) -> usize {
+    (number + kinds - turn % kinds) % kinds
+}
+
+/// Interleaves the results of all kinds. Also returns the kind of the next result.
+fn interleave(kinds: Vec<KindSearch>, turn: usize) -> (Vec<Ranked>, usize) {
+    let count = kinds.len();
+    let places = |(number, kind): (usize, KindSearch)| {
+        let found = kind.found.into_iter().enumerate();
+        found
+            .map(move |(level, one)| ((level, position_in_round(number, turn, count)), number, one))
+    };
+    let mut all: Vec<_> = kinds.into_iter().enumerate().flat_map(places).collect();
+    all.sort_by_key(|(place, ..)| *place);
+    let next = all.last().map_or(turn, |(_, number, _)| (number + 1) % count);
+    (all.into_iter().map(|(.., one)| one).collect(), next)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kinds_alternate_at_any_page_size() {
+        // The number of results of each kind.
+        let there = [3, 0, 1, 6];
+        let pages_of = |size: usize| {
+            let (mut given, mut turn, mut order) = ([0; 4], 0, Vec::new());
+            while given != there {
+                let mut kinds: Vec<KindSearch> = Vec::new();
+                for number in 0..there.len() {
+                    let next =
+                        if given[number] < there[number] { Position::First } else { Position::End };
+                    let (about, query) = (About::Code, String::new());
+                    kinds.push(KindSearch { about, query, next, found: Vec::new() });
+                }
+                let mut wanted = size;
+                while wanted > 0 && given != there {
+                    let mut taken = 0;
+                    for (number, share) in shares(&kinds, turn, wanted).into_iter().enumerate() {
+                        let found = share.min(there[number] - given[number]);
+                        given[number] += found;
+                        taken += found;
+                        kinds[number].found.extend((0..found).map(|_| ranked(number)));
+                        if given[number] == there[number] {
+                            kinds[number].next = Position::End;
+                        }
+                    }
+                    wanted -= taken;
+                }
+                let (page, next) = interleave(kinds, turn);
+                order.extend(page.into_iter().map(|one| one.window));
+                turn = next;
+            }
+            order
+        };
+        for size in 1..12 {
+            assert_eq!(pages_of(size), [0, 2, 3, 0, 3, 0, 3, 3, 3, 3], "pages of {size}");
+        }
+    }
+
+    fn ranked(kind: usize) -> Ranked {
+        let mut bytes = vec![2, 0];
+        bytes.extend([0; 24]);
+        let key = aeterna_index::search::RankKey::decode(&bytes).expect("the key of a repository");
+        Ranked { key, results: Vec::new(), window: kind as u64, within: 0 }
+    }
+}

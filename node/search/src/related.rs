@@ -1,0 +1,312 @@
+//! Related results: the best files for a question, which never count as matches.
+//!
+//! An explicit question runs as one search, whose results go to `related`. Plain words are searched exactly first, and
+//! searched as a question only if they match few files.
+
+use std::collections::HashSet;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_access::Caller;
+use aeterna_index::RepositoryId;
+use aeterna_index::query::ErrorCode;
+use aeterna_index::search::{Intent, Progress, Ranked, SearchRequest, page_of};
+use aeterna_node_api::question::{QUESTION_PREFIX, RELATED_FAILED, RELATED_INCOMPLETE, SearchMode};
+use aeterna_node_api::search::{Alert, Count, Relation, SearchAnswer, SearchResult, Skipped, Span};
+use axum::http::StatusCode;
+use serde::Deserialize;
+use uuid::Uuid;
+
+use super::advice::advise;
+use super::answer::Collected;
+use crate::execute::{of_one_kind, search};
+use crate::request::problem::Problem;
+use crate::sink::Sink;
+use crate::state::ServerState;
+
+/// Plain words that match this many files get no related results.
+const ENOUGH_FILES: usize = 5;
+/// Maximum number of related results that follow matches.
+const MAX_RELATED: usize = 10;
+/// Time limit for the search that adds related results to exact matches. The request's deadline also applies.
+const TIME_LIMIT: Duration = Duration::from_secs(3);
+
+/// Runs a search, and sends its matches to the sink. Returns the remaining fields of the answer, with advice and
+/// related results. Metrics and usage statistics count all of this as one search.
+pub fn answer(
+    state: &Arc<ServerState>,
+    caller: &Caller,
+    request: &SearchRequest,
+    mode: SearchMode,
+    sink: &mut dyn Sink,
+) -> Result<SearchAnswer, Problem> {
+    let search = Search { state, caller, request, started: Instant::now() };
+    match mode.intent(&request.query) {
+        Intent::Question => search.question(mode),
+        Intent::Either if request.cursor.is_none() => search.exact_then_related(sink),
+        Intent::Either | Intent::Exact => search.exact(sink).map_err(|problem| {
+            match is_sentence_with_colon(request, mode, &problem) {
+                true => search.with_related(problem),
+                false => problem,
+            }
+        }),
+    }
+}
+
+struct Search<'a> {
+    state: &'a Arc<ServerState>,
+    caller: &'a Caller,
+    request: &'a SearchRequest,
+    started: Instant,
+}
+
+impl Search<'_> {
+    fn exact(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
+        let response = search(self.state, self.caller, self.request, sink)?;
+        let mut answer = SearchAnswer::new(response, self.shards());
+        advise(self.state, self.caller, self.request, &mut answer);
+        Ok(answer)
+    }
+
+    fn question(&self, mode: SearchMode) -> Result<SearchAnswer, Problem> {
+        let prefix = if mode == SearchMode::Question { QUESTION_PREFIX } else { "" };
+        let query = format!("{prefix}{}", self.request.query);
+        let mut request = SearchRequest { query, ..self.request.clone() };
+        // The page is held in memory, so `count:` must not make it larger than other pages.
+        let largest = usize::try_from(self.state.config.max_page_size).unwrap_or(usize::MAX);
+        request.limits.documents = request.limits.documents.min(largest);
+        let mut found = Collected::default();
+        let response =
+            search(self.state, self.caller, &request, &mut found).map_err(|problem| {
+                let mut problem = explain_older_node(&request, problem);
+                let body = problem.body_mut();
+                remove_prefix(prefix, &mut body.position, &mut body.rewrite);
+                problem
+            })?;
+        let mut answer = SearchAnswer::new(response, self.shards());
+        for alert in &mut answer.alerts {
+            remove_prefix(prefix, &mut alert.position, &mut alert.rewrite);
+        }
+        let not_counted = Count { value: 0, relation: Relation::Gte };
+        let stats = &mut answer.stats;
+        (stats.match_count, stats.line_count) = (not_counted, not_counted);
+        stats.document_count = not_counted;
+        answer.related = found.take();
+        self.count_usage(&answer.related, &[]);
+        Ok(answer)
+    }
+
+    fn exact_then_related(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
+        let mut observer = FewFiles { sink, files: Some(Vec::new()) };
+        let mut answer = match self.exact(&mut observer) {
+            Ok(answer) => answer,
+            Err(problem) => return Err(self.with_related(problem)),
+        };
+        let few = observer.files.filter(|_| answer.next_cursor.is_none());
+        let Some(matched) = few else { return Ok(answer) };
+        let started = Instant::now();
+        match self.related(&matched) {
+            Ok((related, gaps)) => {
+                answer.related = related;
+                answer.alerts.extend(incomplete(gaps, &answer.skipped));
+            }
+            Err(reason) => {
+                answer.alerts.push(alert(RELATED_FAILED, format!("no related results: {reason}")));
+            }
+        }
+        answer.stats.duration_ms += started.elapsed().as_micros() as f64 / 1e3;
+        Ok(answer)
+    }
+
+    /// Adds related results to a syntax error if the invalid query can be read as a question.
+    fn with_related(&self, mut problem: Problem) -> Problem {
+        if problem.status() != StatusCode::BAD_REQUEST {
+            return problem;
+        }
+        let body = problem.body_mut();
+        let notice = match self.related(&[]) {
+            Ok((related, gaps)) => {
+                body.related = related;
+                incomplete(gaps, &[]).map(|alert| alert.message)
+            }
+            Err(reason) => Some(format!("no related results: {reason}")),
+        };
+        body.detail.extend(notice.map(|notice| format!("; {notice}")));
+        problem
+    }
+
+    /// Searches the query as a question. Returns the best files that are not in `matched`, and what the search skipped.
+    /// The error is the reason for a failure.
+    fn related(&self, matched: &[FileKey]) -> Result<(Vec<SearchResult>, Vec<Skipped>), String> {
+        let mut request = SearchRequest {
+            query: format!("{QUESTION_PREFIX}{}", self.request.query),
+            facets: false,
+            explain: false,
+            require_complete: false,
+            ..self.request.clone()
+        };
+        // The text is not a valid question either, so there are no related results.
+        let Ok(page) = page_of(&request) else { return Ok(Default::default()) };
+        let wanted = page.min(MAX_RELATED);
+        request.page_size = wanted + matched.len();
+        request.limits.documents = request.page_size;
+        let left = request.limits.deadline.saturating_sub(self.started.elapsed());
+        if left.is_zero() {
+            return Err("the exact search used all the time; raise `timeout:`".to_owned());
+        }
+        request.limits.deadline = left.min(TIME_LIMIT);
+        let mut found = Collected::default();
+        let response = of_one_kind(self.state, self.caller, &request, &mut found)
+            .map_err(|problem| explain_older_node(&request, problem).detail().to_owned())?;
+        let mut related = found.take();
+        related.retain(|result| !matched.iter().any(|file| file.is(result)));
+        related.truncate(wanted);
+        self.count_usage(&related, matched);
+        Ok((related, response.skipped.into_iter().map(Skipped::shortened).collect()))
+    }
+
+    /// Records usage for each repository that has related results but no matches. Repositories with matches were
+    /// already counted by the nodes that searched them.
+    fn count_usage(&self, related: &[SearchResult], matched: &[FileKey]) {
+        let mut counted: HashSet<&str> = matched.iter().map(|file| &*file.repository_id).collect();
+        for result in related {
+            if counted.insert(&result.repository_id)
+                && let Ok(id) = Uuid::parse_str(&result.repository_id)
+            {
+                self.state.manager.count_found(&self.caller.tenant, RepositoryId(id));
+            }
+        }
+    }
+
+    fn shards(&self) -> u64 {
+        u64::from(self.state.manager.index().count())
+    }
+}
+
+/// Returns whether a query consists of plain words, one of which was refused as an unknown qualifier, as in `why is
+/// status:error returned twice`.
+fn is_sentence_with_colon(request: &SearchRequest, mode: SearchMode, problem: &Problem) -> bool {
+    let (query, body) = (&request.query, problem.body());
+    let other_words = body.position.and_then(|Span { start, end }| {
+        Some([query.get(..start as usize)?, query.get(end as usize..)?].join(" "))
+    });
+    body.code == ErrorCode::UnknownQualifier.as_str()
+        && request.cursor.is_none()
+        && other_words.is_some_and(|words| mode.intent(&words) == Intent::Either)
+}
+
+/// Replaces the error of an older node that does not know `patterntype:question` with advice to upgrade. Such a node is
+/// recognised by refusing a value that this node accepts.
+fn explain_older_node(request: &SearchRequest, problem: Problem) -> Problem {
+    if problem.body().code != ErrorCode::InvalidValue.as_str() || page_of(request).is_err() {
+        return problem;
+    }
+    Problem::unavailable(
+        "questions-unavailable",
+        "a node runs an earlier release, which cannot answer questions; upgrade all nodes",
+    )
+}
+
+/// Returns an alert for the items that the search for related results skipped, except those already in `reported`.
+fn incomplete(gaps: Vec<Skipped>, reported: &[Skipped]) -> Option<Alert> {
+    let is_new = |gap: &Skipped| {
+        !reported.iter().any(|other| other.reason == gap.reason && other.items == gap.items)
+    };
+    let messages: Vec<String> = gaps.into_iter().filter(is_new).map(|gap| gap.message).collect();
+    let message = format!("related results may be missing: {}", messages.join("; "));
+    (!messages.is_empty()).then(|| alert(RELATED_INCOMPLETE, message))
+}
+
+fn alert(code: &str, message: String) -> Alert {
+    Alert { code: code.to_owned(), message, rewrite: None, position: None }
+}
+
+/// Removes an internally added query prefix from an error's position and suggested rewrite.
+fn remove_prefix(prefix: &str, position: &mut Option<Span>, rewrite: &mut Option<String>) {
+    if let Some(Span { start, end }) = position {
+        *start = start.saturating_sub(prefix.len() as u64);
+        *end = end.saturating_sub(prefix.len() as u64);
+    }
+    if let Some(rewrite) = rewrite.as_mut().filter(|rewrite| rewrite.starts_with(prefix)) {
+        rewrite.replace_range(..prefix.len(), "");
+    }
+}
+
+/// The fields of a result that identify its file on any branch.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct FileKey {
+    repository_id: String,
+    path: String,
+}
+
+impl FileKey {
+    fn is(&self, result: &SearchResult) -> bool {
+        self.repository_id == result.repository_id && self.path == result.path
+    }
+}
+
+/// Forwards matches, and remembers their files while there are fewer than [`ENOUGH_FILES`].
+struct FewFiles<'a> {
+    sink: &'a mut dyn Sink,
+    /// `None` once [`ENOUGH_FILES`] files have matched.
+    files: Option<Vec<FileKey>>,
+}
+
+impl Sink for FewFiles<'_> {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+        self.files.take_if(|files| files.len() + ranked.len() >= ENOUGH_FILES);
+        if let Some(files) = &mut self.files {
+            for result in ranked.iter().filter_map(|one| one.results.first()) {
+                match serde_json::from_slice(result) {
+                    Ok(file) => files.push(file),
+                    Err(error) => tracing::error!(%error, "a result cannot be read"),
+                }
+            }
+        }
+        self.sink.send(ranked)
+    }
+
+    fn is_live(&self) -> bool {
+        self.sink.is_live()
+    }
+
+    fn progress(&mut self, progress: Progress) {
+        self.sink.progress(progress);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_index::search::Visible;
+
+    use super::*;
+
+    #[test]
+    fn only_the_refusal_of_a_valid_question_blames_an_older_node() {
+        let code = |query: &str, code: &str| {
+            let request = SearchRequest::new(format!("{QUESTION_PREFIX}{query}"), Visible::All);
+            let refusal = Problem::new(StatusCode::BAD_REQUEST, code, "refused");
+            explain_older_node(&request, refusal).body().code.clone()
+        };
+        assert_eq!(code("timer wheel", "invalid-value"), "questions-unavailable");
+        assert_eq!(code("timer wheel count:none", "invalid-value"), "invalid-value");
+        assert_eq!(code("timer wheel", "invalid-cursor"), "invalid-cursor");
+    }
+
+    #[test]
+    fn gaps_are_reported_once() {
+        let gap = |reason: &str, item: &str| Skipped {
+            reason: reason.to_owned(),
+            message: format!("{reason} of {item}"),
+            items: vec![item.to_owned()],
+        };
+        let reported = [gap("shardUnavailable", "shard 1")];
+        assert!(incomplete(reported.to_vec(), &reported).is_none());
+        let gaps = vec![gap("shardUnavailable", "shard 1"), gap("shardTimeout", "shard 2")];
+        let alert = incomplete(gaps, &reported).map(|alert| (alert.code, alert.message));
+        let message = "related results may be missing: shardTimeout of shard 2";
+        assert_eq!(alert, Some((RELATED_INCOMPLETE.to_owned(), message.to_owned())));
+    }
+}

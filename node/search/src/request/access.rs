@@ -1,0 +1,396 @@
+//! Maps each route to the permission that it needs, and checks whether the caller has it.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use aeterna_access::action::ResourceKind;
+use aeterna_access::audit::Object;
+use aeterna_access::policy::Resource;
+use aeterna_access::token::TOKEN_PREFIX;
+use aeterna_access::{Action, Caller, Scope};
+use aeterna_node_service::access::{Access, SignInFailure, attributes_of};
+use aeterna_node_service::telemetry::request::current;
+use aeterna_repo::{ManagerError, Repository};
+use axum::extract::{FromRequestParts, MatchedPath, Request, State};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+
+use super::limits::counted;
+use super::objects;
+use super::problem::Problem;
+use crate::state::ServerState;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Requirement {
+    /// Needs no sign-in.
+    Everyone,
+    /// Needs a sign-in. The response contains only what the caller may see.
+    Callers,
+    /// Needs permission for the action. If the path names a repository or request, the handler
+    /// checks it; otherwise it is checked on the tenant or the cluster.
+    For(Action),
+}
+
+/// The permission that each route needs. Routes that are not listed are refused.
+const ROUTES: &[(&str, &str, Requirement)] = &[
+    ("GET", "/livez", Requirement::Everyone),
+    ("GET", "/readyz", Requirement::Everyone),
+    ("GET", "/openapi.json", Requirement::Everyone),
+    // The handler accepts this only from the local machine.
+    ("POST", "/internal/shutdown", Requirement::Everyone),
+    ("GET", "/metrics", Requirement::For(Action::ViewMetrics)),
+    ("GET", "/api/v1/search", Requirement::Callers),
+    ("POST", "/api/v1/search", Requirement::Callers),
+    ("GET", "/api/v1/search/stream", Requirement::Callers),
+    ("POST", "/api/search", Requirement::Callers),
+    ("POST", "/api/list", Requirement::Callers),
+    // The handler requests the file on behalf of the caller, which checks the permission.
+    ("GET", "/print", Requirement::Callers),
+    ("POST", "/zoekt.webserver.v1.WebserverService/{method}", Requirement::Callers),
+    ("GET", "/.api/search/stream", Requirement::Callers),
+    ("POST", "/.api/graphql", Requirement::Callers),
+    // The handlers check the item's owner and sharing, and the token's scopes.
+    ("GET", "/api/v1/sets", Requirement::Callers),
+    ("GET", "/api/v1/sets/{name}", Requirement::Callers),
+    ("PUT", "/api/v1/sets/{name}", Requirement::Callers),
+    ("DELETE", "/api/v1/sets/{name}", Requirement::Callers),
+    ("GET", "/api/v1/saved-searches", Requirement::Callers),
+    ("GET", "/api/v1/saved-searches/{name}", Requirement::Callers),
+    ("PUT", "/api/v1/saved-searches/{name}", Requirement::Callers),
+    ("DELETE", "/api/v1/saved-searches/{name}", Requirement::Callers),
+    ("PUT", "/api/v1/default-set", Requirement::Callers),
+    ("GET", "/api/v1/repos", Requirement::Callers),
+    ("POST", "/api/v1/repos", Requirement::For(Action::AddRepository)),
+    ("GET", "/api/v1/repos/{id}", Requirement::For(Action::SearchRepository)),
+    // Changing a repository needs the permissions both to remove and to add it. The handler checks the second.
+    ("PATCH", "/api/v1/repos/{id}", Requirement::For(Action::RemoveRepository)),
+    ("DELETE", "/api/v1/repos/{id}", Requirement::For(Action::RemoveRepository)),
+    ("POST", "/api/v1/repos/{id}/sync", Requirement::For(Action::SyncRepository)),
+    ("POST", "/api/v1/repos/{id}/reindex", Requirement::For(Action::ReindexRepository)),
+    ("POST", "/api/v1/repos/{id}/archive", Requirement::For(Action::ArchiveRepository)),
+    ("POST", "/api/v1/repos/{id}/restore", Requirement::For(Action::ArchiveRepository)),
+    ("PUT", "/api/v1/repos/{id}/pin", Requirement::For(Action::ArchiveRepository)),
+    ("DELETE", "/api/v1/repos/{id}/pin", Requirement::For(Action::ArchiveRepository)),
+    ("GET", "/api/v1/repos/{id}/transitions", Requirement::For(Action::SearchRepository)),
+    ("GET", "/api/v1/repos/{id}/not-indexed", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/events", Requirement::For(Action::SearchRepository)),
+    ("GET", "/api/v1/repos/{id}/file", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/tree", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/history", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/blame", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/commit", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/commits", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/diff", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/scip", Requirement::For(Action::ReadRepository)),
+    ("POST", "/api/v1/repos/{id}/scip", Requirement::For(Action::ReindexRepository)),
+    ("DELETE", "/api/v1/repos/{id}/scip/{upload}", Requirement::For(Action::ReindexRepository)),
+    ("GET", "/api/v1/definitions", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/references", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/implementations", Requirement::For(Action::ReadRepository)),
+    // The handlers require a further permission for other people's alerts.
+    ("GET", "/api/v1/alerts", Requirement::Callers),
+    ("POST", "/api/v1/alerts", Requirement::Callers),
+    ("GET", "/api/v1/alerts/{id}", Requirement::Callers),
+    ("DELETE", "/api/v1/alerts/{id}", Requirement::Callers),
+    ("POST", "/api/v1/alerts/{id}/pause", Requirement::Callers),
+    ("POST", "/api/v1/alerts/{id}/resume", Requirement::Callers),
+    ("POST", "/api/v1/alerts/{id}/test", Requirement::Callers),
+    ("GET", "/api/v1/alerts/{id}/events", Requirement::Callers),
+    ("GET", "/api/v1/alerts/{id}/deliveries", Requirement::Callers),
+    // The handler checks the token in the URL.
+    ("GET", "/feeds/{id}", Requirement::Everyone),
+    ("GET", "/api/v1/usage", Requirement::For(Action::ViewUsage)),
+    ("GET", "/api/v1/requests", Requirement::Callers),
+    ("POST", "/api/v1/requests", Requirement::For(Action::RequestRepository)),
+    ("GET", "/api/v1/requests/{id}", Requirement::For(Action::ViewRequest)),
+    ("POST", "/api/v1/requests/{id}/approve", Requirement::For(Action::ApproveRepository)),
+    ("POST", "/api/v1/requests/{id}/reject", Requirement::For(Action::RejectRepository)),
+    // The handler checks that the caller made the request.
+    ("POST", "/api/v1/requests/{id}/cancel", Requirement::For(Action::RequestRepository)),
+    ("GET", "/api/v1/cluster", Requirement::For(Action::ViewCluster)),
+    ("GET", "/api/v1/cluster/nodes", Requirement::For(Action::ViewCluster)),
+    ("DELETE", "/api/v1/cluster/nodes/{name}", Requirement::For(Action::OperateCluster)),
+    ("POST", "/api/v1/cluster/nodes/{name}/drain", Requirement::For(Action::OperateCluster)),
+    ("DELETE", "/api/v1/cluster/nodes/{name}/drain", Requirement::For(Action::OperateCluster)),
+    ("POST", "/api/v1/cluster/recover", Requirement::For(Action::OperateCluster)),
+    ("GET", "/api/v1/cluster/shards", Requirement::For(Action::ViewCluster)),
+    ("GET", "/api/v1/cluster/shards/{shard}", Requirement::For(Action::ViewCluster)),
+    ("POST", "/api/v1/cluster/shards/{shard}/move", Requirement::For(Action::OperateCluster)),
+    ("POST", "/api/v1/cluster/shards/{shard}/pin", Requirement::For(Action::OperateCluster)),
+    ("POST", "/api/v1/cluster/rebalance", Requirement::For(Action::OperateCluster)),
+    ("POST", "/api/v1/login", Requirement::Everyone),
+    ("POST", "/api/v1/login/poll", Requirement::Everyone),
+    ("POST", "/api/v1/login/refresh", Requirement::Everyone),
+    ("GET", "/api/v1/me", Requirement::Callers),
+    // The handlers require a further permission for other people's tokens.
+    ("GET", "/api/v1/tokens", Requirement::For(Action::ManageOwnTokens)),
+    ("POST", "/api/v1/tokens", Requirement::For(Action::ManageOwnTokens)),
+    ("DELETE", "/api/v1/tokens/{id}", Requirement::For(Action::ManageOwnTokens)),
+    ("POST", "/api/v1/sign-out", Requirement::For(Action::ManageTokens)),
+    ("GET", "/api/v1/connections", Requirement::For(Action::ManageConnections)),
+    ("POST", "/api/v1/connections", Requirement::For(Action::ManageConnections)),
+    ("GET", "/api/v1/connections/{id}", Requirement::For(Action::ManageConnections)),
+    ("DELETE", "/api/v1/connections/{id}", Requirement::For(Action::ManageConnections)),
+    ("POST", "/api/v1/connections/{id}/sync", Requirement::For(Action::ManageConnections)),
+    // The handler checks the signature, which uses the connection's secret.
+    ("POST", "/hooks/{kind}/{connection}", Requirement::Everyone),
+    ("GET", "/api/v1/credentials", Requirement::For(Action::ManageCredentials)),
+    ("POST", "/api/v1/credentials", Requirement::For(Action::ManageCredentials)),
+    ("PUT", "/api/v1/credentials/{id}", Requirement::For(Action::ManageCredentials)),
+    ("DELETE", "/api/v1/credentials/{id}", Requirement::For(Action::ManageCredentials)),
+    ("POST", "/api/v1/credentials/{id}/test", Requirement::For(Action::ManageCredentials)),
+    ("GET", "/api/v1/policies", Requirement::For(Action::ViewPolicies)),
+    ("PUT", "/api/v1/policies", Requirement::For(Action::ChangePolicies)),
+    ("GET", "/api/v1/policies/versions", Requirement::For(Action::ViewPolicies)),
+    ("POST", "/api/v1/policies/check", Requirement::For(Action::ViewPolicies)),
+    // OPAL's client probes this path without a token.
+    ("GET", "/v1/", Requirement::Everyone),
+    ("GET", "/v1/policies", Requirement::For(Action::ViewPolicies)),
+    ("PUT", "/v1/policies/{id}", Requirement::For(Action::ChangePolicies)),
+    ("DELETE", "/v1/policies/{id}", Requirement::For(Action::ChangePolicies)),
+    ("PUT", "/v1/data", Requirement::For(Action::ChangePolicies)),
+    ("GET", "/api/v1/audit", Requirement::For(Action::ViewAudit)),
+    ("GET", "/api/v1/audit/verify", Requirement::For(Action::ViewAudit)),
+];
+
+fn requirement(method: &Method, route: &str) -> Option<Requirement> {
+    // Axum answers HEAD with the handler of GET.
+    let method = if method == Method::HEAD { "GET" } else { method.as_str() };
+    let found = ROUTES.iter().find(|(of, path, _)| *of == method && *path == route);
+    found.map(|(.., requirement)| *requirement)
+}
+
+/// The signed-in visitor of a web page, on whose behalf the page calls the API.
+#[derive(Clone, Debug)]
+pub struct SignedIn(pub Arc<Caller>);
+
+/// Marks an internal sub-request, which does not count against the caller's limits because its parent already did.
+#[derive(Clone, Copy, Debug)]
+pub struct Uncounted;
+
+/// Extracts the caller of a request.
+#[derive(Clone, Debug)]
+pub struct Authorized {
+    pub caller: Arc<Caller>,
+    /// The route's action, if it has exactly one.
+    action: Option<Action>,
+    /// The operation's name in the audit log.
+    operation: &'static str,
+    /// Whether the access decision is already in the audit log, or does not need to be recorded.
+    is_recorded: Arc<AtomicBool>,
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Authorized {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        // This cannot fail: `admit` runs before every handler that uses this extractor.
+        parts.extensions.get::<Self>().cloned().ok_or_else(Problem::internal)
+    }
+}
+
+impl Authorized {
+    /// Finds a repository by id, name or URL, and checks the route's action on it. A repository
+    /// that the caller may not find is reported as missing.
+    pub async fn repository(&self, state: &ServerState, what: &str) -> Result<Repository, Problem> {
+        let repository = state.manager.for_caller(&self.caller).resolve(what).await?;
+        state.access.load_readers_of(&[repository.id]).await?;
+        let action = self.action.ok_or_else(Problem::internal)?;
+        let resource = resource_of(&repository);
+        if !state.access.allows(&self.caller, Action::SearchRepository, &resource) {
+            return Err(ManagerError::NotFound { what: what.chars().take(200).collect() }.into());
+        }
+        self.check(&state.access, action, &resource, &object_of(&repository)).await?;
+        Ok(repository)
+    }
+
+    /// Checks an action, and records the decision in the audit log.
+    pub async fn check(
+        &self,
+        access: &Access,
+        action: Action,
+        resource: &Resource<'_>,
+        object: &Object,
+    ) -> Result<(), Problem> {
+        let is_allowed = access.allows(&self.caller, action, resource);
+        // Reads are recorded only if they are refused.
+        if !is_allowed || !self.is_recorded.swap(true, Ordering::Relaxed) {
+            self.record(access, action, object, is_allowed).await?;
+        }
+        if is_allowed { Ok(()) } else { Err(forbidden(action)) }
+    }
+
+    /// Records in the audit log a decision that the handler made itself.
+    pub async fn record(
+        &self,
+        access: &Access,
+        action: Action,
+        object: &Object,
+        is_allowed: bool,
+    ) -> Result<(), Problem> {
+        let recorded =
+            access.record(&self.caller, action, object, self.operation, is_allowed).await;
+        Ok(recorded.map_err(ManagerError::from)?)
+    }
+}
+
+pub fn resource_of(repository: &Repository) -> Resource<'_> {
+    Resource::Repository(attributes_of(repository))
+}
+
+pub fn object_of(repository: &Repository) -> Object {
+    Object {
+        name: repository.name.clone(),
+        url: Some(repository.url.clone()),
+        id: Some(repository.id.to_string()),
+    }
+}
+
+/// Authenticates the caller, and checks the route's permission.
+pub async fn admit(
+    State(state): State<Arc<ServerState>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    // There is no handler for this path.
+    let Some(route) = request.extensions().get::<MatchedPath>().cloned() else {
+        return next.run(request).await;
+    };
+    let Some(requirement) = requirement(request.method(), route.as_str()) else {
+        return not_allowed(route.as_str());
+    };
+    let action = match requirement {
+        Requirement::Everyone => return next.run(request).await,
+        Requirement::Callers => None,
+        Requirement::For(action) => Some(action),
+    };
+    let forwarded = request.extensions().get::<Forwarded>();
+    // The forwarding node has already recorded its decision.
+    let mut is_recorded = forwarded.is_some() || request.method().is_safe();
+    let (caller, in_progress) = match forwarded {
+        // The forwarding node has already counted the request.
+        Some(Forwarded(caller)) => (Arc::clone(caller), None),
+        None => {
+            let signed_in = request.extensions().get::<SignedIn>();
+            let caller = match signed_in.map(|SignedIn(caller)| Arc::clone(caller)) {
+                Some(caller) => caller,
+                None => match sign_in(&state.access, request.headers()).await {
+                    Ok(caller) => caller,
+                    Err(failure) => return refused(&failure),
+                },
+            };
+            let is_counted = request.extensions().get::<Uncounted>().is_none();
+            match if is_counted { state.access.begin(&caller) } else { Ok(None) } {
+                Ok(in_progress) => (caller, in_progress),
+                Err(exceeded) => return Problem::from(exceeded).into_response(),
+            }
+        }
+    };
+    // Searches may use POST, but change nothing.
+    is_recorded |= action.is_none();
+    let operation = objects::operation(request.method(), route.as_str());
+    let by = Authorized { caller, action, operation, is_recorded: Arc::new(is_recorded.into()) };
+    let resource = match action.map(Action::resource) {
+        Some(ResourceKind::Tenant) => Some(Resource::Tenant(&by.caller.tenant)),
+        Some(ResourceKind::Cluster) => Some(Resource::Cluster),
+        // The handler finds the object that the path names, and checks the permission.
+        Some(ResourceKind::Repository | ResourceKind::Request) | None => None,
+    };
+    if let (Some(action), Some(resource)) = (action, resource) {
+        let is_allowed = state.access.allows(&by.caller, action, &resource);
+        // The token handlers record the decision themselves, because only they know which token is affected.
+        let is_recorded_later = is_recorded
+            || route.as_str().starts_with("/api/v1/tokens")
+            || route.as_str() == "/api/v1/sign-out";
+        if !(is_allowed && is_recorded_later) {
+            let mut object = Object::default();
+            if state.access.records(&by.caller) {
+                let (whole, names) = objects::names(&state, request).await;
+                request = whole;
+                let names = match names {
+                    Err(problem) if is_allowed => return problem.into_response(),
+                    names => names.unwrap_or_default(),
+                };
+                object = objects::object(&state, &by.caller, &mut request, names).await;
+            }
+            if let Err(problem) = by.check(&state.access, action, &resource, &object).await {
+                return problem.into_response();
+            }
+        }
+    }
+    request.extensions_mut().insert(by);
+    counted(next.run(request).await, in_progress)
+}
+
+pub async fn sign_in(access: &Access, headers: &HeaderMap) -> Result<Arc<Caller>, SignInFailure> {
+    access.sign_in(token_of(headers).as_deref(), current().request).await
+}
+
+/// Returns the token of a request. Sourcegraph's clients write `token` for `Bearer`; clients with
+/// only basic authentication send it as the user or the password.
+fn token_of(headers: &HeaderMap) -> Option<Cow<'_, str>> {
+    let value = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
+    let (scheme, token) = value.split_once(' ')?;
+    let token = token.trim();
+    match scheme.to_ascii_lowercase().as_str() {
+        "bearer" | "token" => Some(token.into()),
+        "basic" => {
+            let pair = String::from_utf8(STANDARD.decode(token).ok()?).ok()?;
+            let (user, password) = pair.split_once(':')?;
+            // A password without the token prefix is meant for a proxy in front of this server.
+            let token = [user, password].into_iter().find(|text| text.starts_with(TOKEN_PREFIX))?;
+            Some(token.to_owned().into())
+        }
+        _ => None,
+    }
+}
+
+fn not_allowed(route: &str) -> Response {
+    let allowed: Vec<&str> =
+        ROUTES.iter().filter(|(_, path, _)| *path == route).map(|(method, ..)| *method).collect();
+    let allowed = HeaderValue::from_str(&allowed.join(",")).unwrap_or(HeaderValue::from_static(""));
+    (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, allowed)]).into_response()
+}
+
+/// Refuses a token that lacks the scope, for routes that have no action in the policies.
+pub fn check_scope(caller: &Caller, scope: Scope) -> Result<(), Problem> {
+    if caller.scopes.as_ref().is_none_or(|scopes| scopes.contains(&scope)) {
+        return Ok(());
+    }
+    let detail = format!("this needs a token with the scope `{}`", scope.as_str());
+    Err(Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail))
+}
+
+pub fn forbidden(action: Action) -> Problem {
+    let instead = match action {
+        Action::AddRepository => "request the repository with `aeterna request create`",
+        _ => "ask an administrator",
+    };
+    let detail = format!(
+        "you may not do this: no policy allows you the action {}; {instead}",
+        action.name()
+    );
+    Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail)
+}
+
+pub fn refused(failure: &SignInFailure) -> Response {
+    if let SignInFailure::Unavailable = failure {
+        return Problem::unavailable("sign-in-unavailable", failure.to_string()).into_response();
+    }
+    let problem = Problem::new(StatusCode::UNAUTHORIZED, "not-signed-in", failure.to_string());
+    ([(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"))], problem).into_response()
+}
+
+/// Returns the method and path of each route that has a permission, to compare them with those of the router.
+pub fn listed() -> Vec<(String, String)> {
+    ROUTES.iter().map(|(method, path, _)| ((*method).to_owned(), (*path).to_owned())).collect()
+}
+
+/// Marks a request that another node has checked and forwarded, with its caller.
+#[derive(Clone, Debug)]
+pub struct Forwarded(pub Arc<Caller>);

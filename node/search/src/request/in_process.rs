@@ -1,0 +1,113 @@
+//! Calls the API within this process on behalf of a caller. Web pages and coding agents get the
+//! same permissions, limits and errors as over HTTP.
+
+use std::sync::Arc;
+
+use aeterna_access::Caller;
+use aeterna_node_api::links;
+use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody, Refusal};
+use aeterna_node_api::repos::File;
+use axum::Router;
+use axum::body::{Body, to_bytes};
+use axum::extract::Request;
+use axum::http::{Method, header};
+use tower::ServiceExt;
+
+use super::access::{SignedIn, Uncounted};
+use super::blocking;
+use super::problem::Problem;
+use crate::gather::GatherError;
+
+/// The API's routes, for handlers that call other handlers.
+#[derive(Clone)]
+pub struct Routes(pub Router);
+
+/// Maximum size of a response; a file's JSON may be six times as large as the file.
+const MAX_ANSWER: usize = 256 << 20;
+
+#[derive(Clone)]
+pub struct InProcess {
+    api: Router,
+    caller: Arc<Caller>,
+    is_counted: bool,
+}
+
+impl InProcess {
+    pub fn new(api: Router, caller: Arc<Caller>) -> Self {
+        Self { api, caller, is_counted: true }
+    }
+
+    /// Exempts the requests from the caller's limits, for a handler that bounds them itself.
+    pub fn uncounted(self) -> Self {
+        Self { is_counted: false, ..self }
+    }
+
+    pub async fn file(
+        &self,
+        repository: &str,
+        path: &[u8],
+        revision: &str,
+    ) -> Result<File, Problem> {
+        let uri = format!("{}{}", links::api(repository, "/file"), links::api_path(path, revision));
+        let answer = self.ask(Method::GET, &uri, None).await?;
+        let file = blocking::run(move || serde_json::from_slice(&answer)).await?;
+        file.map_err(|error| {
+            tracing::error!(%error, "cannot parse a file response of the API");
+            Problem::internal()
+        })
+    }
+
+    /// Sends a request with an optional JSON body. Returns the response's body, or its problem.
+    pub async fn ask(
+        &self,
+        method: Method,
+        uri: &str,
+        body: Option<Vec<u8>>,
+    ) -> Result<Vec<u8>, Problem> {
+        let mut request = Request::builder().method(method).uri(uri);
+        if body.is_some() {
+            request = request.header(header::CONTENT_TYPE, "application/json");
+        }
+        if !self.is_counted {
+            request = request.extension(Uncounted);
+        }
+        let request = request.extension(SignedIn(Arc::clone(&self.caller)));
+        let request = request.body(Body::from(body.unwrap_or_default()));
+        let request = request.map_err(|error| {
+            tracing::error!(%error, uri, "invalid URL in an in-process request");
+            Problem::internal()
+        })?;
+        let response = match self.api.clone().oneshot(request).await {
+            Ok(response) => response,
+            Err(never) => match never {},
+        };
+        if let Some(problem) = response.extensions().get::<Problem>() {
+            return Err(problem.clone());
+        }
+        let status = response.status();
+        let is_problem = response
+            .headers()
+            .get(header::CONTENT_TYPE)
+            .is_some_and(|kind| kind.as_bytes() == PROBLEM_TYPE.as_bytes());
+        let retry_after = response.headers().get(header::RETRY_AFTER);
+        let retry_after_seconds = retry_after.and_then(|value| value.to_str().ok()?.parse().ok());
+        let body = to_bytes(response.into_body(), MAX_ANSWER).await.map_err(|error| {
+            tracing::warn!(%error, "cannot read an API response");
+            Problem::unavailable("answer-broken-off", "the response was interrupted; try again")
+        })?;
+        if is_problem {
+            // The response was forwarded from the shard's owner, so it has no `Problem` extension.
+            let body = serde_json::from_slice::<ProblemBody>(&body).map_err(|error| {
+                tracing::error!(%error, "cannot parse an error response of the API");
+                Problem::internal()
+            })?;
+            let refusal = Refusal { body: Box::new(body), retry_after_seconds };
+            return Err(GatherError::Refused(refusal).into());
+        }
+        if !status.is_success() {
+            let detail = status.canonical_reason().unwrap_or("the request failed");
+            return Err(Problem::new(status, "request-failed", detail));
+        }
+        Ok(body.into())
+    }
+}

@@ -1,0 +1,11 @@
+//! The parts that all handlers share: the caller's permissions and limits, parameters, errors, and calls of other
+//! routes.
+
+pub mod access;
+pub mod blocking;
+pub mod extract;
+pub mod in_process;
+mod limits;
+pub mod objects;
+pub mod problem;
+pub mod visible;

@@ -1,0 +1,48 @@
+//! Lists the repositories that a caller may find.
+
+use aeterna_access::{Action, Caller};
+use aeterna_index::RepositoryId;
+use aeterna_repo::{ListFilter, Stage};
+
+use super::access::resource_of;
+use super::problem::Problem;
+use crate::state::ServerState;
+
+pub async fn visible_repositories(
+    state: &ServerState,
+    caller: &Caller,
+    filter: ListFilter,
+) -> Result<Vec<aeterna_repo::Repository>, Problem> {
+    visible_repositories_in(state, caller, filter, None).await
+}
+
+pub async fn visible_repositories_in(
+    state: &ServerState,
+    caller: &Caller,
+    mut filter: ListFilter,
+    stage: Option<Stage>,
+) -> Result<Vec<aeterna_repo::Repository>, Problem> {
+    let (repositories, wanted) = (state.manager.for_caller(caller), filter.limit as usize);
+    let mut found = Vec::new();
+    loop {
+        let page = repositories.list_in(filter.clone(), stage).await?;
+        let is_last = page.len() < wanted;
+        filter.after = page.last().map(|last| last.name.clone());
+        let ids: Vec<RepositoryId> = page.iter().map(|one| one.id).collect();
+        state.access.load_readers_of(&ids).await?;
+        found.extend(page.into_iter().filter(may_find(state, caller)));
+        if is_last || found.len() >= wanted {
+            found.truncate(wanted);
+            return Ok(found);
+        }
+    }
+}
+
+pub fn may_find(
+    state: &ServerState,
+    caller: &Caller,
+) -> impl Fn(&aeterna_repo::Repository) -> bool {
+    move |repository| {
+        state.access.allows(caller, Action::SearchRepository, &resource_of(repository))
+    }
+}

@@ -1,0 +1,64 @@
+//! Hides statistics from callers who may not find every repository, so that responses depend only
+//! on visible repositories.
+//!
+//! Texts of several repositories share the units of an index. The numbers of candidates and of
+//! bytes read would therefore reveal which trigrams occur in hidden repositories.
+
+use std::ops::ControlFlow;
+
+use aeterna_access::{Caller, SignIn};
+use aeterna_index::search::{Explain, Progress, Ranked, SearchResponse};
+
+use crate::sink::Sink;
+use crate::state::ServerState;
+
+/// Returns whether the caller may find all repositories, regardless of the policies.
+pub fn finds_everything(state: &ServerState, caller: &Caller) -> bool {
+    !state.access.is_on() || caller.sign_in == SignIn::AdministratorToken
+}
+
+/// Replaces the engine's statistics by the number of documents found.
+pub fn restrict(response: &mut SearchResponse) {
+    let found = response.counts.documents.value;
+    if let Some(explain) = &mut response.explain {
+        let Explain { tree, plan, .. } = std::mem::take(explain);
+        *explain = Explain { tree, plan, candidates: found, verified: found, ..Explain::default() };
+    }
+}
+
+/// Passes results through, and reports their number as the progress instead of the engine's counters.
+pub struct Restricted<'a> {
+    sink: &'a mut dyn Sink,
+    has_begun: bool,
+    sent: u64,
+}
+
+impl<'a> Restricted<'a> {
+    pub fn new(sink: &'a mut dyn Sink) -> Self {
+        Self { sink, has_begun: false, sent: 0 }
+    }
+
+    fn report(&mut self) {
+        self.has_begun = true;
+        self.sink.progress(Progress { verified: self.sent, candidates: self.sent });
+    }
+}
+
+impl Sink for Restricted<'_> {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+        self.sent += ranked.len() as u64;
+        self.sink.send(ranked)?;
+        self.report();
+        ControlFlow::Continue(())
+    }
+
+    fn progress(&mut self, _: Progress) {
+        if !self.has_begun {
+            self.report();
+        }
+    }
+
+    fn is_live(&self) -> bool {
+        self.sink.is_live()
+    }
+}

@@ -1,0 +1,10 @@
+//! Repository sets and saved searches: named items that have an owner and can be shared.
+
+mod defaults;
+pub mod items;
+mod policies;
+mod queries;
+
+pub use self::defaults::DefaultSets;
+pub use self::policies::policy_warnings;
+pub use self::queries::{NO_DEFAULT, default_alert, resolve, with_sets};

@@ -1,0 +1,85 @@
+//! Warnings about policies that name a set that does not exist.
+//!
+//! Such policies are accepted, because an administrator can create another person's set only once a
+//! policy names it.
+
+use aeterna_access::policy::PolicyEvaluator;
+use aeterna_access::{Caller, Scope};
+use aeterna_node_service::sets::names::{MAX_NAME_BYTES, full_name};
+use aeterna_repo::catalog::saved::SavedKind;
+
+use super::items::{Items, candidates};
+use crate::request::access::check_scope;
+use crate::request::problem::Problem;
+use crate::state::ServerState;
+
+/// Maximum number of missing sets for which a similar name is looked for.
+const MAX_SUGGESTIONS: usize = 8;
+/// Maximum edit distance between a name and its suggestion, without their owners.
+const MAX_EDITS: usize = 2;
+
+/// Returns the warnings of policies, including one for each named set that the caller's tenant
+/// lacks. The caller must be allowed to view or change the policies.
+pub async fn policy_warnings(
+    state: &ServerState,
+    caller: &Caller,
+    policies: &PolicyEvaluator,
+) -> Result<Vec<String>, Problem> {
+    let mut warnings: Vec<String> = policies.warnings().iter().map(ToString::to_string).collect();
+    let named: Vec<&str> = policies.sets().iter().map(String::as_str).collect();
+    let stored = candidates(state.manager.catalog(), SavedKind::Set, &named).await?;
+    let stored = stored.iter().filter(|item| item.tenant == caller.tenant);
+    let stored: Vec<String> = stored.map(full_name).collect();
+    let missing: Vec<&String> =
+        policies.sets().iter().filter(|name| !stored.contains(name)).collect();
+    let mut visible = Vec::new();
+    if !missing.is_empty() && check_scope(caller, Scope::Search).is_ok() {
+        let sets = Items { state, caller, kind: SavedKind::Set }.list().await?;
+        visible.extend(sets.iter().map(|set| set.summary.full_name()));
+    }
+    for (number, name) in missing.into_iter().enumerate() {
+        let near = if number < MAX_SUGGESTIONS { nearest(name, &visible) } else { None };
+        let advice = near.map_or_else(
+            || "correct the name or create the set".to_owned(),
+            |near| format!("did you mean `{near}`?"),
+        );
+        let tenant = &caller.tenant;
+        warnings
+            .push(format!("no set `{name}` in tenant `{tenant}`, so it counts as empty; {advice}"));
+    }
+    Ok(warnings)
+}
+
+/// Returns the full name that was most likely meant. Among equally similar names, prefers the same
+/// owner.
+fn nearest<'a>(typed: &str, known: &'a [String]) -> Option<&'a str> {
+    let (owner, name) = typed.rsplit_once('/')?;
+    let name: String = name.chars().take(MAX_NAME_BYTES).collect();
+    let ranked = known.iter().filter_map(|full| {
+        let (other_owner, other) = full.rsplit_once('/')?;
+        let edits = strsim::osa_distance(&name, other);
+        let rank = (edits, !owner.eq_ignore_ascii_case(other_owner), full.as_str());
+        (edits <= MAX_EDITS).then_some(rank)
+    });
+    ranked.min().map(|(.., full)| full)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::nearest;
+
+    #[test]
+    fn a_slip_in_the_name_or_the_owner_finds_the_set() {
+        let known = ["@ann/payments", "@ben/payments", "@ben/shop"].map(str::to_owned);
+        for (typed, expected) in [
+            ("@ben/paymnets", Some("@ben/payments")),
+            ("@Ben/payments", Some("@ben/payments")),
+            ("@ann/payments ", Some("@ann/payments")),
+            ("@/shop", Some("@ben/shop")),
+            ("@ann/shop", Some("@ben/shop")),
+            ("@ann/billing", None),
+        ] {
+            assert_eq!(nearest(typed, &known), expected, "{typed}");
+        }
+    }
+}

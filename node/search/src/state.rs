@@ -1,0 +1,84 @@
+//! The components and limits that all requests of a server share.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Instant;
+
+use aeterna_node_service::access::Access;
+use aeterna_node_service::cluster::Cluster;
+use aeterna_node_service::config::Config;
+use aeterna_node_service::stop::Stop;
+use aeterna_node_service::telemetry::Metrics;
+use aeterna_repo::RepoManager;
+use tokio::sync::Semaphore;
+
+use crate::execute::MAX_WAITING;
+use crate::first_pages::FirstPages;
+use crate::saved::DefaultSets;
+
+pub struct ServerState {
+    pub manager: Arc<RepoManager>,
+    pub access: Arc<Access>,
+    pub pages: Arc<FirstPages>,
+    pub cluster: Option<Arc<Cluster>>,
+    pub config: Config,
+    pub metrics: Arc<Metrics>,
+    pub address: SocketAddr,
+    /// URL of this server for links in messages, without a trailing slash.
+    pub url: String,
+    /// One permit for each search that may run.
+    pub searches: Arc<Semaphore>,
+    /// One permit for each search, or part of one, that may wait for a slot.
+    pub waiting: Semaphore,
+    /// One permit for each search that this node may run for another node.
+    pub parts: Arc<Semaphore>,
+    /// One permit for each repository operation that may be forwarded from or to this node.
+    pub forwards: Arc<Semaphore>,
+    pub default_sets: DefaultSets,
+    pub stop: Stop,
+    pub started: Instant,
+}
+
+impl ServerState {
+    pub fn new(
+        access: Arc<Access>,
+        pages: FirstPages,
+        cluster: Option<Arc<Cluster>>,
+        config: Config,
+        metrics: Arc<Metrics>,
+        address: SocketAddr,
+        stop: Stop,
+    ) -> Self {
+        let permits = |most: u64| {
+            let most = usize::try_from(most).unwrap_or(usize::MAX);
+            Arc::new(Semaphore::new(most.min(Semaphore::MAX_PERMITS)))
+        };
+        let searches = permits(config.concurrent_searches);
+        let parts = permits(config.concurrent_parts);
+        let forwards = permits(config.concurrent_forwards);
+        let started = Instant::now();
+        let manager = Arc::clone(pages.manager());
+        let url = match &config.public_url.0 {
+            Some(url) => url.trim_end_matches('/').to_owned(),
+            None if config.tls_certificate.0.is_some() => format!("https://{address}"),
+            None => format!("http://{address}"),
+        };
+        Self {
+            url,
+            access,
+            pages: Arc::new(pages),
+            manager,
+            cluster,
+            config,
+            metrics,
+            address,
+            searches,
+            waiting: Semaphore::new(MAX_WAITING),
+            parts,
+            forwards,
+            default_sets: DefaultSets::new(tokio::runtime::Handle::current()),
+            stop,
+            started,
+        }
+    }
+}

@@ -1,0 +1,282 @@
+//! Decides who a caller is now: whether a sign-in still holds, and with which roles and groups.
+//! Requests with tokens, sessions and alerts all ask [`Control::current_caller`].
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use aeterna_access::audit::Digest;
+use aeterna_access::token::{Lineage, PresentedToken, TokenRecord};
+use aeterna_access::{Caller, SignIn};
+use aeterna_repo::catalog::{Catalog, CatalogError, Person};
+use time::{Duration, OffsetDateTime};
+use uuid::Uuid;
+
+use super::Control;
+use super::credential_cache::{CredentialCache, Freshness};
+
+/// An unchanged sign-in is recorded again after this time.
+const RECORD_EVERY: Duration = Duration::minutes(10);
+
+pub enum Credential<'a> {
+    /// An API token whose secret is not checked yet.
+    ApiToken(&'a PresentedToken),
+    /// A verified token of the identity provider.
+    ProviderToken { caller: &'a Caller, issued_at: OffsetDateTime },
+    /// A sign-in that a session or an alert has stored.
+    Stored {
+        caller: &'a Caller,
+        /// Fingerprint of the administrator token, if the caller signed in with that token.
+        administrator: Option<Digest>,
+        /// When it was stored; `None` for a session, which a sign-out deletes.
+        since: Option<OffsetDateTime>,
+    },
+}
+
+/// The reason why a sign-in does not hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Ended {
+    #[error("the API token is unknown, was revoked or has expired")]
+    Token,
+    #[error("the administrator token was replaced")]
+    AdministratorReplaced,
+    #[error("the person has not signed in within `access.sign_in_days`")]
+    Inactive,
+    #[error("an administrator has signed the person out")]
+    SignedOut,
+    #[error("the server no longer accepts this sign-in method")]
+    Method,
+}
+
+/// Recent answers of the catalog.
+pub struct Callers {
+    tokens: CredentialCache<Uuid, Arc<KnownToken>>,
+    /// By tenant and principal.
+    people: CredentialCache<(String, String), Arc<Person>>,
+    /// How long a person's tokens and alerts work after their last sign-in; `None` is unlimited.
+    /// Identity providers do not report removed accounts.
+    sign_in_lifetime: Option<Duration>,
+}
+
+struct KnownToken {
+    lineage: Lineage,
+    /// The owner's last sign-in, if the owner is a person of the identity provider.
+    last_sign_in: Option<(Caller, OffsetDateTime)>,
+    is_use_noted: AtomicBool,
+}
+
+impl Callers {
+    pub fn new(sign_in_days: u64) -> Self {
+        let days = u32::try_from(sign_in_days).ok().filter(|days| *days > 0);
+        Self {
+            tokens: CredentialCache::default(),
+            people: CredentialCache::default(),
+            sign_in_lifetime: days.map(|days| Duration::days(days.into())),
+        }
+    }
+
+    async fn token(
+        &self,
+        catalog: &Catalog,
+        id: Uuid,
+        freshness: Freshness,
+    ) -> Result<Option<Arc<KnownToken>>, CatalogError> {
+        let load = async { Ok(KnownToken::load(catalog, id).await?.map(Arc::new)) };
+        self.tokens.read(id, freshness, load).await
+    }
+
+    pub async fn person(
+        &self,
+        catalog: &Catalog,
+        Caller { tenant, principal, .. }: &Caller,
+        freshness: Freshness,
+    ) -> Result<Option<Arc<Person>>, CatalogError> {
+        let load = async { Ok(Some(Arc::new(catalog.person(tenant, principal).await?))) };
+        self.people.read((tenant.clone(), principal.clone()), freshness, load).await
+    }
+
+    /// Records a sign-in at the identity provider, unless one with newer claims is recorded.
+    pub async fn record(
+        &self,
+        catalog: &Catalog,
+        caller: &Caller,
+        issued_at: OffsetDateTime,
+    ) -> Result<(), CatalogError> {
+        catalog.record_sign_in_issued(caller, issued_at).await?;
+        self.person(catalog, caller, Freshness::Current).await.map(drop)
+    }
+
+    /// A provider's token has its own claims until it expires, and counts as a sign-in.
+    async fn accept_provider_token(
+        &self,
+        catalog: &Catalog,
+        caller: &Caller,
+        issued_at: OffsetDateTime,
+        freshness: Freshness,
+    ) -> Result<Caller, Ended> {
+        // The signature proves the sign-in, so people can search during an outage of the catalog.
+        let person = self.person(catalog, caller, freshness).await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot look up or record a sign-in");
+            None
+        });
+        let Some(person) = person else { return Ok(caller.clone()) };
+        if is_signed_out(&person, issued_at) {
+            return Err(Ended::SignedOut);
+        }
+        let is_recorded = person.last_sign_in.as_ref().is_some_and(|(last, at)| {
+            last == caller && OffsetDateTime::now_utc() - *at < RECORD_EVERY
+        });
+        let is_news = person
+            .issued_at
+            .is_none_or(|last| issued_at > last || issued_at == last && !is_recorded);
+        if is_news && let Err(error) = self.record(catalog, caller, issued_at).await {
+            tracing::warn!(%error, "cannot record a sign-in; the next request tries again");
+        }
+        Ok(caller.clone())
+    }
+}
+
+pub fn is_signed_out(person: &Person, signed_in_at: OffsetDateTime) -> bool {
+    person.signed_out_at.is_some_and(|at| signed_in_at <= at)
+}
+
+impl KnownToken {
+    async fn load(catalog: &Catalog, id: Uuid) -> Result<Option<Self>, CatalogError> {
+        let Some(lineage) = catalog.token_lineage(id).await? else { return Ok(None) };
+        let TokenRecord { tenant, principal, .. } = lineage.token();
+        let last_sign_in = match lineage.is_of_person() {
+            true => catalog.last_sign_in(tenant, principal).await?,
+            false => None,
+        };
+        Ok(Some(Self { lineage, last_sign_in, is_use_noted: AtomicBool::new(false) }))
+    }
+
+    /// Records the token's use in the background, at most once for each answer of the catalog.
+    fn note_use(&self, catalog: &Catalog, now: OffsetDateTime) {
+        let record = self.lineage.token();
+        if record.last_use_to_store(now).is_none()
+            || self.is_use_noted.swap(true, Ordering::Relaxed)
+        {
+            return;
+        }
+        let (catalog, record) = (catalog.clone(), record.clone());
+        tokio::spawn(async move {
+            if let Err(error) = catalog.note_token_use(&record, now).await {
+                tracing::debug!(%error, "cannot record the use of a token");
+            }
+        });
+    }
+}
+
+impl Control {
+    /// Returns a credential's caller with their current roles and groups, or the reason why the
+    /// sign-in does not hold.
+    pub(super) async fn current_caller(
+        &self,
+        catalog: &Catalog,
+        credential: Credential<'_>,
+        freshness: Freshness,
+    ) -> Result<Result<Caller, Ended>, CatalogError> {
+        let callers = &self.callers;
+        Ok(match credential {
+            Credential::ApiToken(presented) => {
+                let known = callers.token(catalog, presented.id(), freshness).await?;
+                known.ok_or(Ended::Token).and_then(|known| {
+                    let now = OffsetDateTime::now_utc();
+                    known.lineage.token().sign_in(presented, now).map_err(|error| {
+                        tracing::info!(%error, "an API token is not valid");
+                        Ended::Token
+                    })?;
+                    let caller = self.caller_of_token(&known)?;
+                    known.note_use(catalog, now);
+                    Ok(caller)
+                })
+            }
+            Credential::ProviderToken { caller, issued_at } => {
+                callers.accept_provider_token(catalog, caller, issued_at, freshness).await
+            }
+            Credential::Stored { caller, administrator, since } => match caller.sign_in {
+                SignIn::Token(id) => {
+                    let known = callers.token(catalog, id, freshness).await?;
+                    known.ok_or(Ended::Token).and_then(|known| self.caller_of_token(&known))
+                }
+                SignIn::AdministratorToken => {
+                    let is_same = administrator.is_some() && administrator == self.administrator();
+                    is_same.then(|| caller.clone()).ok_or(Ended::AdministratorReplaced)
+                }
+                SignIn::OpenId => {
+                    let person = callers.person(catalog, caller, freshness).await?;
+                    let person = person.ok_or(Ended::Method);
+                    person.and_then(|person| self.caller_of_person(&person, caller, since))
+                }
+                SignIn::Local | SignIn::Node => Err(Ended::Method),
+            },
+        })
+    }
+
+    /// Returns a token as it is in effect: with the expiry and revocation of its ancestors, and its
+    /// current roles and groups. The flag says that it is refused although it has not ended.
+    pub(super) async fn effective_token(
+        &self,
+        catalog: &Catalog,
+        stored: TokenRecord,
+    ) -> Result<(TokenRecord, bool), CatalogError> {
+        if stored.revoked_at.is_some() {
+            return Ok((stored, false));
+        }
+        let Some(known) = KnownToken::load(catalog, stored.id).await? else {
+            return Ok((stored, true));
+        };
+        let token = known.lineage.token().clone();
+        Ok(match self.caller_of_token(&known) {
+            Ok(caller) => {
+                let current = caller.memberships();
+                (TokenRecord { roles: current.roles, groups: current.groups, ..token }, false)
+            }
+            Err(ended) => (token, ended != Ended::Token),
+        })
+    }
+
+    fn caller_of_token(&self, known: &KnownToken) -> Result<Caller, Ended> {
+        if !known.lineage.token().is_valid(OffsetDateTime::now_utc()) {
+            return Err(Ended::Token);
+        }
+        if let Some((_, at)) = &known.last_sign_in {
+            self.check_sign_in(*at)?;
+        }
+        let person = known.last_sign_in.as_ref().map(|(person, _)| person);
+        known.lineage.caller(person).ok_or(Ended::Inactive)
+    }
+
+    fn caller_of_person(
+        &self,
+        person: &Person,
+        stored: &Caller,
+        since: Option<OffsetDateTime>,
+    ) -> Result<Caller, Ended> {
+        if since.is_some_and(|since| is_signed_out(person, since)) {
+            return Err(Ended::SignedOut);
+        }
+        let (caller, at) = match &person.last_sign_in {
+            Some((last, at)) => (last, *at),
+            None => (stored, since.unwrap_or_else(OffsetDateTime::now_utc)),
+        };
+        self.check_sign_in(at)?;
+        Ok(caller.clone())
+    }
+
+    /// Checks that a person's last sign-in at the identity provider still counts.
+    fn check_sign_in(&self, at: OffsetDateTime) -> Result<(), Ended> {
+        let age = OffsetDateTime::now_utc() - at;
+        if self.methods.provider.is_none() {
+            Err(Ended::Method)
+        } else if self.callers.sign_in_lifetime.is_some_and(|lifetime| age >= lifetime) {
+            Err(Ended::Inactive)
+        } else {
+            Ok(())
+        }
+    }
+
+    pub(super) fn administrator(&self) -> Option<Digest> {
+        self.methods.administrator.as_ref()?.token().map(|token| token.fingerprint())
+    }
+}

@@ -1,0 +1,246 @@
+//! Identifies callers by the bearer tokens of their requests.
+
+use std::sync::Arc;
+
+use aeterna_access::caller::{ADMINISTRATOR, DEFAULT_TENANT, DEVELOPER, LEAD, OPERATOR};
+use aeterna_access::oidc::{self, Provider};
+use aeterna_access::token::{PresentedToken, TOKEN_PREFIX, TokenRecord};
+use aeterna_access::{Caller, SignIn};
+use aeterna_node_api::json;
+use aeterna_repo::catalog::{Catalog, CatalogError, SignedOut};
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+use tokio::time::sleep;
+use tonic::Status;
+use uuid::Uuid;
+
+use super::administrator::AdministratorFile;
+use super::callers::{Credential, is_signed_out};
+use super::credential_cache::{CONFIRMED_FOR, Freshness};
+use super::sessions::SESSION_PREFIX;
+use super::{Access, Control};
+
+pub struct SignInMethods {
+    pub administrator: Option<AdministratorFile>,
+    pub provider: Option<Provider>,
+}
+
+/// Reasons why a request has no caller. Clients do not learn why a token is invalid; the log has
+/// the reason.
+#[derive(Debug, thiserror::Error)]
+pub enum SignInFailure {
+    #[error("sign in first: `aeterna login`, or set AETERNA_TOKEN to an API token")]
+    Missing,
+    #[error("the token is not valid, has expired or was revoked; sign in again")]
+    Invalid,
+    /// The identity provider or the catalog does not respond.
+    #[error("the sign-in cannot be verified now; try again in a moment")]
+    Unavailable,
+}
+
+/// A caller in a message between nodes.
+#[derive(Serialize, Deserialize)]
+struct SentCaller {
+    /// For a narrowed token, its owner. Earlier releases read only this, and with the token's own
+    /// groups they would miss a `forbid` that applies to the owner.
+    #[serde(flatten)]
+    caller: Caller,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    narrowed: Option<Caller>,
+}
+
+/// Encodes a caller for [`Access::decode_caller`] on another node.
+pub fn encode_caller(caller: &Caller) -> Vec<u8> {
+    let Some(required) = caller.required_memberships() else { return json(caller) };
+    let owner = caller.with_memberships(required.into_iter().next().unwrap_or_default());
+    json(&SentCaller { caller: owner, narrowed: Some(caller.clone()) })
+}
+
+impl Control {
+    async fn sign_in(&self, catalog: &Catalog, token: &str) -> Result<Caller, SignInFailure> {
+        let configured = self.methods.administrator.as_ref().and_then(AdministratorFile::token);
+        if configured.is_some_and(|administrator| administrator.matches(token)) {
+            return Ok(administrator());
+        }
+        if token.starts_with(TOKEN_PREFIX) {
+            let presented = PresentedToken::parse(token).map_err(|error| {
+                tracing::info!(%error, "an API token is refused");
+                SignInFailure::Invalid
+            })?;
+            return self.accept(catalog, Credential::ApiToken(&presented)).await;
+        }
+        let Some(provider) = &self.methods.provider else { return Err(SignInFailure::Invalid) };
+        let caller = provider.sign_in(token).await.map_err(|error| {
+            tracing::info!(%error, "a token of the identity provider is refused");
+            match error {
+                oidc::SignInError::Provider(_) => SignInFailure::Unavailable,
+                _ => SignInFailure::Invalid,
+            }
+        })?;
+        let issued_at = oidc::issued_at(token);
+        self.accept(catalog, Credential::ProviderToken { caller: &caller, issued_at }).await
+    }
+
+    async fn accept(
+        &self,
+        catalog: &Catalog,
+        credential: Credential<'_>,
+    ) -> Result<Caller, SignInFailure> {
+        match self.current_caller(catalog, credential, Freshness::Recent).await {
+            Ok(Ok(caller)) => Ok(caller),
+            Ok(Err(reason)) => {
+                tracing::info!(%reason, "a token is refused");
+                Err(SignInFailure::Invalid)
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot verify an API token");
+                Err(SignInFailure::Unavailable)
+            }
+        }
+    }
+}
+
+/// Returns the caller for the administrator token, which has every role.
+fn administrator() -> Caller {
+    Caller {
+        principal: "administrator".to_owned(),
+        tenant: DEFAULT_TENANT.to_owned(),
+        roles: [DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR].map(str::to_owned).into(),
+        groups: Default::default(),
+        sign_in: SignIn::AdministratorToken,
+        scopes: None,
+        request_id: String::new(),
+    }
+}
+
+impl Access {
+    /// Revokes an API token of a tenant, and those made with it. When this returns, no node accepts
+    /// them any more.
+    pub async fn revoke_token(&self, tenant: &str, id: Uuid) -> Result<(), CatalogError> {
+        self.manager.catalog().revoke_token(tenant, id).await?;
+        sleep(CONFIRMED_FOR).await;
+        Ok(())
+    }
+
+    /// Ends a principal's sessions, tokens and alerts, and the provider's tokens issued until now.
+    /// When this returns, no node accepts them any more.
+    pub async fn sign_out(
+        &self,
+        principal: (&str, &str),
+        by: &Caller,
+    ) -> Result<SignedOut, CatalogError> {
+        let (catalog, at) = (self.manager.catalog(), OffsetDateTime::now_utc());
+        let reason = format!("{} signed the alert's owner out", by.principal);
+        let mut ended = catalog.sign_out(principal, at, &reason).await?;
+        sleep(CONFIRMED_FOR).await;
+        // Until now, nodes have accepted cached credentials, which may have created further ones.
+        let late = catalog.sign_out(principal, at, &reason).await?;
+        if late != SignedOut::default() {
+            sleep(CONFIRMED_FOR).await;
+        }
+        ended.sessions += late.sessions;
+        ended.tokens += late.tokens;
+        ended.alerts += late.alerts;
+        Ok(ended)
+    }
+
+    /// Returns whether an administrator has signed a person out since the provider issued a token.
+    pub async fn is_signed_out(&self, person: &Caller, id_token: &str) -> bool {
+        let Some(control) = &self.control else { return false };
+        match control.callers.person(self.manager.catalog(), person, Freshness::Recent).await {
+            Ok(known) => {
+                known.is_some_and(|known| is_signed_out(&known, oidc::issued_at(id_token)))
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot look up a sign-out; the provider's answer decides");
+                false
+            }
+        }
+    }
+
+    /// Returns a token as it is in effect, and whether it is refused although it has not ended.
+    pub async fn effective_token(
+        &self,
+        stored: TokenRecord,
+    ) -> Result<(TokenRecord, bool), CatalogError> {
+        match &self.control {
+            Some(control) => control.effective_token(self.manager.catalog(), stored).await,
+            None => Ok((stored, false)),
+        }
+    }
+
+    pub fn provider(&self) -> Option<&Provider> {
+        self.control.as_ref()?.methods.provider.as_ref()
+    }
+
+    pub async fn sign_in(
+        &self,
+        token: Option<&str>,
+        request_id: String,
+    ) -> Result<Arc<Caller>, SignInFailure> {
+        let caller = match &self.control {
+            None => Caller::local(),
+            Some(control) => {
+                let token = token.ok_or(SignInFailure::Missing)?;
+                if let Some(key) = token.strip_prefix(SESSION_PREFIX) {
+                    return self.session(Some(key), request_id).await;
+                }
+                control.sign_in(self.manager.catalog(), token).await?
+            }
+        };
+        Ok(Arc::new(caller.in_request(request_id)))
+    }
+
+    /// Decodes the caller that another node has sent. Releases without access control send no
+    /// caller, which is accepted only if this node has no access control either.
+    pub fn decode_caller(&self, caller: &[u8], request_id: &str) -> Result<Arc<Caller>, Status> {
+        let caller = match caller {
+            [] if self.is_on() => {
+                return Err(Status::unauthenticated(
+                    "this node has access control, but the calling node sent no caller: upgrade the calling node",
+                ));
+            }
+            [] => Caller::local().in_request(request_id),
+            caller => serde_json::from_slice::<SentCaller>(caller)
+                .map(|sent| sent.narrowed.unwrap_or(sent.caller))
+                .map_err(|_| Status::invalid_argument("the caller cannot be read"))?,
+        };
+        Ok(Arc::new(caller))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_access::Memberships;
+    use aeterna_access::token::{self, Lineage, NewToken, Origin, Ownership};
+
+    use super::*;
+
+    #[test]
+    fn earlier_releases_read_a_narrowed_token_as_its_owner() {
+        let groups = ["contractors", "web"].map(str::to_owned).into();
+        let owner = Caller { groups, sign_in: SignIn::OpenId, ..Caller::local() };
+        let new = NewToken {
+            tenant: owner.tenant.clone(),
+            principal: owner.principal.clone(),
+            description: String::new(),
+            roles: owner.roles.clone(),
+            groups: ["web".to_owned()].into(),
+            scopes: None,
+            created_by: owner.principal.clone(),
+            expires_at: None,
+        };
+        let (_, record) = token::create(new, OffsetDateTime::now_utc()).unwrap();
+        let granted = Memberships::default();
+        let ownership = Ownership::Own { narrows_roles: false, narrows_groups: true, granted };
+        let lineage = Lineage::new(vec![(record, Origin { made_with: None, ownership })]).unwrap();
+        let caller = lineage.caller(Some(&owner)).unwrap();
+
+        let sent = encode_caller(&caller);
+        let earlier: Caller = serde_json::from_slice(&sent).unwrap();
+        assert_eq!(earlier, Caller { sign_in: caller.sign_in, ..owner.clone() });
+        assert_eq!(serde_json::from_slice::<SentCaller>(&sent).unwrap().narrowed, Some(caller));
+        let received: SentCaller = serde_json::from_slice(&json(&owner)).unwrap();
+        assert_eq!((received.caller, received.narrowed), (owner, None));
+    }
+}

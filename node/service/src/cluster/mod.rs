@@ -1,0 +1,429 @@
+//! This node's membership in a cluster: starts the components, connects them and shuts them down.
+//!
+//! A Raft group (`consensus`) agrees on the owner of each shard, gossip (`membership`) detects
+//! which nodes are alive, and the supervisor opens and closes shards on this node accordingly.
+
+mod backups;
+mod busy;
+mod certificates;
+mod changes;
+mod error;
+mod facts;
+mod hedging;
+mod host;
+mod join;
+pub mod metrics;
+mod operations;
+mod parts;
+pub mod recover;
+mod registry;
+mod restore_guard;
+mod saved_map;
+mod start;
+mod status;
+mod unreachable;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use aeterna_cluster::consensus::Consensus;
+use aeterna_cluster::gossip::seal::ClusterKeys;
+use aeterna_cluster::gossip::{Facts, Membership, Peer};
+use aeterna_cluster::name::{NodeName, ShardId};
+use aeterna_cluster::peers::{ControlService, Guard, NodeClient, PeerTls, Peers};
+use aeterna_cluster::router::{Router, Target, Unavailable};
+use aeterna_cluster::shard_map::ShardMap;
+use aeterna_cluster::supervisor::Supervisor;
+use aeterna_index::RepositoryId;
+use aeterna_node_api::cluster::Failure;
+use aeterna_node_api::time_of;
+use aeterna_proto as proto;
+use aeterna_repo::RepoManager;
+use aeterna_repo::cold_storage::{ClusterClaim, ColdStorage};
+use tokio::net::TcpListener;
+use tonic::Status;
+use uuid::Uuid;
+
+use self::busy::Busy;
+use self::certificates::NodeCertificates;
+pub use self::error::OperationError;
+use self::hedging::Hedging;
+use self::metrics::ClusterMetrics;
+pub use self::start::{StartError, cold_config};
+use self::unreachable::Unreachable;
+use crate::config::Config;
+use crate::starting::Starting;
+
+/// Folder of the cluster's files, inside the data folder.
+const FOLDER: &str = "cluster";
+/// Folder of the Raft group's files, inside [`FOLDER`].
+const RAFT_FOLDER: &str = "raft";
+const GOSSIP_EVERY: Duration = Duration::from_millis(500);
+/// How long a node that has just started waits for gossip before it reports that it is ready.
+/// Gossip with a single node is enough to learn of all others. When the nodes of a cluster start
+/// one after another, each one waits this long.
+const GOSSIP_WAIT: Duration = Duration::from_secs(2);
+/// How long a missing shard map counts as normal after the start. The nodes of a new cluster have
+/// no map at first.
+const MAP_GRACE: Duration = Duration::from_secs(5);
+/// How long the first shard map may take before the log explains possible causes.
+const MAP_WARNING_AFTER: Duration = Duration::from_secs(15);
+/// How long gossip remembers dead nodes.
+const GOSSIP_GRACE: Duration = Duration::from_secs(600);
+/// How long adding a repository waits for a shard that is served.
+const FIRST_SHARD_TIMEOUT: Duration = Duration::from_secs(15);
+const FIRST_SHARD_PAUSE: Duration = Duration::from_millis(100);
+/// Maximum number of ids that are tried for a new repository, in search of a shard that is served.
+const ID_TRIES: usize = 64;
+/// If the shard map was not checked for this long, the process was paused or is overloaded.
+const MAX_MAP_CHECK_AGE: Duration = Duration::from_secs(2);
+pub const REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
+/// gRPC metadata key under which a node that refuses a call sends the version of its shard map.
+const MAP_VERSION: &str = "aeterna-map-version";
+
+/// The cluster's identity and connections, as needed to open the node's repositories.
+pub struct Opening {
+    folder: PathBuf,
+    claimed: start::ClusterIdentity,
+    name: NodeName,
+    keys: Option<ClusterKeys>,
+    tls: Option<PeerTls>,
+    listener: TcpListener,
+    pub cold: Arc<ColdStorage>,
+}
+
+/// Returns a random id for a new repository whose shard this node serves, or `None` if this node
+/// serves no shard. Without a cluster, any id will do.
+pub fn local_repository_id(cluster: Option<&Cluster>) -> Option<RepositoryId> {
+    let mut ids = std::iter::repeat_with(|| RepositoryId(Uuid::now_v7())).take(ID_TRIES);
+    match cluster {
+        Some(cluster) => ids.find(|id| matches!(cluster.location_of(*id), Location::Here)),
+        None => ids.next(),
+    }
+}
+
+impl Opening {
+    /// Determines the cluster's identity and binds the address for calls of other nodes. If the
+    /// identity is not on the disk, this waits for cold storage, and reports the wait to
+    /// `starting`.
+    pub async fn start(config: &Config, starting: &Starting) -> Result<Self, StartError> {
+        let name = start::name(config)?;
+        recover::recover_if_requested(config).await.map_err(StartError::recover)?;
+        let keys = start::keys(config)?;
+        let tls = start::tls(config)?;
+        let listen = config.cluster_listen.0;
+        let leaves = |address: &&SocketAddr| !address.ip().is_loopback();
+        if let (None, Some(address)) =
+            (&keys, [listen, config.cluster_gossip.0].iter().find(leaves))
+        {
+            return Err(StartError::NoKey(*address));
+        }
+        let cold = ColdStorage::open_shared(&start::cold_config(config)?, config.cold_limits())?;
+        let cold = Arc::new(cold);
+        let folder = config.data.join(FOLDER);
+        let claimed = start::claim(&folder, &cold, (&name, config), starting).await?;
+        let listener = TcpListener::bind(listen)
+            .await
+            .map_err(|source| StartError::Listen { address: listen, source })?;
+        Ok(Self { folder, claimed, name, keys, tls, listener, cold })
+    }
+
+    pub fn id(&self) -> Uuid {
+        self.claimed.claim.cluster
+    }
+
+    pub fn shards(&self) -> u32 {
+        self.claimed.claim.shards
+    }
+}
+
+pub struct Cluster {
+    claim: ClusterClaim,
+    name: NodeName,
+    data: PathBuf,
+    folder: PathBuf,
+    /// Version of the shard map that was on the disk at the start; 0 for none.
+    saved_version: u64,
+    /// The reason why the disk had no usable shard map at the start.
+    saved_map_error: Option<String>,
+    grpc: SocketAddr,
+    constant_facts: Facts,
+    draining: AtomicBool,
+    manager: Arc<RepoManager>,
+    consensus: Arc<Consensus>,
+    membership: Arc<Membership>,
+    peers: Arc<Peers>,
+    guard: Arc<Guard>,
+    router: Arc<Router>,
+    supervisor: Supervisor,
+    had_complete_routing: AtomicBool,
+    joined: Instant,
+    disk_high_percent: u64,
+    disk_critical_percent: u64,
+    generation: u64,
+    cold: Arc<ColdStorage>,
+    /// Number of nodes that should hold each shard, the owner included.
+    copies: usize,
+    metrics: Arc<ClusterMetrics>,
+    hedging: Hedging,
+    busy: Busy,
+    unreachable: Unreachable,
+    peer_timeout: Duration,
+}
+
+/// The bound listener for calls from other nodes, not yet accepting connections.
+pub struct Calls {
+    listener: TcpListener,
+    certificates: Option<Arc<NodeCertificates>>,
+}
+
+/// The node that serves a repository.
+#[derive(Debug)]
+pub enum Location {
+    Here,
+    There {
+        node: NodeName,
+        address: String,
+        shard: proto::ShardAt,
+    },
+    /// No node serves the repository now. The text gives the reason.
+    Nowhere(String),
+}
+
+impl Cluster {
+    pub fn id(&self) -> Uuid {
+        self.claim.cluster
+    }
+
+    pub fn name(&self) -> &NodeName {
+        &self.name
+    }
+
+    pub fn grpc(&self) -> SocketAddr {
+        self.grpc
+    }
+
+    pub fn gossip(&self) -> SocketAddr {
+        self.membership.address()
+    }
+
+    pub fn map(&self) -> Arc<ShardMap> {
+        self.router.map()
+    }
+
+    pub fn router(&self) -> &Router {
+        &self.router
+    }
+
+    pub fn metrics(&self) -> &Arc<ClusterMetrics> {
+        &self.metrics
+    }
+
+    pub fn hedging(&self) -> &Hedging {
+        &self.hedging
+    }
+
+    pub fn busy(&self) -> &Busy {
+        &self.busy
+    }
+
+    pub fn manager(&self) -> &Arc<RepoManager> {
+        &self.manager
+    }
+
+    /// Returns how long a call to another node may go without any response.
+    pub fn peer_timeout(&self) -> Duration {
+        self.peer_timeout
+    }
+
+    pub fn control_service(&self) -> ControlService {
+        ControlService {
+            consensus: Arc::clone(&self.consensus),
+            router: Arc::clone(&self.router),
+            proposals: Arc::clone(self.supervisor.proposals()),
+        }
+    }
+
+    pub fn client(&self, node: &NodeName, address: &str) -> Result<NodeClient, Status> {
+        self.peers.node(node, address).map_err(|error| Status::unavailable(error.to_string()))
+    }
+
+    /// Fetches the newest shard map if it was not checked for a while. After a pause of the process
+    /// the map may be old, and other nodes may own this node's former shards.
+    pub async fn refresh_stale_map(&self) {
+        if self.router.time_since_map_check() > MAX_MAP_CHECK_AGE
+            && let Err(error) = self.router.refresh(self.map().version() + 1, REFRESH_TIMEOUT).await
+        {
+            tracing::debug!(%error, "no newer shard map after a pause");
+        }
+    }
+
+    /// Returns whether this node has had a complete routing table since its start. Before that, its
+    /// searches would miss shards of other nodes. Returns true after [`GOSSIP_WAIT`] in any case,
+    /// as nodes that have not gossiped by then are not running.
+    pub fn has_complete_routing(&self) -> bool {
+        if self.had_complete_routing.load(Ordering::Acquire) {
+            return true;
+        }
+        let plan = self.router.plan_search();
+        let is_down = |(_, why): &(ShardId, Unavailable)| matches!(why, Unavailable::Down(_));
+        // The map saved on this disk may be older than those of the other nodes.
+        let is_newest = plan.map_version >= self.router.newest_gossiped_version();
+        let is_complete = is_newest && !self.is_cut_off() && plan.unavailable.iter().all(is_down)
+            || self.joined.elapsed() >= GOSSIP_WAIT;
+        if is_complete {
+            self.had_complete_routing.store(true, Ordering::Release);
+        }
+        is_complete
+    }
+
+    /// Returns whether the shard map names other nodes, but this node has not heard from any of them by gossip.
+    fn is_cut_off(&self) -> bool {
+        let is_other = |name: &NodeName| *name != self.name;
+        let is_present = |peer: &Peer| is_other(&peer.name) && !peer.gone();
+        self.map().members().keys().any(is_other) && !self.peers().values().any(is_present)
+    }
+
+    /// Returns a warning about search results if no other node gossips.
+    pub fn isolation_warning(&self) -> Option<String> {
+        self.is_cut_off().then(|| {
+            format!(
+                "no other node has been heard of: searches use version {} of the shard map, which may be outdated, and report the shards of other nodes as missing",
+                self.map().version()
+            )
+        })
+    }
+
+    /// Returns why this node has never had a shard map, without which it cannot answer anything;
+    /// `None` if it has a map.
+    pub fn missing_map_reason(&self) -> Option<String> {
+        let ClusterClaim { cluster, founder_name, made_at, .. } = &self.claim;
+        // The founder of the Raft group has an empty map until it is a member of the group.
+        let has_none = self.map().version() == 0 && !self.consensus.status().is_member();
+        has_none.then(|| {
+            if self.joined.elapsed() < MAP_GRACE {
+                return "the node has no shard map yet, and has just started".to_owned();
+            }
+            format!(
+                "there is no shard map yet: cold storage belongs to cluster {cluster}, which {founder_name} \
+                 created at {}, and no node with that cluster's map has been seen. To join that cluster, \
+                 start its other nodes and list them in `cluster.join`. To create a new cluster, use a \
+                 separate bucket or `cold_storage.prefix`, a separate database, and empty disks. The saved \
+                 shard map cannot be used: {}",
+                time_of(*made_at),
+                self.saved_map_error.as_deref().unwrap_or("it is empty")
+            )
+        })
+    }
+
+    /// Logs repeatedly that the shard map is missing, until it has arrived.
+    async fn log_missing_map(&self) {
+        loop {
+            tokio::time::sleep(MAP_WARNING_AFTER).await;
+            match self.missing_map_reason() {
+                Some(why) => tracing::warn!("{why}"),
+                None => return std::future::pending().await,
+            }
+        }
+    }
+
+    /// Returns the nodes that gossip has discovered. The watch channel must not stay borrowed: a
+    /// second borrow would wait for the sender, which waits for the first borrow.
+    fn peers(&self) -> Arc<BTreeMap<NodeName, Peer>> {
+        let peers = self.membership.peers();
+        Arc::clone(&peers.borrow())
+    }
+
+    fn is_draining(&self) -> bool {
+        self.draining.load(Ordering::Acquire)
+    }
+
+    fn last_failure(&self) -> Option<Failure> {
+        let failure = self.supervisor.status().failures.into_iter().next()?;
+        Some(Failure { at: time_of(failure.at.into()), message: failure.what })
+    }
+
+    pub fn location_of(&self, id: RepositoryId) -> Location {
+        let number = self.manager.index().number_of(id);
+        let again = "try again in a moment";
+        let owner = match self.router.owner(ShardId(number)) {
+            Ok(owner) => owner,
+            Err(why) => {
+                return Location::Nowhere(format!(
+                    "shard {number} of the repository: {why}; {again}"
+                ));
+            }
+        };
+        let shard = proto::ShardAt { shard: number, epoch: owner.epoch.0 };
+        let Target { name: node, address, .. } = owner.target;
+        if node != self.name {
+            return Location::There { node, address, shard };
+        }
+        match self.manager.holds(number) {
+            Some(epoch) if epoch == owner.epoch.0 => Location::Here,
+            _ => Location::Nowhere(format!(
+                "shard {number} of the repository is being restored on {node}; {again}"
+            )),
+        }
+    }
+
+    /// Returns an id for a new repository whose shard is served. A new cluster serves no shard in
+    /// its first seconds, so this waits up to [`FIRST_SHARD_TIMEOUT`].
+    pub async fn location_for_new(&self, tenant: &str, name: &str) -> (RepositoryId, Location) {
+        let until = Instant::now() + FIRST_SHARD_TIMEOUT;
+        loop {
+            if let Some(served) = self.served_location(tenant, name) {
+                return served;
+            }
+            if Instant::now() >= until {
+                let id = self.manager.index().new_id(tenant, name);
+                return (id, self.location_of(id));
+            }
+            tokio::time::sleep(FIRST_SHARD_PAUSE).await;
+        }
+    }
+
+    /// Like [`Self::location_for_new`], but returns `None` instead of waiting.
+    pub fn served_location(&self, tenant: &str, name: &str) -> Option<(RepositoryId, Location)> {
+        let ids = self.manager.index().new_ids(tenant, name).take(ID_TRIES);
+        ids.map(|id| (id, self.location_of(id))).find(|(_, location)| match location {
+            Location::Here => true,
+            Location::There { node, shard, .. } => self.gossips_serving(node, shard.shard),
+            Location::Nowhere(_) => false,
+        })
+    }
+
+    fn gossips_serving(&self, node: &NodeName, shard: u32) -> bool {
+        let of = |peer: &Peer| peer.facts.shard_bytes.contains_key(&ShardId(shard));
+        self.peers().get(node).is_some_and(of)
+    }
+
+    /// Refuses an operation on a shard that this node does not own under the given epoch.
+    ///
+    /// # Errors
+    ///
+    /// [`tonic::Code::FailedPrecondition`], with the version of this node's shard map.
+    pub fn check_owned(&self, shard: proto::ShardAt) -> Result<(), Status> {
+        if self.manager.holds(shard.shard) == Some(shard.epoch) {
+            return Ok(());
+        }
+        let mut status = Status::failed_precondition(format!(
+            "{} does not serve shard {} under epoch {}",
+            self.name, shard.shard, shard.epoch
+        ));
+        if let Ok(version) = self.map().version().to_string().parse() {
+            status.metadata_mut().insert(MAP_VERSION, version);
+        }
+        Err(status)
+    }
+}
+
+/// Returns the version of the refusing node's shard map; 0 if the refusal does not name it.
+pub fn map_version_of(status: &Status) -> u64 {
+    let version = status.metadata().get(MAP_VERSION).and_then(|value| value.to_str().ok());
+    version.and_then(|version| version.parse().ok()).unwrap_or(0)
+}

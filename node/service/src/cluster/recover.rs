@@ -1,0 +1,517 @@
+//! Recovery of the Raft group after the majority of its voters was lost for good. It runs on a
+//! stopped node.
+//!
+//! The new group starts with the newest shard map available, from this disk's log or from a running
+//! node. If there is no map, no shard has an owner. Cold storage records which node recovers the
+//! group, so that two survivors cannot both recover it. Cold storage and the catalog provide the
+//! lowest safe epochs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_cluster::consensus::{DiskContents, RaftDisk, RaftId, RaftNode};
+use aeterna_cluster::gossip::{Facts, GossipConfig, Membership};
+use aeterna_cluster::name::{Epoch, NodeName, ShardId};
+use aeterna_cluster::peers::{Peers, PeersConfig, system_clock};
+use aeterna_cluster::shard_map::{Command, ShardMap};
+use aeterna_cluster::supervisor::{PeerApi, Proposed};
+use aeterna_files::write_durably;
+use aeterna_node_api::json;
+use aeterna_repo::catalog::Catalog;
+use aeterna_repo::cold_storage::{ClusterClaim, ColdLimits, ColdStorage, Recovery};
+use futures_util::future::join_all;
+use time::OffsetDateTime;
+
+use super::start::{self, SavedIdentity, StartError};
+use super::{Cluster, FOLDER, GOSSIP_EVERY, GOSSIP_GRACE, RAFT_FOLDER, restore_guard};
+use crate::config::Config;
+
+/// How long to gossip in search of running nodes.
+const GOSSIP_TIME: Duration = Duration::from_secs(4);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Number of connections and of retained events with which the catalog is opened. One of each is enough, because this
+/// module only reads.
+const CATALOG: (u32, u32) = (1, 1);
+
+#[derive(Debug, thiserror::Error)]
+pub enum RecoverError {
+    #[error(transparent)]
+    Start(#[from] StartError),
+    #[error("this server is not in a cluster; set `cluster.join` as for `aeterna serve`")]
+    Alone,
+    #[error("this cold storage has no cluster yet: start the nodes, and the first one creates it")]
+    NoCluster,
+    #[error(
+        "{leader} leads and the voters agree on changes: there is nothing to recover; start this node as usual"
+    )]
+    Works { leader: NodeName },
+    /// A majority of the voters is reachable, so the old group can elect a leader.
+    #[error(
+        "{reachable} of {voters} voters can be reached, including this node ({names}): that is a majority; start this node as usual"
+    )]
+    Majority { reachable: usize, voters: usize, names: String },
+    #[error(
+        "{by} has already recovered the group (recovery {number}): start this node as usual, and it joins"
+    )]
+    Done { by: String, number: u32 },
+    #[error("cannot read the epochs of shards from the catalog: {0}")]
+    Catalog(#[from] aeterna_repo::catalog::CatalogError),
+}
+
+impl From<aeterna_cluster::consensus::ConsensusError> for RecoverError {
+    fn from(error: aeterna_cluster::consensus::ConsensusError) -> Self {
+        Self::Start(error.into())
+    }
+}
+
+impl From<aeterna_repo::cold_storage::ColdError> for RecoverError {
+    fn from(error: aeterna_repo::cold_storage::ColdError) -> Self {
+        Self::Start(error.into())
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MapSource {
+    /// The log of the old group on this disk.
+    Disk,
+    Node(NodeName),
+    /// No map was found: shards have no owner until nodes take them.
+    Nothing,
+}
+
+/// A recovery that is prepared. Nothing has been changed yet, and the disk is locked.
+pub struct PreparedRecovery {
+    disk: RaftDisk,
+    remains: Option<DiskContents>,
+    folder: PathBuf,
+    node: RaftNode,
+    cold: ColdStorage,
+    claim: ClusterClaim,
+    mine: Recovery,
+    is_claimed: bool,
+    pub source: MapSource,
+    pub known: ShardMap,
+    /// The map of the new group, with higher epochs.
+    pub map: ShardMap,
+    /// Voters of the old group, as far as this disk knows.
+    pub voters: BTreeMap<RaftId, RaftNode>,
+    pub running: BTreeSet<NodeName>,
+}
+
+impl PreparedRecovery {
+    /// Checks whether recovery is necessary and possible, without changing anything.
+    pub async fn prepare(config: &Config) -> Result<Self, RecoverError> {
+        if config.cluster_join.0.is_empty() {
+            return Err(RecoverError::Alone);
+        }
+        let name = start::name(config)?;
+        let cold = ColdStorage::open_shared(&start::cold_config(config)?, ColdLimits::default())?;
+        let folder = config.data.join(FOLDER);
+        let claim = match start::known_cluster(&folder, &cold, config).await? {
+            Some(claim) => claim,
+            // Cold storage was lost, and there is no backup of it.
+            None => restore_guard::claim_of_database(config, &name, start::token(&folder)?)
+                .await?
+                .ok_or(RecoverError::NoCluster)?,
+        };
+        let disk = RaftDisk::open(&folder.join(RAFT_FOLDER)).await?;
+        match Self::inspect(config, name, &disk, &cold, &claim, &folder).await {
+            Ok(found) => Ok(found.with(disk, cold, claim, folder)),
+            Err(error) => {
+                disk.close().await;
+                Err(error)
+            }
+        }
+    }
+
+    async fn inspect(
+        config: &Config,
+        name: NodeName,
+        disk: &RaftDisk,
+        cold: &ColdStorage,
+        claim: &ClusterClaim,
+        folder: &std::path::Path,
+    ) -> Result<Findings, RecoverError> {
+        let token = start::token(folder)?;
+        let remains = disk.contents(claim.cluster, claim.shards).await?;
+        let incarnation = remains.as_ref().map_or(0, |remains| remains.incarnation);
+        let newest = cold.newest_recovery().await?;
+        let number = newest.as_ref().map_or(0, |newest| newest.number);
+        let later = newest.filter(|_| number > incarnation);
+        let has_past = remains.as_ref().is_some_and(|remains| remains.map.is_some());
+        // This disk began a recovery earlier, and a crash interrupted it.
+        let begun = match later {
+            Some(other) if other.founder != token && has_past => {
+                return Err(RecoverError::Done { by: other.founder_name, number });
+            }
+            later => later.filter(|later| later.founder == token),
+        };
+        let around = RunningNodes::inspect(config, &name, claim).await?;
+        around.check(remains.as_ref())?;
+        let epochs = epochs(config, cold).await?;
+        let (source, known) = around.newest_map(remains.as_ref(), claim);
+        let is_claimed = begun.is_some();
+        let mine = begun.unwrap_or_else(|| Recovery {
+            number: number.max(known.incarnation()) + 1,
+            cluster: claim.cluster,
+            founder: token,
+            founder_name: name.to_string(),
+            made_at: OffsetDateTime::now_utc(),
+        });
+        let map = known.clone().recreated(mine.number, &epochs);
+        // The configured address is sufficient: once the node runs, gossip spreads its actual address.
+        let address = config.cluster_listen.0.to_string();
+        let node = RaftNode { name, address };
+        let running = around.answered.into_keys().collect();
+        Ok(Findings { remains, node, mine, is_claimed, source, known, map, running })
+    }
+
+    /// Recovers the group. Safe to repeat after an error.
+    ///
+    /// # Errors
+    ///
+    /// [`RecoverError::Done`] if another node has recovered the group first; failures of cold storage and the disk.
+    pub async fn carry_out(self) -> Result<(), RecoverError> {
+        start::same_cluster(&self.claim, &self.cold.claim(&self.claim).await?)?;
+        if !self.is_claimed {
+            let holds = self.cold.claim_recovery(&self.mine).await?;
+            if holds.founder != self.mine.founder {
+                self.disk.close().await;
+                let (by, number) = (holds.founder_name, holds.number);
+                return Err(RecoverError::Done { by, number });
+            }
+        }
+        let number = self.mine.number;
+        self.disk.recreate(self.node, number, self.map, self.remains.as_ref()).await?;
+        Ok(SavedIdentity { claim: self.claim, recovery: Some(self.mine) }.write(&self.folder)?)
+    }
+
+    /// Releases the disk without any change.
+    pub async fn abandon(self) {
+        self.disk.close().await;
+    }
+}
+
+struct Findings {
+    remains: Option<DiskContents>,
+    node: RaftNode,
+    mine: Recovery,
+    is_claimed: bool,
+    source: MapSource,
+    known: ShardMap,
+    map: ShardMap,
+    running: BTreeSet<NodeName>,
+}
+
+impl Findings {
+    fn with(
+        self,
+        disk: RaftDisk,
+        cold: ColdStorage,
+        claim: ClusterClaim,
+        folder: PathBuf,
+    ) -> PreparedRecovery {
+        let Self { remains, node, mine, is_claimed, source, known, map, running } = self;
+        let voters = remains.as_ref().map(|remains| remains.voters.clone()).unwrap_or_default();
+        PreparedRecovery {
+            disk,
+            remains,
+            folder,
+            node,
+            cold,
+            claim,
+            mine,
+            is_claimed,
+            source,
+            known,
+            map,
+            voters,
+            running,
+        }
+    }
+}
+
+/// Returns the highest epoch of each shard in cold storage and the catalog.
+async fn epochs(
+    config: &Config,
+    cold: &ColdStorage,
+) -> Result<BTreeMap<ShardId, Epoch>, RecoverError> {
+    let (connections, events) = CATALOG;
+    let catalog = Catalog::open(&config.database(), connections, events).await?;
+    let in_catalog = catalog.epochs().await;
+    catalog.close().await;
+    let mut epochs: BTreeMap<ShardId, Epoch> = BTreeMap::new();
+    for (shard, epoch) in in_catalog?.into_iter().chain(cold.highest_epochs().await?) {
+        let highest = epochs.entry(ShardId(shard)).or_default();
+        *highest = (*highest).max(Epoch(epoch));
+    }
+    Ok(epochs)
+}
+
+struct NodeResponse {
+    raft_id: RaftId,
+    map: Option<ShardMap>,
+    /// Whether the node is a leader that a majority follows.
+    leads: bool,
+}
+
+struct RunningNodes {
+    answered: BTreeMap<NodeName, NodeResponse>,
+}
+
+impl RunningNodes {
+    /// Gossips for a few seconds, then calls every node that was found.
+    async fn inspect(
+        config: &Config,
+        name: &NodeName,
+        claim: &ClusterClaim,
+    ) -> Result<Self, RecoverError> {
+        let keys = start::keys(config)?;
+        let calls =
+            |error: aeterna_cluster::peers::PeersError| StartError::Calls(error.to_string());
+        let peers = Peers::new(&PeersConfig {
+            cluster: claim.cluster,
+            name: name.clone(),
+            keys: keys.clone(),
+            tls: start::tls(config)?,
+            connect_timeout: CONNECT_TIMEOUT,
+            clock: system_clock(),
+        });
+        let peers = peers.map_err(calls)?;
+        let heartbeat_timeout = Duration::from_secs(config.heartbeat_timeout_seconds);
+        let listen = config.cluster_gossip.0;
+        let address = config.pod_ip.0.filter(|_| !listen.ip().is_loopback());
+        let gossip = GossipConfig {
+            cluster: claim.cluster,
+            name: name.clone(),
+            generation: start::generation(&config.data.join(FOLDER))?,
+            listen,
+            advertise: SocketAddr::new(address.unwrap_or(listen.ip()), listen.port()),
+            join: config.cluster_join.0.clone(),
+            keys,
+            interval: GOSSIP_EVERY.min(heartbeat_timeout / 6),
+            heartbeat_timeout,
+            grace: GOSSIP_GRACE.max(heartbeat_timeout * 3),
+        };
+        // The gossiped state is "not ready", so that this node gets no shards and no searches.
+        let facts = Facts {
+            http: config.listen.0.to_string(),
+            grpc: config.cluster_listen.0.to_string(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            ..Facts::default()
+        };
+        let membership = Membership::start(gossip, facts).await.map_err(StartError::from)?;
+        tokio::time::sleep(GOSSIP_TIME).await;
+        let gossiped = membership.peers().borrow().clone();
+        drop(membership);
+        let others = gossiped.iter().filter(|(other, peer)| *other != name && !peer.gone());
+        let asked = others.map(async |(other, peer)| {
+            let node = RaftNode { name: other.clone(), address: peer.facts.grpc.clone() };
+            let answered = query_node(&peers, &node, RaftId(peer.facts.raft_id)).await;
+            answered.map(|answered| (other.clone(), answered))
+        });
+        Ok(Self { answered: join_all(asked).await.into_iter().flatten().collect() })
+    }
+
+    /// Fails if the old group works, or would work if this node were started.
+    fn check(&self, remains: Option<&DiskContents>) -> Result<(), RecoverError> {
+        if let Some((leader, _)) = self.answered.iter().find(|(_, node)| node.leads) {
+            return Err(RecoverError::Works { leader: leader.clone() });
+        }
+        let Some(remains) = remains else { return Ok(()) };
+        let is_present = |id: &RaftId| {
+            *id == remains.raft_id || self.answered.values().any(|node| node.raft_id == *id)
+        };
+        let reachable = remains.voters.iter().filter(|(id, _)| is_present(id));
+        let names: Vec<&str> = reachable.map(|(_, node)| node.name.as_str()).collect();
+        let (reachable, voters) = (names.len(), remains.voters.len());
+        if reachable * 2 > voters {
+            return Err(RecoverError::Majority { reachable, voters, names: names.join(", ") });
+        }
+        Ok(())
+    }
+
+    /// Returns the newest map of this disk and of the running nodes.
+    fn newest_map(
+        &self,
+        remains: Option<&DiskContents>,
+        claim: &ClusterClaim,
+    ) -> (MapSource, ShardMap) {
+        let on_disk =
+            remains.and_then(|remains| remains.map.as_ref()).map(|map| (MapSource::Disk, map));
+        let fits = |map: &&ShardMap| {
+            map.cluster() == claim.cluster && map.shards().len() == claim.shards as usize
+        };
+        let others = self.answered.iter().filter_map(|(name, node)| {
+            Some((MapSource::Node(name.clone()), node.map.as_ref().filter(fits)?))
+        });
+        let newest = on_disk.into_iter().chain(others).max_by_key(|(_, map)| map.version());
+        match newest.filter(|(_, map)| map.version() > 0) {
+            Some((source, map)) => (source, map.clone()),
+            None => (MapSource::Nothing, ShardMap::new(claim.cluster, claim.shards)),
+        }
+    }
+}
+
+/// Requests a node's map, and finds out whether the node leads by proposing a command that changes nothing. A leader
+/// answers that proposal only after a majority has agreed.
+async fn query_node(peers: &Arc<Peers>, node: &RaftNode, raft_id: RaftId) -> Option<NodeResponse> {
+    let map = match peers.pull_map(node, 0, ANSWER_TIMEOUT).await {
+        Ok(map) => map,
+        Err(error) => {
+            tracing::debug!(%error, "a node does not answer");
+            return None;
+        }
+    };
+    let nothing = Command::AbortMove { shard: ShardId(u32::MAX), seen: Epoch::default() };
+    let proposed = peers.propose(node, &nothing, ANSWER_TIMEOUT).await;
+    Some(NodeResponse { raft_id, map, leads: matches!(proposed, Ok(Proposed::Applied(_))) })
+}
+
+/// File with the request of an operator to recover the group at the next start.
+const REQUEST_FILE: &str = "recover.json";
+
+#[derive(Debug, thiserror::Error)]
+pub enum RecoverRefusal {
+    #[error("{0} leads the Raft group: there is nothing to recover")]
+    Leads(String),
+    #[error(
+        "this node knows no voter of the Raft group; ask one of the nodes that `aeterna cluster status` calls voters"
+    )]
+    NoVoters,
+    #[error("{name} is not a voter of the Raft group; the voters are {voters}")]
+    NoVoter {
+        /// The node name from the request, truncated.
+        name: String,
+        voters: String,
+    },
+    #[error("{0} still runs: only voters that will never come back can be named as lost")]
+    Runs(NodeName),
+    #[error(
+        "{0} does not answer either: start it, or name it with `--lost`, too, if it will never come back with its disk"
+    )]
+    Silent(String),
+    #[error(
+        "{stays} of {voters} voters run, which is a majority: they elect a leader by themselves"
+    )]
+    Majority { stays: usize, voters: usize },
+    #[error("cannot write {0}")]
+    File(String),
+}
+
+impl RecoverRefusal {
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::Leads(_) | Self::Majority { .. } => "nothing-to-recover",
+            Self::NoVoters | Self::NoVoter { .. } => "no-such-voter",
+            Self::Runs(_) => "voter-runs",
+            Self::Silent(_) => "voter-silent",
+            Self::File(_) => "not-written",
+        }
+    }
+}
+
+impl Cluster {
+    /// Checks that exactly these voters are lost, and that the remaining voters are not a majority.
+    /// Returns the remaining voters.
+    pub async fn check_lost(&self, lost: &[String]) -> Result<Vec<String>, RecoverRefusal> {
+        let status = self.consensus.status();
+        if let Some(leader) = self.leader_name() {
+            return Err(RecoverRefusal::Leads(leader));
+        }
+        let voters: BTreeMap<&NodeName, &RaftNode> =
+            status.voters.values().map(|node| (&node.name, node)).collect();
+        if voters.is_empty() {
+            return Err(RecoverRefusal::NoVoters);
+        }
+        if let Some(name) =
+            lost.iter().find(|name| !voters.keys().any(|voter| voter.as_str() == *name))
+        {
+            let voters: Vec<&str> = voters.keys().map(|name| name.as_str()).collect();
+            let name = name.escape_debug().take(80).collect();
+            return Err(RecoverRefusal::NoVoter { name, voters: voters.join(", ") });
+        }
+        let gossip = self.peers();
+        let asked = voters.into_iter().map(async |(name, node)| {
+            let peer = gossip.get(name);
+            let address = peer.map_or(&node.address, |peer| &peer.facts.grpc).clone();
+            let node = RaftNode { name: name.clone(), address };
+            let runs = *name == self.name
+                || peer.is_some_and(|peer| peer.alive())
+                || self.peers.pull_map(&node, u64::MAX, ANSWER_TIMEOUT).await.is_ok();
+            (name, runs)
+        });
+        let asked = join_all(asked).await;
+        let is_named = |name: &NodeName| lost.iter().any(|lost| lost == name.as_str());
+        if let Some((name, _)) = asked.iter().find(|(name, runs)| *runs && is_named(name)) {
+            return Err(RecoverRefusal::Runs((*name).clone()));
+        }
+        let silent = asked.iter().filter(|(name, runs)| !runs && !is_named(name));
+        let silent: Vec<&str> = silent.map(|(name, _)| name.as_str()).collect();
+        if !silent.is_empty() {
+            return Err(RecoverRefusal::Silent(silent.join(", ")));
+        }
+        let stays = asked.iter().filter(|(_, runs)| *runs);
+        let stays: Vec<String> = stays.map(|(name, _)| name.to_string()).collect();
+        if stays.len() * 2 > asked.len() {
+            return Err(RecoverRefusal::Majority { stays: stays.len(), voters: asked.len() });
+        }
+        Ok(stays)
+    }
+
+    pub fn recover_at_next_start(&self, lost: &[String]) -> Result<(), RecoverRefusal> {
+        let path = self.folder.join(REQUEST_FILE);
+        let written = write_durably(&path, &json(&lost));
+        written.map_err(|error| RecoverRefusal::File(format!("{}: {error}", path.display())))
+    }
+}
+
+/// Recovers the group if an operator has requested it. Skips the recovery if the group works again
+/// or a lost voter is back; the node then starts as usual. After other errors, the next start tries
+/// again.
+pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
+    let path = config.data.join(FOLDER).join(REQUEST_FILE);
+    let text = match std::fs::read(&path) {
+        Ok(text) => text,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        Err(source) => return Err(StartError::File { path, source }.into()),
+    };
+    // An unreadable request is an error: the names of the lost voters are needed to detect that a voter has returned.
+    let lost: Vec<String> = match serde_json::from_slice(&text) {
+        Ok(lost) => lost,
+        Err(error) => {
+            let source = io::Error::new(ErrorKind::InvalidData, error);
+            return Err(StartError::File { path, source }.into());
+        }
+    };
+    match PreparedRecovery::prepare(config).await {
+        Ok(found) => {
+            let is_lost = |name: &&NodeName| lost.iter().any(|lost| lost == name.as_str());
+            let back = found.running.iter().find(is_lost).cloned();
+            if let Some(name) = back {
+                tracing::error!(%name, "the Raft group is not recovered: a node that was named as lost is back");
+                found.abandon().await;
+            } else {
+                found.carry_out().await?;
+                tracing::warn!(
+                    ?lost,
+                    "the Raft group was recovered with this node as its only voter; others join it"
+                );
+            }
+        }
+        Err(
+            error @ (RecoverError::Works { .. }
+            | RecoverError::Majority { .. }
+            | RecoverError::Done { .. }
+            | RecoverError::Alone
+            | RecoverError::NoCluster),
+        ) => tracing::warn!(%error, "the Raft group is not recovered"),
+        Err(error) => return Err(error),
+    }
+    std::fs::remove_file(&path).map_err(|source| StartError::File { path, source }.into())
+}

@@ -1,0 +1,9 @@
+pub mod access;
+pub mod cache;
+pub mod certificates;
+pub mod cluster;
+pub mod config;
+pub mod sets;
+pub mod starting;
+pub mod stop;
+pub mod telemetry;

@@ -1,0 +1,488 @@
+//! The registry that `/metrics` exports for Prometheus, and the methods that update it.
+
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use aeterna_repo::manager::HistoryTotals;
+use aeterna_repo::{DiskSpace, RemoteCall};
+use prometheus_client::encoding::{EncodeLabelSet, text};
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::Histogram;
+use prometheus_client::registry::{Registry, Unit};
+
+use super::deliveries::DeliveryMetrics;
+use super::evaluation::EvaluationMetrics;
+
+/// In seconds. Searches take from less than a millisecond to their deadline.
+const SEARCH_BUCKETS: [f64; 14] =
+    [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
+/// In seconds. Indexing takes from milliseconds (a push) to hours (a first clone).
+const INDEXING_BUCKETS: [f64; 12] =
+    [0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0, 300.0, 1200.0, 3600.0];
+
+/// The common outcomes of a fetch, which are exported from the start. Other outcomes appear when
+/// they first occur.
+const GIT_OUTCOMES: [&str; 6] = [
+    "succeeded",
+    "authentication-required",
+    "fetch-failed",
+    "host-unreachable",
+    "remote-not-found",
+    "timed-out",
+];
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct UsageLabels {
+    tenant: String,
+    kind: &'static str,
+}
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct RequestLabels {
+    method: String,
+    route: String,
+    status: u16,
+}
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct RouteLabels {
+    route: String,
+}
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct StepLabels {
+    step: &'static str,
+}
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct StateLabels {
+    state: &'static str,
+}
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct RemoteLabels {
+    operation: &'static str,
+    outcome: &'static str,
+}
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct CacheLabels {
+    kind: &'static str,
+    outcome: &'static str,
+}
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct ReasonLabels {
+    reason: &'static str,
+}
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct OutcomeLabels {
+    outcome: &'static str,
+}
+
+/// Values measured at each scrape.
+#[derive(Clone, Debug, Default)]
+pub struct RepositoryGauges {
+    /// Repositories by state, with all states listed; empty if the catalog does not respond.
+    pub by_state: Vec<(&'static str, u64)>,
+    pub waiting: u64,
+    pub running: u64,
+    pub index_bytes: u64,
+    pub index_documents: u64,
+    pub index_segments: u64,
+    pub history: HistoryTotals,
+    /// Whether fetching and indexing wait for free disk space.
+    pub indexing_paused: bool,
+    /// Connections whose forge has not reported permissions for too long.
+    pub outdated_permissions: u64,
+    /// Space on the data folder's disk.
+    pub disk: DiskSpace,
+    /// Nodes that can answer searches, as this node sees them.
+    pub healthy: u64,
+}
+
+#[derive(Debug)]
+pub struct Metrics {
+    registry: Registry,
+    pub deliveries: DeliveryMetrics,
+    pub evaluation: EvaluationMetrics,
+    usage: Family<UsageLabels, Counter>,
+    requests: Family<RequestLabels, Counter>,
+    request_duration: Family<RouteLabels, Histogram>,
+    search_duration: Histogram,
+    step_duration: Family<StepLabels, Histogram>,
+    search_outcomes: Family<OutcomeLabels, Counter>,
+    search_gaps: Family<ReasonLabels, Counter>,
+    searches_running: Gauge,
+    cache_lookups: Family<CacheLabels, Counter>,
+    indexing_duration: Histogram,
+    git_duration: Family<RemoteLabels, Histogram>,
+    shards_active: Gauge,
+    repositories: Family<StateLabels, Gauge>,
+    waiting: Gauge,
+    running: Gauge,
+    indexing_paused: Gauge,
+    outdated_permissions: Gauge,
+    disk_used: Gauge<f64, AtomicU64>,
+    index_bytes: Gauge,
+    index_documents: Gauge,
+    index_segments: Gauge,
+    history_bytes: Gauge,
+    history_commits: Gauge,
+    history_pending: Gauge,
+    resident_bytes: Gauge,
+}
+
+fn search_histogram() -> Histogram {
+    Histogram::new(SEARCH_BUCKETS)
+}
+
+fn indexing_histogram() -> Histogram {
+    Histogram::new(INDEXING_BUCKETS)
+}
+
+impl Default for Metrics {
+    fn default() -> Self {
+        Self::new(|_| {})
+    }
+}
+
+impl Metrics {
+    pub fn new(register: impl FnOnce(&mut Registry)) -> Self {
+        let mut metrics = Self {
+            registry: Registry::default(),
+            deliveries: DeliveryMetrics::default(),
+            evaluation: EvaluationMetrics::default(),
+            usage: Family::default(),
+            requests: Family::default(),
+            request_duration: Family::new_with_constructor(search_histogram),
+            search_duration: search_histogram(),
+            step_duration: Family::new_with_constructor(search_histogram),
+            search_outcomes: Family::default(),
+            search_gaps: Family::default(),
+            searches_running: Gauge::default(),
+            cache_lookups: Family::default(),
+            indexing_duration: indexing_histogram(),
+            git_duration: Family::new_with_constructor(indexing_histogram),
+            shards_active: Gauge::default(),
+            repositories: Family::default(),
+            waiting: Gauge::default(),
+            running: Gauge::default(),
+            indexing_paused: Gauge::default(),
+            outdated_permissions: Gauge::default(),
+            disk_used: Gauge::default(),
+            index_bytes: Gauge::default(),
+            index_documents: Gauge::default(),
+            index_segments: Gauge::default(),
+            history_bytes: Gauge::default(),
+            history_commits: Gauge::default(),
+            history_pending: Gauge::default(),
+            resident_bytes: Gauge::default(),
+        };
+        // Prometheus needs a sample of 0 to compute a rate, so that dashboards show the first
+        // failure.
+        for outcome in GIT_OUTCOMES {
+            drop(metrics.git_duration.get_or_create(&RemoteLabels { operation: "fetch", outcome }));
+        }
+        metrics.register_events();
+        metrics.register_gauges();
+        metrics.deliveries.register(&mut metrics.registry);
+        metrics.evaluation.register(&mut metrics.registry);
+        register(&mut metrics.registry);
+        metrics
+    }
+
+    fn register_events(&mut self) {
+        let to = &mut self.registry;
+        to.register(
+            "code_search_usage_metrics",
+            "Searches and other operations per tenant",
+            self.usage.clone(),
+        );
+        to.register("code_search_http_requests", "Requests by route", self.requests.clone());
+        to.register_with_unit(
+            "code_search_http_request_duration",
+            "Time to answer a request",
+            Unit::Seconds,
+            self.request_duration.clone(),
+        );
+        to.register_with_unit(
+            "code_search_search_duration",
+            "Time of a search in the engine",
+            Unit::Seconds,
+            self.search_duration.clone(),
+        );
+        to.register_with_unit(
+            "code_search_search_step_duration",
+            "Time of a step of a search",
+            Unit::Seconds,
+            self.step_duration.clone(),
+        );
+        to.register("code_search_searches", "Searches by outcome", self.search_outcomes.clone());
+        to.register(
+            "code_search_searches_incomplete",
+            "Incomplete searches, by each reason in `skipped`",
+            self.search_gaps.clone(),
+        );
+        to.register(
+            "code_search_cache_lookups",
+            "Values looked up in the cache, by kind and outcome: hit, miss, or unavailable when Redis does not answer",
+            self.cache_lookups.clone(),
+        );
+        to.register_with_unit(
+            "code_search_repo_indexing_duration",
+            "Time from the start of a repository's job until its text can be searched",
+            Unit::Seconds,
+            self.indexing_duration.clone(),
+        );
+        to.register_with_unit(
+            "code_search_git_operation_duration",
+            "Duration of calls to git remotes, by outcome: succeeded, or the error code",
+            Unit::Seconds,
+            self.git_duration.clone(),
+        );
+    }
+
+    fn register_gauges(&mut self) {
+        let to = &mut self.registry;
+        to.register(
+            "code_search_indexer_shards_active",
+            "Healthy nodes, as this node sees them",
+            self.shards_active.clone(),
+        );
+        to.register("code_search_repositories", "Repositories by state", self.repositories.clone());
+        to.register("code_search_queue_length", "Jobs that wait", self.waiting.clone());
+        to.register("code_search_jobs_running", "Jobs that run", self.running.clone());
+        to.register(
+            "code_search_searches_running",
+            "Searches that run",
+            self.searches_running.clone(),
+        );
+        to.register(
+            "code_search_indexing_paused",
+            "1 while fetching and indexing wait for free disk space",
+            self.indexing_paused.clone(),
+        );
+        to.register(
+            "code_search_forge_permissions_outdated",
+            "Connections whose private repositories are hidden, because the forge does not report their permissions",
+            self.outdated_permissions.clone(),
+        );
+        to.register_with_unit(
+            "code_search_disk_used",
+            "Part of the data folder's disk that is in use",
+            Unit::Other("ratio".to_owned()),
+            self.disk_used.clone(),
+        );
+        to.register_with_unit(
+            "code_search_index",
+            "Bytes of the index on disk",
+            Unit::Bytes,
+            self.index_bytes.clone(),
+        );
+        to.register(
+            "code_search_index_documents",
+            "Documents in the index",
+            self.index_documents.clone(),
+        );
+        to.register(
+            "code_search_index_segments",
+            "Segments of the index",
+            self.index_segments.clone(),
+        );
+        to.register_with_unit(
+            "code_search_history",
+            "Bytes of the index of commits on disk",
+            Unit::Bytes,
+            self.history_bytes.clone(),
+        );
+        to.register("code_search_history_commits", "Indexed commits", self.history_commits.clone());
+        to.register(
+            "code_search_history_pending_repositories",
+            "Repositories with commits that are still to be indexed",
+            self.history_pending.clone(),
+        );
+        to.register_with_unit(
+            "process_resident_memory",
+            "Resident memory of the process",
+            Unit::Bytes,
+            self.resident_bytes.clone(),
+        );
+    }
+
+    pub fn usage(&self, tenant: &str, kind: &'static str) {
+        self.usage.get_or_create(&UsageLabels { tenant: tenant.to_owned(), kind }).inc();
+    }
+
+    pub fn request(&self, method: &str, route: &str, status: u16, elapsed: Duration) {
+        // Clients can send any method; unusual ones must not create new time series.
+        let method = match method {
+            "GET" | "POST" | "DELETE" | "HEAD" | "PUT" | "PATCH" | "OPTIONS" => method,
+            _ => "other",
+        };
+        let labels = RequestLabels { method: method.to_owned(), route: route.to_owned(), status };
+        self.requests.get_or_create(&labels).inc();
+        self.request_duration
+            .get_or_create(&RouteLabels { route: route.to_owned() })
+            .observe(elapsed.as_secs_f64());
+    }
+
+    pub fn search(&self, elapsed: Duration, steps: &[(&'static str, Duration)]) {
+        self.search_duration.observe(elapsed.as_secs_f64());
+        for (step, elapsed) in steps {
+            self.step_duration.get_or_create(&StepLabels { step }).observe(elapsed.as_secs_f64());
+        }
+    }
+
+    pub fn search_ended(&self, outcome: &'static str) {
+        self.search_outcomes.get_or_create(&OutcomeLabels { outcome }).inc();
+    }
+
+    pub fn search_lacks(&self, reason: &'static str) {
+        self.search_gaps.get_or_create(&ReasonLabels { reason }).inc();
+    }
+
+    /// Counts a cache lookup, which ends with `hit`, `miss` or `unavailable`.
+    pub fn cache_lookup(&self, kind: &'static str, outcome: &'static str) {
+        self.cache_lookups.get_or_create(&CacheLabels { kind, outcome }).inc();
+    }
+
+    /// Counts a running search until the returned value is dropped.
+    pub fn search_running(&self) -> Running {
+        self.searches_running.inc();
+        Running(self.searches_running.clone())
+    }
+
+    /// Records the time from the start of a repository's job until its text can be searched.
+    pub fn indexed(&self, elapsed: Duration) {
+        self.indexing_duration.observe(elapsed.as_secs_f64());
+    }
+
+    pub fn remote(&self, call: RemoteCall) {
+        let outcome = call.failed.unwrap_or("succeeded");
+        let labels = RemoteLabels { operation: call.operation, outcome };
+        self.git_duration.get_or_create(&labels).observe(call.elapsed.as_secs_f64());
+    }
+
+    pub fn encode(&self, now: &RepositoryGauges) -> String {
+        let set = |gauge: &Gauge, value: u64| gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
+        if now.by_state.is_empty() {
+            // The catalog is unavailable: export no counts rather than stale ones.
+            self.repositories.clear();
+        }
+        for (state, count) in &now.by_state {
+            set(&self.repositories.get_or_create(&StateLabels { state }), *count);
+        }
+        set(&self.shards_active, now.healthy);
+        set(&self.waiting, now.waiting);
+        set(&self.running, now.running);
+        set(&self.indexing_paused, u64::from(now.indexing_paused));
+        set(&self.outdated_permissions, now.outdated_permissions);
+        let used = now.disk.total.saturating_sub(now.disk.free);
+        self.disk_used.set(used as f64 / now.disk.total.max(1) as f64);
+        set(&self.index_bytes, now.index_bytes);
+        set(&self.index_documents, now.index_documents);
+        set(&self.index_segments, now.index_segments);
+        set(&self.history_bytes, now.history.bytes);
+        set(&self.history_commits, now.history.commits);
+        set(&self.history_pending, now.history.pending);
+        set(&self.resident_bytes, resident_bytes());
+        let mut text = String::new();
+        // Writing to a String cannot fail.
+        let _ = text::encode(&mut text, &self.registry);
+        text
+    }
+}
+
+/// Decrements the gauge of running searches on drop.
+#[derive(Debug)]
+pub struct Running(Gauge);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.0.dec();
+    }
+}
+
+/// Returns the resident memory from `/proc` in bytes, or 0 on systems without it.
+fn resident_bytes() -> u64 {
+    let Ok(status) = std::fs::read_to_string("/proc/self/status") else { return 0 };
+    status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmRSS:"))
+        .and_then(|rest| rest.trim().strip_suffix("kB"))
+        .and_then(|number| number.trim().parse::<u64>().ok())
+        .map_or(0, |kib| kib * 1024)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_metric_is_documented() {
+        const SUFFIXES: [&str; 6] = ["", "_total", "_seconds", "_bytes", "_bytes_total", "_ratio"];
+        let pages = concat!(
+            include_str!("../../../../docs/observability.md"),
+            include_str!("../../../../docs/cluster.md")
+        );
+        // Families without a value are not exported, so the names are read from the source.
+        let sources = [
+            include_str!("metrics.rs"),
+            include_str!("deliveries.rs"),
+            include_str!("evaluation.rs"),
+            include_str!("../certificates.rs"),
+            include_str!("../cluster/metrics.rs"),
+        ];
+        let code = sources.map(|source| source.split("#[cfg(test)]").next().unwrap_or_default());
+        let texts = code.iter().flat_map(|code| code.split('"'));
+        let names: Vec<&str> = texts.filter(|text| text.starts_with("code_search_")).collect();
+        assert!(names.len() > 40, "{names:?}");
+        for name in names {
+            let is_named = |suffix: &&str| pages.contains(&format!("`{name}{suffix}`"));
+            assert!(
+                SUFFIXES.iter().any(is_named),
+                "docs/observability.md and docs/cluster.md lack {name}"
+            );
+        }
+    }
+
+    #[test]
+    fn stable_metric_names_are_exported() {
+        let metrics = Metrics::default();
+        metrics.usage("default", "search");
+        metrics.request("BREW", "/api/v1/search", 200, Duration::from_millis(3));
+        metrics.search(Duration::from_millis(2), &[("parse", Duration::from_micros(10))]);
+        metrics.search_lacks("shardTimeout");
+        metrics.cache_lookup("first-page", "hit");
+        metrics.indexed(Duration::from_secs(3));
+        let elapsed = Duration::from_secs(2);
+        metrics.remote(RemoteCall { operation: "fetch", failed: Some("timed-out"), elapsed });
+        let gauges = RepositoryGauges {
+            by_state: vec![("ready", 2)],
+            healthy: 1,
+            ..RepositoryGauges::default()
+        };
+        let text = metrics.encode(&gauges);
+        for line in [
+            "code_search_usage_metrics_total{tenant=\"default\",kind=\"search\"} 1",
+            "code_search_indexer_shards_active 1",
+            "code_search_repo_indexing_duration_seconds_count 1",
+            "code_search_http_requests_total{method=\"other\",route=\"/api/v1/search\",status=\"200\"} 1",
+            "code_search_search_duration_seconds_bucket{le=\"0.0025\"} 1",
+            "code_search_search_step_duration_seconds_count{step=\"parse\"} 1",
+            "code_search_repositories{state=\"ready\"} 2",
+            "code_search_searches_incomplete_total{reason=\"shardTimeout\"} 1",
+            "code_search_cache_lookups_total{kind=\"first-page\",outcome=\"hit\"} 1",
+            "code_search_git_operation_duration_seconds_count{operation=\"fetch\",outcome=\"timed-out\"} 1",
+            "# EOF",
+        ] {
+            assert!(text.contains(line), "{line} is not in\n{text}");
+        }
+        #[cfg(target_os = "linux")]
+        assert!(resident_bytes() > 0);
+    }
+}

@@ -1,0 +1,111 @@
+//! Logs, metrics and traces.
+
+mod deliveries;
+mod evaluation;
+mod metrics;
+mod otel;
+pub mod request;
+mod statements;
+pub mod stderr;
+mod targets;
+pub mod traces;
+mod uncached_filter;
+
+use std::io::IsTerminal;
+
+use tracing::Subscriber;
+use tracing_subscriber::filter::{FilterExt, filter_fn};
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::registry::LookupSpan;
+use tracing_subscriber::util::SubscriberInitExt;
+use tracing_subscriber::{EnvFilter, Layer};
+
+pub use metrics::{Metrics, RepositoryGauges};
+
+use self::request::ACCESS_LOG;
+use self::statements::Statements;
+use self::stderr::LogWriter;
+use self::traces::Traces;
+use self::uncached_filter::UncachedFilter;
+use crate::config::{Config, LogFormat};
+
+/// Starts logging to standard error, and sends traces if that is configured, until the returned
+/// value is dropped.
+///
+/// The default filter omits the access log from human-readable output. Invalid OpenTelemetry
+/// variables only cause warnings.
+pub fn start(config: &Config) -> Option<Traces> {
+    let human = match config.log_format {
+        LogFormat::Human => true,
+        LogFormat::Json => false,
+        LogFormat::Auto => std::io::stderr().is_terminal(),
+    };
+    let usual = if human {
+        format!("warn,aeterna_node=info,{ACCESS_LOG}=warn")
+    } else {
+        "info,gix=warn,chitchat=warn,rmcp=warn,openraft=error,openraft::replication=off,openraft::core=off"
+            .to_owned()
+    };
+    let directives = config.log_filter.0.as_deref().map_or(usual, targets::with_current_paths);
+    // The filter was validated with the configuration.
+    let filter = EnvFilter::try_new(directives).unwrap_or_else(|_| EnvFilter::new("info"));
+    let (sending, warnings) = otel::exporter_config(config, |name| std::env::var(name).ok());
+    let traces = sending.map(Traces::start).transpose();
+    let (traces, failure) = match traces {
+        Ok(traces) => (traces, None),
+        Err(error) => (None, Some(error)),
+    };
+    match &traces {
+        None => tracing_subscriber::registry().with(filter).with(lines(human)).init(),
+        Some(traces) => {
+            let tracer = traces.tracer();
+            let spans = tracing_opentelemetry::layer()
+                .with_tracer(tracer.clone())
+                .with_location(false)
+                .with_threads(false)
+                .with_target(false)
+                .with_level(false)
+                .with_tracked_inactivity(false);
+            let logged = filter.and(filter_fn(traces::is_logged));
+            tracing_subscriber::registry()
+                .with(lines(human).with_filter(UncachedFilter(logged)))
+                .with(spans.with_filter(UncachedFilter(filter_fn(traces::is_sent))))
+                .with(
+                    Statements(tracer)
+                        .with_filter(UncachedFilter(filter_fn(statements::is_statement))),
+                )
+                .init();
+        }
+    }
+    log_panics();
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
+    if let Some(error) = failure {
+        tracing::warn!(%error, "no traces are sent: correct `traces.endpoint` and the variables `OTEL_…`");
+    }
+    traces
+}
+
+fn lines<S>(human: bool) -> Box<dyn Layer<S> + Send + Sync>
+where
+    S: Subscriber + for<'a> LookupSpan<'a>,
+{
+    let lines = tracing_subscriber::fmt::layer().with_writer(LogWriter);
+    if human {
+        let colour = std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none();
+        lines.with_ansi(colour).with_target(false).boxed()
+    } else {
+        lines.json().flatten_event(true).with_current_span(true).with_span_list(false).boxed()
+    }
+}
+
+/// Writes panics to the log, so that log collectors find them.
+fn log_panics() {
+    std::panic::set_hook(Box::new(|panic| {
+        let place = panic.location().map(ToString::to_string).unwrap_or_default();
+        let message = panic.payload_as_str().unwrap_or("no message");
+        let backtrace = std::backtrace::Backtrace::capture();
+        tracing::error!(place, message, %backtrace, "panic");
+    }));
+}

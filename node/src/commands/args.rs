@@ -1,0 +1,267 @@
+//! Commands and flags. Help, completions and man pages are generated from these definitions and the `*_args` modules.
+
+use std::path::PathBuf;
+
+use aeterna_node_service::config::FlagValue;
+use clap::builder::PossibleValuesParser;
+use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+
+use super::cluster_args::{BackupArgs, ClusterArgs, StorageArgs};
+use crate::manual::PAGES;
+
+const EXAMPLES: &str = "Examples:
+  aeterna serve --index .                      index this repository and serve
+  aeterna search 'fn main lang:rust'           search
+  aeterna repo add https://example.com/a/b     index another repository
+  aeterna repo list                            list repositories and their state
+
+`aeterna docs` prints the documentation; each server has it at /help.";
+
+const SERVER_HERE: &str =
+    "Run it on the machine or in the container of the server, with the server's configuration.";
+
+/// Prefix of the long form of some commands: `aeterna code-search repo` is `aeterna repo`.
+const PREFIX: &str = "code-search";
+const PREFIXED_COMMANDS: [&str; 8] =
+    ["search", "repo", "request", "usage", "shard", "node", "cluster", "storage"];
+
+/// Implements the clap traits by hand, so that a command parses to the same [`Command`] with and without [`PREFIX`].
+#[derive(Debug)]
+pub struct Cli {
+    pub command: Command,
+}
+
+impl Parser for Cli {}
+
+impl CommandFactory for Cli {
+    fn command() -> clap::Command {
+        let group =
+            |name| clap::Command::new(name).subcommand_required(true).arg_required_else_help(true);
+        let is_prefixed = |command: &clap::Command| PREFIXED_COMMANDS.contains(&command.get_name());
+        let program = Command::augment_subcommands(group("aeterna"));
+        let long_forms = program.get_subcommands().filter(|command| is_prefixed(command));
+        let long_forms =
+            long_forms.enumerate().map(|(index, command)| command.clone().display_order(index));
+        let prefix =
+            group(PREFIX).about("Search code and manage what is indexed").subcommands(long_forms);
+        program
+            .mut_subcommands(|command| {
+                match command.get_about().filter(|_| is_prefixed(&command)) {
+                    Some(about) => {
+                        let about =
+                            format!("{about} (short for `{PREFIX} {}`)", command.get_name());
+                        command.about(about)
+                    }
+                    None => command,
+                }
+            })
+            .subcommand(prefix)
+            .about("Exact code search over git repositories")
+            .version(env!("CARGO_PKG_VERSION"))
+            .propagate_version(true)
+            .after_help(EXAMPLES)
+    }
+
+    fn command_for_update() -> clap::Command {
+        Self::command()
+    }
+}
+
+impl FromArgMatches for Cli {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let matches = matches.subcommand_matches(PREFIX).unwrap_or(matches);
+        Ok(Self { command: Command::from_arg_matches(matches)? })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Run the server.
+    Serve(ServeArgs),
+    /// Check whether the server of a data folder is ready. Exit status: 0 ready, 1 not ready.
+    #[command(after_help = SERVER_HERE)]
+    Healthcheck(ConfigArgs),
+    /// Stop the server of a data folder, and wait until it has handed over its work.
+    #[command(after_help = SERVER_HERE)]
+    Stop(ConfigArgs),
+    #[command(flatten)]
+    Client(aeterna_node_cli::Command),
+    /// Run a cluster on this machine, or show a cluster's status.
+    Cluster(ClusterArgs),
+    /// Verify cold storage.
+    Storage(StorageArgs),
+    /// Show when backups were made.
+    Backup(BackupArgs),
+    /// Show or describe the configuration.
+    Config(ConfigCommandArgs),
+    /// Print a page of the documentation, as Markdown, or list all pages.
+    #[command(after_help = "Examples:\n  aeterna docs\n  aeterna docs access | less")]
+    Docs {
+        /// Name of the page.
+        #[arg(hide_possible_values = true, value_parser = PossibleValuesParser::new(PAGES.iter().map(|page| page.name)))]
+        page: Option<String>,
+    },
+    /// Print a completion script for a shell.
+    #[command(
+        after_help = "The script also completes names of repositories and nodes, which it gets from the server.
+
+Examples:
+  aeterna completions bash > ~/.local/share/bash-completion/completions/aeterna
+  aeterna completions fish > ~/.config/fish/completions/aeterna.fish
+  aeterna completions zsh > ~/.zfunc/_aeterna         a folder in fpath"
+    )]
+    Completions {
+        /// The shell.
+        shell: clap_complete::Shell,
+    },
+    /// Print the man page, or write those of all commands into a folder.
+    #[command(after_help = "Example:\n  aeterna man | man -l -")]
+    Man {
+        /// Folder to write the pages of all commands into.
+        #[arg(long, value_name = "DIR")]
+        dir: Option<PathBuf>,
+    },
+}
+
+/// Flags that override settings.
+#[derive(Debug, Args)]
+pub struct ConfigArgs {
+    /// Configuration file; default: `aeterna.toml` in the configuration folder, where it exists.
+    #[arg(long, value_name = "FILE", env = aeterna_node_service::config::CONFIG_VARIABLE)]
+    pub config: Option<PathBuf>,
+    /// Address to listen on; port 0 picks a free port.
+    #[arg(long, value_name = "ADDR")]
+    pub listen: Option<String>,
+    /// Data folder.
+    #[arg(long, value_name = "DIR")]
+    pub data: Option<String>,
+    /// Log format: auto, human or json.
+    #[arg(long, value_name = "FORMAT")]
+    pub log_format: Option<String>,
+    /// Set any setting; `aeterna config show` lists them.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = key_and_value)]
+    pub set: Vec<(String, String)>,
+}
+
+impl ConfigArgs {
+    pub fn values(&self) -> Vec<FlagValue> {
+        let own = [
+            ("--listen", "listen", &self.listen),
+            ("--data", "data", &self.data),
+            ("--log-format", "log.format", &self.log_format),
+        ];
+        let set = self.set.iter().map(|(key, value)| FlagValue {
+            flag: format!("--set {key}"),
+            key: key.clone(),
+            value: value.clone(),
+        });
+        own.into_iter()
+            .filter_map(|(flag, key, value)| {
+                let value = value.clone()?;
+                Some(FlagValue { flag: flag.to_owned(), key: key.to_owned(), value })
+            })
+            .chain(set)
+            .collect()
+    }
+}
+
+pub(super) fn key_and_value(text: &str) -> Result<(String, String), String> {
+    text.split_once('=')
+        .map(|(key, value)| (key.trim().to_owned(), value.to_owned()))
+        .ok_or_else(|| "expected KEY=VALUE, such as search.page_size=100".to_owned())
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  aeterna serve --index .
+  aeterna serve --listen 127.0.0.1:0 --data /tmp/aeterna --index https://example.com/owner/name")]
+pub struct ServeArgs {
+    #[command(flatten)]
+    pub config: ConfigArgs,
+    /// Repository to index, or to sync if it is already indexed; repeatable.
+    #[arg(long, value_name = "URL-or-path")]
+    pub index: Vec<String>,
+    /// Stop when standard input closes, for example because the parent process has exited.
+    #[arg(long)]
+    pub stop_with_stdin: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct ConfigCommandArgs {
+    #[command(subcommand)]
+    pub command: ConfigCommand,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum ConfigCommand {
+    /// Print the effective value and source of every setting; secrets are masked.
+    #[command(
+        after_help = "The output is a valid configuration file.\n\nExample:\n  aeterna config show --set search.page_size=100"
+    )]
+    Show {
+        #[command(flatten)]
+        config: Box<ConfigArgs>,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Print a description of every setting, as Markdown.
+    Reference,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_definition_is_consistent() {
+        Cli::command().debug_assert();
+        let program = Cli::command();
+        let long_forms = program.find_subcommand(PREFIX).unwrap().get_subcommands();
+        assert_eq!(long_forms.map(clap::Command::get_name).collect::<Vec<_>>(), PREFIXED_COMMANDS);
+        assert!(Cli::try_parse_from(["aeterna", PREFIX, "serve"]).is_err());
+    }
+
+    #[test]
+    fn long_and_short_forms_parse_alike() {
+        for start in [vec!["aeterna", "code-search"], vec!["aeterna"]] {
+            for rest in [
+                vec!["search", "-l", "fn", "main"],
+                vec!["repo", "add", ".", "--wait", "--json"],
+                vec!["repo", "--server", "http://h", "list", "--state", "ready"],
+                vec!["repo", "rm", "a/b", "--server", "http://h"],
+                vec!["repo", "archive", "--id", "0190a7f0-0000-7000-8000-000000000000"],
+                vec!["repo", "restore", "a/b", "--wait"],
+                vec!["usage", "--days", "7"],
+                vec!["request", "create", "https://h/a/b", "--reason", "needed", "--json"],
+                vec!["request", "approve", "--wait", "id", "--comment", "fine"],
+            ] {
+                let all: Vec<_> = start.iter().chain(&rest).collect();
+                assert!(Cli::try_parse_from(&all).is_ok(), "{all:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn flags_become_settings() {
+        let cli = Cli::try_parse_from([
+            "aeterna",
+            "serve",
+            "--listen",
+            "127.0.0.1:0",
+            "--set",
+            "search.page_size = 7",
+        ])
+        .unwrap();
+        let Command::Serve(serve) = cli.command else { panic!("not serve") };
+        let values: Vec<_> =
+            serve.config.values().into_iter().map(|v| (v.flag, v.key, v.value)).collect();
+        assert_eq!(values[0], ("--listen".into(), "listen".into(), "127.0.0.1:0".into()));
+        assert_eq!(values[1].1, "search.page_size");
+    }
+}

@@ -1,0 +1,131 @@
+//! Arguments of `cluster`, `backup` and `storage`.
+
+use std::path::PathBuf;
+
+use aeterna_node_cli::cluster_args::ClusterStatusArgs;
+use aeterna_node_cli::server_args::ServerArgs;
+use clap::{Args, Subcommand};
+
+use super::args::ConfigArgs;
+
+#[derive(Debug, Args)]
+pub struct ClusterArgs {
+    #[command(subcommand)]
+    pub command: ClusterCommand,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum ClusterCommand {
+    /// Run a cluster of several nodes on this machine.
+    Dev(ClusterDevArgs),
+    /// Show cluster status. Exit status: 0 healthy, 1 degraded, 2 unavailable.
+    Status(ClusterStatusArgs),
+    /// Recover the Raft group after the permanent loss of most voters.
+    Recover(ClusterRecoverArgs),
+}
+
+#[derive(Debug, Args)]
+#[command(
+    after_help = "With --lost, a running node recovers the group: it checks that the named voters do not answer, restarts, and is the only voter
+until others join it. Without --lost, run it on a stopped node, with that node's configuration; prefer a node that was a
+voter. `aeterna docs cluster` describes the procedure and what can be lost.
+
+Examples:
+  aeterna cluster recover --lost node-4 --lost node-5    recover with the running server
+  aeterna cluster recover --config node.toml --dry-run   show the plan
+  aeterna cluster recover --config node.toml             recover; then start this node and the others"
+)]
+pub struct ClusterRecoverArgs {
+    /// Voter that is permanently lost; name every voter that is not running.
+    #[arg(long, value_name = "NODE")]
+    pub lost: Vec<String>,
+    #[command(flatten)]
+    pub server: ServerArgs,
+    #[command(flatten)]
+    pub config: ConfigArgs,
+    /// Show the plan without changing anything.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Skip the confirmation.
+    #[arg(long)]
+    pub yes: bool,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = "Prints one JSON line per node, then the cluster status until Ctrl-C.
+
+Examples:
+  aeterna cluster dev --nodes 5 --dir /tmp/cluster
+  kill -9 PID                                       kill a node: the others take over its shards")]
+pub struct ClusterDevArgs {
+    /// Number of nodes.
+    #[arg(long, value_name = "NODES", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=64))]
+    pub nodes: u32,
+    /// Data folder of the cluster; start it again with the same folder to continue.
+    #[arg(long, value_name = "DIR")]
+    pub dir: PathBuf,
+    /// Number of shards of a new cluster.
+    #[arg(long, value_name = "SHARDS", default_value_t = 32, value_parser = clap::value_parser!(u32).range(1..=i64::from(aeterna_cluster::shard_map::MAX_SHARDS)))]
+    pub shards: u32,
+    /// Set any setting on every node; `aeterna config show` lists them.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = super::args::key_and_value)]
+    pub set: Vec<(String, String)>,
+}
+
+#[derive(Debug, Args)]
+pub struct BackupArgs {
+    #[command(subcommand)]
+    pub command: BackupCommand,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum BackupCommand {
+    /// Show when the last backups were made, and last restored by a drill. Exit status: 0 for backups within 36 hours
+    /// and no drill or one within 8 days, 1 otherwise, 2 could not be determined.
+    Status(BackupStatusArgs),
+}
+
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Reads cold storage directly, with a node's configuration. `aeterna docs recovery` describes backups."
+)]
+pub struct BackupStatusArgs {
+    /// Print JSON.
+    #[arg(long)]
+    pub json: bool,
+    #[command(flatten)]
+    pub config: ConfigArgs,
+}
+
+#[derive(Debug, Args)]
+pub struct StorageArgs {
+    #[command(subcommand)]
+    pub command: StorageCommand,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum StorageCommand {
+    /// Check that cold storage is complete. Exit status: 0 complete, 1 files are missing or damaged,
+    /// 2 could not be determined.
+    Verify(StorageVerifyArgs),
+}
+
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Reads cold storage directly, with a node's configuration, whether nodes are running or not. \
+Changes nothing.
+
+Examples:
+  aeterna code-search storage verify --config /etc/aeterna.toml
+  aeterna code-search storage verify --full --set cold_storage.path=/tmp/cluster/cold"
+)]
+pub struct StorageVerifyArgs {
+    /// Verify checksums, not only sizes.
+    #[arg(long)]
+    pub full: bool,
+    /// Print JSON.
+    #[arg(long)]
+    pub json: bool,
+    #[command(flatten)]
+    pub config: ConfigArgs,
+}

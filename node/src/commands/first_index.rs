@@ -1,0 +1,142 @@
+//! `serve --index`: adds or syncs repositories at the start, shows their progress, and prints an example search.
+
+use std::io::{self, Write};
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_access::Caller;
+use aeterna_index::search::{Limits, SearchRequest};
+use aeterna_node_api::repos::Repository;
+use aeterna_node_api::time_of;
+use aeterna_node_cli::progress::{Outcome, ProgressDisplay, outcome};
+use aeterna_node_cli::repos::{absolute, ready_line};
+use aeterna_node_cli::terminal::printable;
+use aeterna_node_cli::{client_config, program, shell_quoted};
+use aeterna_repo::git::GitError;
+use aeterna_repo::{ManagerError, NewUrl, RepoManager, mask_password};
+use tokio::sync::watch::Receiver;
+
+/// For each language, a query that matches in most of its repositories.
+const EXAMPLES: &[(&str, &str)] = &[
+    ("Rust", "fn main lang:rust"),
+    ("Go", "func main lang:go"),
+    ("Python", "def main lang:python"),
+    ("C", "int main lang:c"),
+    ("C++", "int main lang:cpp"),
+    ("Java", "static void main lang:java"),
+    ("C#", "static void Main lang:csharp"),
+    ("JavaScript", "function lang:javascript"),
+    ("TypeScript", "export function lang:typescript"),
+    ("Ruby", "def initialize lang:ruby"),
+    ("PHP", "function lang:php"),
+    ("Kotlin", "fun main lang:kotlin"),
+    ("Swift", "func lang:swift"),
+    ("Scala", "def main lang:scala"),
+];
+
+pub async fn run(manager: Arc<RepoManager>, urls: Vec<String>, server: String) {
+    let jobs = urls.into_iter().map(|url| tokio::spawn(index_one(Arc::clone(&manager), url)));
+    let mut ready = Vec::new();
+    for job in jobs.collect::<Vec<_>>() {
+        ready.extend(job.await.ok().flatten());
+    }
+    let example = match ready.first() {
+        Some(name) => example(&manager, name).await,
+        None => "fn main lang:rust".to_owned(),
+    };
+    // The parent process may have closed the output.
+    let _ = writeln!(io::stdout(), "{}", command(&example, &server));
+}
+
+/// Indexes one repository, and returns its name once it is searchable.
+async fn index_one(manager: Arc<RepoManager>, url: String) -> Option<String> {
+    let started = start(&manager, &url).await;
+    let mut follower = ProgressDisplay::new();
+    let (mut changes, before) = match started {
+        Ok(started) => started,
+        Err(error) => {
+            let (url, reason) = match error {
+                ManagerError::Git(GitError::NotARepository { location, detail }) => {
+                    (location, detail)
+                }
+                error => (mask_password(&url), error.to_string()),
+            };
+            let (url, reason) = (printable(url.as_bytes()), printable(reason.as_bytes()));
+            follower.finish(&format!("cannot index {url}: {reason}"));
+            return None;
+        }
+    };
+    loop {
+        let now: Repository = changes.borrow_and_update().clone().into();
+        match outcome(&now, before.as_deref()) {
+            Outcome::Working => follower.update(&now),
+            Outcome::Ready => {
+                follower.finish(&ready_line(&now));
+                return Some(now.name);
+            }
+            Outcome::Failed(reason) => {
+                let name = printable(now.name.as_bytes());
+                follower.finish(&format!("{name}: failed: {}", printable(reason.as_bytes())));
+                return None;
+            }
+        }
+        if changes.changed().await.is_err() {
+            follower.finish("interrupted by the shutdown; indexing continues at the next start");
+            return None;
+        }
+    }
+}
+
+/// Adds or syncs a repository. Also returns its previous `updatedAt`, if it existed.
+async fn start(
+    manager: &RepoManager,
+    url: &str,
+) -> Result<(Receiver<aeterna_repo::Repository>, Option<String>), ManagerError> {
+    let caller = Caller::local();
+    let repositories = manager.for_caller(&caller);
+    let new = NewUrl { url: absolute(url), name: None, branches: Vec::new() };
+    let added = repositories.add(new).await?;
+    let id = added.repository.id;
+    let before = (!added.created).then(|| time_of(added.repository.updated_at));
+    if !added.created {
+        repositories.sync(id).await?;
+    }
+    Ok((repositories.watch(id).await?, before))
+}
+
+/// Returns a query that has results in this repository.
+async fn example(manager: &Arc<RepoManager>, name: &str) -> String {
+    let everything = format!("repo:{name}");
+    let visible = manager.for_caller(&Caller::local()).visible();
+    let index = Arc::clone(manager.index());
+    let request = move |query: String, facets: bool| SearchRequest {
+        page_size: 1,
+        chunks: false,
+        facets,
+        limits: Limits { deadline: Duration::from_secs(2), ..Limits::default() },
+        ..SearchRequest::new(query, visible.clone())
+    };
+    let all = everything.clone();
+    let found = tokio::task::spawn_blocking(move || {
+        let languages = index.search(&request(all, true)).ok()?.facets?.language;
+        let examples = languages.iter().take(3).filter_map(|language| {
+            EXAMPLES.iter().find(|(name, _)| *name == language.value).map(|(_, query)| *query)
+        });
+        examples
+            .into_iter()
+            .find(|query| {
+                let search = index.search(&request((*query).to_owned(), false));
+                search.is_ok_and(|response| !response.results.is_empty())
+            })
+            .map(str::to_owned)
+    });
+    found.await.ok().flatten().unwrap_or(everything)
+}
+
+/// Returns a search command that can be pasted into the shell that started the server.
+fn command(query: &str, server: &str) -> String {
+    let usual = client_config::server_of_environment().is_none()
+        && client_config::server().is_ok_and(|usual| usual == server);
+    let server = if usual { String::new() } else { format!(" --server {server}") };
+    format!("{} search{server} {}", program(), shell_quoted(query))
+}

@@ -1,0 +1,99 @@
+//! The command line: parses the arguments, and runs the server or a command.
+
+mod args;
+mod backup;
+mod cluster_args;
+mod completion;
+mod dev;
+mod docs;
+mod first_index;
+mod local_server;
+mod query_words;
+mod recover;
+mod storage;
+
+use std::io::{self, Write};
+use std::process::ExitCode;
+
+use aeterna_node_cli::{CommandError, Exit, block_on, cluster};
+use aeterna_node_service::config;
+use clap::{CommandFactory, Parser};
+
+use self::args::{Cli, Command, ConfigCommand, ConfigCommandArgs};
+use self::cluster_args::ClusterCommand;
+use crate::serve::{self, ServeOptions};
+
+pub fn main() -> ExitCode {
+    if completion::answer() {
+        return ExitCode::SUCCESS;
+    }
+    let arguments = query_words::separate(std::env::args_os().collect());
+    let cli = Cli::parse_from(arguments.unwrap_or_else(|error| error.exit()));
+    aeterna_node_cli::finish(run(cli))
+}
+
+fn run(cli: Cli) -> Result<Exit, CommandError> {
+    match cli.command {
+        Command::Serve(args) => {
+            let options = ServeOptions {
+                flags: args.config.values(),
+                config: args.config.config,
+                index: args.index,
+                stop_with_stdin: args.stop_with_stdin,
+            };
+            serve::run(options, first_index::run).map_err(CommandError::other)?;
+            Ok(Exit::Success)
+        }
+        Command::Healthcheck(args) => block_on(local_server::healthcheck(&args)),
+        Command::Stop(args) => block_on(local_server::stop(&args)),
+        Command::Client(command) => command.run(),
+        Command::Cluster(args) => match args.command {
+            ClusterCommand::Dev(args) => block_on(dev::run(&args)),
+            ClusterCommand::Status(args) => block_on(cluster::status(&args)),
+            ClusterCommand::Recover(args) => block_on(recover::run(&args)),
+        },
+        Command::Storage(args) => block_on(storage::run(&args)),
+        Command::Backup(args) => block_on(backup::run(&args)),
+        Command::Config(args) => show_config(&args),
+        Command::Completions { shell } => completion::print_script(shell),
+        Command::Docs { page } => docs::run(page.as_deref()),
+        Command::Man { dir } => man(dir.as_deref()),
+    }
+}
+
+fn show_config(args: &ConfigCommandArgs) -> Result<Exit, CommandError> {
+    let (flags, json) = match &args.command {
+        ConfigCommand::Show { config, json } => (config, json),
+        ConfigCommand::Reference => {
+            io::stdout().write_all(config::reference().as_bytes())?;
+            return Ok(Exit::Success);
+        }
+    };
+    let loaded =
+        config::load(flags.config.as_deref(), &flags.values()).map_err(CommandError::other)?;
+    for warning in &loaded.warnings {
+        eprintln!("warning: {warning}");
+    }
+    let mut out = io::stdout().lock();
+    if *json {
+        writeln!(out, "{:#}", config::show_json(&loaded))?;
+    } else {
+        out.write_all(config::show_text(&loaded).as_bytes())?;
+    }
+    Ok(Exit::Success)
+}
+
+fn man(dir: Option<&std::path::Path>) -> Result<Exit, CommandError> {
+    match dir {
+        Some(dir) => {
+            std::fs::create_dir_all(dir)?;
+            clap_mangen::generate_to(Cli::command(), dir)?;
+        }
+        None => {
+            let mut page = Vec::new();
+            clap_mangen::Man::new(Cli::command()).render(&mut page)?;
+            io::stdout().write_all(&page)?;
+        }
+    }
+    Ok(Exit::Success)
+}

@@ -1,0 +1,135 @@
+//! `aeterna cluster recover`: recreates the Raft group after most voters were lost permanently.
+
+use std::fmt::Write as _;
+use std::io::{self, BufRead, IsTerminal, Write};
+
+use aeterna_node_api::cluster::{RecoverPlan, RecoverRequest};
+use aeterna_node_cli::client::Client;
+use aeterna_node_cli::terminal::printable;
+use aeterna_node_cli::{CommandError, Exit};
+use aeterna_node_service::cluster::recover::{MapSource, PreparedRecovery};
+use aeterna_node_service::config;
+use reqwest::Method;
+
+use super::cluster_args::ClusterRecoverArgs;
+
+pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
+    if !args.lost.is_empty() {
+        return recover_running_node(args).await;
+    }
+    let loaded = config::load(args.config.config.as_deref(), &args.config.values())
+        .map_err(CommandError::other)?;
+    for warning in &loaded.warnings {
+        eprintln!("warning: {warning}");
+    }
+    let failed = |error: aeterna_node_service::cluster::recover::RecoverError| {
+        CommandError::Other(format!("cannot recover the cluster: {error}"))
+    };
+    let recovering = PreparedRecovery::prepare(&loaded.config).await.map_err(failed)?;
+    let shown = io::stdout().write_all(describe_recovery(&recovering).as_bytes());
+    let agreed = match shown {
+        Ok(()) if args.dry_run => Ok(false),
+        Ok(()) if !args.yes => confirm(),
+        shown => shown.map(|()| true).map_err(CommandError::from),
+    };
+    match agreed {
+        Ok(true) => {
+            recovering.carry_out().await.map_err(failed)?;
+            println!("Done. Start this node, then the others, which will join the new group.");
+            Ok(Exit::Success)
+        }
+        Ok(false) => {
+            recovering.abandon().await;
+            println!("Nothing was changed.");
+            Ok(if args.dry_run { Exit::Success } else { Exit::Nothing })
+        }
+        Err(error) => {
+            recovering.abandon().await;
+            Err(error)
+        }
+    }
+}
+
+/// Asks the server to restart and to recover the group during its start.
+async fn recover_running_node(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
+    let path = ["api", "v1", "cluster", "recover"];
+    let ask = async |dry_run: bool| -> Result<RecoverPlan, CommandError> {
+        let request = RecoverRequest { lost: args.lost.clone(), dry_run };
+        Ok(client.json(client.request(Method::POST, &path).json(&request)).await?)
+    };
+    let plan = ask(true).await?;
+    let node = printable(plan.node.as_bytes());
+    println!(
+        "{node} will restart and be the only voter until others join it. These voters are removed permanently: {}. \
+         Continue only if they will never return with their disks. No repositories or indexed data are lost.",
+        printable(args.lost.join(", ").as_bytes())
+    );
+    if args.dry_run || !(args.yes || confirm()?) {
+        println!("Nothing was changed.");
+        return Ok(if args.dry_run { Exit::Success } else { Exit::Nothing });
+    }
+    ask(false).await?;
+    println!(
+        "{node} is restarting; the other nodes stop once it is back. Start them again unless a supervisor does, then \
+         check `aeterna cluster status`."
+    );
+    Ok(Exit::Success)
+}
+
+fn confirm() -> Result<bool, CommandError> {
+    if !io::stdin().is_terminal() {
+        return Err(CommandError::Other("no terminal to confirm on; add `--yes`".to_owned()));
+    }
+    print!("Replace the Raft group? [y/N] ");
+    io::stdout().flush()?;
+    let mut answer = String::new();
+    io::stdin().lock().read_line(&mut answer)?;
+    Ok(matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
+}
+
+/// Describes the recovery, and what it may lose.
+fn describe_recovery(recovering: &PreparedRecovery) -> String {
+    let PreparedRecovery { known, map, voters, running, source, .. } = recovering;
+    let names = |names: &mut dyn Iterator<Item = &str>| {
+        let names: Vec<String> = names.map(|name| printable(name.as_bytes())).collect();
+        if names.is_empty() { "none".to_owned() } else { names.join(", ") }
+    };
+    let mut text = String::new();
+    // Writing to a String cannot fail.
+    let _ = writeln!(text, "cluster {}, {} shards", map.cluster(), map.shards().len());
+    let mut voting = voters.values().map(|node| node.name.as_str());
+    let _ = writeln!(text, "voters of the old group: {}", names(&mut voting));
+    let _ = writeln!(
+        text,
+        "other running nodes: {}",
+        names(&mut running.iter().map(|name| name.as_str()))
+    );
+    let _ = match source {
+        MapSource::Disk => writeln!(
+            text,
+            "shard map: version {} from this disk. Changes that only the lost voters had stored are lost: \
+             owners, moves and pins may be out of date.",
+            known.version()
+        ),
+        MapSource::Node(name) => writeln!(
+            text,
+            "shard map: version {} from {name}, which is newer than the one on this disk. Changes that \
+             only the lost voters had stored are lost: owners, moves and pins may be out of date.",
+            known.version()
+        ),
+        MapSource::Nothing => writeln!(
+            text,
+            "shard map: no copy was found. All shards are reassigned when nodes join; pins \
+             and capacities of nodes that do not return are lost."
+        ),
+    };
+    let _ = writeln!(
+        text,
+        "A new Raft group (incarnation {}) is created with this node as its only voter, and every shard \
+         gets a higher epoch. No repositories or indexed data are lost. The voters of the old group \
+         lose their votes permanently: continue only if most of them will never return.",
+        map.incarnation()
+    );
+    text
+}

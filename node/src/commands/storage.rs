@@ -1,0 +1,157 @@
+//! `aeterna storage verify`: checks cold storage for missing and damaged files, without a server.
+
+use std::io::{self, IsTerminal, Write};
+use std::time::{Duration, Instant};
+
+use aeterna_node_cli::terminal::printable;
+use aeterna_node_cli::{CommandError, Exit};
+use aeterna_node_service::{cluster, config};
+use aeterna_repo::cold_storage::{Audit, AuditProgress, ColdStorage, ColdStorageConfig, Depth};
+use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
+use parking_lot::Mutex;
+use serde::Serialize;
+
+use super::args::ConfigArgs;
+use super::cluster_args::{StorageArgs, StorageCommand};
+
+/// Interval of progress lines if there is no terminal.
+const LINE_EVERY: Duration = Duration::from_secs(10);
+
+/// The output of `--json`.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Report<'a> {
+    cold_storage: &'a str,
+    full: bool,
+    #[serde(flatten)]
+    audit: &'a Audit,
+}
+
+pub async fn run(args: &StorageArgs) -> Result<Exit, CommandError> {
+    let StorageCommand::Verify(args) = &args.command;
+    let cold = open(&args.config)?;
+    let depth = if args.full { Depth::Contents } else { Depth::Sizes };
+    let shown = VerifyProgress::new(args.full);
+    let audit = cold.audit(depth, &|now| shown.update(now)).await;
+    shown.end();
+    let failed = |error: &dyn std::fmt::Display| CommandError::Other(error.to_string());
+    let audit = audit.map_err(|error| failed(&error))?.ok_or_else(|| {
+        failed(&format!(
+            "{} belongs to no cluster: it has no cluster.json; check the settings of `cold_storage`",
+            cold.describe()
+        ))
+    })?;
+    let text = if args.json {
+        let report = Report { cold_storage: cold.describe(), full: args.full, audit: &audit };
+        let json = serde_json::to_string(&report).map_err(|error| failed(&error))?;
+        format!("{json}\n")
+    } else {
+        table(cold.describe(), &audit, args.full)
+    };
+    io::stdout().write_all(text.as_bytes())?;
+    Ok(if audit.problem_count == 0 { Exit::Success } else { Exit::Nothing })
+}
+
+/// Opens the cold storage that a node's configuration names.
+pub(super) fn open(args: &ConfigArgs) -> Result<ColdStorage, CommandError> {
+    let loaded =
+        config::load(args.config.as_deref(), &args.values()).map_err(CommandError::other)?;
+    for warning in &loaded.warnings {
+        eprintln!("warning: {warning}");
+    }
+    let failed = |error: &dyn std::fmt::Display| CommandError::Other(error.to_string());
+    let place = cluster::cold_config(&loaded.config).map_err(|error| failed(&error))?;
+    // Opening a missing folder would create it.
+    if let ColdStorageConfig::Local { folder } = &place
+        && !folder.is_dir()
+    {
+        let text = format!(
+            "there is no folder {}; set `cold_storage.path` to the cluster's folder",
+            folder.display()
+        );
+        return Err(CommandError::Other(text));
+    }
+    ColdStorage::open_with(place, loaded.config.cold_limits()).map_err(|error| failed(&error))
+}
+
+/// Shows the progress of the verification: a bar on a terminal, an occasional line elsewhere.
+struct VerifyProgress {
+    bar: Option<ProgressBar>,
+    line: Mutex<Instant>,
+    full: bool,
+}
+
+impl VerifyProgress {
+    fn new(full: bool) -> Self {
+        let bar = io::stderr().is_terminal().then(|| {
+            let template = "{spinner} {msg} [{bar:20}] {pos} of {len} shards and mirrors";
+            let style = ProgressStyle::with_template(template)
+                .unwrap_or_else(|_| ProgressStyle::default_spinner());
+            ProgressBar::new(0).with_style(style.progress_chars("=> "))
+        });
+        Self { bar, line: Mutex::new(Instant::now()), full }
+    }
+
+    fn update(&self, now: AuditProgress) {
+        let mut message = String::new();
+        if self.full {
+            message = format!("{} read, ", HumanBytes(now.read));
+        }
+        message.push_str(&format!("{} problems", now.problems));
+        if let Some(bar) = &self.bar {
+            bar.set_length(now.total);
+            bar.set_position(now.done);
+            bar.set_message(message);
+            return;
+        }
+        let mut last = self.line.lock();
+        if last.elapsed() >= LINE_EVERY {
+            *last = Instant::now();
+            eprintln!("{} of {} shards and mirrors; {message}", now.done, now.total);
+        }
+    }
+
+    fn end(&self) {
+        if let Some(bar) = &self.bar {
+            bar.finish_and_clear();
+        }
+    }
+}
+
+fn table(place: &str, audit: &Audit, full: bool) -> String {
+    let mut text = format!("{} of cluster {}\n", printable(place.as_bytes()), audit.cluster_id);
+    text.push_str(&format!(
+        "{} shards and {} mirrors: {} manifests name {} files, {}\n",
+        audit.shards,
+        audit.mirrors,
+        audit.manifests,
+        audit.files,
+        HumanBytes(audit.bytes),
+    ));
+    for problem in &audit.problems {
+        let needed = if problem.is_needed { "" } else { " (no longer needed)" };
+        text.push_str(&format!("problem: {}{needed}\n", printable(problem.message.as_bytes())));
+    }
+    let left_off = audit.problem_count.saturating_sub(audit.problems.len() as u64);
+    if left_off > 0 {
+        text.push_str(&format!("… and {left_off} more problems\n"));
+    }
+    for place in &audit.garbage {
+        let garbage = place.garbage;
+        text.push_str(&format!(
+            "garbage: {}: {} replaced manifests; {} files that no manifest names, {}\n",
+            place.place,
+            garbage.manifests,
+            garbage.files,
+            HumanBytes(garbage.bytes),
+        ));
+    }
+    let looked =
+        if full { "every byte was read" } else { "sizes were compared; --full reads contents" };
+    match audit.problem_count {
+        0 => text.push_str(&format!("nothing is missing or damaged ({looked})\n")),
+        1 => text.push_str(&format!("1 problem ({looked})\n")),
+        count => text.push_str(&format!("{count} problems ({looked})\n")),
+    }
+    text
+}

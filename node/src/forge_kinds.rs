@@ -1,0 +1,34 @@
+//! Tests that every list of forges, in whichever crate, has every kind.
+
+use aeterna_forge::Kind;
+use aeterna_node_api::connections::{ConnectRequest, Connection};
+use utoipa::PartialSchema;
+
+use aeterna_node_cli::connect_args::AddForgeArgs;
+use clap::Args;
+
+#[test]
+fn every_kind_of_forge_is_documented() {
+    let command = AddForgeArgs::augment_args(clap::Command::new("connect"));
+    let flag = command.get_arguments().find(|flag| flag.get_id() == "kind").unwrap();
+    let places = [
+        ("the help of --kind", flag.get_help().unwrap().to_string()),
+        ("ConnectRequest", serde_json::to_string(&ConnectRequest::schema()).unwrap()),
+        ("Connection", serde_json::to_string(&Connection::schema()).unwrap()),
+        ("docs/forges.md", include_str!("../../docs/forges.md").to_lowercase()),
+    ];
+    for (place, text) in places {
+        for kind in Kind::ALL {
+            assert!(text.contains(kind.as_str()), "{place} does not name {kind}");
+        }
+    }
+    // A list of URLs has neither webhooks nor pages.
+    for kind in Kind::ALL.into_iter().filter(|kind| *kind != Kind::List) {
+        let (route, links) = (
+            include_str!("../http/src/hooks.rs"),
+            include_str!("../interop/src/zoekt/types/templates.rs"),
+        );
+        assert!(route.contains(&format!("`{kind}`")), "the webhook route does not name {kind}");
+        assert!(links.contains(&format!("\"{kind}\"")), "the links for Zoekt lack {kind}");
+    }
+}

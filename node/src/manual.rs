@@ -1,0 +1,95 @@
+//! The pages under `docs/`, compiled in, as an installed program has no such folder.
+
+use aeterna_node_web::manual::Page;
+
+macro_rules! pages {
+    ($($name:literal)*) => {
+        &[$(Page { name: $name, text: include_str!(concat!("../../docs/", $name, ".md")) }),*]
+    };
+}
+
+pub static PAGES: &[Page] = pages![
+    "access"
+    "agents-and-editors"
+    "alerts"
+    "benchmarks"
+    "chaos-report-copies"
+    "chaos-report"
+    "chaos"
+    "cluster-internals"
+    "cluster"
+    "configuration"
+    "decisions/0001-own-trigram-lists"
+    "decisions/0002-lz4-hc-units"
+    "decisions/0003-live-sets-and-merge-by-rebuild"
+    "decisions/0004-small-units-with-a-dictionary"
+    "decisions/0005-last-changes-by-path-and-content"
+    "decisions/0006-raft-store"
+    "decisions/0007-parts-are-repositories"
+    "decisions/0008-a-sieve-of-fours"
+    "decisions/0009-promising-segments-first"
+    "decisions/0010-forks-share-a-segment"
+    "decisions/README"
+    "dependencies"
+    "forges"
+    "history"
+    "http-api"
+    "kubernetes"
+    "languages"
+    "navigation-accuracy"
+    "navigation"
+    "observability"
+    "packages"
+    "query-compatibility"
+    "questions"
+    "recovery"
+    "repositories"
+    "saved-searches"
+    "search-alerts"
+    "web"
+];
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::fs;
+    use std::path::Path;
+
+    use aeterna_node_web::manual::html_of;
+
+    use super::*;
+
+    #[test]
+    fn every_page_is_compiled_in() {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs");
+        let mut files = BTreeSet::new();
+        for folder in ["", "decisions/"] {
+            for entry in fs::read_dir(root.join(folder)).unwrap() {
+                let name = entry.unwrap().file_name().into_string().unwrap();
+                files.extend(name.strip_suffix(".md").map(|name| format!("{folder}{name}")));
+            }
+        }
+        let names: BTreeSet<String> = PAGES.iter().map(|page| page.name.to_owned()).collect();
+        assert_eq!(names, files, "left: in this file; right: in docs/");
+        assert!(PAGES.iter().all(|page| page.text.starts_with("# ")));
+    }
+
+    #[test]
+    fn links_between_pages_lead_to_headings_that_exist() {
+        let pages: Vec<(&str, String)> =
+            PAGES.iter().map(|page| (page.name, html_of(PAGES, page))).collect();
+        let mut links = 0;
+        for (name, text) in &pages {
+            for link in text.split("href=\"/help/").skip(1) {
+                let link = link.split('"').next().unwrap();
+                let (to, anchor) = link.split_once('#').unwrap_or((link, ""));
+                let (_, page) = pages.iter().find(|(name, _)| *name == to).unwrap();
+                let has = anchor.is_empty() || page.contains(&format!(" id=\"{anchor}\""));
+                assert!(has, "{name}: {link}");
+                links += 1;
+            }
+            assert!(!text.contains("<!--") && !text.contains("<script"), "{name}");
+        }
+        assert!(links > 50, "{links}");
+    }
+}

@@ -1,0 +1,134 @@
+//! `/mcp`: the tools over HTTP.
+//!
+//! There are no sessions, so any node can handle any request. Callers sign in as for the API. Each
+//! tool sends its API requests on behalf of the caller, with the caller's permissions and limits.
+
+use std::sync::Arc;
+
+use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_mcp::Tools;
+use aeterna_node_mcp::api::{Api, Call, Failure};
+use aeterna_node_search::request::access::{refused, sign_in};
+use aeterna_node_search::request::in_process::InProcess;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_node_service::telemetry::request::{Ids, current, with_ids};
+use axum::body::{Body, to_bytes};
+use axum::extract::{Request, State};
+use axum::http::{Method, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::post;
+use axum::{Extension, Router};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use rmcp::transport::streamable_http_server::session::never::NeverSessionManager;
+use rmcp::transport::{StreamableHttpServerConfig, StreamableHttpService};
+use tracing::{Instrument, Span};
+
+/// Limit on the plain-text errors of the MCP library, in bytes.
+const MAX_ERROR: usize = 4 << 10;
+/// Hyphens stay unescaped, because the router does not decode fixed path segments such as `not-indexed`.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-');
+
+/// Returns the route `/mcp`, whose tools call the routes of `api`.
+pub fn routes(api: Router, state: &Arc<ServerState>) -> Router {
+    Router::new().route("/mcp", post(answer)).layer(Extension(api)).with_state(Arc::clone(state))
+}
+
+async fn answer(
+    State(state): State<Arc<ServerState>>,
+    Extension(api): Extension<Router>,
+    request: Request,
+) -> Response {
+    let caller = match sign_in(&state.access, request.headers()).await {
+        Ok(caller) => caller,
+        Err(failure) => return refused(&failure),
+    };
+    let api = CallerApi { api: InProcess::new(api, caller), ids: current(), span: Span::current() };
+    let config = StreamableHttpServerConfig::default()
+        .with_legacy_session_mode(false)
+        .with_json_response(true)
+        // `http::guard` has already checked Host and Origin.
+        .disable_allowed_hosts()
+        .with_max_request_body_bytes(
+            usize::try_from(state.config.max_body_bytes).unwrap_or(usize::MAX),
+        );
+    let sessions = Arc::new(NeverSessionManager::default());
+    let service = StreamableHttpService::new(move || Ok(Tools::new(api.clone())), sessions, config);
+    with_problem_body(service.handle(request).await.map(Body::new)).await
+}
+
+/// Converts a plain-text error of the MCP library to a problem document. The middleware of all routes converts the
+/// other statuses.
+async fn with_problem_body(response: Response) -> Response {
+    let status = response.status();
+    let is_json = response
+        .headers()
+        .get(header::CONTENT_TYPE)
+        .is_some_and(|kind| kind.as_bytes().starts_with(b"application/json"));
+    if is_json || !matches!(status, StatusCode::BAD_REQUEST | StatusCode::NOT_ACCEPTABLE) {
+        return response;
+    }
+    match to_bytes(response.into_body(), MAX_ERROR).await {
+        Ok(text) => {
+            let text = String::from_utf8_lossy(&text);
+            Problem::new(status, "invalid-mcp-request", text).into_response()
+        }
+        Err(_) => status.into_response(),
+    }
+}
+
+/// The API for the caller of one request. It carries the request's ids and span, since the MCP library runs each call
+/// in a new task.
+#[derive(Clone)]
+struct CallerApi {
+    api: InProcess,
+    ids: Ids,
+    span: Span,
+}
+
+impl Api for CallerApi {
+    async fn ask(&self, call: Call) -> Result<Vec<u8>, Failure> {
+        let body = call.body();
+        let method = if body.is_some() { Method::POST } else { Method::GET };
+        let uri = uri(&call);
+        let answered = with_ids(self.ids.clone(), self.api.ask(method, &uri, body));
+        answered.instrument(self.span.clone()).await.map_err(|problem| {
+            let query = match &call {
+                Call::Search(parameters) => Some(parameters.q.as_str()),
+                Call::File(_) | Call::Folder(_) | Call::NotIndexed(_) | Call::Position(..) => None,
+            };
+            let problem =
+                ProblemBody { request_id: self.ids.request.clone(), ..problem.body().clone() };
+            Failure::of_problem(&problem, query)
+        })
+    }
+}
+
+fn uri(call: &Call) -> String {
+    let escaped = |text: &str| utf8_percent_encode(text, ESCAPED).to_string();
+    let path = call.segments().into_iter().map(|segment| format!("/{}", escaped(segment)));
+    let parameters = call.parameters();
+    let parameters: Vec<String> =
+        parameters.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
+    format!("{}?{}", path.collect::<String>(), parameters.join("&"))
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_node_mcp::api::Location;
+
+    use super::*;
+
+    #[test]
+    fn names_and_paths_are_escaped() {
+        let location = Location {
+            repository: "owner/näme".to_owned(),
+            path: "a b&c=d/e?.rs".to_owned(),
+            revision: Some("release/1".to_owned()),
+        };
+        assert_eq!(
+            uri(&Call::File(location)),
+            "/api/v1/repos/owner%2Fn%C3%A4me/file?path=a%20b%26c%3Dd%2Fe%3F%2Ers&rev=release%2F1"
+        );
+    }
+}

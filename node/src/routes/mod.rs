@@ -1,0 +1,51 @@
+//! Joins the routes of all crates.
+
+#[cfg(test)]
+mod hidden;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use aeterna_node_alerts::delivery::Alerts;
+use aeterna_node_follow::Forges;
+use aeterna_node_search::state::ServerState;
+use axum::Router;
+use utoipa_axum::router::OpenApiRouter;
+
+use crate::manual::PAGES;
+use crate::mcp;
+
+/// The components of a server that have both routes and background work.
+pub struct Components {
+    pub state: Arc<ServerState>,
+    pub forges: Arc<Forges>,
+    pub alerts: Arc<Alerts>,
+}
+
+impl Components {
+    pub fn new(state: Arc<ServerState>) -> Self {
+        let (manager, stop) = (Arc::clone(&state.manager), state.stop.asked.clone());
+        let forges = Forges::new(manager, state.cluster.clone(), &state.config, stop);
+        Self { forges: Arc::new(forges), alerts: Arc::new(Alerts::new(&state)), state }
+    }
+
+    /// Returns the routes that the OpenAPI document describes.
+    fn described(&self) -> OpenApiRouter {
+        let Self { state, forges, alerts } = self;
+        aeterna_node_http::routes(state, Arc::clone(forges), Arc::clone(alerts))
+            .merge(aeterna_node_search::routes(state))
+            .merge(aeterna_node_navigation::routes(state))
+            .merge(aeterna_node_interop::routes(state))
+    }
+
+    /// Returns the routes of the API, the pages and the MCP server.
+    pub fn router(&self) -> Router {
+        let state = &self.state;
+        let api = aeterna_node_http::api(self.described(), state);
+        let pages = aeterna_node_web::pages(api.clone(), state, PAGES);
+        let agents = mcp::routes(api.clone(), state);
+        let routes = aeterna_node_http::layered(api.merge(pages).merge(agents), state);
+        aeterna_node_web::for_browsers(routes, &state.config)
+    }
+}

@@ -1,0 +1,21 @@
+//! The user's folders for configuration and data.
+
+use std::path::PathBuf;
+
+/// Returns `$XDG_DATA_HOME/aeterna`, following the XDG base directory specification.
+pub fn data() -> PathBuf {
+    home_folder("XDG_DATA_HOME", ".local/share").join("aeterna")
+}
+
+/// Returns `$XDG_CONFIG_HOME/aeterna`.
+pub fn config() -> PathBuf {
+    home_folder("XDG_CONFIG_HOME", ".config").join("aeterna")
+}
+
+fn home_folder(variable: &str, below_home: &str) -> PathBuf {
+    std::env::var_os(variable)
+        .map(PathBuf::from)
+        .filter(|path| path.is_absolute())
+        .or_else(|| std::env::home_dir().map(|home| home.join(below_home)))
+        .unwrap_or_else(std::env::temp_dir)
+}

@@ -1,0 +1,3 @@
+pub mod bars;
+mod console;
+pub mod folders;

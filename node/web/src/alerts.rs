@@ -1,0 +1,217 @@
+//! The pages of search alerts: the list, the form, and an alert with its events and deliveries.
+
+use aeterna_access::Action;
+use aeterna_access::token::Secret;
+use aeterna_node_api::alerts::{
+    Alert, AlertDelivery, AlertDeliveryList, AlertEventList, AlertList, AlertRequest, CreatedAlert,
+};
+use aeterna_node_api::summary::Summary;
+use aeterna_node_search::request::extract::Parameters;
+use aeterna_node_search::request::problem::Problem;
+use askama::Template;
+use axum::extract::Path;
+use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use serde::Deserialize;
+
+use super::draft::Draft;
+use super::frame::{Form, page, page_with_status};
+use super::visitor::Visitor;
+use super::{links, text};
+
+/// The entry of the main menu that these pages belong to.
+const MENU: &str = "/saved";
+/// Number of events and of deliveries on an alert's page.
+const LISTED: u32 = 20;
+
+#[derive(Deserialize)]
+pub struct ListParameters {
+    #[serde(default)]
+    all: bool,
+}
+
+#[derive(Template)]
+#[template(path = "alerts.html")]
+struct AlertsPage {
+    alerts: Vec<Alert>,
+    all: bool,
+    may_see_all: bool,
+}
+
+pub async fn list(
+    visitor: Visitor,
+    Parameters(ListParameters { all }): Parameters<ListParameters>,
+) -> Result<Response, Problem> {
+    let AlertList { alerts } = visitor.get(&format!("/api/v1/alerts?all={all}")).await?;
+    let may_see_all = visitor.has_sign_in() && visitor.may(Action::ManageTokens);
+    page(&visitor.frame("Alerts").at(MENU), &AlertsPage { alerts, all, may_see_all })
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct NewParameters {
+    q: String,
+    name: String,
+}
+
+#[derive(Template)]
+#[template(path = "alert_new.html")]
+struct NewPage {
+    given: NewParameters,
+    has_mail: bool,
+    /// The name and label of each URL field in the form.
+    urls: [(&'static str, &'static str); 3],
+    draft: Draft,
+}
+
+fn form(visitor: &Visitor, given: NewParameters, draft: Draft) -> Result<Response, Problem> {
+    let urls = [
+        ("slackUrl", "Slack webhook URL"),
+        ("teamsUrl", "Teams workflow URL"),
+        ("webhookUrl", "Webhook URL"),
+    ];
+    let has_mail = visitor.state.config.smtp_host.0.is_some();
+    let shown = NewPage { given, has_mail, urls, draft };
+    page_with_status(shown.draft.status(), &visitor.frame("New alert").at(MENU), &shown)
+}
+
+pub async fn new(
+    visitor: Visitor,
+    Parameters(given): Parameters<NewParameters>,
+) -> Result<Response, Problem> {
+    form(&visitor, given, Draft::default())
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AlertForm {
+    name: String,
+    query: String,
+    email: Option<String>,
+    webhook_url: Option<Secret>,
+    slack_url: Option<Secret>,
+    teams_url: Option<Secret>,
+    feed: Option<String>,
+}
+
+pub async fn create(visitor: Visitor, Form(sent): Form<AlertForm>) -> Result<Response, Problem> {
+    let filled = |url: Option<Secret>| url.filter(|url| !url.expose().trim().is_empty());
+    let request = AlertRequest {
+        name: sent.name,
+        query: sent.query,
+        email: sent.email.filter(|address| !address.trim().is_empty()),
+        webhook_url: filled(sent.webhook_url),
+        slack_url: filled(sent.slack_url),
+        teams_url: filled(sent.teams_url),
+        feed: sent.feed.is_some(),
+    };
+    let created: CreatedAlert = match visitor.post("/api/v1/alerts", &request).await {
+        Ok(created) => created,
+        Err(problem) => {
+            return form(&visitor, NewParameters::default(), refused(problem, &request)?);
+        }
+    };
+    let secrets = [("Signing secret", created.signing_secret), ("Feed URL", created.feed_url)];
+    let secrets = secrets.into_iter().filter_map(|(name, secret)| Some((name, secret?)));
+    let secrets: Vec<(&str, Secret)> = secrets.collect();
+    if secrets.is_empty() {
+        return Ok(Redirect::to(&format!("/alerts/{}", created.alert.id)).into_response());
+    }
+    let mut response = shown(&visitor, created.alert, secrets).await?;
+    // Browsers must not cache the secrets, even for the back button.
+    response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    Ok(response)
+}
+
+fn refused(problem: Problem, request: &AlertRequest) -> Result<Draft, Problem> {
+    // Query errors have the parser's error codes and name no form field.
+    let is_of_query = problem.status() == StatusCode::BAD_REQUEST
+        && problem.body().parameter.as_deref().is_none_or(|name| name == "q");
+    let problem = match is_of_query {
+        true => Problem::parameter("query", problem.body().detail.clone()),
+        false => problem,
+    };
+    let values = [
+        ("name", &*request.name),
+        ("query", &*request.query),
+        ("email", request.email.as_deref().unwrap_or_default()),
+        ("feed", if request.feed { "on" } else { "" }),
+        ("webhookUrl", ""),
+        ("slackUrl", ""),
+        ("teamsUrl", ""),
+    ];
+    Draft::refused(problem, &values)
+}
+
+#[derive(Template)]
+#[template(path = "alert.html")]
+struct AlertPage {
+    alert: Alert,
+    is_own: bool,
+    /// Whether the alert is held, and the visitor is no administrator.
+    is_locked: bool,
+    /// The secrets of a new alert, which are shown only once.
+    secrets: Vec<(&'static str, Secret)>,
+    /// Each event with its time.
+    events: Vec<(String, Summary)>,
+    deliveries: Vec<AlertDelivery>,
+}
+
+async fn shown(
+    visitor: &Visitor,
+    alert: Alert,
+    secrets: Vec<(&'static str, Secret)>,
+) -> Result<Response, Problem> {
+    let frame = visitor.frame(&alert.name).at(MENU);
+    let newest = |what: &str| format!("/api/v1/alerts/{}/{what}?limit={LISTED}", alert.id);
+    let is_own = alert.owner == visitor.caller.principal;
+    let (mut events, mut deliveries) = (Vec::new(), Vec::new());
+    if is_own && secrets.is_empty() {
+        deliveries = visitor.get::<AlertDeliveryList>(&newest("deliveries")).await?.deliveries;
+        let server = format!("{}/", visitor.state.url);
+        for event in visitor.get::<AlertEventList>(&newest("events")).await?.events {
+            let mut summary = Summary::new(&event, usize::MAX);
+            // The visitor may reach this server under another host name than its public URL.
+            for item in &mut summary.items {
+                if let Some(page) =
+                    item.url.strip_prefix(&server).filter(|page| page.starts_with("r/"))
+                {
+                    item.url = format!("/{page}");
+                }
+            }
+            events.push((text::time(&event.created_at), summary));
+        }
+    }
+    let is_locked = alert.held && !visitor.may(Action::ManageTokens);
+    page(&frame, &AlertPage { alert, is_own, is_locked, secrets, events, deliveries })
+}
+
+pub async fn show(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
+    let alert = visitor.get(&format!("/api/v1/alerts/{}", links::value(&id))).await?;
+    shown(&visitor, alert, Vec::new()).await
+}
+
+#[derive(Deserialize)]
+#[serde(tag = "do", rename_all = "lowercase")]
+pub enum Change {
+    Test,
+    Pause,
+    Resume,
+    Remove,
+}
+
+pub async fn change(
+    visitor: Visitor,
+    Path(id): Path<String>,
+    Form(change): Form<Change>,
+) -> Result<Response, Problem> {
+    let page = format!("/alerts/{}", links::value(&id));
+    let (method, action, next) = match change {
+        Change::Test => (Method::POST, "/test", &*page),
+        Change::Pause => (Method::POST, "/pause", &*page),
+        Change::Resume => (Method::POST, "/resume", &*page),
+        Change::Remove => (Method::DELETE, "", "/alerts"),
+    };
+    visitor.act(method, &format!("/api/v1{page}{action}")).await?;
+    Ok(Redirect::to(next).into_response())
+}

@@ -1,0 +1,73 @@
+//! The style sheet, script and icon, compiled into the program.
+
+use std::sync::LazyLock;
+
+use aeterna_node_search::request::problem::Problem;
+use axum::extract::Path;
+use axum::http::{StatusCode, Uri, header};
+use axum::response::{IntoResponse, Response};
+use xxhash_rust::xxh3::xxh3_64;
+
+pub struct Asset {
+    name: &'static str,
+    kind: &'static str,
+    content: &'static str,
+    link: String,
+}
+
+macro_rules! asset {
+    ($name:literal, $kind:literal) => {
+        LazyLock::new(|| Asset::new($name, $kind, include_str!(concat!("../assets/", $name))))
+    };
+}
+
+pub static STYLE: LazyLock<Asset> = asset!("style.css", "text/css; charset=utf-8");
+pub static COMMITS_STYLE: LazyLock<Asset> = asset!("commits.css", "text/css; charset=utf-8");
+pub static SCRIPT: LazyLock<Asset> = asset!("app.js", "text/javascript; charset=utf-8");
+pub static BOX_SCRIPT: LazyLock<Asset> = asset!("box.js", "text/javascript; charset=utf-8");
+pub static RESULTS_SCRIPT: LazyLock<Asset> = asset!("results.js", "text/javascript; charset=utf-8");
+pub static PANE_SCRIPT: LazyLock<Asset> = asset!("pane.js", "text/javascript; charset=utf-8");
+pub static ADMIN_STYLE: LazyLock<Asset> = asset!("admin.css", "text/css; charset=utf-8");
+pub static PREVIEW_STYLE: LazyLock<Asset> = asset!("preview.css", "text/css; charset=utf-8");
+pub static PREVIEW_SCRIPT: LazyLock<Asset> = asset!("preview.js", "text/javascript; charset=utf-8");
+pub static ICON: LazyLock<Asset> = asset!("icon.svg", "image/svg+xml");
+pub static READER_STYLE: LazyLock<Asset> = asset!("reader.css", "text/css; charset=utf-8");
+pub static READER_SCRIPT: LazyLock<Asset> = asset!("reader.js", "text/javascript; charset=utf-8");
+
+impl Asset {
+    /// The link contains a hash of the content, so that browsers may cache the file.
+    fn new(name: &'static str, kind: &'static str, content: &'static str) -> Self {
+        let link = format!("/assets/{name}?v={:x}", xxh3_64(content.as_bytes()));
+        Self { name, kind, content, link }
+    }
+
+    pub fn link(&self) -> &str {
+        &self.link
+    }
+}
+
+/// Sends an asset. It is cacheable only if the URL has this node's content hash, because during an upgrade a page from
+/// another node may request another version.
+pub async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem> {
+    let all: &[&Asset] = &[
+        &STYLE,
+        &COMMITS_STYLE,
+        &SCRIPT,
+        &BOX_SCRIPT,
+        &RESULTS_SCRIPT,
+        &PANE_SCRIPT,
+        &ICON,
+        &READER_STYLE,
+        &READER_SCRIPT,
+        &ADMIN_STYLE,
+        &PREVIEW_STYLE,
+        &PREVIEW_SCRIPT,
+    ];
+    let asset = all.iter().find(|asset| asset.name == name).ok_or_else(|| {
+        Problem::new(StatusCode::NOT_FOUND, "not-found", "there is nothing at this path")
+    })?;
+    let is_wanted = uri.path_and_query().is_some_and(|uri| uri.as_str() == asset.link);
+    let cached = if is_wanted { "public, max-age=31536000, immutable" } else { "no-cache" };
+    let headers = [(header::CONTENT_TYPE, asset.kind), (header::CACHE_CONTROL, cached)];
+    Ok((headers, asset.content).into_response())
+}

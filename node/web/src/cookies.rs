@@ -1,0 +1,112 @@
+//! Sign-in cookies. Scripts cannot read them, and browsers do not send them with cross-site form submissions.
+
+use aeterna_node_service::config::Config;
+use axum::http::{HeaderMap, HeaderValue, header};
+
+use super::base_path::BasePath;
+
+const SESSION: &str = "aeterna-session";
+/// Holds a pending sign-in at the identity provider.
+const SIGN_IN: &str = "aeterna-sign-in";
+
+/// Whether browsers reach the server over TLS.
+pub fn is_secure(config: &Config) -> bool {
+    config.behind_proxy || config.tls_certificate.0.is_some()
+}
+
+/// Returns the cookie's name with its security prefix. Browsers accept a `__Host-` cookie only over TLS and from this
+/// exact host, but send it to all paths. A server under a base path therefore uses `__Secure-`, which hides the cookie
+/// from other applications on the host.
+fn full_name(config: &Config, name: &str) -> String {
+    match BasePath::of(config) {
+        _ if !is_secure(config) => name.to_owned(),
+        None => format!("__Host-{name}"),
+        Some(_) => format!("__Secure-{name}"),
+    }
+}
+
+fn find<'h>(config: &Config, headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+    let name = full_name(config, name);
+    let all = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
+    let mut pairs = all.flat_map(|value| value.split(';')).filter_map(|one| one.split_once('='));
+    pairs.find(|(of, _)| of.trim() == name).map(|(_, value)| value.trim())
+}
+
+pub fn session<'h>(config: &Config, headers: &'h HeaderMap) -> Option<&'h str> {
+    find(config, headers, SESSION)
+}
+
+pub fn sign_in<'h>(config: &Config, headers: &'h HeaderMap) -> Option<&'h str> {
+    find(config, headers, SIGN_IN)
+}
+
+/// Builds a cookie with a lifetime in seconds; 0 deletes it.
+fn set(config: &Config, name: &str, value: &str, seconds: i64) -> Option<HeaderValue> {
+    let secure = if is_secure(config) { "; Secure" } else { "" };
+    let name = full_name(config, name);
+    let path = BasePath::of(config);
+    let path = path.as_ref().map_or("/", BasePath::as_str);
+    let text =
+        format!("{name}={value}; Path={path}; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
+    // This cannot fail: all values are generated here, from valid characters.
+    HeaderValue::from_str(&text).ok()
+}
+
+/// Sets the session cookie, or deletes it for `None`.
+pub fn keep_session(config: &Config, headers: &mut HeaderMap, value: Option<&str>) {
+    let seconds = value.map_or(0, |_| aeterna_access::session::SESSION_TIME.whole_seconds());
+    let cookie = set(config, SESSION, value.unwrap_or_default(), seconds);
+    add(headers, cookie);
+}
+
+/// Sets the sign-in cookie, or deletes it for `None`.
+pub fn keep_sign_in(config: &Config, headers: &mut HeaderMap, value: Option<&str>) {
+    let seconds = value.map_or(0, |_| aeterna_access::oidc::BROWSER_DEADLINE.whole_seconds());
+    let cookie = set(config, SIGN_IN, value.unwrap_or_default(), seconds);
+    add(headers, cookie);
+}
+
+fn add(headers: &mut HeaderMap, cookie: Option<HeaderValue>) {
+    if let Some(cookie) = cookie {
+        headers.append(header::SET_COOKIE, cookie);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_session_is_found_among_other_cookies() {
+        let mut config = Config::default();
+        let of = |config: &Config, text: &str| {
+            let headers = HeaderMap::from_iter([(header::COOKIE, text.parse().unwrap())]);
+            session(config, &headers).map(str::to_owned)
+        };
+        assert_eq!(of(&config, "a=b; aeterna-session=x_-1").as_deref(), Some("x_-1"));
+        assert_eq!(of(&config, "xaeterna-session=x; a"), None);
+        config.behind_proxy = true;
+        assert_eq!(of(&config, "aeterna-session=x"), None);
+        assert_eq!(of(&config, "__Host-aeterna-session=x").as_deref(), Some("x"));
+    }
+
+    #[test]
+    fn cookies_are_for_this_site_alone() {
+        let mut config = Config::default();
+        let cookie = |config: &Config, value| {
+            let mut headers = HeaderMap::new();
+            keep_session(config, &mut headers, value);
+            headers[header::SET_COOKIE].to_str().unwrap().to_owned()
+        };
+        let text = cookie(&config, Some("x"));
+        assert!(text.ends_with("; HttpOnly; SameSite=Lax"), "{text}");
+        assert!(cookie(&config, None).contains("=; Path=/; Max-Age=0;"));
+        config.behind_proxy = true;
+        let text = cookie(&config, Some("x"));
+        assert!(text.starts_with("__Host-aeterna-session=x; Path=/;"), "{text}");
+        assert!(text.ends_with("; Secure"), "{text}");
+        config.public_url.0 = Some("https://example.com/search/".to_owned());
+        let text = cookie(&config, Some("x"));
+        assert!(text.starts_with("__Secure-aeterna-session=x; Path=/search;"), "{text}");
+    }
+}

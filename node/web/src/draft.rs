@@ -1,0 +1,136 @@
+//! A rejected form submission: the entered values, and the error shown beside its field.
+
+use aeterna_node_search::request::problem::Problem;
+use axum::http::StatusCode;
+
+use super::code::message;
+use super::frame::Html;
+
+/// Maps each form field to the error codes that refer to it.
+const FIELDS_OF_CODES: &[(&str, &[&str])] = &[
+    ("name", &["invalid-name", "name-taken", "named-by-forge"]),
+    ("branches", &["invalid-branch-glob", "other-branches"]),
+    ("description", &["invalid-token"]),
+    ("prefix", &["credential-exists"]),
+    (
+        "url",
+        &[
+            "address-not-allowed",
+            "already-requested",
+            "authentication-required",
+            "host-unreachable",
+            "invalid-name",
+            "invalid-url",
+            "local-path-not-allowed",
+            "name-taken",
+            "not-a-git-repository",
+            "other-name",
+            "protocol-not-allowed",
+            "remote-not-found",
+            "repository-not-readable",
+            "url-has-password",
+            "url-taken",
+        ],
+    ),
+];
+
+/// The default value is an empty form that has not been submitted.
+#[derive(Default)]
+pub struct Draft {
+    /// Field values, keyed by the API's field names. Secrets are left empty.
+    values: Vec<(&'static str, String)>,
+    /// The field with the error; empty if the error is about the whole form.
+    field: &'static str,
+    error: Option<(StatusCode, Html)>,
+}
+
+impl Draft {
+    /// Builds the form to show again. Fails with the original problem if editing the form cannot fix it.
+    pub fn refused(problem: Problem, values: &[(&'static str, &str)]) -> Result<Self, Problem> {
+        let body = problem.body();
+        let is_about = |field: &&str| {
+            body.parameter.as_deref() == Some(*field)
+                // All credential errors share one code, so the field is recognised by the message.
+                || (body.code == "invalid-credential" && body.detail.starts_with(&format!("the {field} ")))
+                || FIELDS_OF_CODES
+                    .iter()
+                    .any(|(name, codes)| name == field && codes.contains(&&*body.code))
+        };
+        let field = values.iter().map(|(field, _)| *field).find(is_about);
+        if field.is_none() && matches!(body.status, 401 | 403 | 404 | 500) {
+            return Err(problem);
+        }
+        let field = field.unwrap_or_default();
+        // Drop the API's field name from the message; the form's label already names the field.
+        let detail = match body.detail.strip_prefix(&format!("`{field}`")) {
+            Some(rest) => {
+                rest.strip_prefix(": ").map_or(format!("this value{rest}"), str::to_owned)
+            }
+            None => body.detail.clone(),
+        };
+        Ok(Self {
+            values: values.iter().map(|(field, value)| (*field, (*value).to_owned())).collect(),
+            field,
+            error: Some((problem.status(), message(&detail))),
+        })
+    }
+
+    pub fn is_refused(&self) -> bool {
+        self.error.is_some()
+    }
+
+    pub fn status(&self) -> StatusCode {
+        self.error.as_ref().map_or(StatusCode::OK, |(status, _)| *status)
+    }
+
+    pub fn value<'a>(&'a self, field: &str, default: &'a str) -> &'a str {
+        self.values.iter().find(|(name, _)| *name == field).map_or(default, |(_, value)| value)
+    }
+
+    /// Returns the attributes that tie a field to its error and give it the focus.
+    pub fn marks(&self, field: &str) -> Html {
+        let marks = " aria-invalid=\"true\" aria-describedby=\"wrong\" autofocus";
+        Html(if self.is_refused() && self.field == field {
+            marks.to_owned()
+        } else {
+            String::new()
+        })
+    }
+
+    /// Returns the error of a field, or of the whole form if `field` is empty.
+    pub fn error(&self, field: &str) -> Html {
+        let Some((_, text)) = self.error.as_ref().filter(|_| self.field == field) else {
+            return Html::default();
+        };
+        let focus = if field.is_empty() { " tabindex=\"-1\" autofocus" } else { "" };
+        Html(format!("<p class=\"error\" id=\"wrong\" role=\"alert\"{focus}>{text}</p>"))
+    }
+}
+
+/// Removes anything that may be a password or token from a URL. An SSH user name is kept.
+pub fn without_secret(url: &str) -> String {
+    let (scheme, rest) = url.split_at(url.find("://").map_or(0, |end| end + "://".len()));
+    let rest = match rest.rsplit_once('@') {
+        Some((login, host)) if login.contains(':') || !matches!(scheme, "" | "ssh://") => host,
+        _ => rest,
+    };
+    format!("{scheme}{}", rest.split('?').next().unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn urls_are_kept_without_secrets() {
+        for (url, kept) in [
+            ("https://ghp_secret@example.com/a", "https://example.com/a"),
+            ("https://me:se/c?r@et@example.com/a?token=secret", "https://example.com/a"),
+            ("me:secret@example.com/a", "example.com/a"),
+            ("git@example.com:a/b", "git@example.com:a/b"),
+            ("ssh://git@example.com/a", "ssh://git@example.com/a"),
+        ] {
+            assert_eq!(without_secret(url), kept);
+        }
+    }
+}

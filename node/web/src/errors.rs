@@ -1,0 +1,57 @@
+//! Error pages for browsers, which replace the API's problem documents.
+
+use aeterna_node_search::request::problem::Problem;
+use askama::Template;
+use axum::extract::Request;
+use axum::http::header;
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+
+use super::code::message;
+use super::frame::{Frame, Html, page_with_status};
+
+#[derive(Template)]
+#[template(path = "error.html")]
+struct ErrorPage<'a> {
+    status: u16,
+    title: &'a str,
+    detail: Html,
+    request_id: &'a str,
+}
+
+/// Renders the problems of all routes outside the API as error pages.
+pub async fn as_pages(request: Request, next: Next) -> Response {
+    let accepts_pages = request
+        .headers()
+        .get(header::ACCEPT)
+        .and_then(|accepted| accepted.to_str().ok())
+        .is_some_and(|accepted| accepted.contains("text/html"));
+    let is_page = accepts_pages && !request.uri().path().starts_with("/api/");
+    let response = next.run(request).await;
+    match response.extensions().get::<Problem>() {
+        Some(problem) if is_page => shown(problem.clone(), response),
+        _ => response,
+    }
+}
+
+fn shown(problem: Problem, mut response: Response) -> Response {
+    let frame = response.extensions_mut().remove::<Frame>().unwrap_or_else(|| Frame::alone(""));
+    let body = problem.body();
+    let frame = Frame { title: body.title.clone(), ..frame };
+    let page = ErrorPage {
+        status: body.status,
+        title: &body.title,
+        detail: message(&body.detail),
+        request_id: &body.request_id,
+    };
+    let Ok(page) = page_with_status(problem.status(), &frame, &page) else { return response };
+    let (mut parts, _) = response.into_parts();
+    let (page, body) = page.into_parts();
+    for name in [header::CONTENT_LENGTH, header::CONTENT_ENCODING, header::TRANSFER_ENCODING] {
+        parts.headers.remove(name);
+    }
+    for (name, value) in &page.headers {
+        parts.headers.insert(name, value.clone());
+    }
+    Response::from_parts(parts, body).into_response()
+}

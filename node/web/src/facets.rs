@@ -1,0 +1,327 @@
+//! Result counts by repository, language, folder, author and month, as links that choose or exclude values.
+
+use std::collections::BTreeSet;
+
+use aeterna_index::TicketKind;
+use aeterna_index::languages::Language;
+use aeterna_index::query::{About, HistoryKind};
+use aeterna_index::search::{FACET_VALUES, about, history_kind};
+use aeterna_node_api::query::{Choice, Counting, Narrowed, counting, filter, name_and_value};
+use aeterna_node_api::search::{Count, FacetValue, Relation, SearchAnswer};
+use askama::Template;
+
+use super::{filters, folders, links, text};
+
+/// Number of values that are visible before the list is unfolded.
+const SHOWN: usize = 8;
+/// Size limit for all facets together, in bytes of HTML.
+const PAGE_BYTES: usize = 36_000;
+/// Size limit for the folder facet, in bytes of HTML.
+const FOLDER_BYTES: usize = 8_000;
+/// Estimated bytes of markup around a value.
+const VALUE_MARKUP: usize = 110;
+/// The qualifiers that have a facet, in display order.
+const QUALIFIERS: [&str; 5] = ["repo", "lang", "topic", "author", "updated"];
+
+pub struct List<'q> {
+    qualifier: &'static str,
+    about: About,
+    narrowed: &'q Narrowed,
+    values: Vec<(String, Count)>,
+    /// The query's filter on this qualifier, if it has one.
+    choice: Option<Choice<'q>>,
+}
+
+impl<'q> List<'q> {
+    pub fn all(narrowed: &'q Narrowed, about: About, answer: &SearchAnswer) -> Vec<Self> {
+        // No filter can narrow a search for accounts.
+        if about.is_of_accounts() {
+            return Vec::new();
+        }
+        let list = |qualifier| {
+            let values = values_of(qualifier, about, answer);
+            let chooses = |choice: &Choice| {
+                let is_of_list =
+                    |term: &&str| name_and_value(term).is_some_and(|(name, _)| name == qualifier);
+                choice.terms.iter().all(is_of_list)
+                    && values.iter().any(|(value, _)| term_of(choice, value).is_some())
+            };
+            let choice = narrowed.choices().into_iter().find(chooses);
+            Self { qualifier, about, narrowed, values, choice }
+        };
+        QUALIFIERS.into_iter().map(list).filter(|list| !list.values.is_empty()).collect()
+    }
+
+    /// Returns the query that also counts the unselected values; `None` if no value is selected.
+    pub fn wider_query(&self) -> Option<String> {
+        self.choice.as_ref().map(|choice| choice.replaced(&[]))
+    }
+
+    /// Merges in the answer to [`Self::wider_query`]. Values take the order of that answer, so that they keep their
+    /// positions when the visitor selects one.
+    pub fn widen(&mut self, wider: &SearchAnswer) {
+        let mut values = values_of(self.qualifier, self.about, wider);
+        for (value, count) in self.values.drain(..) {
+            match values.iter_mut().find(|(known, _)| *known == value) {
+                Some((_, known)) if known.relation == Relation::Gte => *known = count,
+                Some(_) => {}
+                None => values.push((value, count)),
+            }
+        }
+        self.values = values;
+    }
+
+    fn title(&self) -> &'static str {
+        match (self.qualifier, self.about) {
+            ("repo", _) => "Repository",
+            ("lang", _) => "Language",
+            ("topic", _) => "Topic",
+            ("author", _) if self.narrowed.is_of_history() => "Author",
+            (_, _) if self.narrowed.is_of_history() => "Committed in",
+            ("author", About::Code | About::Any | About::Tickets(TicketKind::WikiPage)) => {
+                "Last changed by"
+            }
+            ("author", About::Tickets(_)) => "Made by",
+            _ => "Last changed in",
+        }
+    }
+
+    fn is_chosen(&self, name: &str) -> bool {
+        self.choice.as_ref().is_some_and(|choice| term_of(choice, name).is_some())
+    }
+
+    fn value(&self, name: &str, count: Count) -> Value {
+        let term = filter(self.qualifier, name);
+        let chosen = self.choice.as_ref().map(|choice| (choice, term_of(choice, name)));
+        let toggled = match chosen {
+            Some((choice, Some(given))) => choice.without(given),
+            Some((choice, None)) => choice.replaced(&[&choice.terms[..], &[&*term]].concat()),
+            None => self.narrowed.with(&term),
+        };
+        // If some values are selected, all others are excluded already and need no link for exclusion.
+        let exclude = chosen.is_none().then(|| self.narrowed.with(&format!("-{term}")));
+        Value {
+            is_chosen: self.is_chosen(name),
+            exclude: exclude.map(|query| links::search(&query)),
+            ..Value::new(name, count, &toggled)
+        }
+    }
+
+    /// Lists the selected values, and as many others as fit into `bytes` of HTML.
+    fn facet(&self, bytes: usize) -> Facet {
+        let mut facet = Facet { has_boxes: true, ..Facet::new(self.title(), Vec::new()) };
+        for (at, (name, count)) in self.values.iter().enumerate() {
+            let is_chosen = self.is_chosen(name);
+            if facet.bytes >= bytes && !is_chosen {
+                facet.unlisted += 1;
+                continue;
+            }
+            let value = self.value(name, *count);
+            facet.bytes += value.bytes();
+            match at < SHOWN || is_chosen {
+                true => facet.values.push(value),
+                false => facet.more.push(value),
+            }
+        }
+        if self.qualifier == "repo" && facet.unlisted > 0 {
+            let wider = self.wider_query().map(|query| Narrowed::new(&query));
+            let all = wider.as_ref().unwrap_or(self.narrowed).with("select:repo");
+            facet.all = Some(links::search(&all));
+        }
+        facet
+    }
+}
+
+/// Returns the term of a choice that selects `value`.
+fn term_of<'q>(choice: &Choice<'q>, value: &str) -> Option<&'q str> {
+    choice.terms.iter().copied().find(|term| {
+        name_and_value(term).is_some_and(|(name, given)| {
+            let language = Language::from_name(&given).filter(|_| name == "lang");
+            value.eq_ignore_ascii_case(language.map_or(&*given, |language| language.name()))
+        })
+    })
+}
+
+pub fn values_of(qualifier: &str, about: About, answer: &SearchAnswer) -> Vec<(String, Count)> {
+    let Some(facets) = &answer.facets else { return Vec::new() };
+    let values = match qualifier {
+        "repo" => &facets.repository,
+        "lang" => &facets.language,
+        "topic" => &facets.topic,
+        "author" => &facets.author,
+        _ => &facets.updated,
+    };
+    // Authors of issues and pull requests are filtered by login name, without an e-mail address.
+    let is_login = qualifier == "author" && matches!(about, About::Tickets(_));
+    let counted = |FacetValue { value, count }: &FacetValue| {
+        let name = value.split_once(" <").filter(|_| is_login).map_or(&**value, |(name, _)| name);
+        (name.to_owned(), Count { value: *count, relation: facets.relation })
+    };
+    values.iter().map(counted).collect()
+}
+
+struct Facet {
+    name: &'static str,
+    /// Whether the values have checkboxes, so that several can be selected.
+    has_boxes: bool,
+    values: Vec<Value>,
+    more: Vec<Value>,
+    /// Estimated size of the values' HTML.
+    bytes: usize,
+    /// Number of values that do not fit.
+    unlisted: usize,
+    /// Link to all repositories of the results, if not all are listed.
+    all: Option<String>,
+}
+
+impl Facet {
+    fn new(name: &'static str, values: Vec<Value>) -> Self {
+        Self { name, has_boxes: false, values, more: Vec::new(), bytes: 0, unlisted: 0, all: None }
+    }
+}
+
+struct Value {
+    name: String,
+    count: String,
+    /// Link that toggles the selection of this value.
+    link: String,
+    is_chosen: bool,
+    exclude: Option<String>,
+}
+
+impl Value {
+    fn new(name: &str, count: Count, query: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            count: text::counted(count, "", "").trim_end().to_owned(),
+            link: links::search(query),
+            is_chosen: false,
+            exclude: None,
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        let exclude = self.exclude.as_ref().map_or(0, String::len);
+        VALUE_MARKUP + 2 * self.name.len() + self.link.len() + exclude
+    }
+}
+
+#[derive(Template)]
+#[template(path = "facets.html")]
+pub struct Facets {
+    /// `None` if the query searches for no text.
+    matches: Option<String>,
+    /// The formatted number of results, such as `3 files`.
+    documents: String,
+    facets: Vec<Facet>,
+}
+
+impl Facets {
+    /// `answer` must count all results. `states` has the counts by state, and `others` the counts
+    /// and queries for other kinds of documents.
+    pub fn new(
+        query: &str,
+        answer: &SearchAnswer,
+        lists: Vec<List<'_>>,
+        states: Vec<(&'static str, Count)>,
+        others: Vec<(About, String, Count)>,
+    ) -> Self {
+        let mut facets = Vec::new();
+        if !others.is_empty() {
+            let name = if about(query) == About::Any { "Kind" } else { "Also found" };
+            let other = |(kind, query, count): (About, String, Count)| {
+                Value::new(documents_of(kind).1, count, &query)
+            };
+            facets.push(Facet::new(name, others.into_iter().map(other).collect()));
+        }
+        if states.len() > 1 {
+            let narrowed = Narrowed::new(query);
+            let state = |(state, count): (&str, Count)| {
+                Value::new(state, count, &narrowed.with(&filter("state", state)))
+            };
+            facets.push(Facet::new("State", states.into_iter().map(state).collect()));
+        }
+        let mut by_folder = by_folder(query, answer);
+        let mut left = PAGE_BYTES.saturating_sub(by_folder.as_ref().map_or(0, |facet| facet.bytes));
+        for (lists_left, list) in (1..=lists.len()).rev().zip(lists) {
+            if !matches!(list.qualifier, "repo" | "lang") {
+                facets.extend(by_folder.take());
+            }
+            let facet = list.facet(left / lists_left);
+            left = left.saturating_sub(facet.bytes);
+            facets.push(facet);
+        }
+        facets.extend(by_folder);
+        let matches = answer.stats.match_count;
+        let matches = (matches.value > 0).then(|| text::counted(matches, "match", "matches"));
+        Self { matches, documents: results_of(query, answer), facets }
+    }
+}
+
+/// Lists the folders of an answer's results. The counts are lower bounds unless it lists all results.
+fn by_folder(query: &str, answer: &SearchAnswer) -> Option<Facet> {
+    let is_of_code = about(query) == About::Code && history_kind(query).is_none();
+    if !is_of_code || counting(query) != Counting::Documents {
+        return None;
+    }
+    // A symbol search lists a file once per symbol, so remove duplicates.
+    let files: BTreeSet<_> = (answer.results.iter())
+        .filter(|result| result.path_base64.is_none())
+        .map(|result| (&*result.path, &result.repository, &result.object))
+        .collect();
+    let paths: Vec<&str> = files.iter().map(|(path, ..)| *path).collect();
+    let all = answer.stats.document_count;
+    let relation = if paths.len() as u64 == all.value { all.relation } else { Relation::Gte };
+    let (narrowed, mut facet) = (Narrowed::new(query), Facet::new("Folder", Vec::new()));
+    for (folder, value) in folders::count(&paths) {
+        if facet.bytes >= FOLDER_BYTES {
+            facet.unlisted += 1;
+            continue;
+        }
+        let term = folders::filter(folder);
+        let value = Value {
+            exclude: Some(links::search(&narrowed.with(&format!("-{term}")))),
+            ..Value::new(folder, Count { value, relation }, &folders::within(&narrowed, &term))
+        };
+        facet.bytes += value.bytes();
+        match facet.values.len() < SHOWN {
+            true => facet.values.push(value),
+            false => facet.more.push(value),
+        }
+    }
+    (!facet.values.is_empty()).then_some(facet)
+}
+
+/// Returns the singular and plural noun for the results of a query.
+pub fn nouns_of(query: &str) -> (&'static str, &'static str) {
+    match history_kind(query) {
+        Some(HistoryKind::Diff) => ("changed file", "changed files"),
+        Some(_) => ("commit", "commits"),
+        None => documents_of(about(query)),
+    }
+}
+
+fn results_of(query: &str, answer: &SearchAnswer) -> String {
+    let documents = answer.stats.document_count;
+    let repositories = match counting(query) {
+        Counting::Documents => {
+            let (one, several) = nouns_of(query);
+            return text::counted(documents, one, several);
+        }
+        Counting::Repositories => documents,
+        Counting::DocumentsOfRepositories => {
+            let listed = answer.facets.as_ref().map_or(0, |facets| facets.repository.len());
+            let relation = if listed < FACET_VALUES { documents.relation } else { Relation::Gte };
+            Count { value: listed as u64, relation }
+        }
+    };
+    text::counted(repositories, "repository", "repositories")
+}
+
+pub fn documents_of(about: About) -> (&'static str, &'static str) {
+    match about {
+        About::Code => ("file", "files"),
+        About::Any => ("result", "results"),
+        About::Tickets(kind) => kind.names(),
+    }
+}

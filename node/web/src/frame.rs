@@ -1,0 +1,193 @@
+//! The frame around every page, and the headers of responses.
+
+use std::fmt;
+
+use aeterna_access::Action;
+use aeterna_node_search::request::problem::Problem;
+use askama::{FastWritable, Template, Values};
+use axum::extract::{FromRequest, Request};
+use axum::http::{HeaderName, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use serde::de::DeserializeOwned;
+
+use super::code::plain;
+use super::visitor::Visitor;
+use super::{assets, links};
+
+/// Allows only this server's own files: no inline scripts or styles, and no framing.
+const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
+     img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+
+/// HTML that is already escaped.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Html(pub String);
+
+impl fmt::Display for Html {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl FastWritable for Html {
+    fn write_into(&self, dest: &mut dyn fmt::Write, _: &dyn Values) -> askama::Result<()> {
+        Ok(dest.write_str(&self.0)?)
+    }
+}
+
+impl askama::filters::HtmlSafe for Html {}
+
+#[derive(Clone, Debug)]
+pub struct Link {
+    pub to: &'static str,
+    pub name: &'static str,
+    pub is_here: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Frame {
+    pub title: String,
+    pub query: String,
+    pub name: Option<String>,
+    /// The key under which the browser stores recent searches: the tenant and the principal.
+    pub visitor: String,
+    pub links: Vec<Link>,
+    pub has_search: bool,
+    /// Whether results appear on this page while a query is typed.
+    pub is_search: bool,
+    /// Whether the page refreshes itself.
+    pub is_live: bool,
+}
+
+impl Frame {
+    /// Returns a frame without menu and search box, for visitors who have not signed in.
+    pub fn alone(title: &str) -> Self {
+        Self { title: title.to_owned(), ..Self::default() }
+    }
+
+    /// Marks the menu's link to the current page.
+    pub fn at(mut self, page: &str) -> Self {
+        for link in &mut self.links {
+            link.is_here = link.to == page;
+        }
+        self
+    }
+
+    pub fn live(self, is_live: bool) -> Self {
+        Self { is_live, ..self }
+    }
+}
+
+impl Visitor {
+    /// Returns a frame whose menu lists only the pages that the visitor may use.
+    pub fn frame(&self, title: &str) -> Frame {
+        let signs_in = self.has_sign_in();
+        let all = [
+            ("/repositories", "Repositories", true),
+            ("/saved", "Saved", true),
+            ("/requests", "Requests", signs_in),
+            ("/cluster", "Cluster", self.state.cluster.is_some() && self.may(Action::ViewCluster)),
+            ("/tokens", "Tokens", signs_in && self.may(Action::ManageOwnTokens)),
+            ("/credentials", "Credentials", self.may(Action::ManageCredentials)),
+            ("/policies", "Policies", signs_in && self.may(Action::ViewPolicies)),
+            ("/audit", "Audit", signs_in && self.may(Action::ViewAudit)),
+            ("/help", "Help", true),
+        ];
+        let links = all.into_iter().filter(|(.., is_shown)| *is_shown);
+        Frame {
+            title: plain(title).into_owned(),
+            name: signs_in.then(|| self.caller.principal.clone()),
+            visitor: format!("{}/{}", self.caller.tenant, self.caller.principal),
+            links: links.map(|(to, name, _)| Link { to, name, is_here: false }).collect(),
+            has_search: true,
+            ..Frame::default()
+        }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "layout.html")]
+struct Layout<'a, T: Template> {
+    frame: &'a Frame,
+    content: &'a T,
+    style: &'static str,
+    script: &'static str,
+    icon: &'static str,
+}
+
+pub fn render(frame: &Frame, content: &impl Template) -> Result<String, Problem> {
+    let [style, script, icon] = [&assets::STYLE, &assets::SCRIPT, &assets::ICON];
+    let layout =
+        Layout { frame, content, style: style.link(), script: script.link(), icon: icon.link() };
+    layout.render().map_err(unrendered)
+}
+
+pub fn render_part(content: &impl Template) -> Result<String, Problem> {
+    content.render().map_err(unrendered)
+}
+
+fn unrendered(error: askama::Error) -> Problem {
+    tracing::error!(%error, "cannot render a page");
+    Problem::internal()
+}
+
+pub fn page(frame: &Frame, content: &impl Template) -> Result<Response, Problem> {
+    page_with_status(StatusCode::OK, frame, content)
+}
+
+pub fn page_with_status(
+    status: StatusCode,
+    frame: &Frame,
+    content: &impl Template,
+) -> Result<Response, Problem> {
+    Ok((status, html(render(frame, content)?)).into_response())
+}
+
+/// Builds an HTML response with the security headers.
+pub fn html(body: impl IntoResponse) -> Response {
+    let mut response = body.into_response();
+    let headers = response.headers_mut();
+    let fixed: [(HeaderName, &str); 4] = [
+        (header::CONTENT_TYPE, "text/html; charset=utf-8"),
+        (header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY),
+        (header::REFERRER_POLICY, "same-origin"),
+        // Browsers may use the cached page for the back button, but must revalidate it otherwise.
+        (header::CACHE_CONTROL, "private, no-cache"),
+    ];
+    for (name, value) in fixed {
+        headers.insert(name, HeaderValue::from_static(value));
+    }
+    response
+}
+
+pub struct Form<T>(pub T);
+
+impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Form<T> {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
+        match axum::Form::<T>::from_request(request, state).await {
+            Ok(axum::Form(fields)) => Ok(Self(fields)),
+            Err(rejection) => {
+                Err(Problem::new(rejection.status(), "invalid-form", rejection.body_text()))
+            }
+        }
+    }
+}
+
+/// The pagination links of a list.
+#[derive(Clone, Debug, Default)]
+pub struct Pages {
+    /// `None` on the first page.
+    pub first: Option<String>,
+    pub next: Option<String>,
+}
+
+impl Pages {
+    /// `list` is the URL of the first page, with or without parameters.
+    pub fn new(list: &str, cursor: Option<&str>, next: Option<&str>) -> Self {
+        Self {
+            first: cursor.map(|_| list.to_owned()),
+            next: next.map(|next| links::page_of(list, Some(next))),
+        }
+    }
+}

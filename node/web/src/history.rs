@@ -1,0 +1,213 @@
+//! The history of a file: a list of commits, and the last change of each line.
+
+use std::collections::HashMap;
+use std::fmt::Write;
+
+use aeterna_node_api::history::{Commit, FileBlame, FileHistory, PreviousLine};
+use aeterna_node_api::repos::Repository;
+use aeterna_node_search::request::problem::Problem;
+use askama::Template;
+use axum::response::{IntoResponse, Redirect, Response};
+
+use super::code::{escape, plain};
+use super::files::Breadcrumbs;
+use super::frame::{Html, Pages, page};
+use super::visitor::Visitor;
+use super::{filters, links, text};
+
+/// Maximum number of characters of an author's name in the blame column.
+const AUTHOR_LENGTH: usize = 17;
+/// Maximum number of characters of a summary in a tooltip.
+const TOOLTIP_LENGTH: usize = 100;
+/// Size limits for a commit's author and summary, in bytes of HTML.
+const MAX_PERSON_BYTES: usize = 200;
+const MAX_SUMMARY_BYTES: usize = 400;
+
+pub struct Row {
+    pub link: String,
+    pub short: String,
+    pub at: String,
+    pub author: Html,
+    pub summary: Html,
+    pub renamed_from: Option<Html>,
+    /// Link to the file in this commit.
+    pub file: Option<String>,
+}
+
+impl Row {
+    pub fn new(name: &str, commit: Commit) -> Self {
+        let summary = if commit.summary.trim().is_empty() { "No message" } else { &commit.summary };
+        let file = commit.file.as_ref();
+        Self {
+            link: links::commit(name, &commit.id),
+            short: text::commit(&commit.id).to_owned(),
+            at: text::time(&commit.committed_at),
+            author: person(name_of(&commit.author)),
+            summary: shortened(summary, MAX_SUMMARY_BYTES),
+            renamed_from: file
+                .and_then(|file| file.renamed_from.as_deref())
+                .map(|path| shortened(path, MAX_SUMMARY_BYTES)),
+            file: file.filter(|file| !file.deleted).map(|file| {
+                let path = links::bytes(&file.path, file.path_base64.as_deref());
+                links::path(if file.folder { "tree" } else { "file" }, name, &path, &commit.id)
+            }),
+        }
+    }
+}
+
+/// Escapes as much of a text as fits into about `most` bytes of HTML.
+pub fn shortened(text: &str, most: usize) -> Html {
+    let mut html = Html::default();
+    for (at, character) in text.char_indices() {
+        if html.0.len() >= most {
+            html.0.push('…');
+            break;
+        }
+        if !text[at..].starts_with("\r\n") {
+            escape(character.encode_utf8(&mut [0; 4]), &mut html);
+        }
+    }
+    html
+}
+
+pub fn person(text: &str) -> Html {
+    shortened(text, MAX_PERSON_BYTES)
+}
+
+#[derive(Template)]
+#[template(path = "history.html")]
+struct HistoryPage {
+    place: Breadcrumbs,
+    file: String,
+    commits: Vec<Row>,
+    is_cut_off: bool,
+    pages: Pages,
+}
+
+pub async fn history(
+    visitor: &Visitor,
+    name: &str,
+    path: &[u8],
+    revision: &str,
+    cursor: Option<&str>,
+) -> Result<Response, Problem> {
+    let asked = links::api(name, &format!("/history{}", links::api_path(path, revision)));
+    let asked = links::page_of(&asked, cursor);
+    let about = links::api(name, "");
+    let answers = tokio::try_join!(visitor.get(&about), history_across_renames(visitor, &asked));
+    let (repository, found): (Repository, FileHistory) = answers?;
+    let place = Breadcrumbs::new(&repository, "history", path, revision);
+    let list = links::path("history", name, path, revision);
+    let shown = HistoryPage {
+        file: links::path("file", name, path, revision),
+        commits: found.commits.into_iter().map(|commit| Row::new(name, commit)).collect(),
+        is_cut_off: found.cut_off,
+        pages: Pages::new(&list, cursor, found.next_cursor.as_deref()),
+        place,
+    };
+    page(&shown.place.frame(visitor), &shown)
+}
+
+/// Redirects to the commit that last changed a file. The commit is read from git, since the index stores only its
+/// author and date.
+pub async fn last_change(
+    visitor: &Visitor,
+    name: &str,
+    path: &[u8],
+    revision: &str,
+) -> Result<Response, Problem> {
+    let asked = links::api(name, &format!("/history{}&limit=1", links::api_path(path, revision)));
+    let FileHistory { commits, .. } = visitor.get(&asked).await?;
+    let link = match commits.first() {
+        Some(commit) => links::commit(name, &commit.id),
+        // The time limit ended the first page without a commit; the history page lets the visitor continue.
+        None => links::path("history", name, path, revision),
+    };
+    Ok(Redirect::to(&link).into_response())
+}
+
+/// Requests a file's history across renames. Retries without `follow` if the shard's owner runs an older release that
+/// rejects the parameter.
+async fn history_across_renames(visitor: &Visitor, asked: &str) -> Result<FileHistory, Problem> {
+    match visitor.get(&format!("{asked}&follow=true")).await {
+        Err(problem) if problem.body().parameter.as_deref() == Some("follow") => {
+            visitor.get(asked).await
+        }
+        found => found,
+    }
+}
+
+/// Returns the blame column: the author and date of each line whose commit differs from that of the
+/// previous line.
+pub async fn origins(
+    visitor: &Visitor,
+    name: &str,
+    path: &[u8],
+    revision: &str,
+) -> Result<Vec<Html>, Problem> {
+    let asked = links::api(name, &format!("/blame{}", links::api_path(path, revision)));
+    let FileBlame { lines, commits } = visitor.get(&asked).await?;
+    let commits: HashMap<&str, &Commit> = commits.iter().map(|one| (&*one.id, one)).collect();
+    let mut origins = Vec::new();
+    for part in lines {
+        origins.push(match part.commit.and_then(|id| commits.get(&*id)) {
+            Some(commit) => origin(name, commit, part.previous.as_ref()),
+            None => Html("   unknown".to_owned()),
+        });
+        origins.resize(part.last as usize, Html::default());
+    }
+    Ok(origins)
+}
+
+/// Renders one entry of the blame column. Its links are percent-encoded, so they need no HTML escaping.
+fn origin(name: &str, commit: &Commit, previous: Option<&PreviousLine>) -> Html {
+    let mut html = Html::default();
+    match previous {
+        Some(PreviousLine { commit, path, path_base64, line }) => {
+            let path = links::bytes(path, path_base64.as_deref());
+            let link = links::path("blame", name, &path, commit);
+            let label = "aria-label=\"Before this change\" title=\"Before this change\"";
+            let _ = write!(html.0, "<a href=\"{link}#L{line}\" {label}> « </a>");
+        }
+        None => html.0.push_str("   "),
+    }
+    let author = name_of(&commit.author);
+    let mut short: String = author.chars().take(AUTHOR_LENGTH).collect();
+    if short.len() < author.len() {
+        short.push('…');
+    }
+    let summary: String = commit.summary.chars().take(TOOLTIP_LENGTH).collect();
+    let _ = write!(html.0, "<a href=\"{}\" title=\"", links::commit(name, &commit.id));
+    escape(&plain(&format!("{} {summary}", text::commit(&commit.id))), &mut html);
+    html.0.push_str("\">");
+    escape(&format!("{} {short}", commit.committed_at.get(..10).unwrap_or_default()), &mut html);
+    html.0.push_str("</a>");
+    html
+}
+
+fn name_of(author: &str) -> &str {
+    match author.split_once(" <") {
+        Some((name, _)) if !name.is_empty() => name,
+        _ => author,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn commit_authors_and_summaries_are_escaped() {
+        let commit = Commit {
+            id: "0123456789abcdef".to_owned(),
+            author: "<b> of the house of names <a@b>".to_owned(),
+            committed_at: "2026-12-01T10:00:00.000Z".to_owned(),
+            summary: "\"quoted\" & <i>".to_owned(),
+            file: None,
+        };
+        let expected = "   <a href=\"/r/a/b/-/commit/0123456789abcdef\" \
+             title=\"0123456789 &quot;quoted&quot; &amp; &lt;i&gt;\">\
+             2026-12-01 &lt;b&gt; of the house …</a>";
+        assert_eq!(origin("a/b", &commit, None).0, expected);
+    }
+}

@@ -1,0 +1,127 @@
+//! The web UI: pages rendered on the server, with one style sheet and one script. Pages work
+//! without the script.
+//!
+//! Pages get their data from the API's routes, on behalf of their [`visitor`]. So permissions,
+//! forwarding to the owner of a shard, errors and the audit log are the same as for the API.
+
+mod alerts;
+mod assets;
+mod audit;
+mod base_path;
+mod branches;
+mod changes;
+mod cluster;
+mod code;
+mod commits;
+mod cookies;
+mod counts;
+mod credentials;
+mod diff;
+mod draft;
+mod errors;
+mod excerpt;
+mod export;
+mod facets;
+mod files;
+mod filters;
+mod finder;
+mod folders;
+mod frame;
+mod fuzzy;
+mod help;
+mod highlight;
+mod history;
+mod hunks;
+mod links;
+pub mod manual;
+mod matches;
+mod names;
+mod open_search;
+mod outline;
+mod phrase;
+mod places;
+mod policies;
+mod preview;
+mod repositories;
+mod requests;
+mod results;
+mod saved;
+mod scope;
+mod search;
+mod searches;
+mod sign_in;
+mod signature;
+mod snippets;
+mod suggest;
+mod switches;
+mod text;
+mod tokens;
+mod tree;
+mod upstream;
+mod visitor;
+
+use std::sync::Arc;
+
+use aeterna_node_search::state::ServerState;
+use aeterna_node_service::config::Config;
+use axum::Router;
+use axum::middleware::{from_fn, from_fn_with_state};
+use axum::routing::{get, post};
+
+use self::base_path::BasePath;
+use self::manual::Page;
+use self::visitor::PageState;
+
+/// Shows errors as pages to browsers, and serves all routes below the path of `public_url`. This is the outermost layer.
+pub fn for_browsers(routes: Router, config: &Config) -> Router {
+    let routes = routes.layer(from_fn(errors::as_pages));
+    match BasePath::of(config) {
+        Some(path) => path.serve(routes),
+        None => routes,
+    }
+}
+
+/// Returns the routes of the pages, which call the routes of `api`.
+pub fn pages(api: Router, state: &Arc<ServerState>, manual: &'static [Page]) -> Router {
+    let page_state = PageState { api, state: Arc::clone(state), manual };
+    let for_visitors = Router::new()
+        .route("/", get(search::home))
+        .route("/search", get(search::search))
+        .route("/search.csv", get(export::csv))
+        .route("/excerpt/{*file}", get(excerpt::lines))
+        .route("/suggest", get(suggest::suggest))
+        .route("/help", get(search::help))
+        .route("/help/{*page}", get(help::page))
+        .route("/saved", get(saved::list_searches).post(saved::save_search))
+        .route("/saved/new", get(saved::new_search))
+        .route("/saved/edit", get(saved::edit_search))
+        .route("/saved/delete", post(saved::delete_search))
+        .route("/sets", get(saved::list_sets).post(saved::save_set))
+        .route("/sets/new", get(saved::new_set))
+        .route("/sets/edit", get(saved::edit_set))
+        .route("/sets/delete", post(saved::delete_set))
+        .route("/sets/default", post(saved::make_default))
+        .route("/repositories", get(repositories::list).post(repositories::add))
+        .route("/r/{*path}", get(files::get).post(repositories::change))
+        .route("/requests", get(requests::list).post(requests::create))
+        .route("/requests/{id}", get(requests::show).post(requests::decide))
+        .route("/alerts", get(alerts::list).post(alerts::create))
+        .route("/alerts/new", get(alerts::new))
+        .route("/alerts/{id}", get(alerts::show).post(alerts::change))
+        .route("/tokens", get(tokens::list).post(tokens::create))
+        .route("/tokens/{id}", post(tokens::revoke))
+        .route("/credentials", get(credentials::list).post(credentials::add))
+        .route("/credentials/{id}", post(credentials::change))
+        .route("/policies", get(policies::show))
+        .route("/audit", get(audit::list))
+        .route("/cluster", get(cluster::show))
+        .layer(from_fn_with_state(page_state, visitor::admit));
+    let for_everyone = Router::new()
+        .route("/assets/{name}", get(assets::get))
+        .route(open_search::PATH, get(open_search::description))
+        .route("/sign-in", get(sign_in::show).post(sign_in::with_token))
+        .route("/sign-out", post(sign_in::end))
+        .route("/auth/start", get(sign_in::start))
+        .route("/auth/callback", get(sign_in::finish));
+    for_visitors.merge(for_everyone).with_state(Arc::clone(state))
+}

@@ -1,0 +1,313 @@
+//! The panel with the definitions and uses of a name. If the request has no position, they are found by a text search
+//! for the name, and sorted by proximity to the current file.
+
+use std::cmp::Reverse;
+
+use aeterna_index::languages::detect;
+use aeterna_node_api::navigation::{
+    Confidence, DEFAULT_FILES, Lookup as Kind, Navigation, Place, PositionParameters,
+};
+use aeterna_node_api::query::filter;
+use aeterna_node_api::repos::Repository;
+use aeterna_node_api::search::SearchResult;
+use aeterna_node_navigation::{family, symbol, word};
+use aeterna_node_search::request::problem::Problem;
+use axum::response::Response;
+
+use super::code::plain;
+use super::files::{FileParameters, tool};
+use super::frame::Html;
+use super::places::{
+    self, Card, Definition, Group, MAX_USES, MAX_USES_OF_FILE, Origin, Panel, Uses,
+};
+use super::scope::{self, Scope};
+use super::visitor::Visitor;
+use super::{links, signature};
+
+/// Maximum length of a name, in bytes.
+const MAX_NAME: usize = 200;
+const MAX_DEFINITIONS: usize = 8;
+/// Maximum number of files that one search returns.
+const MAX_FILES: u64 = 20;
+/// The value of the parameter `part` that requests only a small first page of references. The browser requests this
+/// page before the whole panel.
+const QUICK_PART: &str = "panel";
+
+/// A name, and the file in which it occurs.
+struct Lookup<'a> {
+    visitor: &'a Visitor,
+    scope: Scope,
+    /// The revision to use in links to files of this repository.
+    revision: String,
+    path: &'a [u8],
+    languages: Vec<&'static str>,
+    name: &'a str,
+}
+
+pub async fn get(
+    visitor: &Visitor,
+    repository: &str,
+    path: &[u8],
+    wanted: &FileParameters,
+) -> Result<Response, Problem> {
+    let name = wanted.q.trim();
+    let repository: Repository = visitor.get(&links::api(repository, "")).await?;
+    let mut panel = Panel {
+        action: links::path("name", &repository.name, path, ""),
+        revision: plain(&wanted.rev).into_owned(),
+        name: plain(name).into_owned(),
+        ..Panel::default()
+    };
+    let title = "Definitions and uses";
+    if name.is_empty() || name.len() > MAX_NAME || name.contains(char::is_whitespace) {
+        panel.notes.push(format!("Type one name of at most {MAX_NAME} bytes."));
+        return tool(visitor, &repository, wanted, title, &panel);
+    }
+    let scope = Scope::new(&repository, &wanted.rev);
+    let revision = if scope.is_substitute { scope.revision.clone() } else { wanted.rev.clone() };
+    let languages = family(detect(path, b""));
+    let lookup = Lookup { visitor, scope, revision, path, languages, name };
+    let origin = Origin {
+        repository: &repository.name,
+        revision: &wanted.rev,
+        path: &String::from_utf8_lossy(path),
+        searched: &lookup.revision,
+    };
+    let found = lookup.at(wanted, Kind::Definitions).await?;
+    if wanted.part == "card" {
+        let card = match found {
+            Some(found) => Card {
+                definitions: best(&found).iter().map(|place| origin.definition(place)).collect(),
+                hover: found.hover.as_deref().map(places::hover),
+            },
+            None => Card { definitions: lookup.definitions(1).await?.0, hover: None },
+        };
+        return tool(visitor, &repository, wanted, title, &card);
+    }
+    match found {
+        Some(found) => lookup.resolved(wanted, &origin, found, &mut panel).await?,
+        None => lookup.by_name(&repository, &mut panel).await?,
+    }
+    tool(visitor, &repository, wanted, title, &Panel { searches: lookup.searches(), ..panel })
+}
+
+/// Returns the results with the highest confidence.
+fn best(found: &Navigation) -> &[Place] {
+    let mut groups = found.results.chunk_by(|one, next| one.confidence == next.confidence);
+    groups.next().unwrap_or_default()
+}
+
+impl Lookup<'_> {
+    fn defined(&self) -> String {
+        format!("{} case:yes", symbol(self.name))
+    }
+
+    fn used(&self) -> String {
+        format!("{} case:yes", word(self.name))
+    }
+
+    fn searches(&self) -> Vec<(&'static str, String)> {
+        vec![
+            ("All definitions", links::search(&self.defined())),
+            ("Uses in this repository", links::search(&self.within(&self.used()))),
+            ("Uses in all repositories", links::search(&self.used())),
+        ]
+    }
+
+    /// Looks up the name at the request's position through the API. Returns `None` if the request has no position, or
+    /// if the position is not on a name, as in a comment.
+    async fn at(&self, wanted: &FileParameters, kind: Kind) -> Result<Option<Navigation>, Problem> {
+        let (Some(line), Ok(path)) = (wanted.line, str::from_utf8(self.path)) else {
+            return Ok(None);
+        };
+        let position = PositionParameters {
+            repo: self.scope.repository.clone(),
+            path: path.to_owned(),
+            rev: Some(wanted.rev.clone()),
+            line,
+            column: wanted.column,
+            name: Some(self.name.to_owned()),
+            context: (kind != Kind::References).then_some(signature::CONTEXT as u32),
+            files: (wanted.part != QUICK_PART).then_some(DEFAULT_FILES),
+            cursor: None,
+        };
+        let uri = format!("/api/v1/{}?{}", kind.as_str(), position.encoded());
+        match self.visitor.get::<Navigation>(&uri).await {
+            Err(problem) if problem.body().code == "file-too-large" => Ok(None),
+            answer => answer.map(|answer| Some(answer).filter(|answer| answer.name.is_some())),
+        }
+    }
+
+    async fn resolved(
+        &self,
+        wanted: &FileParameters,
+        origin: &Origin<'_>,
+        found: Navigation,
+        panel: &mut Panel,
+    ) -> Result<(), Problem> {
+        let references = self.at(wanted, Kind::References).await?.unwrap_or_default();
+        let implementations = match found.exact {
+            true => self.at(wanted, Kind::Implementations).await?.unwrap_or_default(),
+            false => Navigation::default(),
+        };
+        panel.method = match found.results.first().map(|place| place.confidence) {
+            Some(Confidence::Sure) if found.exact => "from SCIP",
+            best => best.map_or("", Confidence::label),
+        };
+        panel.hover = found.hover.as_deref().map(places::hover);
+        let listed = |places: &[Place]| {
+            let shown = places.iter().take(MAX_DEFINITIONS).map(|place| origin.definition(place));
+            (shown.collect(), places.len() > MAX_DEFINITIONS)
+        };
+        (panel.definitions, panel.has_more_definitions) = listed(best(&found));
+        (panel.implementations, panel.has_more_implementations) = listed(&implementations.results);
+        panel.groups = origin.groups(&references, &self.used());
+        if references.next_cursor.is_some() {
+            panel.is_pending = wanted.part == QUICK_PART;
+            panel.has_more_files = true;
+        }
+        for gap in [found, references, implementations].into_iter().flat_map(|one| one.skipped) {
+            let note = format!("Incomplete: {}.", gap.message);
+            if !panel.notes.contains(&note) {
+                panel.notes.push(note);
+            }
+        }
+        Ok(())
+    }
+
+    /// Fills the panel with all definitions and uses of the name, found by text search.
+    async fn by_name(&self, repository: &Repository, panel: &mut Panel) -> Result<(), Problem> {
+        let ((mut definitions, gap), ()) =
+            tokio::try_join!(self.definitions(MAX_DEFINITIONS + 1), self.uses(panel))?;
+        panel.notes.extend(gap);
+        panel.notes.dedup();
+        if self.scope.is_substitute {
+            panel
+                .notes
+                .push(format!("This commit is not indexed; {} was searched.", self.revision));
+        }
+        if repository.symbols != "ready" {
+            let note = "The definitions of this repository are still being indexed.";
+            panel.notes.push(note.to_owned());
+        }
+        panel.has_more_definitions = definitions.len() > MAX_DEFINITIONS;
+        definitions.truncate(MAX_DEFINITIONS);
+        (panel.method, panel.definitions) = ("by name, nearest first", definitions);
+        Ok(())
+    }
+
+    fn within(&self, query: &str) -> String {
+        format!("{} {query}", self.scope.filter())
+    }
+
+    /// Returns a query for the file, one for the rest of its folder, and one for the repository.
+    fn widening(&self, query: &str) -> [String; 3] {
+        let (all, file) = (self.within(query), scope::file(self.path));
+        [format!("{all} {file}"), format!("{all} {} -{file}", scope::neighbours(self.path)), all]
+    }
+
+    /// Returns the nearest definitions, and why some may be missing. The search widens until it has found `enough`.
+    /// Other repositories are searched only if this one has no definition.
+    async fn definitions(
+        &self,
+        enough: usize,
+    ) -> Result<(Vec<Definition>, Option<String>), Problem> {
+        let languages: Vec<String> = self.languages.iter().map(|one| filter("lang", one)).collect();
+        let elsewhere = format!("{} rev:HEAD ({})", self.defined(), languages.join(" OR "));
+        let elsewhere = Some(elsewhere).filter(|_| !languages.is_empty());
+        let queries = self.widening(&self.defined()).map(|query| (query, enough));
+        let (mut found, mut gap) = (Vec::<(bool, Definition)>::new(), None);
+        for (query, enough) in queries.into_iter().chain(elsewhere.map(|query| (query, 1))) {
+            if found.iter().filter(|(is_impl, _)| !is_impl).count() >= enough {
+                continue;
+            }
+            let context = Some(signature::CONTEXT);
+            let answer = scope::search(self.visitor, query, MAX_FILES, context).await?;
+            gap = gap.or_else(|| scope::gap(&answer));
+            for result in self.nearest_first(answer.results) {
+                for (is_impl, definition) in self.definitions_in(&result) {
+                    if found.iter().all(|(_, known)| known.link != definition.link) {
+                        found.push((is_impl, definition));
+                    }
+                }
+            }
+        }
+        found.sort_by_key(|(is_impl, _)| *is_impl);
+        Ok((found.into_iter().map(|(_, definition)| definition).collect(), gap))
+    }
+
+    /// Returns the first definitions in a file, and whether each is only an `impl` block.
+    fn definitions_in(&self, result: &SearchResult) -> Vec<(bool, Definition)> {
+        let (page, language) = (self.page(result), result.language.as_deref().unwrap_or_default());
+        let place = match result.repository == self.scope.repository {
+            true => result.path.clone(),
+            false => format!("{} · {}", result.repository, result.path),
+        };
+        let chunks = result.chunks.iter();
+        let symbols = chunks.flat_map(|chunk| chunk.symbols.iter().map(move |one| (chunk, one)));
+        let definitions = symbols.take(MAX_DEFINITIONS + 1).map(|(chunk, symbol)| {
+            let line = symbol.range.start.line;
+            let at = line.saturating_sub(chunk.start.line) as usize;
+            let definition = Definition {
+                kind: places::kind(&symbol.kind, symbol.container.as_deref()),
+                place: format!("{place}:{line}"),
+                link: format!("{page}#L{line}"),
+                signature: signature::of(&chunk.content, at, language),
+            };
+            (symbol.kind == "impl", definition)
+        });
+        definitions.collect()
+    }
+
+    async fn uses(&self, panel: &mut Panel) -> Result<(), Problem> {
+        let search = |query| scope::search(self.visitor, query, MAX_FILES, Some(0));
+        let [file, folder, all] = self.widening(&self.used()).map(search);
+        let (file, folder, all) = tokio::try_join!(file, folder, all)?;
+        panel.notes.extend(scope::gap(&all));
+        let total = places::total(all.stats.line_count, all.stats.document_count);
+        let results = [file.results, folder.results, all.results].concat();
+        let (mut files, mut left) = (Vec::<Uses>::new(), MAX_USES);
+        for result in self.nearest_first(results) {
+            let link = links::with_query(&self.page(&result), &self.used());
+            if left == 0 || files.iter().any(|known| known.link == link) {
+                continue;
+            }
+            let language = result.language.as_deref().unwrap_or_default();
+            let chunks = result.chunks.iter();
+            let mut all = chunks.flat_map(|chunk| (chunk.start.line..).zip(chunk.content.lines()));
+            let shown = all.by_ref().take(left.min(MAX_USES_OF_FILE));
+            let shown = shown.map(|(at, line)| (at, signature::line(line, self.name, language)));
+            let lines: Vec<(u32, Html)> = shown.collect();
+            left -= lines.len();
+            let has_more = all.next().is_some() || result.ranges_cut;
+            files.push(Uses { path: result.path.clone(), link, lines, has_more });
+        }
+        let has_more = (files.len() as u64) < all.stats.document_count.value;
+        panel.groups = vec![Group { title: "Same name", total, files, is_open: true, has_more }];
+        Ok(())
+    }
+
+    /// Sorts results by proximity: same file, same folder, same language, then most shared parent folders. Ties keep
+    /// their rank order.
+    fn nearest_first(&self, mut results: Vec<SearchResult>) -> Vec<SearchResult> {
+        let here = String::from_utf8_lossy(self.path);
+        let folder = |path: &str| path.rsplit_once('/').map_or("", |(folder, _)| folder).to_owned();
+        results.sort_by_cached_key(|result| {
+            let language = result.language.as_deref().unwrap_or_default();
+            let parts = here.split('/').zip(result.path.split('/'));
+            Reverse((
+                result.path == here,
+                folder(&result.path) == folder(&here),
+                self.languages.contains(&language),
+                parts.take_while(|(one, other)| one == other).count(),
+            ))
+        });
+        results
+    }
+
+    fn page(&self, result: &SearchResult) -> String {
+        let path = links::bytes(&result.path, result.path_base64.as_deref());
+        let is_here = result.repository == self.scope.repository;
+        links::path("file", &result.repository, &path, if is_here { &self.revision } else { "" })
+    }
+}

@@ -1,0 +1,43 @@
+//! Finds out whether the words of a query occur as a phrase. The search page then shows only the phrase's results.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_access::Caller;
+use aeterna_index::query::Together;
+use aeterna_index::search::{SearchRequest, together};
+use aeterna_node_api::search::Count;
+use aeterna_node_search::answer::Collected;
+use aeterna_node_search::execute::of_one_kind;
+use aeterna_node_search::state::ServerState;
+
+/// Counting of the files that contain all the words stops at this number.
+const MAX_COUNTED: usize = 100;
+/// Time limit for each of the two searches. After it, a count is a lower bound.
+const TIME_LIMIT: Duration = Duration::from_secs(2);
+
+/// The words of a query, found as one phrase.
+pub struct Phrase {
+    pub queries: Together,
+    /// Number of files that have all the words, together or apart.
+    pub files: Count,
+}
+
+/// Returns the phrase if the request is for the first page of a plain-word query, and some file contains the words as a
+/// phrase. Blocks.
+///
+/// Errors give `None`: the search for the words then runs as typed, and reports its own errors.
+pub fn find(state: &Arc<ServerState>, caller: &Caller, request: &SearchRequest) -> Option<Phrase> {
+    let queries = together(&request.query).filter(|_| request.cursor.is_none())?;
+    let count = |query: &str, page_size: usize| {
+        let query = query.to_owned();
+        let mut request = SearchRequest { query, page_size, chunks: false, ..request.clone() };
+        request.limits.documents = page_size;
+        request.limits.deadline = request.limits.deadline.min(TIME_LIMIT);
+        let response = of_one_kind(state, caller, &request, &mut Collected::default()).ok()?;
+        Some(Count::from(response.counts.documents))
+    };
+    count(&queries.phrase, 1).filter(|files| files.value > 0)?;
+    let files = count(&queries.apart, MAX_COUNTED)?;
+    Some(Phrase { queries, files })
+}

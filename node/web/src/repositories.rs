@@ -1,0 +1,315 @@
+//! The repository list, the page of each repository, and the forms that change repositories.
+
+use aeterna_access::Action;
+use aeterna_node_api::query::filter;
+use aeterna_node_api::repos::{
+    AddRequest, ChangeRequest, Event, EventList, NotIndexedFile, NotIndexedList, Repository,
+    RepositoryList,
+};
+use aeterna_node_search::request::extract::Parameters;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_repo::Stage;
+use askama::Template;
+use axum::extract::{FromRequest, Request};
+use axum::http::{Method, StatusCode, Uri};
+use axum::response::{IntoResponse, Redirect, Response};
+use serde::Deserialize;
+
+use super::draft::{Draft, without_secret};
+use super::files::listed;
+use super::frame::{Form, Pages, page_with_status};
+use super::links::{self, Target};
+use super::preview::{Location, Readme, readme};
+use super::visitor::Visitor;
+use super::{filters, text};
+
+/// Repositories, events or files per page.
+const LISTED: u32 = 100;
+
+#[derive(Debug, Default, Deserialize)]
+pub struct ListParameters {
+    #[serde(default)]
+    name: String,
+    #[serde(default)]
+    state: String,
+    cursor: Option<String>,
+}
+
+/// A repository, formatted for lists and for its own pages.
+pub struct RepositoryView {
+    pub link: String,
+    pub about: Repository,
+    /// Branch names with their commits.
+    pub branches: String,
+    /// Time and size of the last indexing.
+    pub indexed: String,
+    /// Number of documents in all branches.
+    pub files: String,
+    /// Size of the mirror.
+    pub size: String,
+    /// Topics, each with a link to the other repositories that have it.
+    pub topics: Vec<(String, String)>,
+    /// Progress of the running job.
+    pub progress: Option<String>,
+}
+
+impl RepositoryView {
+    pub fn new(about: Repository) -> Self {
+        let progress = about.progress.map(|progress| {
+            let done = match progress.percent {
+                Some(percent) => format!("{percent:.0} %"),
+                None => text::number(progress.done),
+            };
+            format!("{} {done}", progress.phase.as_str())
+        });
+        let branches = match about.revisions.as_slice() {
+            [] => String::new(),
+            [one] => one.name.clone(),
+            several => format!("{} branches", text::number(several.len() as u64)),
+        };
+        let topics = about.topics.iter().map(|topic| {
+            (topic.clone(), links::search(&format!("type:repo {}", filter("topic", topic))))
+        });
+        Self {
+            topics: topics.collect(),
+            link: links::repository(&about.name),
+            branches,
+            indexed: about.indexed_at.as_deref().map(text::time).unwrap_or_default(),
+            files: text::number(about.document_count),
+            size: text::size(about.size_bytes),
+            progress,
+            about,
+        }
+    }
+
+    /// Also true while the repository is being archived.
+    pub fn is_archived(&self) -> bool {
+        matches!(&*self.about.state, "archiving" | "archived")
+    }
+
+    /// Returns whether the repository's state will change without user action.
+    pub fn is_busy(&self) -> bool {
+        self.about.progress.is_some()
+            || matches!(
+                &*self.about.state,
+                "approved" | "cloning" | "indexing" | "archiving" | "restoring"
+            )
+    }
+}
+
+#[derive(Template)]
+#[template(path = "repositories.html")]
+struct ListPage {
+    wanted: ListParameters,
+    states: Vec<&'static str>,
+    repositories: Vec<RepositoryView>,
+    pages: Pages,
+    may_add: bool,
+    draft: Draft,
+}
+
+pub async fn list(
+    visitor: Visitor,
+    Parameters(wanted): Parameters<ListParameters>,
+) -> Result<Response, Problem> {
+    list_page(&visitor, wanted, Draft::default()).await
+}
+
+async fn list_page(
+    visitor: &Visitor,
+    wanted: ListParameters,
+    draft: Draft,
+) -> Result<Response, Problem> {
+    let mut filter = format!("?name={}", links::value(&wanted.name));
+    if !wanted.state.is_empty() {
+        filter.push_str(&format!("&state={}", links::value(&wanted.state)));
+    }
+    let asked = format!("/api/v1/repos{filter}&limit={LISTED}");
+    let asked = links::page_of(&asked, wanted.cursor.as_deref());
+    let found: RepositoryList = visitor.get(&asked).await?;
+    let list = format!("/repositories{filter}");
+    let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
+    let repositories: Vec<RepositoryView> =
+        found.repositories.into_iter().map(RepositoryView::new).collect();
+    // Do not refresh a page with a refused form, as that would clear the entered values.
+    let is_live = !draft.is_refused() && repositories.iter().any(RepositoryView::is_busy);
+    let frame = visitor.frame("Repositories").at("/repositories").live(is_live);
+    let may_add = visitor.may(Action::AddRepository);
+    // The list omits repositories that are being removed.
+    let states = Stage::ALL.into_iter().filter(|stage| *stage != Stage::Removing);
+    let states = states.map(Stage::as_str).collect();
+    page_with_status(
+        draft.status(),
+        &frame,
+        &ListPage { wanted, states, repositories, pages, may_add, draft },
+    )
+}
+
+#[derive(Deserialize)]
+pub struct AddForm {
+    url: String,
+    #[serde(default)]
+    branches: String,
+}
+
+fn globs_of(field: &str) -> Vec<String> {
+    let globs = field.split([' ', ',']).filter(|one| !one.is_empty());
+    globs.map(str::to_owned).collect()
+}
+
+pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response, Problem> {
+    let request = AddRequest {
+        url: form.url.trim().to_owned(),
+        name: None,
+        branches: globs_of(&form.branches),
+    };
+    match visitor.post::<Repository>("/api/v1/repos", &request).await {
+        Ok(added) => Ok(Redirect::to(&links::repository(&added.name)).into_response()),
+        Err(problem) => {
+            let url = without_secret(&request.url);
+            let draft = Draft::refused(problem, &[("url", &url), ("branches", &form.branches)])?;
+            list_page(&visitor, ListParameters::default(), draft).await
+        }
+    }
+}
+
+#[derive(Deserialize)]
+struct SetForm {
+    name: String,
+    #[serde(default)]
+    branches: String,
+}
+
+/// Syncs, reindexes, archives, restores or pins a repository, or changes its name and branches.
+pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Response, Problem> {
+    let target = Target::read(uri.path());
+    let Target { name, part, .. } = target.ok_or_else(nothing)?;
+    if part == "set" {
+        let Form(form) = Form::<SetForm>::from_request(request, &()).await?;
+        let change = ChangeRequest {
+            name: Some(form.name.trim().to_owned()),
+            branches: Some(globs_of(&form.branches)),
+        };
+        return match visitor.patch::<Repository>(&links::api(&name, ""), &change).await {
+            Ok(changed) => Ok(Redirect::to(&links::repository(&changed.name)).into_response()),
+            Err(problem) => {
+                let values = [("name", &*form.name), ("branches", &*form.branches)];
+                overview_with(&visitor, &name, Draft::refused(problem, &values)?).await
+            }
+        };
+    }
+    let (method, part) = match &*part {
+        "sync" | "reindex" | "archive" | "restore" => (Method::POST, &*part),
+        "pin" => (Method::PUT, "pin"),
+        "unpin" => (Method::DELETE, "pin"),
+        _ => return Err(nothing()),
+    };
+    visitor.act(method, &links::api(&name, &format!("/{part}"))).await?;
+    Ok(Redirect::to(&links::repository(&name)).into_response())
+}
+
+pub fn nothing() -> Problem {
+    Problem::new(StatusCode::NOT_FOUND, "not-found", "there is no such page")
+}
+
+#[derive(Template)]
+#[template(path = "repository.html")]
+struct Overview {
+    shown: RepositoryView,
+    /// The overview, `events` or `not-indexed`.
+    tab: &'static str,
+    revisions: Vec<(String, String, String)>,
+    folder: Option<super::files::Folder>,
+    readme: Option<Readme>,
+    may_sync: bool,
+    may_archive: bool,
+    may_set: bool,
+    /// Branch globs, formatted for the form.
+    globs: String,
+    draft: Draft,
+    events: Vec<(String, Event)>,
+    files: Vec<(NotIndexedFile, String)>,
+    pages: Pages,
+}
+
+/// Maximum number of listed branches. The branch menu of a file's page offers the rest.
+const MAX_BRANCHES: usize = 100;
+
+pub async fn overview(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
+    overview_with(visitor, name, Draft::default()).await
+}
+
+async fn overview_with(visitor: &Visitor, name: &str, draft: Draft) -> Result<Response, Problem> {
+    let repository: Repository = visitor.get(&links::api(name, "")).await?;
+    let folder = match repository.revisions.is_empty() || repository.state == "archived" {
+        true => None,
+        // While the shard moves to another node, the page omits the folder.
+        false => listed(visitor, name, b"", "").await.ok(),
+    };
+    let readme = match &folder {
+        Some(folder) => readme(visitor, Location::new(name, b"", ""), &folder.entries).await,
+        None => None,
+    };
+    let overview = Overview { folder, readme, draft, ..Overview::new(visitor, repository, "") };
+    overview.page(visitor)
+}
+
+pub async fn events(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
+    let repository: Repository = visitor.get(&links::api(name, "")).await?;
+    let events = links::api(name, &format!("/events?limit={LISTED}"));
+    let EventList { events } = visitor.get(&events).await?;
+    let events = events.into_iter().map(|event| (text::time(&event.at), event)).collect();
+    Overview { events, ..Overview::new(visitor, repository, "events") }.page(visitor)
+}
+
+pub async fn not_indexed(
+    visitor: &Visitor,
+    name: &str,
+    cursor: Option<&str>,
+) -> Result<Response, Problem> {
+    let repository: Repository = visitor.get(&links::api(name, "")).await?;
+    let files = links::api(name, &format!("/not-indexed?limit={LISTED}"));
+    let files = links::page_of(&files, cursor);
+    let NotIndexedList { files, next_cursor } = visitor.get(&files).await?;
+    let pages = Pages::new(&links::part_of(name, "not-indexed"), cursor, next_cursor.as_deref());
+    let linked = |file: NotIndexedFile| {
+        let path = links::bytes(&file.path, file.path_base64.as_deref());
+        let revision = file.revisions.first().map_or("", String::as_str);
+        let link = links::path("file", name, &path, revision);
+        (file, link)
+    };
+    let files = files.into_iter().map(linked).collect();
+    Overview { files, pages, ..Overview::new(visitor, repository, "not-indexed") }.page(visitor)
+}
+
+impl Overview {
+    fn new(visitor: &Visitor, repository: Repository, tab: &'static str) -> Self {
+        let revisions = repository.revisions.iter().take(MAX_BRANCHES).map(|revision| {
+            let link = links::path("tree", &repository.name, b"", &revision.name);
+            (link, revision.name.clone(), text::commit(&revision.commit).to_owned())
+        });
+        Self {
+            revisions: revisions.collect(),
+            may_sync: visitor.may_with(Action::SyncRepository, &repository),
+            may_archive: visitor.may_with(Action::ArchiveRepository, &repository),
+            may_set: visitor.may_with(Action::RemoveRepository, &repository)
+                && visitor.may(Action::AddRepository),
+            globs: repository.branches.join(" "),
+            shown: RepositoryView::new(repository),
+            tab,
+            folder: None,
+            readme: None,
+            draft: Draft::default(),
+            events: Vec::new(),
+            files: Vec::new(),
+            pages: Pages::default(),
+        }
+    }
+
+    fn page(&self, visitor: &Visitor) -> Result<Response, Problem> {
+        let is_live = self.shown.is_busy() && !self.draft.is_refused();
+        let frame = visitor.frame(&self.shown.about.name).live(is_live);
+        let query = format!("{} ", aeterna_node_api::query::filter("repo", &self.shown.about.name));
+        page_with_status(self.draft.status(), &super::frame::Frame { query, ..frame }, self)
+    }
+}

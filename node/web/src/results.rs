@@ -1,0 +1,273 @@
+//! Groups search results by repository, and fits their lines into the size limit of a page.
+
+use aeterna_index::query::regex::escaped;
+use aeterna_node_api::bytes_of;
+use aeterna_node_api::query::{Filter, Narrowed, filter, filters, name_and_value};
+use aeterna_node_api::search::{Count, ForgePage, Relation, ResultType, SearchResult};
+
+use super::changes::{self, CommitHit};
+use super::code::{Mark, marked};
+use super::facets::nouns_of;
+use super::frame::Html;
+use super::snippets::{Line, Room, Snippets, definition};
+use super::{links, text};
+
+/// Minimum number of lines allotted to each file, regardless of the number of files on the page.
+const FILE_LINES: usize = 12;
+/// Lines per page, shared by its files: few enough to render at each keystroke.
+const PAGE_LINES: usize = 360;
+/// Bytes of HTML for the results of a page. With the facets and the frame, a page stays below 150 KB.
+pub const PAGE_BYTES: usize = 100_000;
+/// Minimum number of bytes allotted to the lines of each file, as long as the page has space left.
+const FILE_BYTES: usize = 1_500;
+/// Estimated bytes of markup around a file's lines, excluding its names and the query.
+const HEADING_BYTES: usize = 480;
+const SHOWN_BRANCHES: usize = 3;
+
+/// Consecutive results from one repository.
+pub struct Group {
+    pub repository: String,
+    pub link: String,
+    /// The description from the forge, in searches for repositories.
+    pub description: Option<String>,
+    /// In searches for repositories: the number of matching files, and a link to them.
+    pub matching: Option<(String, String)>,
+    pub files: Vec<Hit>,
+    pub commits: Vec<CommitHit>,
+}
+
+pub struct Hit {
+    /// Whether the chunks are the passage of a related result, instead of matches.
+    pub is_passage: bool,
+    /// Link to the first match in the file.
+    pub link: String,
+    pub path: Html,
+    /// Language, number of matches and branches.
+    pub about: Vec<String>,
+    /// The commit from which the browser loads more context lines; empty if the result is not a file.
+    pub commit: String,
+    /// Link to the commit that last changed the file, if the query filters by that change.
+    pub last_change: Option<String>,
+    pub chunks: Vec<Vec<Line>>,
+    /// The chunks that are hidden until the file is unfolded.
+    pub more: Vec<Vec<Line>>,
+    /// Whether the file has more lines than the page shows.
+    pub is_cut: bool,
+    /// Link to a search in this file alone, if the page has other files too.
+    pub all: Option<String>,
+}
+
+/// Groups consecutive results by repository, in rank order, in about `bytes` of HTML at most.
+pub fn groups(query: &str, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
+    group(query, results, bytes, false)
+}
+
+/// Groups the related results of a question like [`groups`].
+pub fn passages(question: &str, related: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
+    group(question, related, bytes, true)
+}
+
+fn group(query: &str, results: Vec<SearchResult>, bytes: usize, is_passage: bool) -> Vec<Group> {
+    let mut groups: Vec<Group> = Vec::new();
+    let narrowed = (results.len() > 1).then(|| Narrowed::new(query));
+    let lines = (PAGE_LINES / results.len().max(1)).max(FILE_LINES);
+    let in_links = 2 * links::value(query).len();
+    let heading = |result: &SearchResult| {
+        HEADING_BYTES + in_links + 4 * (result.repository.len() + result.path.len())
+    };
+    let mut left = bytes.saturating_sub(results.iter().map(heading).sum());
+    for (files_left, result) in (1..=results.len()).rev().zip(results) {
+        let share = (left / files_left).max(FILE_BYTES.min(left));
+        let mut room = Room { lines, bytes: share };
+        let is_same = |group: &mut Group| group.repository == result.repository;
+        let mut group = groups.pop_if(is_same).unwrap_or_else(|| Group {
+            matching: matching(query, &result),
+            repository: result.repository.clone(),
+            link: links::repository(&result.repository),
+            description: result.description.clone(),
+            files: Vec::new(),
+            commits: Vec::new(),
+        });
+        if let Some(change) = &result.change {
+            changes::add(&mut group.commits, &result, change, &mut room);
+        } else if result.kind != ResultType::Repository {
+            group.files.push(hit(&result, query, narrowed.as_ref(), &mut room, is_passage));
+        }
+        left -= share - room.bytes;
+        groups.push(group);
+    }
+    groups
+}
+
+fn matching(query: &str, result: &SearchResult) -> Option<(String, String)> {
+    if result.kind != ResultType::Repository || result.match_count == 0 {
+        return None;
+    }
+    let is_reduction = |one: &Filter| {
+        name_and_value(&one.text)
+            .is_some_and(|(name, value)| matches!(&*name, "select" | "type") && value == "repo")
+    };
+    let files = filters(query).into_iter().find(is_reduction)?.without;
+    let (one, several) = nouns_of(&files);
+    let count = Count { value: result.match_count, relation: Relation::Eq };
+    let query = Narrowed::new(&files).with(&filter("repo", &result.repository));
+    Some((text::counted(count, one, several), links::search(&query)))
+}
+
+/// Prepares a file with as many lines as fit. `narrowed` is given if the page also has other files.
+fn hit(
+    result: &SearchResult,
+    query: &str,
+    narrowed: Option<&Narrowed>,
+    room: &mut Room,
+    is_passage: bool,
+) -> Hit {
+    let path = bytes_of(&result.path, result.path_base64.as_deref());
+    let revision = result.branches.first().map_or("", String::as_str);
+    let marks: Vec<Mark> = result
+        .path_ranges
+        .iter()
+        .map(|span| Mark { range: span.start as usize..span.end as usize, is_definition: false })
+        .collect();
+    let (page, name) = match &result.page {
+        Some(page) => (links::forge(&page.url), marked(page.title.as_bytes(), &[])),
+        None => {
+            let file = links::path("file", &result.repository, &path, revision);
+            (links::with_query(&file, query), marked(&path, &marks))
+        }
+    };
+    let language = result.language.as_deref().unwrap_or_default();
+    let snippets = Snippets { page: &page, language, is_passage, may_fold: narrowed.is_some() };
+    let (mut chunks, more, is_cut) = snippets.chosen(&result.chunks, room);
+    if chunks.is_empty() {
+        chunks.extend(result.symbol.as_ref().map(|symbol| vec![definition(symbol, &page)]));
+    }
+    let first = chunks.iter().flatten().find(|line| line.is_match);
+    let is_cut = is_cut || result.ranges_cut;
+    let is_file = result.page.is_none() && result.path_base64.is_none();
+    let all = narrowed.filter(|_| is_cut && is_file).map(|narrowed| {
+        let path = format!("path:/^{}$/", escaped(&result.path));
+        links::search(&narrowed.with(&format!("{} {path}", filter("repo", &result.repository))))
+    });
+    let has_last_change =
+        result.page.is_none() && ["updated:", "author:"].iter().any(|name| query.contains(name));
+    Hit {
+        is_passage,
+        last_change: has_last_change
+            .then(|| links::path("last-change", &result.repository, &path, revision)),
+        link: first.map_or_else(|| page.clone(), |line| line.link.clone()),
+        path: name,
+        about: about(result, is_passage),
+        commit: result.commit.clone(),
+        chunks,
+        more,
+        is_cut,
+        all,
+    }
+}
+
+fn about(result: &SearchResult, is_passage: bool) -> Vec<String> {
+    if let Some(page) = &result.page {
+        return about_page(page);
+    }
+    let mut about: Vec<String> = result.language.iter().cloned().collect();
+    if result.kind == ResultType::Content && result.match_count > 1 && !is_passage {
+        about.push(format!("{} matches", text::number(result.match_count)));
+    }
+    let mut branches = result.branches.iter().take(SHOWN_BRANCHES).cloned().collect::<Vec<_>>();
+    let more = result.branches.len().saturating_sub(SHOWN_BRANCHES);
+    if more > 0 {
+        branches.push(format!("{more} more"));
+    }
+    about.push(branches.join(", "));
+    about
+}
+
+fn about_page(page: &ForgePage) -> Vec<String> {
+    let mut about: Vec<String> = page.number.iter().map(|number| format!("#{number}")).collect();
+    about.extend(page.state.clone());
+    about.extend(Some(&page.author).filter(|author| !author.is_empty()).cloned());
+    about.extend(page.labels.iter().cloned());
+    about.extend(page.milestone.clone());
+    about.extend(Some(&page.updated_at).filter(|at| !at.is_empty()).map(|at| text::time(at)));
+    about
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::snippets::SHOWN_CHUNKS;
+
+    fn result(repository: &str, changes: &serde_json::Value) -> SearchResult {
+        let mut result = json!({
+            "type": "content", "repository": repository, "repositoryId": "", "commit": "c", "branches": ["main"],
+            "path": "a/<b>.rs", "pathRanges": [{"start": 2, "end": 5}], "language": "Rust", "indexedAt": "",
+            "chunks": [], "matchCount": 2, "score": 1.0,
+        });
+        result.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+        serde_json::from_value(result).unwrap()
+    }
+
+    #[test]
+    fn matches_are_marked_and_lead_to_their_lines() {
+        let at = |offset, line, column| json!({"offset": offset, "line": line, "column": column});
+        let name = json!({"start": at(103, 7, 4), "end": at(107, 7, 8)});
+        let chunk = json!({
+            "content": "fn main() {}\r\n// <i>\n", "start": at(100, 7, 1), "ranges": [name],
+            "symbols": [{"name": "main", "kind": "method", "container": "A", "range": name}],
+        });
+        let groups = groups(
+            "main",
+            vec![result("o/r", &json!({"chunks": [chunk]})), result("o/r", &json!({}))],
+            PAGE_BYTES,
+        );
+        assert_eq!((groups.len(), groups[0].files.len()), (1, 2));
+        let hit = &groups[0].files[0];
+        assert_eq!(hit.link, "/r/o/r/-/file/a/%3Cb%3E.rs?rev=main&q=main#L7");
+        assert_eq!(hit.path.0, "a/<mark>&lt;b&gt;</mark>.rs");
+        assert_eq!(hit.about, ["Rust", "2 matches", "main"]);
+        let lines = &hit.chunks[0];
+        assert!(lines[0].code.0.contains("<mark class=\"def\">"), "{}", lines[0].code);
+        assert!(lines[1].code.0.contains("// &lt;i&gt;"), "{}", lines[1].code);
+        assert_eq!((lines[0].number, lines[0].defines.as_deref()), (7, Some("method of A")));
+        assert_eq!((lines[1].number, lines[1].defines.as_deref()), (8, None));
+    }
+
+    #[test]
+    fn the_order_of_rank_is_kept() {
+        let names = ["a/a", "b/b", "b/b", "a/a"];
+        let groups = groups("x", names.map(|name| result(name, &json!({}))).into(), PAGE_BYTES);
+        let names: Vec<_> =
+            groups.iter().map(|group| (&*group.repository, group.files.len())).collect();
+        assert_eq!(names, [("a/a", 1), ("b/b", 2), ("a/a", 1)]);
+    }
+    #[test]
+    fn files_share_the_lines_of_a_page() {
+        let line = |number: usize| {
+            let start = json!({"offset": number * 2, "line": number, "column": 1});
+            let name = json!({"start": start, "end": start});
+            let symbol = json!({"name": "x", "kind": "function", "range": name});
+            let symbols = if number == 399 { vec![symbol] } else { Vec::new() };
+            json!({"content": "x\n", "start": start, "ranges": [], "symbols": symbols})
+        };
+        let chunks = json!({"chunks": (1..=400).map(line).collect::<Vec<_>>()});
+        let shape = |files: usize| {
+            let results = (0..files).map(|_| result("o/r", &chunks)).collect();
+            let hit = groups("x OR y", results, PAGE_BYTES).swap_remove(0).files.swap_remove(0);
+            let count = |chunks: &[Vec<Line>]| chunks.iter().map(Vec::len).sum::<usize>();
+            (count(&hit.chunks), count(&hit.more), hit.is_cut, hit.all)
+        };
+        let results = vec![result("o/r", &chunks), result("o/r", &chunks)];
+        let first = groups("x", results, PAGE_BYTES).swap_remove(0).files.swap_remove(0).chunks;
+        let numbers: Vec<u64> = first.iter().flatten().map(|line| line.number).collect();
+        assert_eq!(numbers, [1, 2, 3, 399], "the definition is among them");
+        assert_eq!(shape(1), (PAGE_LINES, 0, true, None));
+        let all =
+            "/search?q=repo%3Ao%2Fr%20path%3A%2F%5Ea%5C%2F%3Cb%3E%5C.rs%24%2F%20%28x%20OR%20y%29"
+                .to_owned();
+        assert_eq!(shape(10), (SHOWN_CHUNKS, 32, true, Some(all.clone())));
+        assert_eq!(shape(100), (SHOWN_CHUNKS, 8, true, Some(all)));
+    }
+}

@@ -1,0 +1,239 @@
+//! Sign-in for browsers, through the identity provider or with an API token.
+
+use std::sync::Arc;
+
+use aeterna_access::SignIn;
+use aeterna_access::oidc::{BrowserSignIn, Callback, SignInError};
+use aeterna_access::token::Secret;
+use aeterna_node_api::json;
+use aeterna_node_search::request::extract::Parameters;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_node_service::access::SignInFailure;
+use askama::Template;
+use axum::extract::State;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::{Deserialize, Serialize};
+use url::Url;
+
+use super::frame::{Form, Frame, page_with_status};
+use super::{cookies, links};
+
+/// Maximum length of the URL to return to after a sign-in, which must fit in a cookie.
+const MAX_RETURN: usize = 2_000;
+/// The redirect path for the identity provider.
+const CALLBACK: &str = "/auth/callback";
+const CLEAR_SITE_DATA: HeaderName = HeaderName::from_static("clear-site-data");
+
+#[derive(Debug, Default, Deserialize)]
+pub struct SignInParameters {
+    #[serde(default)]
+    to: String,
+}
+
+#[derive(Template)]
+#[template(path = "sign_in.html")]
+struct SignInPage<'a> {
+    /// Host of the identity provider.
+    provider: Option<String>,
+    to: &'a str,
+    start: String,
+    failure: Option<String>,
+    is_wrong_token: bool,
+}
+
+/// The state that a cookie holds until the provider redirects the browser back.
+#[derive(Serialize, Deserialize)]
+struct Pending {
+    sign_in: BrowserSignIn,
+    to: String,
+}
+
+/// Restricts a return URL to this server, to prevent open redirects.
+fn local(to: &str) -> &str {
+    let is_path = to.starts_with('/') && !to.starts_with("//") && !to.contains(['\\', '\r', '\n']);
+    // Browsers remove tabs from URLs, so `/<tab>/host` would lead to another site.
+    if is_path && !to.contains('\t') && to.len() <= MAX_RETURN { to } else { "/" }
+}
+
+enum Failure {
+    WrongToken,
+    Other(StatusCode, String),
+}
+
+fn shown(state: &ServerState, to: &str, failure: Option<Failure>) -> Response {
+    let issuer = state.config.openid_issuer.0.as_deref().and_then(|url| Url::parse(url).ok());
+    let provider = state
+        .access
+        .provider()
+        .map(|_| issuer.and_then(|url| url.host_str().map(str::to_owned)).unwrap_or_default());
+    let (status, failure, is_wrong_token) = match failure {
+        None => (StatusCode::OK, None, false),
+        Some(Failure::WrongToken) => (StatusCode::UNAUTHORIZED, None, true),
+        Some(Failure::Other(status, text)) => (status, Some(text), false),
+    };
+    let start = format!("/auth/start?to={}", links::value(to));
+    let page = SignInPage { provider, to, start, failure, is_wrong_token };
+    page_with_status(status, &Frame::alone("Sign in"), &page).into_response()
+}
+
+pub async fn show(
+    State(state): State<Arc<ServerState>>,
+    Parameters(SignInParameters { to }): Parameters<SignInParameters>,
+) -> Response {
+    if !state.access.is_on() {
+        return Redirect::to(local(&to)).into_response();
+    }
+    shown(&state, local(&to), None)
+}
+
+#[derive(Deserialize)]
+pub struct TokenForm {
+    token: String,
+    #[serde(default)]
+    to: String,
+}
+
+/// Signs in with an API token or the administrator token. The session ends when the token expires or is revoked.
+pub async fn with_token(
+    State(state): State<Arc<ServerState>>,
+    Form(form): Form<TokenForm>,
+) -> Response {
+    let to = local(&form.to);
+    let caller = match state.access.sign_in(Some(form.token.trim()), String::new()).await {
+        Ok(caller) => caller,
+        Err(failure) => return failed(&state, to, &failure),
+    };
+    if !matches!(caller.sign_in, SignIn::Token(_) | SignIn::AdministratorToken) {
+        return failed(&state, to, &SignInFailure::Invalid);
+    }
+    begun(&state, state.access.begin_session(&caller).await, to)
+}
+
+fn begun(state: &ServerState, cookie: Result<Secret, SignInFailure>, to: &str) -> Response {
+    let cookie = match cookie {
+        Ok(cookie) => cookie,
+        Err(failure) => return failed(state, to, &failure),
+    };
+    let mut response = Redirect::to(to).into_response();
+    cookies::keep_session(&state.config, response.headers_mut(), Some(cookie.expose()));
+    response
+}
+
+fn failed(state: &ServerState, to: &str, failure: &SignInFailure) -> Response {
+    let failure = match failure {
+        SignInFailure::Unavailable => {
+            Failure::Other(StatusCode::SERVICE_UNAVAILABLE, failure.to_string())
+        }
+        SignInFailure::Missing | SignInFailure::Invalid => Failure::WrongToken,
+    };
+    shown(state, to, Some(failure))
+}
+
+pub fn public_url(state: &ServerState, headers: &HeaderMap, page: &str) -> Result<Url, Problem> {
+    let base = match &state.config.public_url.0 {
+        Some(url) => url.trim_end_matches('/').to_owned(),
+        None => {
+            let scheme = if cookies::is_secure(&state.config) { "https" } else { "http" };
+            let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
+            // An HTTP/2 request may have no `Host` header.
+            format!("{scheme}://{}", host.unwrap_or_default())
+        }
+    };
+    Url::parse(&format!("{base}{page}")).map_err(|_| {
+        let detail = "the address of this server is not known: set `http.public_url`";
+        Problem::new(StatusCode::BAD_REQUEST, "no-public-url", detail)
+    })
+}
+
+/// Redirects the browser to the identity provider.
+pub async fn start(
+    State(state): State<Arc<ServerState>>,
+    Parameters(SignInParameters { to }): Parameters<SignInParameters>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    let Some(provider) = state.access.provider() else {
+        return Ok(Redirect::to(&links::sign_in(local(&to))).into_response());
+    };
+    let callback = public_url(&state, &headers, CALLBACK)?;
+    match provider.start_browser_sign_in(&callback).await {
+        Ok((page, sign_in)) => {
+            let pending = Pending { sign_in, to: local(&to).to_owned() };
+            let cookie = URL_SAFE_NO_PAD.encode(json(&pending));
+            let mut response = Redirect::to(page.as_str()).into_response();
+            cookies::keep_sign_in(&state.config, response.headers_mut(), Some(&cookie));
+            Ok(response)
+        }
+        Err(error) => Ok(refused(&state, local(&to), &error)),
+    }
+}
+
+/// Handles the identity provider's redirect.
+pub async fn finish(
+    State(state): State<Arc<ServerState>>,
+    Parameters(callback): Parameters<Callback>,
+    headers: HeaderMap,
+) -> Response {
+    let pending = cookies::sign_in(&state.config, &headers)
+        .and_then(|cookie| URL_SAFE_NO_PAD.decode(cookie).ok())
+        .and_then(|bytes| serde_json::from_slice::<Pending>(&bytes).ok());
+    let (Some(provider), Some(Pending { sign_in, to })) = (state.access.provider(), pending) else {
+        return refused(&state, "/", &SignInError::StateMismatch);
+    };
+    let to = local(&to);
+    let mut response = match provider.finish_browser_sign_in(&sign_in, &callback).await {
+        Ok(signed_in) => begun(&state, state.access.begin_provider_session(&signed_in).await, to),
+        Err(error) => refused(&state, to, &error),
+    };
+    cookies::keep_sign_in(&state.config, response.headers_mut(), None);
+    response
+}
+
+fn refused(state: &ServerState, to: &str, error: &SignInError) -> Response {
+    tracing::info!(%error, "a sign-in through a browser failed");
+    let status = match error {
+        SignInError::Provider(_) => StatusCode::BAD_GATEWAY,
+        _ => StatusCode::UNAUTHORIZED,
+    };
+    shown(state, to, Some(Failure::Other(status, error.to_string())))
+}
+
+/// Ends the session, and makes the browser clear its cached pages.
+pub async fn end(
+    State(state): State<Arc<ServerState>>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    if let Some(cookie) = cookies::session(&state.config, &headers) {
+        state
+            .access
+            .end_session(cookie)
+            .await
+            .map_err(|failure| Problem::unavailable("sign-in-unavailable", failure.to_string()))?;
+    }
+    let mut response = Redirect::to("/sign-in").into_response();
+    let headers = response.headers_mut();
+    headers.insert(CLEAR_SITE_DATA, HeaderValue::from_static("\"cache\""));
+    cookies::keep_session(&state.config, headers, None);
+    Ok(response)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sign_in_redirects_only_to_this_server() {
+        for page in ["/", "/search?q=a%20b", "/r/a/b/-/file/x?rev=y"] {
+            assert_eq!(local(page), page);
+        }
+        let long = format!("/{}", "x".repeat(MAX_RETURN));
+        for other in
+            ["", "//evil.example", "https://evil.example", "/\\evil.example", "/\t/x", &long]
+        {
+            assert_eq!(local(other), "/", "{other}");
+        }
+    }
+}

@@ -1,0 +1,367 @@
+//! Completes the current word in the search box.
+//!
+//! Names come from searches and lists on behalf of the visitor, so only from repositories that the
+//! visitor may find.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use aeterna_index::languages::Language;
+use aeterna_index::query::{About, GLOBAL_SET, quoted};
+use aeterna_index::search::{SearchRequest, history_kind};
+use aeterna_node_api::query::{filter, name_and_value, scope, terms};
+use aeterna_node_api::repos::{Repository, RepositoryList};
+use aeterna_node_api::search::{Count, Relation, SearchAnswer, SearchParameters, SearchResult};
+use aeterna_node_search::answer::Collected;
+use aeterna_node_search::execute::{of_one_kind, request_of};
+use aeterna_node_search::request::extract::Parameters;
+use aeterna_node_search::request::problem::Problem;
+use axum::Json;
+use axum::http::{StatusCode, header};
+use axum::response::IntoResponse;
+use serde::{Deserialize, Serialize};
+
+use super::code::plain;
+use super::facets::values_of;
+use super::saved::{Entry, repository_sets, saved_searches};
+use super::searches::within_limits;
+use super::visitor::Visitor;
+use super::{links, text};
+
+const MAX_SUGGESTIONS: usize = 8;
+/// Maximum numbers of saved searches, definitions, files and repositories for a plain word.
+const OF_PLAIN_WORD: [usize; 4] = [2, 3, 2, 2];
+/// Minimum number of typed characters for a name lookup. The index cannot narrow a search with fewer.
+const MIN_CHARACTERS: usize = 3;
+/// Number of results from which suggestions are chosen.
+const CANDIDATES: usize = 20;
+/// Time limit for each search. After it, the results found so far are used.
+const DEADLINE: Duration = Duration::from_secs(2);
+
+const QUALIFIERS: &[(&str, &str)] = &[
+    ("repo:", "a repository, such as owner/name"),
+    ("lang:", "a language"),
+    ("path:", "a folder, file or glob"),
+    ("file:", "paths, by a regular expression"),
+    ("sym:", "definitions with this name"),
+    ("rev:", "a branch, tag, commit or date"),
+    ("author:", "files that someone changed last"),
+    ("updated:", "files by their last change, such as <30d"),
+    ("type:", "file, path, repo, symbol, diff, commit, issue, pr or wiki"),
+    ("select:", "repo, file, content or symbol"),
+    ("is:", "vendored, generated, archived, fork, public or private"),
+    ("case:", "yes to tell upper from lower case"),
+    ("patterntype:", "question for plain English, exact for matches alone"),
+    ("content:", "text in files, not in their paths"),
+    ("org:", "an organisation or user"),
+    ("set:", "a repository set"),
+    ("license:", "a licence, such as MIT"),
+    ("topic:", "repositories with this topic on their forge"),
+    ("state:", "issues that are open or closed"),
+    ("label:", "issues with this label"),
+    ("milestone:", "issues of this milestone"),
+    ("mentions:", "issues that name someone"),
+    ("created:", "issues by the time they were made, such as <30d"),
+];
+
+/// Qualifiers that apply only with `type:diff` or `type:commit`.
+const OF_HISTORY: &[(&str, &str)] = &[
+    ("added:", "text in lines that a commit added"),
+    ("removed:", "text in lines that a commit removed"),
+    ("message:", "text in the message of a commit"),
+    ("committer:", "commits that someone committed"),
+    ("after:", "commits since a date, such as 2026-01 or 30d"),
+    ("before:", "commits before a date"),
+];
+
+/// The values of qualifiers that have a fixed set.
+const VALUES: &[(&str, &[&str])] = &[
+    ("type", &["file", "path", "repo", "symbol", "diff", "commit", "issue", "pr", "wiki"]),
+    ("state", &["open", "closed", "merged", "draft"]),
+    ("select", &["repo", "file", "content", "symbol", "symbol.function", "symbol.class"]),
+    ("is", &["vendored", "generated", "archived", "fork", "public", "private"]),
+    ("case", &["yes", "no", "auto"]),
+    ("archived", &["yes", "no", "only"]),
+    ("fork", &["yes", "no", "only"]),
+    ("patterntype", &["literal", "regexp", "phrase", "question", "exact"]),
+];
+
+#[derive(Debug, Deserialize)]
+pub struct SuggestParameters {
+    /// The word up to the caret.
+    #[serde(default)]
+    word: String,
+    /// The query without this word.
+    #[serde(default)]
+    q: String,
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub struct Suggestion {
+    /// The text that replaces the word.
+    text: String,
+    about: String,
+    /// Set if choosing the suggestion opens a page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    target: Option<Target>,
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize)]
+struct Target {
+    kind: &'static str,
+    name: String,
+    /// The path of the page, without the server's base path.
+    link: String,
+}
+
+impl Suggestion {
+    fn of_value(qualifier: &str, value: &str, about: &str) -> Self {
+        Self { text: filter(qualifier, value), about: plain(about).into_owned(), target: None }
+    }
+
+    fn opening(self, kind: &'static str, name: &str, link: String) -> Self {
+        Self { target: Some(Target { kind, name: plain(name).into_owned(), link }), ..self }
+    }
+}
+
+pub async fn suggest(
+    visitor: Visitor,
+    Parameters(typed): Parameters<SuggestParameters>,
+) -> Result<impl IntoResponse, Problem> {
+    let word = typed.word.trim_start_matches(['-', '(']);
+    let before = &typed.word[..typed.word.len() - word.len()];
+    let names = Names { visitor: &visitor, scope: scope(&typed.q) };
+    let mut found = match name_and_value(word) {
+        Some((name, value)) => names.of_qualifier(&name, &value).await?,
+        None if history_kind(&typed.q).is_some() => {
+            qualifiers(&[OF_HISTORY, QUALIFIERS].concat(), word)
+        }
+        None => qualifiers(QUALIFIERS, word),
+    };
+    // Names are suggested only for the first word; later, the list would cover the results while a sentence is typed.
+    if before.is_empty() && !word.contains(':') && terms(&typed.q).is_empty() {
+        found.extend(names.of_plain_word(word).await?);
+    }
+    found.truncate(MAX_SUGGESTIONS);
+    found.iter_mut().for_each(|one| one.text.insert_str(0, before));
+    Ok(([(header::CACHE_CONTROL, "private, no-cache")], Json(found)))
+}
+
+fn qualifiers(all: &[(&str, &str)], word: &str) -> Vec<Suggestion> {
+    let word = word.to_ascii_lowercase();
+    let found = all.iter().filter(|(name, _)| !word.is_empty() && name.starts_with(&word));
+    let suggestion = |(name, about): &(&str, &str)| Suggestion {
+        text: (*name).to_owned(),
+        about: (*about).to_owned(),
+        target: None,
+    };
+    found.map(suggestion).collect()
+}
+
+fn fixed(name: &str, value: &str) -> Vec<Suggestion> {
+    let values = VALUES.iter().find(|(of, _)| *of == name).map_or(&[][..], |(_, values)| *values);
+    let found = values.iter().filter(|one| one.starts_with(value) && **one != value);
+    found.map(|one| Suggestion::of_value(name, one, "")).collect()
+}
+
+/// Returns whether `name` starts with `typed`, or `typed` is an alias of the language `name`.
+fn begins(qualifier: &str, name: &str, typed: &str) -> bool {
+    let is_alias = || Language::from_name(typed).is_some_and(|language| language.name() == name);
+    name.to_lowercase().starts_with(typed) || qualifier == "lang" && is_alias()
+}
+
+/// Suggests the values that start with the typed text, then the values that contain it. Both groups keep their order.
+fn counted_values(qualifier: &str, values: Vec<(String, Count)>, typed: &str) -> Vec<Suggestion> {
+    let typed = typed.to_lowercase();
+    let (first, others): (Vec<_>, Vec<_>) =
+        values.into_iter().partition(|(name, _)| begins(qualifier, name, &typed));
+    let others = others.into_iter().filter(|(name, _)| name.to_lowercase().contains(&typed));
+    let suggestion = |(name, count): (String, Count)| match count.value {
+        0 => Suggestion::of_value(qualifier, &name, ""),
+        _ => Suggestion::of_value(qualifier, &name, &text::counted(count, "file", "files")),
+    };
+    first.into_iter().chain(others).take(MAX_SUGGESTIONS).map(suggestion).collect()
+}
+
+/// Looks up names to suggest, within the repositories that the query selects.
+struct Names<'a> {
+    visitor: &'a Visitor,
+    /// The filters of the query that name repositories.
+    scope: String,
+}
+
+impl Names<'_> {
+    async fn of_qualifier(&self, name: &str, value: &str) -> Result<Vec<Suggestion>, Problem> {
+        let found = match name {
+            "repo" => self.repositories(value).await?,
+            "set" | "context" => self.sets(name, value).await?,
+            "rev" => self.branches(value).await,
+            "sym" => self.definitions(value).await?,
+            "path" => self.files(value).await?,
+            "lang" | "author" | "topic" => self.frequent(name, value).await?,
+            _ => fixed(name, value),
+        };
+        Ok(found.into_iter().map(|one| Suggestion { target: None, ..one }).collect())
+    }
+
+    async fn of_plain_word(&self, word: &str) -> Result<Vec<Suggestion>, Problem> {
+        if word.chars().count() < MIN_CHARACTERS {
+            return Ok(Vec::new());
+        }
+        let (definitions, files) = (self.definitions(word).await?, self.files(word).await?);
+        let repositories =
+            if self.scope.is_empty() { self.repositories(word).await? } else { Vec::new() };
+        let saved = self.saved(word).await?;
+        let lists = [saved, definitions, files, repositories].into_iter().zip(OF_PLAIN_WORD);
+        Ok(lists.flat_map(|(list, most)| list.into_iter().take(most)).collect())
+    }
+
+    async fn sets(&self, qualifier: &str, typed: &str) -> Result<Vec<Suggestion>, Problem> {
+        let (sets, _) = repository_sets(self.visitor).await?;
+        let names = sets.iter().map(|set| (&*set.summary.reference, &*set.summary.description));
+        let typed = typed.to_lowercase();
+        let found = names
+            .chain([(GLOBAL_SET, "all repositories")])
+            .filter(|(name, _)| name.to_lowercase().contains(&typed));
+        Ok(found.map(|(name, about)| Suggestion::of_value(qualifier, name, about)).collect())
+    }
+
+    async fn saved(&self, typed: &str) -> Result<Vec<Suggestion>, Problem> {
+        let typed = typed.to_lowercase();
+        let all = saved_searches(self.visitor).await?.into_iter();
+        let suggestion = |Entry { summary, query, link, .. }: Entry| {
+            let about = plain(&query).into_owned();
+            Suggestion { text: query, about, target: None }.opening(
+                "Saved",
+                &summary.reference,
+                link,
+            )
+        };
+        Ok(all.filter(|entry| entry.summary.name.contains(&typed)).map(suggestion).collect())
+    }
+
+    /// Searches within the scope. Returns `None` if the resulting query is invalid, which is common while typing.
+    async fn search(&self, query: &str, facets: bool) -> Result<Option<SearchAnswer>, Problem> {
+        let Visitor { state, caller, .. } = self.visitor;
+        let parameters = SearchParameters {
+            q: format!("{query} {}", self.scope),
+            chunks: Some(false),
+            facets: Some(facets),
+            ..SearchParameters::default()
+        };
+        let page_size = if facets { 1 } else { CANDIDATES };
+        let mut request = SearchRequest { page_size, ..request_of(state, caller, parameters)? };
+        request.limits.documents = page_size;
+        request.limits.deadline = request.limits.deadline.min(DEADLINE);
+        within_limits(self.visitor, request, |state, caller, request| {
+            let mut results = Collected::default();
+            let response = match of_one_kind(state, caller, request, &mut results) {
+                Err(problem) if problem.status() == StatusCode::BAD_REQUEST => return Ok(None),
+                response => response?,
+            };
+            let answer = SearchAnswer::new(response, u64::from(state.manager.index().count()));
+            Ok(Some(SearchAnswer { results: results.take(), ..answer }))
+        })
+        .await
+    }
+
+    async fn results(&self, query: &str, name: &str) -> Result<Vec<SearchResult>, Problem> {
+        if name.chars().count() < MIN_CHARACTERS {
+            return Ok(Vec::new());
+        }
+        Ok(self.search(query, false).await?.map(|answer| answer.results).unwrap_or_default())
+    }
+
+    /// Suggests the values that indexed files have, most frequent first.
+    async fn frequent(&self, qualifier: &str, typed: &str) -> Result<Vec<Suggestion>, Problem> {
+        let Some(answer) = self.search("type:path", true).await? else { return Ok(Vec::new()) };
+        let mut values = values_of(qualifier, About::Code, &answer);
+        // A search that timed out may have missed rare languages.
+        if qualifier == "lang" && answer.stats.document_count.relation == Relation::Gte {
+            let seen: BTreeSet<String> = values.iter().map(|(name, _)| name.clone()).collect();
+            let unseen = Language::all().map(Language::name).filter(|name| !seen.contains(*name));
+            let unknown = Count { value: 0, relation: Relation::Gte };
+            values.extend(unseen.map(|name| (name.to_owned(), unknown)));
+        }
+        Ok(counted_values(qualifier, values, typed))
+    }
+
+    async fn definitions(&self, name: &str) -> Result<Vec<Suggestion>, Problem> {
+        let query = format!("type:symbol {}", filter("sym", name));
+        let (mut results, typed) = (self.results(&query, name).await?, name.to_lowercase());
+        // An exact match comes first, then names that start with the typed text.
+        results.sort_by_cached_key(|result| {
+            let found = result.symbol.as_ref().map(|symbol| symbol.name.to_lowercase());
+            let found = found.unwrap_or_default();
+            (found != typed, !found.starts_with(&typed))
+        });
+        let mut known = BTreeSet::new();
+        let suggestion = |result: &SearchResult| {
+            let symbol = result.symbol.as_ref().filter(|one| known.insert(one.name.clone()))?;
+            let about = format!("{} in {} · {}", symbol.kind, result.path, result.repository);
+            let link = format!("{}#L{}", page_of(result), symbol.range.start.line);
+            let suggestion = Suggestion::of_value("sym", &symbol.name, &about);
+            Some(suggestion.opening("Definition", &symbol.name, link))
+        };
+        Ok(results.iter().filter_map(suggestion).take(MAX_SUGGESTIONS).collect())
+    }
+
+    async fn files(&self, name: &str) -> Result<Vec<Suggestion>, Problem> {
+        let results = self.results(&format!("type:path {}", quoted(name)), name).await?;
+        let mut known = BTreeSet::new();
+        let suggestion = |result: &SearchResult| {
+            let suggestion = Suggestion::of_value("path", &result.path, &result.repository);
+            suggestion.opening("File", &result.path, page_of(result))
+        };
+        Ok(results.iter().filter(|result| known.insert(&result.path)).map(suggestion).collect())
+    }
+
+    async fn repositories(&self, name: &str) -> Result<Vec<Suggestion>, Problem> {
+        let list = format!("/api/v1/repos?limit={MAX_SUGGESTIONS}&name={}", links::value(name));
+        let list: RepositoryList = self.visitor.get(&list).await?;
+        let suggestion = |Repository { name, description, .. }: Repository| {
+            let suggestion = Suggestion::of_value("repo", &name, &description.unwrap_or_default());
+            suggestion.opening("Repository", &name, links::repository(&name))
+        };
+        Ok(list.repositories.into_iter().map(suggestion).collect())
+    }
+
+    /// Suggests branches and tags, if the scope is one repository.
+    async fn branches(&self, typed: &str) -> Vec<Suggestion> {
+        let named = name_and_value(&self.scope).filter(|(qualifier, _)| qualifier == "repo");
+        let Some((_, name)) = named else { return Vec::new() };
+        // The name may be incomplete, so there may be no such repository.
+        let repository = self.visitor.get::<Repository>(&links::api(&name, "")).await;
+        let revisions = repository.map(|repository| repository.revisions).unwrap_or_default();
+        let found = revisions.iter().filter(|revision| revision.name.contains(typed));
+        found.map(|revision| Suggestion::of_value("rev", &revision.name, "")).collect()
+    }
+}
+
+fn page_of(result: &SearchResult) -> String {
+    let path = links::bytes(&result.path, result.path_base64.as_deref());
+    let branch = result.branches.first().map_or("", String::as_str);
+    links::path("file", &result.repository, &path, branch)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn qualifiers_and_values_are_completed() {
+        let texts =
+            |found: Vec<Suggestion>| found.into_iter().map(|one| one.text).collect::<Vec<_>>();
+        assert_eq!(texts(qualifiers(QUALIFIERS, "re")), ["repo:", "rev:"]);
+        assert_eq!(qualifiers(QUALIFIERS, ""), []);
+        assert_eq!(texts(fixed("case", "y")), ["case:yes"]);
+        assert_eq!(fixed("no-such", "y"), []);
+        let languages = |typed| {
+            let count = Count { value: 1, relation: Relation::Eq };
+            let indexed = ["Perl", "Rust", "C++", "Ruby"].map(|name| (name.to_owned(), count));
+            texts(counted_values("lang", indexed.into(), typed))
+        };
+        assert_eq!(languages("R"), ["lang:Rust", "lang:Ruby", "lang:Perl"]);
+        assert_eq!(languages("cpp"), ["lang:C++"]);
+    }
+}

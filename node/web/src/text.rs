@@ -1,0 +1,66 @@
+//! Formats numbers, sizes and times for display.
+
+pub use aeterna_node_api::change_lines::short_commit as commit;
+use aeterna_node_api::search::{Count, Relation};
+
+/// Formats a number with commas between thousands.
+pub fn number(number: u64) -> String {
+    let digits = number.to_string();
+    let mut text = String::with_capacity(digits.len() * 4 / 3);
+    for (at, digit) in digits.chars().enumerate() {
+        if at > 0 && (digits.len() - at).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
+/// Formats a count with its unit: `1 file`, `2,000+ files`.
+pub fn counted(count: Count, one: &str, several: &str) -> String {
+    let Count { value, relation } = count;
+    let more = if relation == Relation::Gte { "+" } else { "" };
+    let unit = if value == 1 && more.is_empty() { one } else { several };
+    format!("{}{more} {unit}", number(value))
+}
+
+pub fn size(bytes: u64) -> String {
+    let mut size = bytes as f64;
+    let mut units = ["kB", "MB", "GB", "TB"].into_iter();
+    let mut unit = "B";
+    while size >= 1000.0 {
+        let Some(next) = units.next() else { break };
+        (size, unit) = (size / 1000.0, next);
+    }
+    if unit == "B" || size >= 10.0 {
+        format!("{size:.0} {unit}")
+    } else {
+        format!("{size:.1} {unit}")
+    }
+}
+
+/// Shortens an RFC 3339 time to minutes.
+pub fn time(rfc3339: &str) -> String {
+    match (rfc3339.get(..10), rfc3339.get(11..16)) {
+        (Some(date), Some(minute)) => format!("{date} {minute}"),
+        _ => rfc3339.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_are_readable() {
+        let numbers = [0, 999, 1_000, 1_234_567].map(number);
+        assert_eq!(numbers, ["0", "999", "1,000", "1,234,567"]);
+        let sizes = [0, 999, 1_000, 12_345, 5_600_000].map(size);
+        assert_eq!(sizes, ["0 B", "999 B", "1.0 kB", "12 kB", "5.6 MB"]);
+        assert_eq!(time("2026-12-19T17:26:17.123Z"), "2026-12-19 17:26");
+        let count = |value, relation| counted(Count { value, relation }, "file", "files");
+        assert_eq!(count(1, Relation::Eq), "1 file");
+        assert_eq!(count(1, Relation::Gte), "1+ files");
+        assert_eq!(count(2_000, Relation::Eq), "2,000 files");
+    }
+}

@@ -1,0 +1,105 @@
+//! The tree of files beside a file or folder.
+
+use aeterna_node_search::request::problem::Problem;
+use askama::Template;
+use axum::response::Response;
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use super::files::{FolderEntry, entries};
+use super::frame::{Html, html, render_part};
+use super::visitor::Visitor;
+use super::{filters, links};
+
+/// Maximum number of open folders on a page.
+const MAX_DEPTH: usize = 16;
+/// Number of entries shown in an open folder, around the current path.
+const SHOWN_ENTRIES: usize = 60;
+/// Maximum number of entries sent when the visitor expands a folder.
+const MAX_LOADED: usize = 2_000;
+const CONCURRENT_FOLDERS: usize = 4;
+
+#[derive(Template)]
+#[template(path = "tree_level.html")]
+struct Level {
+    entries: Vec<FolderEntry>,
+    /// Link to the entry that contains the current page.
+    open: String,
+    is_current: bool,
+    /// The rendered contents of the open entry.
+    below: Html,
+    /// Link to the folder's own page.
+    link: String,
+    /// Number of entries omitted before the shown entries.
+    before: usize,
+    after: usize,
+}
+
+impl Level {
+    fn new(mut entries: Vec<FolderEntry>, link: String, open: Option<&[u8]>, most: usize) -> Self {
+        let at = entries.iter().position(|entry| Some(&*entry.path) == open);
+        let open = at.and_then(|at| entries.get(at)).map(|entry| entry.link.clone());
+        let before =
+            at.unwrap_or(0).saturating_sub(most / 2).min(entries.len().saturating_sub(most));
+        entries.drain(..before);
+        let after = entries.len().saturating_sub(most);
+        entries.truncate(most);
+        let open = open.unwrap_or_default();
+        Self { entries, open, is_current: false, below: Html::default(), link, before, after }
+    }
+}
+
+/// Renders the tree with all folders down to `path` open. On failure, renders the error message instead, since the page
+/// is useful without the tree.
+pub async fn beside(
+    visitor: &Visitor,
+    name: &str,
+    path: &[u8],
+    revision: &str,
+    is_folder: bool,
+) -> Html {
+    opened(visitor, name, path, revision, is_folder).await.unwrap_or_else(|problem| {
+        let reason = super::code::message(problem.detail());
+        Html(format!("<p class=\"dim\">The files cannot be listed: {reason}</p>"))
+    })
+}
+
+async fn opened(
+    visitor: &Visitor,
+    name: &str,
+    path: &[u8],
+    revision: &str,
+    is_folder: bool,
+) -> Result<Html, Problem> {
+    let mut paths = vec![Vec::new()];
+    for part in path.split(|byte| *byte == b'/').filter(|part| !part.is_empty()) {
+        let parent = paths.last().filter(|parent| !parent.is_empty());
+        paths.push(
+            parent.map_or_else(|| part.to_vec(), |parent| [parent.as_slice(), part].join(&b'/')),
+        );
+    }
+    let count = (paths.len() - usize::from(!is_folder)).min(MAX_DEPTH);
+    let requests: Vec<_> =
+        paths.iter().take(count).map(|folder| entries(visitor, name, folder, revision)).collect();
+    let folders: Vec<Vec<FolderEntry>> =
+        stream::iter(requests).buffered(CONCURRENT_FOLDERS).try_collect().await?;
+    let mut below = Html::default();
+    for (depth, (entries, folder)) in folders.into_iter().zip(&paths).enumerate().rev() {
+        let link = links::path("tree", name, folder, revision);
+        let open = paths.get(depth + 1).map(Vec::as_slice);
+        let level = Level::new(entries, link, open, SHOWN_ENTRIES);
+        below = Html(render_part(&Level { is_current: depth + 2 == paths.len(), below, ..level })?);
+    }
+    Ok(below)
+}
+
+/// Sends the entries of a folder that is opened in the tree.
+pub async fn level(
+    visitor: &Visitor,
+    name: &str,
+    path: &[u8],
+    revision: &str,
+) -> Result<Response, Problem> {
+    let entries = entries(visitor, name, path, revision).await?;
+    let link = links::path("tree", name, path, revision);
+    Ok(html(render_part(&Level::new(entries, link, None, MAX_LOADED))?))
+}

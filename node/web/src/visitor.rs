@@ -1,0 +1,163 @@
+//! The signed-in user of a page, on whose behalf the page calls the API.
+
+use std::sync::Arc;
+
+use aeterna_access::action::ResourceKind;
+use aeterna_access::policy::{RepositoryAttributes, RequestAttributes, Resource, host_of};
+use aeterna_access::{Action, Caller};
+use aeterna_node_api::json;
+use aeterna_node_api::repos::Repository;
+use aeterna_node_api::requests::RepositoryRequest;
+use aeterna_node_search::request::in_process::InProcess;
+use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use aeterna_node_service::access::SignInFailure;
+use aeterna_node_service::telemetry::request::current;
+use axum::Router;
+use axum::extract::{FromRequestParts, Request, State};
+use axum::http::Method;
+use axum::http::request::Parts;
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Redirect, Response};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use uuid::Uuid;
+
+use super::{cookies, links};
+use crate::manual::Page;
+
+#[derive(Clone)]
+pub struct PageState {
+    pub api: Router,
+    pub state: Arc<ServerState>,
+    pub manual: &'static [Page],
+}
+
+#[derive(Clone)]
+pub struct Visitor {
+    pub caller: Arc<Caller>,
+    pub state: Arc<ServerState>,
+    pub manual: &'static [Page],
+    api: InProcess,
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Visitor {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        // This cannot fail: `admit` runs before every handler that uses this extractor.
+        parts.extensions.get::<Self>().cloned().ok_or_else(Problem::internal)
+    }
+}
+
+/// Identifies the visitor by the session cookie. Without a session, redirects to the sign-in.
+pub async fn admit(
+    State(PageState { api, state, manual }): State<PageState>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let cookie = cookies::session(&state.config, request.headers());
+    let caller = match state.access.session(cookie, current().request).await {
+        Ok(caller) => caller,
+        Err(failure @ SignInFailure::Unavailable) => {
+            return Problem::unavailable("sign-in-unavailable", failure.to_string())
+                .into_response();
+        }
+        Err(SignInFailure::Missing | SignInFailure::Invalid) => {
+            let is_read = request.method().is_safe();
+            let page = request.uri().path_and_query().filter(|_| is_read);
+            return Redirect::to(&links::sign_in(page.map_or("/", |page| page.as_str())))
+                .into_response();
+        }
+    };
+    let api = InProcess::new(api, Arc::clone(&caller));
+    let visitor = Visitor { caller, state, manual, api };
+    request.extensions_mut().insert(visitor.clone());
+    let mut response = next.run(request).await;
+    if response.status().is_client_error() || response.status().is_server_error() {
+        // Keep the visitor's frame with the response, in case an error page is rendered.
+        response.extensions_mut().insert(visitor.frame(""));
+    }
+    response
+}
+
+impl Visitor {
+    pub async fn get<T: DeserializeOwned>(&self, uri: &str) -> Result<T, Problem> {
+        read(&self.api.ask(Method::GET, uri, None).await?)
+    }
+
+    pub async fn post<T: DeserializeOwned>(
+        &self,
+        uri: &str,
+        body: &impl Serialize,
+    ) -> Result<T, Problem> {
+        read(&self.api.ask(Method::POST, uri, Some(json(body))).await?)
+    }
+
+    pub async fn put<T: DeserializeOwned>(
+        &self,
+        uri: &str,
+        body: &impl Serialize,
+    ) -> Result<T, Problem> {
+        read(&self.api.ask(Method::PUT, uri, Some(json(body))).await?)
+    }
+
+    pub async fn patch<T: DeserializeOwned>(
+        &self,
+        uri: &str,
+        body: &impl Serialize,
+    ) -> Result<T, Problem> {
+        read(&self.api.ask(Method::PATCH, uri, Some(json(body))).await?)
+    }
+
+    /// Sends a request without a body, and ignores the body of the response.
+    pub async fn act(&self, method: Method, uri: &str) -> Result<(), Problem> {
+        self.api.ask(method, uri, None).await.map(drop)
+    }
+
+    pub fn may(&self, action: Action) -> bool {
+        let resource = match action.resource() {
+            ResourceKind::Cluster => Resource::Cluster,
+            _ => Resource::Tenant(&self.caller.tenant),
+        };
+        self.state.access.allows(&self.caller, action, &resource)
+    }
+
+    pub fn may_with(&self, action: Action, repository: &Repository) -> bool {
+        let Ok(id) = Uuid::parse_str(&repository.id) else { return false };
+        let resource = Resource::Repository(RepositoryAttributes {
+            id,
+            tenant: &self.caller.tenant,
+            name: &repository.name,
+            public: repository.public,
+            fork: repository.fork,
+            archived: repository.archived,
+            topics: &repository.topics,
+            description: repository.description.as_deref().unwrap_or_default(),
+            default_branch: repository.default_branch.as_deref().unwrap_or_default(),
+        });
+        self.state.access.allows(&self.caller, action, &resource)
+    }
+
+    pub fn may_decide(&self, action: Action, request: &RepositoryRequest) -> bool {
+        let resource = Resource::Request(RequestAttributes {
+            id: Uuid::parse_str(&request.id).ok(),
+            tenant: &self.caller.tenant,
+            url: &request.url,
+            host: &host_of(&request.url),
+            requested_by: &request.requested_by,
+        });
+        self.state.access.allows(&self.caller, action, &resource)
+    }
+
+    pub fn has_sign_in(&self) -> bool {
+        self.state.access.is_on()
+    }
+}
+
+fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
+    serde_json::from_slice(body).map_err(|error| {
+        tracing::error!(%error, "a page cannot read the API's answer");
+        Problem::internal()
+    })
+}
