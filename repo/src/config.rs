@@ -1,7 +1,6 @@
 //! Configuration of a [`crate::RepoManager`], with defaults for each limit.
 
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +10,9 @@ use uuid::Uuid;
 use crate::cold_storage::ColdStorage;
 use crate::defaults;
 use crate::disk::DiskProbe;
+
+pub use aeterna_repo_model::DatabaseUrl;
+pub use aeterna_repo_model::git::GitConfig;
 
 #[derive(Clone, Debug)]
 pub struct ManagerConfig {
@@ -154,123 +156,6 @@ impl Observer {
 impl std::fmt::Debug for Observer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(if self.0.is_some() { "Observer" } else { "nobody" })
-    }
-}
-
-/// Address of the catalog. Its `Debug` output shows only the kind of database.
-#[derive(Clone, PartialEq, Eq)]
-pub struct DatabaseUrl {
-    address: String,
-    password_file: Option<PathBuf>,
-    replicas: Vec<DatabaseUrl>,
-}
-
-impl DatabaseUrl {
-    /// Takes `sqlite:…` or `postgres:…`. The address is not checked before the database is opened.
-    pub fn new(url: impl Into<String>) -> Self {
-        Self { address: url.into(), password_file: None, replicas: Vec::new() }
-    }
-
-    /// Reads the PostgreSQL password from a file, which may be replaced at any time.
-    pub fn with_password_file(self, path: PathBuf) -> Self {
-        Self { password_file: Some(path), ..self }
-    }
-
-    /// Sends list queries to the PostgreSQL streaming replicas at these addresses.
-    pub fn with_replicas(self, replicas: Vec<Self>) -> Self {
-        Self { replicas, ..self }
-    }
-
-    pub(crate) fn replicas(&self) -> &[Self] {
-        &self.replicas
-    }
-
-    pub(crate) fn password(&self) -> io::Result<Option<String>> {
-        let Some(path) = &self.password_file else { return Ok(None) };
-        let text = std::fs::read_to_string(path).map_err(|error| {
-            io::Error::new(error.kind(), format!("cannot read {}: {error}", path.display()))
-        })?;
-        // Files with secrets usually end with a newline.
-        Ok(Some(text.trim_end_matches(['\r', '\n']).to_owned()))
-    }
-
-    pub fn sqlite(path: &Path) -> Self {
-        let path = path.to_string_lossy();
-        let path = path.replace('%', "%25").replace('?', "%3F").replace('#', "%23");
-        Self::new(format!("sqlite://{path}"))
-    }
-
-    pub fn sqlite_path(&self) -> Option<PathBuf> {
-        let path = self.address.strip_prefix("sqlite://")?.split('?').next()?;
-        let path = path.replace("%23", "#").replace("%3F", "?").replace("%25", "%");
-        (!path.is_empty() && path != ":memory:").then(|| PathBuf::from(path))
-    }
-
-    pub(crate) fn sqlite_folder(&self) -> Option<PathBuf> {
-        self.sqlite_path()?.parent().map(Path::to_owned)
-    }
-
-    /// Returns the address with its password. Only for the database driver.
-    pub fn expose(&self) -> &str {
-        &self.address
-    }
-
-    /// `sqlite`, `postgres` or `unknown`.
-    pub fn kind(&self) -> &'static str {
-        match self.address.split(':').next() {
-            Some("sqlite") => "sqlite",
-            Some("postgres" | "postgresql") => "postgres",
-            _ => "unknown",
-        }
-    }
-}
-
-impl std::fmt::Debug for DatabaseUrl {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "DatabaseUrl({})", self.kind())
-    }
-}
-
-#[derive(Clone, Debug)]
-pub struct GitConfig {
-    /// Whether plain paths and `file://` URLs may be added. This lets users read every repository that this process can
-    /// read.
-    pub allow_local_paths: bool,
-    /// Whether `http://` URLs, which are neither encrypted nor authenticated, may be added.
-    pub allow_http: bool,
-    pub allow_loopback_http: bool,
-    pub ssh_program: PathBuf,
-    pub git_program: PathBuf,
-    pub bundle_timeout: Duration,
-    pub fetch_timeout: Duration,
-    pub connect_timeout: Duration,
-    pub stall_timeout: Duration,
-    /// Maximum size of a mirror on disk, checked while receiving.
-    pub max_repository_bytes: u64,
-    pub max_files: usize,
-    /// Maximum size of a file that [`crate::Operations::file`] returns.
-    pub max_file_bytes: u64,
-    /// Bytes of pack delta bases that each reading thread caches.
-    pub delta_cache_bytes: usize,
-}
-
-impl Default for GitConfig {
-    fn default() -> Self {
-        Self {
-            allow_local_paths: true,
-            allow_http: false,
-            allow_loopback_http: false,
-            ssh_program: PathBuf::from("ssh"),
-            git_program: PathBuf::from("git"),
-            bundle_timeout: Duration::from_secs(3600),
-            fetch_timeout: Duration::from_secs(2 * 3600),
-            connect_timeout: Duration::from_secs(20),
-            stall_timeout: Duration::from_secs(60),
-            max_repository_bytes: 64 << 30,
-            max_files: 5_000_000,
-            max_file_bytes: 32 << 20,
-            delta_cache_bytes: 48 << 20,
-        }
     }
 }
 

@@ -11,6 +11,8 @@ use crate::cold_storage::ColdError;
 use crate::git::GitError;
 use crate::mask_password;
 
+pub use aeterna_repo_model::is_disk_full;
+
 #[derive(Debug, thiserror::Error)]
 pub enum ManagerError {
     #[error(transparent)]
@@ -225,8 +227,4 @@ fn display_name(what: &str) -> String {
         Ok(id) => id.to_string(),
         Err(_) => mask_password(what).chars().take(200).collect(),
     }
-}
-
-pub fn is_disk_full(error: &std::io::Error) -> bool {
-    matches!(error.kind(), std::io::ErrorKind::StorageFull | std::io::ErrorKind::QuotaExceeded)
 }

@@ -2,27 +2,64 @@
 //!
 //! The crate does not depend on HTTP, gossip or Raft. Git URLs, refs, paths and objects are hostile
 //! input everywhere in it: no hook, filter or configured command of a repository is ever run.
+//!
+//! - [`RepoManager`] owns the index and the background work of a node. [`ManagerConfig`] has its folders and limits.
+//! - [`Operations`] is the manager as one caller sees it: it adds, lists, reads and removes repositories.
+//! - [`shards`] takes over, uploads and follows the shards of a cluster.
+//! - [`catalog`], [`git`] and [`cold_storage`] are crates of their own, which do not use each other.
+//!
+//! [`Operations::add`] checks the URL, and records the repository and a job in the catalog. A worker takes the job,
+//! fetches into the mirror, applies the changed files to the index, and records each [`State`] on the way.
+//! [`Operations::watch`] follows these changes. `examples/simple_repo_manager.rs` goes on to a search.
+//!
+//! ```
+//! use aeterna_repo::{DEFAULT_TENANT, ManagerConfig, NewUrl, RepoManager, State};
+//!
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let (data, source) = (tempfile::tempdir()?, tempfile::tempdir()?);
+//! # std::fs::write(source.path().join("main.rs"), "fn main() {}")?;
+//! # for words in ["init -q", "add .", "-c user.name=A -c user.email=a@example.com commit -qm first --no-gpg-sign"] {
+//! #     let status = std::process::Command::new("git").args(words.split(' ')).current_dir(&source).status()?;
+//! #     assert!(status.success());
+//! # }
+//! let manager = RepoManager::open(ManagerConfig::new(data.path())).await?;
+//! let operations = manager.for_tenant(DEFAULT_TENANT);
+//!
+//! // `source` holds a git repository.
+//! let url = source.path().display().to_string();
+//! let new = NewUrl { url, name: Some("acme/shop".to_owned()), branches: Vec::new() };
+//! let added = operations.add(new).await?;
+//!
+//! let mut changes = operations.watch(added.repository.id).await?;
+//! let state = changes.wait_for(|now| matches!(now.state, State::Ready | State::Error)).await?.state;
+//! assert_eq!(state, State::Ready);
+//! manager.shutdown().await;
+//! # Ok(())
+//! # }
+//! ```
 
 mod blocking;
-mod failpoint;
-
-pub mod catalog;
-pub mod cold_storage;
-pub mod collection;
 mod compat;
 pub mod config;
 pub mod defaults;
 mod disk;
 pub mod error;
-pub mod git;
 pub mod leftovers;
 mod license;
 pub mod manager;
-pub mod repository;
-mod secrets;
 pub mod shards;
-mod spans;
-mod stage;
+
+#[doc(inline)]
+pub use aeterna_repo_catalog as catalog;
+#[doc(inline)]
+pub use aeterna_repo_git as git;
+#[doc(hidden)]
+pub use aeterna_repo_model::failpoint;
+pub use aeterna_repo_model::{collection, mask_password, repository};
+use aeterna_repo_model::{spans, stage};
+#[doc(inline)]
+pub use aeterna_repo_storage as cold_storage;
 
 pub use config::{ClusterShards, DatabaseUrl, GitConfig, ManagerConfig, Observer, RetryConfig};
 pub use disk::{DiskProbe, DiskSpace};
@@ -38,7 +75,6 @@ pub use repository::{
     DEFAULT_TENANT, Event, EventKind, PartOfRepository, Phase, Progress, Readiness, Repository,
     Revision, State, UnknownState,
 };
-pub use secrets::mask_password;
 pub use stage::{Stage, UnknownStage};
 
 #[doc(hidden)]

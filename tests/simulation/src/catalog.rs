@@ -1,5 +1,5 @@
 //! Simulates the shared database, reduced to documents and the epochs of shards. Each change checks the epoch in its
-//! transaction, as `repo/src/catalog` does in SQL.
+//! transaction, as `repo/catalog/src` does in SQL.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,0 +1,203 @@
+//! Records which commits of alert events can be read, and erases the matches of the others.
+//!
+//! Only the owner of a shard has the mirrors that decide this. Other nodes rely on its record while the indexed
+//! revisions are unchanged.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use aeterna_index::RepositoryId;
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+use uuid::Uuid;
+
+use super::events::{AlertEvent, EventRow, event_of};
+use crate::pushes::Revisions;
+use crate::{Catalog, CatalogError, in_transaction, millis, on};
+
+/// Number of events that are read or changed at once.
+const BATCH: i64 = 500;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct CheckedCommits {
+    /// The commits of the indexed revisions at the time of the check.
+    pub tips: BTreeSet<String>,
+    /// Commits in the history of `tips`, each with the time of its newest event in milliseconds.
+    pub readable: BTreeMap<String, i64>,
+}
+
+impl CheckedCommits {
+    pub fn add(&mut self, event: &AlertEvent) {
+        for commit in event.content.commits() {
+            let newest = self.readable.entry(commit.to_owned()).or_default();
+            *newest = millis(event.created_at).max(*newest);
+        }
+    }
+}
+
+fn json(value: &impl Serialize) -> Result<String, CatalogError> {
+    let failed = CatalogError::database("checking the commits of alerts");
+    serde_json::to_string(value).map_err(|error| failed(sqlx::Error::Encode(error.into())))
+}
+
+fn events_of(rows: Result<Vec<EventRow>, sqlx::Error>) -> Result<Vec<AlertEvent>, CatalogError> {
+    let rows = rows.map_err(CatalogError::database("reading the events of a repository"))?;
+    rows.into_iter().map(event_of).collect()
+}
+
+impl Catalog {
+    /// Lists the repositories that have unchecked events, or that were indexed since their last check.
+    #[doc(hidden)]
+    pub async fn repositories_to_check(&self) -> Result<Vec<RepositoryId>, CatalogError> {
+        let ids: Result<Vec<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT r.id FROM codesearch_alert_commits c \
+             JOIN codesearch_repositories r ON r.id = c.repository_id WHERE r.indexed_at <> c.indexed_at \
+             UNION SELECT r.id FROM codesearch_alert_events e \
+             JOIN codesearch_repositories r ON r.id = e.repository_id \
+             WHERE NOT e.checked AND e.repository_id IS NOT NULL AND r.indexed_at IS NOT NULL",
+        )
+        .fetch_all(pool)
+        .await);
+        let ids = ids.map_err(CatalogError::database("listing unchecked events of alerts"))?;
+        Ok(ids.into_iter().map(|(id,)| RepositoryId(id)).collect())
+    }
+
+    /// Returns the last check of a repository, and whether it covers all events.
+    #[doc(hidden)]
+    pub async fn checked_commits(
+        &self,
+        repository: RepositoryId,
+    ) -> Result<(CheckedCommits, bool), CatalogError> {
+        let row: Result<Option<(String, bool)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT commits, NOT EXISTS (SELECT 1 FROM codesearch_alert_events e \
+             WHERE NOT e.checked AND e.repository_id IS NOT NULL AND e.repository_id = $1) \
+             FROM codesearch_alert_commits WHERE repository_id = $1",
+        )
+        .bind(repository.0)
+        .fetch_optional(pool)
+        .await);
+        let row = row.map_err(CatalogError::database("reading the commits of alerts"))?;
+        let Some((commits, is_complete)) = row else { return Ok(Default::default()) };
+        let unreadable = |_| CatalogError::Unreadable {
+            what: "the commits of alerts in the repository",
+            value: repository.to_string(),
+        };
+        Ok((serde_json::from_str(&commits).map_err(unreadable)?, is_complete))
+    }
+
+    /// Lists a batch of a repository's unchecked events, newest first.
+    #[doc(hidden)]
+    pub async fn unchecked_alert_events(
+        &self,
+        repository: RepositoryId,
+    ) -> Result<Vec<AlertEvent>, CatalogError> {
+        events_of(on!(self, pool => sqlx::query_as(
+            "SELECT id, repository_id, content, created_at FROM codesearch_alert_events \
+             WHERE NOT checked AND repository_id IS NOT NULL AND repository_id = $1 \
+             ORDER BY id DESC LIMIT $2",
+        )
+        .bind(repository.0)
+        .bind(BATCH)
+        .fetch_all(pool)
+        .await))
+    }
+
+    /// Returns the revisions as they were indexed after the last fetch.
+    #[doc(hidden)]
+    pub async fn fetched_revisions(
+        &self,
+        repository: RepositoryId,
+    ) -> Result<Option<Revisions>, CatalogError> {
+        let row: Result<Option<(String,)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT revisions FROM codesearch_alert_progress WHERE repository_id = $1",
+        )
+        .bind(repository.0)
+        .fetch_optional(pool)
+        .await);
+        let row = row.map_err(CatalogError::database("reading the progress of alerts"))?;
+        Ok(row.and_then(|(revisions,)| serde_json::from_str(&revisions).ok()))
+    }
+
+    /// Removes the matches in these commits from all events of a repository.
+    #[doc(hidden)]
+    pub async fn erase_alert_matches(
+        &self,
+        repository: RepositoryId,
+        commits: &BTreeSet<String>,
+    ) -> Result<(), CatalogError> {
+        let mut after = Uuid::nil();
+        loop {
+            let events = events_of(on!(self, pool => sqlx::query_as(
+                "SELECT id, repository_id, content, created_at FROM codesearch_alert_events \
+                 WHERE repository_id = $1 AND id > $2 ORDER BY id LIMIT $3",
+            )
+            .bind(repository.0)
+            .bind(after)
+            .bind(BATCH)
+            .fetch_all(pool)
+            .await))?;
+            let Some(last) = events.last() else { return Ok(()) };
+            after = last.id;
+            let mut changed = Vec::new();
+            for mut event in events {
+                if event.content.remove_matches(|commit| commits.contains(commit)) {
+                    changed.push((event.id, json(&event.content)?));
+                }
+            }
+            if changed.is_empty() {
+                continue;
+            }
+            in_transaction!(self, "erasing matches of alerts", tx => {
+                for (id, content) in &changed {
+                    sqlx::query("UPDATE codesearch_alert_events SET content = $2 WHERE id = $1")
+                        .bind(*id)
+                        .bind(content)
+                        .execute(&mut *tx)
+                        .await
+                        .map_err(CatalogError::database("erasing matches of alerts"))?;
+                }
+            });
+        }
+    }
+
+    /// Records a check and marks the `events` that it added as checked. Commits whose events have expired are dropped.
+    #[doc(hidden)]
+    pub async fn record_checked_commits(
+        &self,
+        repository: RepositoryId,
+        indexed_at: OffsetDateTime,
+        mut commits: CheckedCommits,
+        events: &[AlertEvent],
+    ) -> Result<(), CatalogError> {
+        let failed = || CatalogError::database("recording the commits of alerts");
+        let oldest: Result<(Option<i64>,), _> = on!(self, pool => sqlx::query_as(
+            "SELECT MIN(created_at) FROM codesearch_alert_events WHERE repository_id = $1",
+        )
+        .bind(repository.0)
+        .fetch_one(pool)
+        .await);
+        let (oldest,) = oldest.map_err(failed())?;
+        commits.readable.retain(|_, newest| oldest.is_some_and(|oldest| *newest >= oldest));
+        let commits = json(&commits)?;
+        in_transaction!(self, "recording the commits of alerts", tx => {
+            sqlx::query(
+                "INSERT INTO codesearch_alert_commits (repository_id, indexed_at, commits) \
+                 VALUES ($1, $2, $3) ON CONFLICT (repository_id) DO UPDATE SET \
+                 indexed_at = excluded.indexed_at, commits = excluded.commits",
+            )
+            .bind(repository.0)
+            .bind(millis(indexed_at))
+            .bind(&commits)
+            .execute(&mut *tx)
+            .await
+            .map_err(failed())?;
+            for event in events {
+                sqlx::query("UPDATE codesearch_alert_events SET checked = TRUE WHERE id = $1")
+                    .bind(event.id)
+                    .execute(&mut *tx)
+                    .await
+                    .map_err(failed())?;
+            }
+        });
+        Ok(())
+    }
+}

@@ -1,0 +1,134 @@
+//! Former public names, which stay usable. New code uses the names that they refer to.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use aeterna_index::RepositoryId;
+use time::OffsetDateTime;
+use uuid::Uuid;
+
+use crate::{
+    ArchiveStatus, Catalog, CatalogError, Connection, ForgeRepository, PendingRepository,
+    QuietRepository, Record,
+};
+
+pub use crate::{
+    ArchiveStatus as Keeping, ForgeDescription as Described, ForgeRepository as Connected,
+    IdleRepository as Idle, InsertOutcome as Inserted, NodeReport as NodeFacts,
+    PartLayout as Parts, PendingRepository as Pending, QuietRepository as Quiet,
+    RequestOutcome as Requested, TrackedRepository as Followed, UsageCounts as Used,
+};
+
+#[doc(hidden)]
+impl Catalog {
+    pub async fn keepings(
+        &self,
+        ids: &[RepositoryId],
+    ) -> Result<HashMap<RepositoryId, ArchiveStatus>, CatalogError> {
+        self.archive_statuses(ids).await
+    }
+
+    pub async fn tell_issue(
+        &self,
+        connection: Uuid,
+        forge_id: &str,
+        number: u64,
+    ) -> Result<(), CatalogError> {
+        self.record_issue_notification(connection, forge_id, number).await
+    }
+
+    pub async fn told_issues(
+        &self,
+        connection: Uuid,
+        forge_id: &str,
+    ) -> Result<BTreeMap<u64, Uuid>, CatalogError> {
+        self.issue_notifications(connection, forge_id).await
+    }
+
+    pub async fn forget_told(
+        &self,
+        connection: Uuid,
+        forge_id: &str,
+        read: &BTreeMap<u64, Uuid>,
+    ) -> Result<(), CatalogError> {
+        self.delete_issue_notifications(connection, forge_id, read).await
+    }
+
+    pub async fn keep_connected(
+        &self,
+        id: Uuid,
+        all: &[ForgeRepository],
+        is_changed: bool,
+    ) -> Result<(), CatalogError> {
+        self.record_connected(id, all, is_changed).await
+    }
+
+    pub async fn keep_accounts(
+        &self,
+        repository: (Uuid, &str),
+        logins: &BTreeSet<String>,
+        reading: i64,
+    ) -> Result<u64, CatalogError> {
+        self.record_accounts(repository, logins, reading).await
+    }
+
+    pub async fn forget_accounts(
+        &self,
+        repository: (Uuid, &str),
+        reading: i64,
+    ) -> Result<(), CatalogError> {
+        self.prune_accounts(repository, reading).await
+    }
+
+    pub async fn followed(
+        &self,
+        done: &PendingRepository,
+        repository: Option<(RepositoryId, bool)>,
+        failure: Option<&str>,
+    ) -> Result<(), CatalogError> {
+        self.mark_applied(done, repository, failure).await
+    }
+
+    pub async fn look_at_connection(
+        &self,
+        id: Uuid,
+        has_new_members: bool,
+    ) -> Result<(), CatalogError> {
+        self.request_poll(id, has_new_members).await
+    }
+
+    pub async fn looked_at_connection(
+        &self,
+        id: Uuid,
+        failure: Option<(&str, &str)>,
+        next: OffsetDateTime,
+    ) -> Result<(), CatalogError> {
+        self.record_poll(id, failure, next).await
+    }
+
+    pub async fn take_connection(
+        &self,
+        until: OffsetDateTime,
+    ) -> Result<Option<Connection>, CatalogError> {
+        self.lease_connection(until).await
+    }
+
+    pub async fn hold_connection(
+        &self,
+        id: Uuid,
+        until: OffsetDateTime,
+    ) -> Result<(), CatalogError> {
+        self.renew_connection(id, until).await
+    }
+
+    pub async fn keep_partitions(&self, first: i64) -> Result<(), CatalogError> {
+        self.maintain_partitions(first).await
+    }
+
+    pub async fn everything(&self) -> Result<Vec<Record>, CatalogError> {
+        self.all_records().await
+    }
+
+    pub async fn quiet(&self, before: i64) -> Result<Vec<QuietRepository>, CatalogError> {
+        self.quiet_repositories(before).await
+    }
+}

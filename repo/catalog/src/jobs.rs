@@ -1,0 +1,222 @@
+//! Jobs of repositories. A job is stored until it is done, so it survives restarts.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use aeterna_index::RepositoryId;
+use sqlx::{AssertSqlSafe, ColumnIndex, Decode, FromRow, Row, Type};
+use uuid::Uuid;
+
+use super::fair_order::{FairOrder, JobSource};
+use super::rows::unreadable;
+use super::text::placeholders;
+use super::{Catalog, CatalogError, in_transaction, now, on, request_job};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum JobKind {
+    Sync,
+    Reindex,
+    Remove,
+}
+
+impl JobKind {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Sync => "sync",
+            Self::Reindex => "reindex",
+            Self::Remove => "remove",
+        }
+    }
+
+    fn parse(word: &str) -> Result<Self, CatalogError> {
+        [Self::Sync, Self::Reindex, Self::Remove]
+            .into_iter()
+            .find(|kind| kind.as_str() == word)
+            .ok_or_else(|| unreadable("the job", word))
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Job {
+    pub repository: RepositoryId,
+    pub kind: JobKind,
+    /// Incremented by each request, so that a job requested again while running is not deleted when it ends.
+    pub request: i64,
+    pub attempts: u32,
+    /// Earliest start, in milliseconds since 1970; `None` if the job failed and will not be retried.
+    pub next_attempt_at: Option<i64>,
+}
+
+impl Job {
+    /// Returns the milliseconds until the job may start, or `None` if it will not be retried. A delay above `longest`
+    /// can only come from a clock that was ahead, and counts as elapsed.
+    pub fn waits(&self, now: i64, longest: i64) -> Option<i64> {
+        let left = self.next_attempt_at?.saturating_sub(now);
+        Some(if left > longest { 0 } else { left.max(0) })
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QuietRepository {
+    pub id: RepositoryId,
+    pub url: String,
+    pub since: Duration,
+}
+
+type JobRow = (Uuid, String, i64, i64, Option<i64>);
+
+/// A planned job. Its tenant and URL are hashed while the row is read, to save memory with thousands of jobs.
+struct PlannedRow(JobSource, JobRow);
+
+impl<'r, R: Row> FromRow<'r, R> for PlannedRow
+where
+    JobRow: FromRow<'r, R>,
+    usize: ColumnIndex<R>,
+    &'r str: Type<R::Database> + Decode<'r, R::Database>,
+{
+    fn from_row(row: &'r R) -> Result<Self, sqlx::Error> {
+        Ok(Self(JobSource::new(row.try_get(5)?, row.try_get(6)?), JobRow::from_row(row)?))
+    }
+}
+
+fn job(row: JobRow) -> Result<Job, CatalogError> {
+    let (id, kind, request, attempts, next_attempt_at) = row;
+    Ok(Job {
+        repository: RepositoryId(id),
+        kind: JobKind::parse(&kind)?,
+        request,
+        attempts: u32::try_from(attempts).unwrap_or(u32::MAX),
+        next_attempt_at,
+    })
+}
+
+impl Catalog {
+    /// Requests a job and resets its attempts. If a job exists, the stronger kind wins: remove, then reindex, then
+    /// sync.
+    pub async fn request_job(&self, id: RepositoryId, kind: JobKind) -> Result<(), CatalogError> {
+        in_transaction!(self, "asking for a job", tx => request_job!(tx, id.0, kind));
+        Ok(())
+    }
+
+    /// Returns the planned jobs in the order in which they would start.
+    pub async fn jobs(&self) -> Result<Vec<Job>, CatalogError> {
+        let jobs = FairOrder::default().order(self.jobs_by_source(None).await?, &HashSet::new());
+        Ok(jobs.into_iter().map(|(_, job)| job).collect())
+    }
+
+    /// Returns the planned jobs of the given shards, or of all shards, ordered by due time.
+    #[doc(hidden)]
+    pub async fn jobs_by_source(
+        &self,
+        shards: Option<&[u32]>,
+    ) -> Result<Vec<(JobSource, Job)>, CatalogError> {
+        let of_shards = match shards {
+            Some([]) => return Ok(Vec::new()),
+            Some(shards) => format!("AND r.shard IN ({})", placeholders(shards.len())),
+            None => String::new(),
+        };
+        let sql = format!(
+            "SELECT j.repository_id, j.kind, j.request, j.attempts, j.next_attempt_at, \
+             COALESCE(r.tenant, ''), COALESCE(r.url, '') FROM codesearch_jobs j \
+             LEFT JOIN codesearch_repositories r ON r.id = j.repository_id \
+             WHERE j.next_attempt_at IS NOT NULL {of_shards} ORDER BY j.next_attempt_at, j.repository_id",
+        );
+        let rows: Result<Vec<PlannedRow>, _> = on!(self, pool => {
+            // Safe: the statement contains numbered placeholders and no text from users.
+            let query = sqlx::query_as(AssertSqlSafe(sql));
+            let shards = shards.unwrap_or_default().iter();
+            shards.fold(query, |query, shard| query.bind(i64::from(*shard))).fetch_all(pool).await
+        });
+        let rows = rows.map_err(CatalogError::database("listing jobs"))?;
+        rows.into_iter().map(|PlannedRow(source, row)| Ok((source, job(row)?))).collect()
+    }
+
+    pub async fn count_jobs(&self) -> Result<usize, CatalogError> {
+        let row: Result<(i64,), _> = on!(self, pool => sqlx::query_as(
+            "SELECT COUNT(*) FROM codesearch_jobs WHERE next_attempt_at IS NOT NULL",
+        )
+        .fetch_one(pool)
+        .await);
+        let (jobs,) = row.map_err(CatalogError::database("counting jobs"))?;
+        Ok(usize::try_from(jobs).unwrap_or(0))
+    }
+
+    /// Returns the job of a repository, including a failed job that will not be retried.
+    pub async fn job(&self, id: RepositoryId) -> Result<Option<Job>, CatalogError> {
+        let row: Result<Option<JobRow>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT repository_id, kind, request, attempts, next_attempt_at FROM codesearch_jobs \
+             WHERE repository_id = $1",
+        )
+        .bind(id.0)
+        .fetch_optional(pool)
+        .await);
+        row.map_err(CatalogError::database("reading a job"))?.map(job).transpose()
+    }
+
+    /// Records a failed attempt and the time of the next one, unless the job was requested again
+    /// meanwhile.
+    pub async fn job_failed(
+        &self,
+        job: &Job,
+        attempts: u32,
+        error: (&str, &str),
+        next_attempt_at: Option<i64>,
+    ) -> Result<(), CatalogError> {
+        let (code, message) = error;
+        in_transaction!(self, "recording a failure", tx => sqlx::query(
+            "UPDATE codesearch_jobs SET attempts = $3, last_error = $4, last_error_code = $5, \
+             next_attempt_at = $6 WHERE repository_id = $1 AND request = $2",
+        )
+        .bind(job.repository.0)
+        .bind(job.request)
+        .bind(i64::from(attempts))
+        .bind(message)
+        .bind(code)
+        .bind(next_attempt_at)
+        .execute(&mut *tx)
+        .await
+        .map(drop)
+        .map_err(CatalogError::database("recording a failure"))?);
+        Ok(())
+    }
+
+    pub async fn overdue(&self, before: i64) -> Result<Vec<RepositoryId>, CatalogError> {
+        Ok(self.quiet_repositories(before).await?.into_iter().map(|one| one.id).collect())
+    }
+
+    /// Returns the repositories that have no planned job and have not changed since `before`, except for ready
+    /// repositories whose forge reports pushes. A fenced catalog covers only its shard. Timestamps more than `now -
+    /// before` in the future come from a wrong clock, and count as old.
+    pub async fn quiet_repositories(
+        &self,
+        before: i64,
+    ) -> Result<Vec<QuietRepository>, CatalogError> {
+        let now = now();
+        let after = now.saturating_add(now.saturating_sub(before));
+        let rows: Result<Vec<(Uuid, String, i64)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT r.id, r.url, r.updated_at FROM codesearch_repositories r \
+             LEFT JOIN codesearch_jobs j ON j.repository_id = r.id \
+             WHERE r.removed_at IS NULL AND r.part = 0 AND r.state IN ('ready', 'error') \
+             AND (r.updated_at < $1 OR r.updated_at > $3) AND j.next_attempt_at IS NULL AND ($2 < 0 OR r.shard = $2) \
+             AND (r.state = 'error' OR NOT EXISTS (SELECT 1 FROM codesearch_connected c \
+               WHERE c.repository_id = r.id AND c.wanted AND c.pushed <> ''))",
+        )
+        .bind(before)
+        .bind(self.fence.map_or(-1, |fence| i64::from(fence.shard)))
+        .bind(after)
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("listing quiet repositories"))?;
+        let quiet = rows.into_iter().map(|(id, url, at)| {
+            let since = Duration::from_millis(u64::try_from(now - at).unwrap_or(0));
+            QuietRepository { id: RepositoryId(id), url, since }
+        });
+        Ok(quiet.collect())
+    }
+}
+
+/// Returns the host in a stored URL, with its user; `None` for a local folder.
+pub fn host_in(url: &str) -> Option<&str> {
+    let address = url.split_once("://").map_or(url, |(_, rest)| rest);
+    address.split(['/', ':']).next().filter(|host| !host.is_empty())
+}

@@ -1,0 +1,425 @@
+//! The catalog: the SQL database of repositories, their state and their jobs.
+//!
+//! It is a SQLite file or a PostgreSQL database. Each statement is written once, in SQL that both
+//! accept. Ids are UUIDs; times are milliseconds since 1970.
+//!
+//! - [`Catalog`] is the pool of connections. Each module adds the methods for its tables.
+//! - [`Record`] is the row of a repository, and [`Job`] the work that is due for it.
+//! - [`Fence`] names a shard and an epoch. A fenced catalog refuses changes once the shard has a later owner.
+//!
+//! A change runs in one transaction, which checks the fence, writes the rows, and requests the job that the change
+//! needs. The manager reads the jobs and records their results. Lists may be read from a replica. `aeterna_repo`
+//! exports this crate as its module `catalog`.
+//!
+//! ```
+//! use aeterna_index::RepositoryId;
+//! use aeterna_repo_catalog::{Catalog, InsertOutcome, JobKind, NewRepository};
+//! use aeterna_repo_model::DatabaseUrl;
+//! use aeterna_repo_model::repository::{DEFAULT_TENANT, State};
+//!
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let folder = tempfile::tempdir()?;
+//! let catalog = Catalog::open(&DatabaseUrl::sqlite(&folder.path().join("catalog.db")), 2, 100).await?;
+//! let new = NewRepository {
+//!     id: RepositoryId(uuid::Uuid::now_v7()),
+//!     tenant: DEFAULT_TENANT.to_owned(),
+//!     name: "acme/shop".to_owned(),
+//!     url: "https://example.com/acme/shop.git".to_owned(),
+//!     url_key: "https://example.com/acme/shop".to_owned(),
+//!     branches: Vec::new(),
+//!     state: State::Approved,
+//! };
+//! assert!(matches!(catalog.insert(&new).await?, InsertOutcome::New(_)));
+//! assert_eq!(catalog.job(new.id).await?.map(|job| job.kind), Some(JobKind::Sync));
+//! catalog.close().await;
+//! # Ok(())
+//! # }
+//! ```
+
+mod accounts;
+pub mod alerts;
+mod archives;
+mod audit;
+mod compat;
+mod connect_error;
+mod connected_status;
+mod connections;
+pub mod deliveries;
+mod descriptions;
+mod error;
+mod events;
+mod failover;
+mod fair_order;
+mod forge_repositories;
+mod issue_notifications;
+mod jobs;
+mod migrations;
+pub mod naming;
+mod nodes;
+mod paging;
+mod partitions;
+mod parts;
+mod people;
+mod policies;
+mod postgres;
+mod postgres_checks;
+pub mod pushes;
+mod read_replicas;
+mod readers;
+mod repositories;
+mod requests;
+mod restrictions;
+mod rows;
+pub mod saved;
+pub mod scip;
+mod sessions;
+mod shards;
+mod sole_server;
+mod stages;
+mod text;
+mod token_origins;
+mod tokens;
+mod usage;
+
+use std::fs::File;
+use std::path::PathBuf;
+use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_repo_model::DatabaseUrl;
+use sqlx::sqlite::{
+    SqliteConnectOptions, SqliteJournalMode, SqlitePool, SqlitePoolOptions, SqliteSynchronous,
+};
+use time::OffsetDateTime;
+
+pub use aeterna_repo_model::stage::ArchivePhase;
+
+pub use accounts::AccountSource;
+pub use archives::{Archive, ArchiveStatus};
+pub use audit::{AuditPage, UnreadableRecord};
+pub use connected_status::ConnectedStatus;
+pub use connections::{ConnectedCounts, Connection, NewConnection};
+pub use descriptions::ForgeDescription;
+pub use error::CatalogError;
+pub use forge_repositories::{ForgeProblem, ForgeRepository, PendingRepository, TrackedRepository};
+pub use jobs::{Job, JobKind, QuietRepository};
+pub use nodes::{NodeReport, NodeRow, NodeStatus};
+pub use parts::PartLayout;
+pub use people::{Person, SignedOut};
+pub use policies::{PolicySet, PolicyVersion};
+pub use readers::{Readers, ReadersVersion};
+pub use repositories::{FetchedFacts, IndexedFacts, InsertOutcome, ListFilter, NewRepository};
+pub use requests::{
+    Decision, MAX_PENDING_REQUESTS, NewRequest, RepositoryRequest, RequestFilter, RequestOutcome,
+    RequestState, UnknownRequestState,
+};
+pub use restrictions::Restrictions;
+pub use rows::Record;
+pub use shards::Fence;
+pub use sole_server::SoleServer;
+pub(crate) use stages::StageColumns;
+pub use stages::Transition;
+pub use tokens::TokenFilter;
+pub use usage::{IdleRepository, RepositoryUsage, UsageCounts};
+
+use self::postgres::Connections;
+use self::read_replicas::ReadReplicas;
+
+// For the manager only.
+#[doc(hidden)]
+pub use self::{
+    fair_order::{FairOrder, JobSource},
+    jobs::host_in,
+    paging::PageFilter,
+    shards::Changes,
+    usage::today,
+};
+
+#[doc(hidden)]
+pub use self::compat::*;
+
+/// SQLite's timeout for another writer's lock, and for a free connection.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Runs a block with `$pool` bound to the pool of the database in use.
+macro_rules! on {
+    ($catalog:expr, $pool:ident => $body:expr) => {
+        match &$catalog.pool {
+            $crate::Pool::Sqlite($pool) => $body,
+            $crate::Pool::Postgres($pool) => $body,
+        }
+    };
+}
+
+/// Like [`on`], for reads: uses an up-to-date replica if there is one, and falls back to the primary.
+macro_rules! read {
+    ($catalog:expr, $pool:ident => $body:expr) => {
+        match &$catalog.pool {
+            $crate::Pool::Sqlite($pool) => $body,
+            $crate::Pool::Postgres(database) => {
+                let replicas = $catalog.read_replicas.as_deref();
+                let mut replica = match replicas {
+                    Some(replicas) => replicas.current().await,
+                    None => None,
+                };
+                loop {
+                    let $pool = replica.map_or(database, |replica| replica.connections());
+                    match ($body, replica.take()) {
+                        (Err(error), Some(replica)) => replica.failed(&error),
+                        (answer, _) => break answer,
+                    }
+                }
+            }
+        }
+    };
+}
+
+/// Runs a block in a transaction. If the catalog is fenced, the transaction fails unless the shard
+/// is still owned under the same epoch. SQLite takes the write lock at the start, because a
+/// transaction that reads first could be refused the lock later.
+macro_rules! in_transaction {
+    ($catalog:expr, $action:literal, $tx:ident => $body:expr) => {
+        match &$catalog.pool {
+            $crate::Pool::Sqlite(pool) => {
+                let begun = pool.begin_with("BEGIN IMMEDIATE").await;
+                let mut $tx = begun.map_err(CatalogError::database($action))?;
+                $crate::check_fence!($catalog, $tx);
+                let value = $body;
+                $tx.commit().await.map_err(CatalogError::database($action))?;
+                value
+            }
+            $crate::Pool::Postgres(pool) => {
+                let lease = pool.lease_for_changes().await;
+                let mut lease = lease.map_err(CatalogError::database($action))?;
+                let work = lease.begin().await;
+                let mut work = work.map_err(CatalogError::database($action))?;
+                let $tx = &mut work;
+                $crate::check_fence!($catalog, $tx);
+                let value = $body;
+                work.commit().await.map_err(CatalogError::database($action))?;
+                value
+            }
+        }
+    };
+}
+
+/// Fails unless the shard is still owned under the epoch. The row stays locked until the
+/// transaction ends, so the epoch cannot be raised in between.
+macro_rules! check_fence {
+    ($catalog:expr, $tx:ident) => {
+        if let Some(fence) = $catalog.fence {
+            let held = sqlx::query(
+                "UPDATE codesearch_shard_epochs SET epoch = epoch WHERE shard = $1 AND epoch = $2",
+            )
+            .bind(i64::from(fence.shard))
+            .bind(fence.epoch_number())
+            .execute(&mut *$tx)
+            .await
+            .map_err(CatalogError::database("checking a shard's epoch"))?;
+            if held.rows_affected() == 0 {
+                return Err(CatalogError::Fenced { shard: fence.shard, epoch: fence.epoch });
+            }
+        }
+    };
+}
+
+/// Assigns the shard's next change number to a repository, in the transaction that changes the repository. Does nothing
+/// outside of a cluster. The fence check has locked the shard's row, so a reader that sees a number also sees all
+/// changes with lower numbers.
+macro_rules! count_change {
+    ($catalog:expr, $tx:ident, $id:expr) => {
+        if let Some(fence) = $catalog.fence {
+            let failed = || CatalogError::database("counting a change");
+            let shard = i64::from(fence.shard);
+            sqlx::query(
+                "UPDATE codesearch_shard_epochs SET changes = changes + 1 WHERE shard = $1",
+            )
+            .bind(shard)
+            .execute(&mut *$tx)
+            .await
+            .map_err(failed())?;
+            sqlx::query(
+                "UPDATE codesearch_repositories SET changed = \
+                 (SELECT changes FROM codesearch_shard_epochs WHERE shard = $2) WHERE id = $1",
+            )
+            .bind($id)
+            .bind(shard)
+            .execute(&mut *$tx)
+            .await
+            .map_err(failed())?;
+        }
+    };
+}
+
+/// Makes every node reload the readers of repositories. Transactions that add or remove a repository call this. Writes
+/// nothing unless a connection provides readers.
+macro_rules! count_repositories {
+    ($tx:ident) => {
+        sqlx::query(
+            "UPDATE codesearch_connections SET readers_version = readers_version + 1 WHERE id = \
+             (SELECT id FROM codesearch_connections WHERE by_forge OR readers_version > 0 ORDER BY id LIMIT 1)",
+        )
+        .execute(&mut *$tx)
+        .await
+        .map_err(CatalogError::database("recording who may find repositories"))?
+    };
+}
+
+/// Requests a job in a transaction. A repository has one job at most: repeated requests are merged,
+/// and the most thorough kind wins.
+macro_rules! request_job {
+    ($tx:ident, $id:expr, $kind:expr) => {
+        sqlx::query(
+            "INSERT INTO codesearch_jobs \
+             (repository_id, kind, request, requested_at, attempts, next_attempt_at) \
+             VALUES ($1, $2, 1, $3, 0, $3) \
+             ON CONFLICT (repository_id) DO UPDATE SET \
+             kind = CASE \
+               WHEN codesearch_jobs.kind = 'remove' OR excluded.kind = 'remove' THEN 'remove' \
+               WHEN codesearch_jobs.kind = 'reindex' OR excluded.kind = 'reindex' THEN 'reindex' \
+               ELSE 'sync' END, \
+             request = codesearch_jobs.request + 1, requested_at = excluded.requested_at, \
+             attempts = 0, last_error = NULL, last_error_code = NULL, \
+             next_attempt_at = excluded.next_attempt_at",
+        )
+        .bind($id)
+        .bind($kind.as_str())
+        .bind($crate::now())
+        .execute(&mut *$tx)
+        .await
+        .map(drop)
+        .map_err(CatalogError::database("asking for a job"))?
+    };
+}
+
+pub(crate) use {
+    check_fence, count_change, count_repositories, in_transaction, on, read, request_job,
+};
+
+#[derive(Clone, Debug)]
+enum Pool {
+    Sqlite(SqlitePool),
+    Postgres(Connections),
+}
+
+/// Clones share the connection pool.
+#[derive(Clone, Debug)]
+pub struct Catalog {
+    pool: Pool,
+    read_replicas: Option<Arc<ReadReplicas>>,
+    max_events: u32,
+    /// Shard and epoch that every change is checked against.
+    fence: Option<Fence>,
+}
+
+impl Catalog {
+    pub async fn open(
+        url: &DatabaseUrl,
+        connections: u32,
+        max_events: u32,
+    ) -> Result<Self, CatalogError> {
+        let failed = CatalogError::database("opening the database");
+        let mut read_replicas = None;
+        let pool = match url.kind() {
+            "sqlite" => {
+                // Several nodes may create the same file at the same time.
+                let _alone = match url.sqlite_path() {
+                    Some(path) => Some(lock_migrations(path).await?),
+                    None => None,
+                };
+                let options = SqliteConnectOptions::from_str(url.expose()).map_err(failed)?;
+                Self::open_sqlite(options, connections).await?
+            }
+            "postgres" => {
+                let pool = Self::open_postgres(url, connections).await?;
+                read_replicas = ReadReplicas::new(&pool, url.replicas(), connections).await?;
+                Pool::Postgres(pool)
+            }
+            _ => {
+                let scheme = url.expose().split(':').next().unwrap_or_default();
+                let scheme = scheme.chars().take(16).collect();
+                return Err(CatalogError::UnknownDatabase { scheme });
+            }
+        };
+        let catalog = Self { pool, read_replicas, max_events, fence: None };
+        catalog.separate_local_urls().await?;
+        catalog.adopt_legacy_restrictions().await?;
+        Ok(catalog)
+    }
+
+    async fn open_sqlite(
+        options: SqliteConnectOptions,
+        connections: u32,
+    ) -> Result<Pool, CatalogError> {
+        let options = options
+            .create_if_missing(true)
+            .journal_mode(SqliteJournalMode::Wal)
+            .synchronous(SqliteSynchronous::Full)
+            .busy_timeout(LOCK_TIMEOUT)
+            .foreign_keys(true);
+        let pool = SqlitePoolOptions::new()
+            .max_connections(connections)
+            .acquire_timeout(LOCK_TIMEOUT)
+            .connect_with(options)
+            .await
+            .map_err(CatalogError::database("opening the database"))?;
+        let connection = pool.acquire().await;
+        let mut connection = connection.map_err(CatalogError::database("opening the database"))?;
+        for (_, migrator) in migrations::sqlite() {
+            migrations::apply(&migrator, &mut *connection).await?;
+        }
+        drop(connection);
+        Ok(Pool::Sqlite(pool))
+    }
+
+    async fn open_postgres(
+        url: &DatabaseUrl,
+        connections: u32,
+    ) -> Result<Connections, CatalogError> {
+        let connections = Connections::open(url, connections).await;
+        let connections = connections.map_err(CatalogError::database("opening the database"))?;
+        connections.migrate().await?;
+        postgres_checks::run(&connections).await;
+        Ok(connections)
+    }
+
+    /// Closes all connections; SQLite then merges its write-ahead log into the file.
+    pub async fn close(&self) {
+        if let Some(replicas) = &self.read_replicas {
+            replicas.close().await;
+        }
+        on!(self, pool => pool.close().await);
+    }
+}
+
+/// Keeps other processes from migrating a SQLite file until the returned lock file is closed.
+async fn lock_migrations(path: PathBuf) -> Result<File, CatalogError> {
+    let mut name = path.into_os_string();
+    name.push(".lock");
+    let locked = tokio::task::spawn_blocking(move || {
+        // Do not truncate: an unrelated file may already have this name.
+        let file = File::options().create(true).append(true).open(name)?;
+        file.lock().map(|()| file)
+    });
+    let locked = locked.await.unwrap_or_else(|error| Err(std::io::Error::other(error)));
+    locked.map_err(|error| CatalogError::database("locking the database")(sqlx::Error::Io(error)))
+}
+
+#[doc(hidden)]
+pub fn now() -> i64 {
+    millis(OffsetDateTime::now_utc())
+}
+
+#[doc(hidden)]
+pub fn millis(at: OffsetDateTime) -> i64 {
+    i64::try_from(at.unix_timestamp_nanos() / 1_000_000).unwrap_or(i64::MAX)
+}
+
+/// Converts milliseconds since 1970 to a time; out-of-range values become 1970.
+#[doc(hidden)]
+pub fn time_of(millis: i64) -> OffsetDateTime {
+    OffsetDateTime::from_unix_timestamp_nanos(i128::from(millis) * 1_000_000)
+        .unwrap_or(OffsetDateTime::UNIX_EPOCH)
+}

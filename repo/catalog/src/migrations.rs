@@ -1,0 +1,153 @@
+//! Migrations of the catalog's tables, in order. The files of `migrations/` are built in.
+//!
+//! They are listed here because `sqlx::migrate!` would compile the database drivers, including
+//! SQLite, a second time for use by the compiler.
+
+use sqlx::SqlSafeStr;
+use sqlx::migrate::{AppliedMigration, Migrate, MigrateError, Migration, MigrationType, Migrator};
+
+macro_rules! migrations {
+    ($($name:literal,)*) => {
+        const MIGRATIONS: &[(&str, &str, &str)] = &[$((
+            $name,
+            include_str!(concat!("../../../migrations/sqlite/", $name, ".sql")),
+            include_str!(concat!("../../../migrations/postgres/", $name, ".sql")),
+        ),)*];
+    };
+}
+
+migrations! {
+    "20261121000001_repositories",
+    "20261122000001_shards",
+    "20261122000010_indexer_shards",
+    "20261122000011_shard_changes",
+    "20261122000012_parts",
+    "20261218000001_access",
+    "20261218000002_requests",
+    "20261219000001_sessions",
+    "20261220000001_connections",
+    "20261220000002_issues",
+    "20261220000003_issue_readers",
+    "20261220000004_told_issues",
+    "20261221000001_archives",
+    "20261221000002_lists",
+    "20261221000010_topics",
+    "20261221000011_accounts",
+    "20261222000001_server_paths",
+    "20261222000011_days",
+    "20261222000012_first_days",
+    "20261222000013_partitions",
+    "20261223000001_shard_pages",
+    "20261223000002_former_names",
+    "20261223000003_deliveries",
+    "20261223000005_restrictions",
+    "20261223000021_restricting_forges",
+    "20261223000022_servers",
+    "20261226000055_scip",
+    "20261226000057_sets",
+    "20261226000058_alerts",
+    "20261226000059_alert_progress",
+    "20261226000060_alert_baselines",
+    "20261227000001_token_owners",
+    "20261227000002_alert_pauses",
+}
+
+const FIRST_RELEASE: i64 = 20_261_122_000_012;
+/// Table that records the migrations up to `FIRST_RELEASE`. Nodes of the first release do not start
+/// if it contains others.
+const FIRST_LEDGER: &str = "_sqlx_migrations";
+/// Table that records later migrations. Nodes ignore unknown entries in it, so that nodes of the previous release can
+/// still restart during an upgrade. Migrations must therefore stay compatible with that release.
+const LEDGER: &str = "codesearch_migrations";
+/// This migration and all later ones run in separate transactions, so that each releases its locks before the next
+/// begins.
+const FIRST_UNBATCHED: i64 = 20_261_222_000_011;
+
+/// Returns the migrators for SQLite in order, each with the table that records its migrations.
+pub(super) fn sqlite() -> Vec<(&'static str, Migrator)> {
+    migrators(|(_, sqlite, _)| sqlite)
+}
+
+pub(super) fn postgres() -> Vec<(&'static str, Migrator)> {
+    migrators(|(_, _, postgres)| postgres)
+}
+
+/// Applies the missing migrations. Replaces `Migrator::run`, whose future the compiler does not accept as `Send`.
+pub(super) async fn apply<C: Migrate>(
+    migrator: &Migrator,
+    connection: &mut C,
+) -> Result<(), MigrateError> {
+    migrator.run_direct(None, connection, false).await
+}
+
+pub(super) async fn are_applied<C: Migrate>(
+    connection: &mut C,
+    ledger: &str,
+    migrator: &Migrator,
+) -> bool {
+    // The table does not exist before the first start.
+    let applied = connection.list_applied_migrations(ledger).await.unwrap_or_default();
+    migrator.iter().all(|wanted| {
+        let is_same = |one: &AppliedMigration| {
+            (one.version, &one.checksum) == (wanted.version, &wanted.checksum)
+        };
+        applied.iter().any(is_same)
+    })
+}
+
+type Entry = (&'static str, &'static str, &'static str);
+
+fn migrators(statements: fn(Entry) -> &'static str) -> Vec<(&'static str, Migrator)> {
+    let migrations = MIGRATIONS.iter().filter_map(|entry| {
+        let (version, description) = entry.0.split_once('_')?;
+        Some(Migration::new(
+            version.parse().ok()?,
+            description.replace('_', " ").into(),
+            MigrationType::Simple,
+            statements(*entry).into_sql_str(),
+            false,
+        ))
+    });
+    let migrations: Vec<Migration> = migrations.collect();
+    let groups = migrations.chunk_by(|one, next| {
+        next.version < FIRST_UNBATCHED
+            && (one.version <= FIRST_RELEASE) == (next.version <= FIRST_RELEASE)
+    });
+    let migrator = |group: &[Migration]| {
+        let is_first = group.iter().all(|migration| migration.version <= FIRST_RELEASE);
+        let ledger = if is_first { FIRST_LEDGER } else { LEDGER };
+        let mut migrator = Migrator::with_migrations(group.to_vec());
+        migrator.set_ignore_missing(true);
+        // sqlx's lock belongs to the session, and a pooler keeps the session open after an error. Instead, callers
+        // ensure that only one node applies migrations at a time.
+        migrator.set_locking(false);
+        migrator.dangerous_set_table_name(ledger);
+        (ledger, migrator)
+    };
+    groups.map(migrator).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_file_is_listed_and_has_a_version() {
+        for (folder, migrators) in [("sqlite", sqlite()), ("postgres", postgres())] {
+            let path = format!(
+                "{}/../../migrations/{folder}",
+                std::env::var("CARGO_MANIFEST_DIR").unwrap()
+            );
+            let mut files: Vec<String> = std::fs::read_dir(path)
+                .unwrap()
+                .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+                .collect();
+            files.sort();
+            let listed: Vec<String> =
+                MIGRATIONS.iter().map(|(name, _, _)| format!("{name}.sql")).collect();
+            assert_eq!(listed, files, "{folder}");
+            let count: usize = migrators.iter().map(|(_, migrator)| migrator.iter().count()).sum();
+            assert_eq!(count, files.len(), "{folder}");
+        }
+    }
+}

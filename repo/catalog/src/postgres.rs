@@ -1,0 +1,518 @@
+//! Connections to PostgreSQL with a deadline for each answer.
+//!
+//! A stopped server, a proxy or a network may stop answering without closing the connection. sqlx
+//! would then wait forever, and its pool would never get the connection back. Here each answer has
+//! a deadline, and so has the return of a connection to the pool. [`super::failover`] handles
+//! failovers.
+
+use std::future::Future;
+use std::io;
+use std::pin::pin;
+use std::str::FromStr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use aeterna_repo_model::DatabaseUrl;
+use futures_util::future::{BoxFuture, Either as First, select};
+use futures_util::stream::{self, BoxStream};
+use futures_util::{StreamExt, TryStreamExt};
+use parking_lot::Mutex;
+use sqlx::error::BoxDynError;
+use sqlx::pool::PoolConnection;
+use sqlx::postgres::{
+    PgArguments, PgConnectOptions, PgConnection, PgPool, PgPoolOptions, PgQueryResult, PgRow,
+    PgStatement, PgTypeInfo, Postgres,
+};
+use sqlx::{ConnectOptions, Connection, Either, Error, Execute, Executor, SqlStr, Transaction};
+use tokio::runtime::Handle;
+use tokio::time::{sleep, timeout};
+
+use super::connect_error::{self, ConnectErrorProbe};
+use super::failover::{self, ConnectionHealth};
+use super::{CatalogError, migrations};
+
+/// Shorter than the deadline of a forwarded request, so that the caller learns that the database is unavailable.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Short, because the primary can answer instead.
+const REPLICA_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// A pooled connection that does not answer a ping within this time is replaced.
+const PING_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout for each part of an answer. It exceeds the time for which a paused node's transaction can hold locks,
+/// because a statement may have to wait for those locks.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
+const MIGRATION_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// Begins a transaction that the server ends if its node is paused or has vanished, as its locks
+/// would block the shard's next owner. The settings apply only to the transaction, so they work
+/// through a pooler.
+const BEGIN: &str = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '10s'; \
+     SET LOCAL statement_timeout = '15s'";
+
+/// Serialises schema changes across nodes. The lock is held until the transaction ends.
+const LOCK_TABLES: &str = "SELECT pg_advisory_xact_lock(hashtext('codesearch_migrations'))";
+/// Behind a pooler, the session may hold another node's prepared statements, whose names would collide with sqlx's.
+const FORGET_STATEMENTS: &str = "DEALLOCATE ALL";
+/// URL parameter that turns off prepared statements when it is 0.
+const STATEMENTS: &str = "statement-cache-capacity";
+
+#[derive(Clone, Debug)]
+pub(super) struct Connections {
+    pool: PgPool,
+    address: DatabaseUrl,
+    role: Role,
+    session: Session,
+    refusal: Arc<ConnectErrorProbe>,
+    /// Whether the server was read-only at the last check.
+    is_read_only: Arc<AtomicBool>,
+    /// Time at which a connection was last acquired, which proves that the server was reachable.
+    taken: Arc<Mutex<Option<Instant>>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    Primary,
+    Replica,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Session {
+    Connection,
+    /// The session lasts for one transaction, as behind PgBouncer. Every statement then runs in a transaction, and
+    /// prepared statements are not reused.
+    Transaction,
+}
+
+pub(super) struct Lease {
+    connection: PoolConnection<Postgres>,
+    session: Session,
+    health: ConnectionHealth,
+}
+
+/// Rolls back on drop unless it was committed.
+#[derive(Debug)]
+pub(super) struct LeasedTransaction<'a> {
+    transaction: Transaction<'a, Postgres>,
+    session: Session,
+    health: &'a ConnectionHealth,
+}
+
+pub(super) fn timeout_error() -> Error {
+    Error::Io(io::Error::new(io::ErrorKind::TimedOut, "the database does not answer"))
+}
+
+async fn with_timeout<T>(answer: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    timeout(ANSWER_TIMEOUT, answer).await.unwrap_or_else(|_| Err(timeout_error()))
+}
+
+impl Connections {
+    pub(super) async fn open(address: &DatabaseUrl, most: u32) -> Result<Self, Error> {
+        let connections = Self::to(address, most, Role::Primary)?;
+        connections.acquire().await?;
+        Ok(connections)
+    }
+
+    /// Creates a pool that connects on demand.
+    pub(super) fn to(address: &DatabaseUrl, most: u32, role: Role) -> Result<Self, Error> {
+        let options = options(address)?;
+        let is_off = |(name, value): (_, _)| name == STATEMENTS && value == "0";
+        let session = match options.to_url_lossy().query_pairs().any(is_off) {
+            true => Session::Transaction,
+            false => Session::Connection,
+        };
+        let connect_timeout = match role {
+            Role::Primary => CONNECT_TIMEOUT,
+            Role::Replica => REPLICA_CONNECT_TIMEOUT,
+        };
+        let is_read_only = Arc::<AtomicBool>::default();
+        let (made, taken) = (Arc::clone(&is_read_only), Arc::clone(&is_read_only));
+        let pool = PgPoolOptions::new()
+            .max_connections(most)
+            .acquire_timeout(connect_timeout)
+            // sqlx's own ping has no timeout, so `before_acquire` pings instead.
+            .test_before_acquire(false)
+            .after_connect(move |connection, _| {
+                let made = Arc::clone(&made);
+                Box::pin(async move {
+                    if role == Role::Primary {
+                        let accepts_writes = failover::accepts_writes(connection).await?;
+                        made.store(!accepts_writes, Ordering::Relaxed);
+                    }
+                    Ok(())
+                })
+            })
+            .before_acquire(move |connection, known| {
+                let taken = Arc::clone(&taken);
+                Box::pin(async move {
+                    if role == Role::Replica {
+                        let ping = timeout(PING_TIMEOUT, connection.ping());
+                        return Ok(matches!(ping.await, Ok(Ok(()))));
+                    }
+                    let asked = timeout(PING_TIMEOUT, failover::accepts_writes(connection));
+                    let Ok(Ok(accepts_writes)) = asked.await else { return Ok(false) };
+                    taken.store(!accepts_writes, Ordering::Relaxed);
+                    Ok(accepts_writes || known.age < failover::READ_ONLY_LIFETIME)
+                })
+            })
+            .connect_lazy_with(options);
+        let (address, refusal, taken) = (address.clone(), Arc::default(), Arc::default());
+        Ok(Self { pool, address, role, session, refusal, is_read_only, taken })
+    }
+
+    /// Takes a connection. If none is available in time, the error contains the server's reason.
+    async fn acquire(&self) -> Result<PoolConnection<Postgres>, Error> {
+        if self.role == Role::Replica {
+            return self.pool.acquire().await;
+        }
+        let known = self.pool.connect_options();
+        match self.acquire_in_time().await {
+            Err(Error::Database(error)) if is_wrong_password(error.code().as_deref()) => {
+                // The file with the password may have changed since it was read.
+                let options = options(&self.address)?;
+                if options.to_url_lossy() == known.to_url_lossy() {
+                    return Err(Error::Database(error));
+                }
+                self.pool.set_connect_options(options);
+                self.acquire_in_time().await
+            }
+            acquired => acquired,
+        }
+    }
+
+    async fn acquire_in_time(&self) -> Result<PoolConnection<Postgres>, Error> {
+        let mut acquired = pin!(self.pool.acquire());
+        let most = CONNECT_TIMEOUT.saturating_sub(connect_error::TIMEOUT);
+        if let Ok(acquired) = timeout(most, &mut acquired).await {
+            return acquired;
+        }
+        let options = self.pool.connect_options();
+        let reason = pin!(self.refusal.ask(&options));
+        let (acquired, reason) = match select(acquired, reason).await {
+            First::Left((acquired, _)) => (acquired, "it does not answer".to_owned()),
+            First::Right((reason, acquired)) => (acquired.await, reason),
+        };
+        acquired.map_err(|error| match error {
+            Error::PoolTimedOut => Error::Io(io::Error::new(
+                io::ErrorKind::TimedOut,
+                format!("no connection within {CONNECT_TIMEOUT:?}: {reason}"),
+            )),
+            error => error,
+        })
+    }
+
+    pub(super) async fn migrate(&self) -> Result<(), CatalogError> {
+        const ACTION: &str = "bringing its tables up to date";
+        let failed = || CatalogError::database(ACTION);
+        let mut lease = self.lease().await.map_err(failed())?;
+        for (ledger, migrator) in migrations::postgres() {
+            // One transaction uses one session, with or without a pooler.
+            let mut work = with_timeout(lease.connection.begin()).await.map_err(failed())?;
+            if self.session == Session::Transaction {
+                with_timeout(work.execute(FORGET_STATEMENTS)).await.map_err(failed())?;
+            }
+            // Check without the migration lock first, because a node that was paused during its startup may hold that
+            // lock.
+            let mut look = with_timeout(work.begin()).await.map_err(failed())?;
+            let applied = migrations::are_applied(&mut *look, ledger, &migrator);
+            let applied = timeout(ANSWER_TIMEOUT, applied).await;
+            let applied = applied.map_err(|_| failed()(timeout_error()))?;
+            with_timeout(look.rollback()).await.map_err(failed())?;
+            if applied {
+                continue;
+            }
+            let migrated = async {
+                work.execute(LOCK_TABLES).await.map_err(failed())?;
+                migrations::apply(&migrator, &mut *work).await?;
+                work.commit().await.map_err(failed())
+            };
+            let migrated = timeout(MIGRATION_TIMEOUT, migrated).await;
+            migrated.map_err(|_| failed()(timeout_error()))??;
+        }
+        Ok(())
+    }
+
+    /// Runs schema changes, on one node at a time.
+    pub(super) async fn change_tables(&self, statements: &'static str) -> Result<(), Error> {
+        let mut lease = self.lease().await?;
+        let mut work = with_timeout(lease.connection.begin()).await?;
+        let changed = async {
+            work.execute(LOCK_TABLES).await?;
+            work.execute(statements).await?;
+            work.commit().await
+        };
+        timeout(MIGRATION_TIMEOUT, changed).await.unwrap_or_else(|_| Err(timeout_error()))
+    }
+
+    pub(super) async fn lease(&self) -> Result<Lease, Error> {
+        let (connection, session) = (self.acquire().await?, self.session);
+        *self.taken.lock() = Some(Instant::now());
+        Ok(Lease { connection, session, health: ConnectionHealth::default() })
+    }
+
+    /// Acquires a writable connection. Tries twice, because during a failover the address may still lead to the former
+    /// primary.
+    pub(super) async fn lease_for_changes(&self) -> Result<Lease, Error> {
+        let mut lease = self.lease().await?;
+        if !self.is_read_only.load(Ordering::Relaxed)
+            || with_timeout(failover::accepts_writes(&mut lease.connection)).await?
+        {
+            return Ok(lease);
+        }
+        lease.health.end();
+        drop(lease);
+        sleep(failover::RETRY_AFTER).await;
+        self.lease().await
+    }
+
+    pub(super) fn have_answered_since(&self, time: Instant) -> bool {
+        let taken = *self.taken.lock();
+        taken.is_some_and(|taken| taken > time)
+    }
+
+    pub(super) async fn close(&self) {
+        self.pool.close().await;
+    }
+}
+
+impl Lease {
+    pub(super) async fn begin(&mut self) -> Result<LeasedTransaction<'_>, Error> {
+        let begun = with_timeout(Connection::begin_with(&mut *self.connection, BEGIN)).await;
+        let transaction = self.health.note(begun)?;
+        Ok(LeasedTransaction { transaction, session: self.session, health: &self.health })
+    }
+}
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        // The pool waits for the server to finish pending statements, which may take forever.
+        let returned = self.connection.return_to_pool();
+        if self.health.is_broken() {
+            // Dropping `returned` closes the connection.
+            return;
+        }
+        if let Ok(runtime) = Handle::try_current() {
+            runtime.spawn(timeout(PING_TIMEOUT, returned));
+        }
+    }
+}
+
+impl LeasedTransaction<'_> {
+    pub(super) async fn commit(self) -> Result<(), Error> {
+        self.health.note(with_timeout(self.transaction.commit()).await)
+    }
+}
+
+/// A query that is cached as a prepared statement only if the connection keeps its session.
+struct SessionQuery<E> {
+    query: E,
+    session: Session,
+}
+
+impl<'q, E: Execute<'q, Postgres>> Execute<'q, Postgres> for SessionQuery<E> {
+    fn sql(self) -> SqlStr {
+        self.query.sql()
+    }
+
+    fn statement(&self) -> Option<&PgStatement> {
+        self.query.statement()
+    }
+
+    fn take_arguments(&mut self) -> Result<Option<PgArguments>, BoxDynError> {
+        self.query.take_arguments()
+    }
+
+    fn persistent(&self) -> bool {
+        self.session == Session::Connection && self.query.persistent()
+    }
+}
+
+#[derive(Clone)]
+struct RepeatableQuery {
+    sql: SqlStr,
+    arguments: Option<PgArguments>,
+    is_persistent: bool,
+}
+
+impl RepeatableQuery {
+    fn new<'q>(mut query: impl Execute<'q, Postgres>) -> Result<Self, Error> {
+        let arguments = query.take_arguments().map_err(Error::Encode)?;
+        let is_persistent = query.persistent();
+        Ok(Self { sql: query.sql(), arguments, is_persistent })
+    }
+}
+
+impl Execute<'_, Postgres> for RepeatableQuery {
+    fn sql(self) -> SqlStr {
+        self.sql
+    }
+
+    fn statement(&self) -> Option<&PgStatement> {
+        None
+    }
+
+    fn take_arguments(&mut self) -> Result<Option<PgArguments>, BoxDynError> {
+        Ok(self.arguments.take())
+    }
+
+    fn persistent(&self) -> bool {
+        self.is_persistent
+    }
+}
+
+type Step = Either<PgQueryResult, PgRow>;
+
+fn steps<'e, 'q: 'e, E>(
+    connection: &'e mut PgConnection,
+    health: &'e ConnectionHealth,
+    query: E,
+) -> BoxStream<'e, Result<Step, Error>>
+where
+    E: 'q + Execute<'q, Postgres>,
+{
+    let steps = connection.fetch_many(query);
+    let next = move |mut steps: BoxStream<'e, Result<Step, Error>>| async move {
+        let step = health.note(with_timeout(steps.try_next()).await)?;
+        Ok(step.map(|step| (step, steps)))
+    };
+    stream::try_unfold(steps, next).boxed()
+}
+
+impl<'c> Executor<'c> for &'c mut LeasedTransaction<'_> {
+    type Database = Postgres;
+
+    fn fetch_many<'e, 'q: 'e, E>(self, query: E) -> BoxStream<'e, Result<Step, Error>>
+    where
+        'c: 'e,
+        E: 'q + Execute<'q, Postgres>,
+    {
+        steps(&mut self.transaction, self.health, SessionQuery { query, session: self.session })
+    }
+
+    fn fetch_optional<'e, 'q: 'e, E>(self, query: E) -> BoxFuture<'e, Result<Option<PgRow>, Error>>
+    where
+        'c: 'e,
+        E: 'q + Execute<'q, Postgres>,
+    {
+        let query = SessionQuery { query, session: self.session };
+        let (health, answer) = (self.health, with_timeout(self.transaction.fetch_optional(query)));
+        Box::pin(async move { health.note(answer.await) })
+    }
+
+    fn prepare_with<'e>(
+        self,
+        sql: SqlStr,
+        parameters: &'e [PgTypeInfo],
+    ) -> BoxFuture<'e, Result<PgStatement, Error>>
+    where
+        'c: 'e,
+    {
+        let health = self.health;
+        let answer = with_timeout(self.transaction.prepare_with(sql, parameters));
+        Box::pin(async move { health.note(answer.await) })
+    }
+}
+
+impl Connections {
+    /// Runs a statement on a pooled connection, and retries it once if a read-only server refused it.
+    async fn run<T, F>(
+        &self,
+        query: RepeatableQuery,
+        run: impl Fn(Lease, RepeatableQuery) -> F,
+    ) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Error>>,
+    {
+        match run(self.lease().await?, query.clone()).await {
+            Err(error) if failover::is_read_only(&error) => {
+                sleep(failover::RETRY_AFTER).await;
+                run(self.lease().await?, query).await
+            }
+            answer => answer,
+        }
+    }
+}
+
+async fn fetch_steps(mut lease: Lease, query: RepeatableQuery) -> Result<Vec<Step>, Error> {
+    match lease.session {
+        Session::Connection => {
+            steps(&mut lease.connection, &lease.health, query).try_collect().await
+        }
+        Session::Transaction => {
+            let mut work = lease.begin().await?;
+            let all = work.fetch_many(query).try_collect().await?;
+            work.commit().await?;
+            Ok(all)
+        }
+    }
+}
+
+async fn fetch_first(mut lease: Lease, query: RepeatableQuery) -> Result<Option<PgRow>, Error> {
+    match lease.session {
+        Session::Connection => {
+            let answer = with_timeout(lease.connection.fetch_optional(query)).await;
+            lease.health.note(answer)
+        }
+        Session::Transaction => {
+            let mut work = lease.begin().await?;
+            let row = work.fetch_optional(query).await?;
+            work.commit().await?;
+            Ok(row)
+        }
+    }
+}
+
+impl<'c> Executor<'c> for &'c Connections {
+    type Database = Postgres;
+
+    fn fetch_many<'e, 'q: 'e, E>(self, query: E) -> BoxStream<'e, Result<Step, Error>>
+    where
+        'c: 'e,
+        E: 'q + Execute<'q, Postgres>,
+    {
+        let query = RepeatableQuery::new(query);
+        let all = async move {
+            let all = self.run(query?, fetch_steps).await?;
+            Ok::<_, Error>(stream::iter(all.into_iter().map(Ok)))
+        };
+        stream::once(all).try_flatten().boxed()
+    }
+
+    fn fetch_optional<'e, 'q: 'e, E>(self, query: E) -> BoxFuture<'e, Result<Option<PgRow>, Error>>
+    where
+        'c: 'e,
+        E: 'q + Execute<'q, Postgres>,
+    {
+        let query = RepeatableQuery::new(query);
+        Box::pin(async move { self.run(query?, fetch_first).await })
+    }
+
+    fn prepare_with<'e>(
+        self,
+        sql: SqlStr,
+        parameters: &'e [PgTypeInfo],
+    ) -> BoxFuture<'e, Result<PgStatement, Error>>
+    where
+        'c: 'e,
+    {
+        Box::pin(async move {
+            with_timeout(self.lease().await?.connection.prepare_with(sql, parameters)).await
+        })
+    }
+}
+
+/// Returns the connection options. The password may be in a file, which is read each time.
+fn options(address: &DatabaseUrl) -> Result<PgConnectOptions, Error> {
+    let options = PgConnectOptions::from_str(address.expose())?;
+    let options = match address.password().map_err(Error::Io)? {
+        Some(password) => options.password(&password),
+        None => options,
+    };
+    // PgBouncer refuses connections with this setting, and the catalog has no floating-point
+    // numbers.
+    Ok(options.extra_float_digits(None))
+}
+
+/// Matches PostgreSQL's `invalid_password` and `invalid_authorization_specification`.
+fn is_wrong_password(code: Option<&str>) -> bool {
+    matches!(code, Some("28P01" | "28000"))
+}

@@ -1,0 +1,249 @@
+//! The queue of pushes that alerts have not evaluated yet.
+//!
+//! A push is queued in the transaction that records the indexing, and dequeued in the transaction that records the
+//! resulting alert events. A failed evaluation is therefore retried, and a successful one is recorded exactly once.
+
+use std::collections::BTreeMap;
+
+use aeterna_index::RepositoryId;
+use time::OffsetDateTime;
+use uuid::Uuid;
+
+use super::alerts::{NewAlertEvent, record_alert_events};
+use super::{Catalog, CatalogError, Fence, in_transaction, millis, on, time_of};
+
+/// Maximum number of queued pushes per revision. Further pushes are merged into the newest queued push.
+pub(super) const MAX_QUEUED: i64 = 100;
+
+/// A change of one branch or tag between two indexing runs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Push {
+    pub repository: RepositoryId,
+    number: i64,
+    pub revision: String,
+    /// The revision's commit before the push. A new revision is compared with the default branch, or else with any
+    /// previously indexed revision; `None` if there is neither.
+    pub base: Option<String>,
+    pub is_new: bool,
+    pub commit: String,
+    pub indexed_at: OffsetDateTime,
+}
+
+impl Push {
+    /// Returns a unique key for this push, which is the same on every node.
+    pub fn key(&self) -> String {
+        format!("{}:{}:{}:{}", self.repository, millis(self.indexed_at), self.number, self.commit)
+    }
+}
+
+/// Maps revision names to commit ids.
+pub(super) type Revisions = BTreeMap<String, String>;
+
+/// Returns `(name, base, commit, is_new)` for each changed revision. If the repository's branch globs changed
+/// (`is_same_selection` is false), new revisions are skipped: they were selected, not pushed.
+pub(super) fn changes<'a>(
+    (before, now): (&'a Revisions, &'a Revisions),
+    default_branch: Option<&str>,
+    is_same_selection: bool,
+) -> Vec<(&'a str, Option<&'a str>, &'a str, bool)> {
+    let change = |(name, commit): (&'a String, &'a String)| {
+        let other = || {
+            let default = default_branch.filter(|default| *default != name.as_str());
+            default.and_then(|default| now.get(default)).or_else(|| before.values().next())
+        };
+        let is_new = !before.contains_key(name);
+        let base = before.get(name).or_else(other);
+        (base != Some(commit) && (is_same_selection || !is_new))
+            .then(|| (name.as_str(), base.map(String::as_str), commit.as_str(), is_new))
+    };
+    now.iter().filter_map(change).collect()
+}
+
+/// Compares a repository's indexed revisions with those recorded by the previous call, and queues a push for each
+/// change if the tenant has an active alert. The first call only records the revisions.
+///
+/// If `$is_fetched` is false, nothing is queued and the recorded revisions are kept, because a restored mirror may be
+/// older than the commits that alerts have already evaluated.
+macro_rules! queue_pushes {
+    ($tx:ident, $id:expr, $is_fetched:expr) => {{
+        use $crate::pushes::{MAX_QUEUED, Revisions, changes};
+        let failed = || CatalogError::database("queueing pushes for alerts");
+        type Row = (String, String, Option<String>, i64, Option<String>, Option<String>);
+        let row: Option<Row> = sqlx::query_as(
+            "SELECT r.tenant, r.branches, r.default_branch, r.indexed_at, p.revisions, p.branches \
+             FROM codesearch_repositories r \
+             LEFT JOIN codesearch_alert_progress p ON p.repository_id = r.id \
+             WHERE r.id = $1 AND r.part = 0 AND r.indexed_at IS NOT NULL",
+        )
+        .bind($id)
+        .fetch_optional(&mut *$tx)
+        .await
+        .map_err(failed())?;
+        if let Some((tenant, branches, default_branch, indexed_at, before, former_branches)) = row {
+            let indexed: Vec<(String, String)> = sqlx::query_as(
+                "SELECT name, commit_id FROM codesearch_revisions WHERE repository_id = $1",
+            )
+            .bind($id)
+            .fetch_all(&mut *$tx)
+            .await
+            .map_err(failed())?;
+            let before = before.and_then(|text| serde_json::from_str::<Revisions>(&text).ok());
+            let (revisions, branches) = match (&before, &former_branches) {
+                (Some(before), Some(former)) if !$is_fetched => (before.clone(), former.clone()),
+                _ => (Revisions::from_iter(indexed), branches),
+            };
+            let is_same_selection = former_branches.as_ref() == Some(&branches);
+            let pushes = before.iter().flat_map(|before| {
+                changes((before, &revisions), default_branch.as_deref(), is_same_selection)
+            });
+            let pushes: Vec<_> = pushes.collect();
+            for (revision, base, commit, is_new) in pushes {
+                let extended = sqlx::query(
+                    "UPDATE codesearch_pushes SET commit_id = $3, indexed_at = $4 \
+                     WHERE repository_id = $1 AND number = \
+                     (SELECT MAX(number) FROM codesearch_pushes \
+                      WHERE repository_id = $1 AND revision = $2 GROUP BY revision HAVING COUNT(*) >= $5)",
+                )
+                .bind($id)
+                .bind(revision)
+                .bind(commit)
+                .bind(indexed_at)
+                .bind(MAX_QUEUED)
+                .execute(&mut *$tx)
+                .await
+                .map_err(failed())?;
+                if extended.rows_affected() > 0 {
+                    continue;
+                }
+                sqlx::query(
+                    "INSERT INTO codesearch_pushes \
+                     (repository_id, number, revision, base, is_new, commit_id, indexed_at) \
+                     SELECT $1, (SELECT COALESCE(MAX(number), 0) + 1 FROM codesearch_pushes \
+                                 WHERE repository_id = $1), $2, $3, $4, $5, $6 \
+                     WHERE EXISTS (SELECT 1 FROM codesearch_alerts WHERE tenant = $7 AND NOT paused)",
+                )
+                .bind($id)
+                .bind(revision)
+                .bind(base)
+                .bind(is_new)
+                .bind(commit)
+                .bind(indexed_at)
+                .bind(aeterna_repo_model::collection::tenant_of(&tenant))
+                .execute(&mut *$tx)
+                .await
+                .map_err(failed())?;
+            }
+            sqlx::query(
+                "INSERT INTO codesearch_alert_progress (repository_id, revisions, branches, indexed_at) \
+                 VALUES ($1, $2, $3, $4) ON CONFLICT (repository_id) DO UPDATE SET \
+                 revisions = excluded.revisions, branches = excluded.branches, \
+                 indexed_at = excluded.indexed_at",
+            )
+            .bind($id)
+            // JSON serialisation of a map of strings cannot fail.
+            .bind(serde_json::to_string(&revisions).unwrap_or_default())
+            .bind(&branches)
+            .bind(indexed_at)
+            .execute(&mut *$tx)
+            .await
+            .map_err(failed())?;
+        }
+    }};
+}
+pub(super) use queue_pushes;
+
+impl Catalog {
+    #[doc(hidden)]
+    pub fn fence(&self) -> Option<Fence> {
+        self.fence
+    }
+
+    /// Queues the pushes that were indexed by nodes of earlier releases, which have no queue. A fenced catalog covers
+    /// only the repositories of its shard.
+    pub async fn queue_missed_pushes(&self) -> Result<(), CatalogError> {
+        let ids: Result<Vec<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT r.id FROM codesearch_repositories r \
+             LEFT JOIN codesearch_alert_progress p ON p.repository_id = r.id \
+             WHERE ($1 < 0 OR r.shard = $1) AND r.part = 0 AND r.removed_at IS NULL \
+             AND r.indexed_at <> COALESCE(p.indexed_at, -1)",
+        )
+        .bind(self.fence.map_or(-1, |fence| i64::from(fence.shard)))
+        .fetch_all(pool)
+        .await);
+        for (id,) in ids.map_err(CatalogError::database("looking for missed pushes"))? {
+            in_transaction!(self, "queueing pushes for alerts", tx => {
+                // Locks the repository's row, so that a concurrent indexing job cannot queue the same pushes.
+                sqlx::query("UPDATE codesearch_repositories SET indexed_at = indexed_at WHERE id = $1")
+                    .bind(id)
+                    .execute(&mut *tx)
+                    .await
+                    .map_err(CatalogError::database("queueing pushes for alerts"))?;
+                queue_pushes!(tx, id, true);
+            });
+        }
+        Ok(())
+    }
+
+    #[doc(hidden)]
+    pub async fn repositories_with_pushes(&self) -> Result<Vec<RepositoryId>, CatalogError> {
+        let ids: Result<Vec<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT repository_id FROM codesearch_pushes GROUP BY repository_id ORDER BY MIN(indexed_at)",
+        )
+        .fetch_all(pool)
+        .await);
+        let ids = ids.map_err(CatalogError::database("listing pushes"))?;
+        Ok(ids.into_iter().map(|(id,)| RepositoryId(id)).collect())
+    }
+
+    pub async fn oldest_push(
+        &self,
+        repository: RepositoryId,
+    ) -> Result<Option<Push>, CatalogError> {
+        type Row = (i64, String, Option<String>, bool, String, i64);
+        let row: Result<Option<Row>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT number, revision, base, is_new, commit_id, indexed_at FROM codesearch_pushes \
+             WHERE repository_id = $1 ORDER BY number LIMIT 1",
+        )
+        .bind(repository.0)
+        .fetch_optional(pool)
+        .await);
+        let push = |(number, revision, base, is_new, commit, at): Row| Push {
+            repository,
+            number,
+            revision,
+            base,
+            is_new,
+            commit,
+            indexed_at: time_of(at),
+        };
+        Ok(row.map_err(CatalogError::database("reading a push"))?.map(push))
+    }
+
+    /// Dequeues a push and records its events in one transaction. Does nothing if the push was already dequeued, or if
+    /// a later push was merged into it.
+    #[doc(hidden)]
+    pub async fn finish_push(
+        &self,
+        push: &Push,
+        events: &[NewAlertEvent],
+    ) -> Result<(), CatalogError> {
+        in_transaction!(self, "recording the events of a push", tx => {
+            let removed = sqlx::query(
+                "DELETE FROM codesearch_pushes \
+                 WHERE repository_id = $1 AND number = $2 AND commit_id = $3 AND indexed_at = $4",
+            )
+            .bind(push.repository.0)
+            .bind(push.number)
+            .bind(&push.commit)
+            .bind(millis(push.indexed_at))
+            .execute(&mut *tx)
+            .await
+            .map_err(CatalogError::database("recording the events of a push"))?;
+            if removed.rows_affected() > 0 {
+                record_alert_events!(tx, events);
+            }
+        });
+        Ok(())
+    }
+}

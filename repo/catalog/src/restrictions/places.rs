@@ -1,0 +1,47 @@
+//! Finds the restrictions that apply to a place, and the forge that controls them.
+
+use std::collections::HashMap;
+
+use aeterna_repo_model::git::without_port;
+
+use super::{Restriction, serves};
+
+/// Forges serve the wiki of a repository at its path with this suffix.
+const WIKI: &str = ".wiki";
+
+/// Returns a key that all ports of a repository and its wiki share.
+pub(crate) fn family(place: &str) -> String {
+    without_port(place.strip_suffix(WIKI).unwrap_or(place))
+}
+
+pub(crate) fn is_wiki(place: &str) -> bool {
+    place.ends_with(WIKI)
+}
+
+/// The restricted places of one tenant, by [`family`].
+#[derive(Debug, Default)]
+pub(crate) struct RestrictedPlaces(HashMap<String, Vec<(String, Restriction)>>);
+
+impl RestrictedPlaces {
+    pub(crate) fn new(marks: impl IntoIterator<Item = (String, Restriction)>) -> Self {
+        let mut places = Self::default();
+        for (place, mark) in marks {
+            places.0.entry(family(&place)).or_default().push((place, mark));
+        }
+        places
+    }
+
+    pub(crate) fn of_family(&self, place: &str) -> &[(String, Restriction)] {
+        self.0.get(&family(place)).map_or(&[], Vec::as_slice)
+    }
+
+    pub(crate) fn exact(&self, place: &str) -> Option<&(String, Restriction)> {
+        self.of_family(place).iter().find(|(other, _)| other == place)
+    }
+
+    /// Returns whether a forge other than `forge` controls access to a place.
+    pub(crate) fn is_foreign(&self, forge: &str, place: &str) -> bool {
+        !serves(forge, place)
+            && self.of_family(place).iter().any(|(other, mark)| !mark.is_of(forge, other))
+    }
+}

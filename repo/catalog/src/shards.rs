@@ -1,0 +1,192 @@
+//! Records which cluster uses the catalog, and each shard's epoch. Writes under an older epoch are rejected.
+
+use std::collections::BTreeMap;
+
+use aeterna_index::RepositoryId;
+use uuid::Uuid;
+
+use super::rows::{Record, RepositoryRow, repository_columns};
+use super::{Catalog, CatalogError, in_transaction, on};
+
+const ASSIGN_BATCH: i64 = 1_000;
+
+/// The right to change the repositories of a shard while it is owned under an epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Fence {
+    pub shard: u32,
+    pub epoch: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Changes {
+    /// Grows when a repository is added, changed or marked as removed.
+    pub changes: i64,
+    /// Grows when the row of a repository is deleted.
+    pub deletions: i64,
+}
+
+impl Fence {
+    pub(crate) fn epoch_number(self) -> i64 {
+        i64::try_from(self.epoch).unwrap_or(i64::MAX)
+    }
+}
+
+impl Catalog {
+    /// Returns a catalog whose changes are refused once the shard is owned under another epoch.
+    pub fn under(&self, fence: Fence) -> Self {
+        Self { fence: Some(fence), ..self.clone() }
+    }
+
+    /// Raises a shard's epoch. Waits for running transactions under an earlier epoch.
+    ///
+    /// # Errors
+    /// [`CatalogError::Fenced`] if the catalog has a later epoch.
+    pub async fn raise_epoch(&self, fence: Fence) -> Result<(), CatalogError> {
+        let raised = on!(self, pool => sqlx::query(
+            "INSERT INTO codesearch_shard_epochs (shard, epoch) VALUES ($1, $2) \
+             ON CONFLICT (shard) DO UPDATE SET epoch = excluded.epoch \
+             WHERE codesearch_shard_epochs.epoch <= excluded.epoch",
+        )
+        .bind(i64::from(fence.shard))
+        .bind(fence.epoch_number())
+        .execute(pool)
+        .await
+        .map(|done| done.rows_affected()));
+        match raised.map_err(CatalogError::database("raising a shard's epoch"))? {
+            0 => Err(CatalogError::Fenced { shard: fence.shard, epoch: fence.epoch }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the epoch of each shard; shards that never had an owner are left out.
+    pub async fn epochs(&self) -> Result<BTreeMap<u32, u64>, CatalogError> {
+        let rows: Result<Vec<(i64, i64)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT shard, epoch FROM codesearch_shard_epochs",
+        )
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("reading the epochs of shards"))?;
+        let row = |(shard, epoch)| Some((u32::try_from(shard).ok()?, u64::try_from(epoch).ok()?));
+        Ok(rows.into_iter().filter_map(row).collect())
+    }
+
+    pub async fn has_cluster(&self) -> Result<bool, CatalogError> {
+        Ok(self.cluster().await?.is_some())
+    }
+
+    pub async fn cluster(&self) -> Result<Option<(Uuid, u32)>, CatalogError> {
+        let row: Result<Option<(Uuid, i64)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT cluster_id, shards FROM codesearch_cluster",
+        )
+        .fetch_optional(pool)
+        .await);
+        let row = row.map_err(CatalogError::database("looking for a cluster"))?;
+        Ok(row.map(|(cluster, shards)| (cluster, u32::try_from(shards).unwrap_or(0))))
+    }
+
+    /// Assigns the catalog to a cluster, and every repository to its shard.
+    ///
+    /// # Errors
+    /// [`CatalogError::OtherCluster`] if the catalog belongs to another cluster, or has another
+    /// number of shards.
+    pub async fn join_cluster(
+        &self,
+        cluster: Uuid,
+        shards: u32,
+        number_of: impl Fn(RepositoryId) -> u32,
+    ) -> Result<(), CatalogError> {
+        let failed = || CatalogError::database("joining a cluster");
+        on!(self, pool => sqlx::query(
+            "INSERT INTO codesearch_cluster (only_row, cluster_id, shards) VALUES (1, $1, $2) \
+             ON CONFLICT DO NOTHING",
+        )
+        .bind(cluster)
+        .bind(i64::from(shards))
+        .execute(pool)
+        .await
+        .map(drop))
+        .map_err(failed())?;
+        let row: Result<(Uuid, i64), _> = on!(self, pool => sqlx::query_as("SELECT cluster_id, shards FROM codesearch_cluster")
+                .fetch_one(pool)
+                .await);
+        let (theirs, number) = row.map_err(failed())?;
+        if theirs != cluster || number != i64::from(shards) {
+            let number = u32::try_from(number).unwrap_or(0);
+            return Err(CatalogError::OtherCluster { theirs, number, cluster, shards });
+        }
+        self.assign_shards(number_of).await
+    }
+
+    /// Assigns shards to the repositories that were added before the catalog belonged to a cluster.
+    async fn assign_shards(
+        &self,
+        number_of: impl Fn(RepositoryId) -> u32,
+    ) -> Result<(), CatalogError> {
+        loop {
+            let ids: Result<Vec<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
+                "SELECT id FROM codesearch_repositories WHERE shard IS NULL LIMIT $1",
+            )
+            .bind(ASSIGN_BATCH)
+            .fetch_all(pool)
+            .await);
+            let ids = ids.map_err(CatalogError::database("listing repositories"))?;
+            if ids.is_empty() {
+                return Ok(());
+            }
+            in_transaction!(self, "assigning repositories to shards", tx => {
+                for (id,) in ids {
+                    sqlx::query("UPDATE codesearch_repositories SET shard = $2 WHERE id = $1")
+                        .bind(id)
+                        .bind(i64::from(number_of(RepositoryId(id))))
+                        .execute(&mut *tx)
+                        .await
+                        .map_err(CatalogError::database("assigning repositories to shards"))?;
+                }
+            });
+        }
+    }
+
+    /// Returns every repository of a shard, including removed ones.
+    pub async fn of_shard(&self, shard: u32) -> Result<Vec<Record>, CatalogError> {
+        let rows: Result<Vec<RepositoryRow>, _> = on!(self, pool => sqlx::query_as(
+            concat!(repository_columns!(), "WHERE r.shard = $1 ORDER BY r.tenant, r.name"),
+        )
+        .bind(i64::from(shard))
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("listing a shard's repositories"))?;
+        self.all_with_revisions(rows).await
+    }
+
+    #[doc(hidden)]
+    pub async fn changed_since(
+        &self,
+        shard: u32,
+        changes: i64,
+    ) -> Result<Vec<Record>, CatalogError> {
+        let rows: Result<Vec<RepositoryRow>, _> = on!(self, pool => sqlx::query_as(
+            concat!(repository_columns!(), "WHERE r.shard = $1 AND r.changed > $2"),
+        )
+        .bind(i64::from(shard))
+        .bind(changes)
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("listing what has changed"))?;
+        self.all_with_revisions(rows).await
+    }
+
+    /// Returns the change counters of each shard; shards that never had an owner are left out.
+    #[doc(hidden)]
+    pub async fn changes(&self) -> Result<BTreeMap<u32, Changes>, CatalogError> {
+        let rows: Result<Vec<(i64, i64, i64)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT shard, changes, deletions FROM codesearch_shard_epochs",
+        )
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("counting changes"))?;
+        let row = |(shard, changes, deletions)| {
+            Some((u32::try_from(shard).ok()?, Changes { changes, deletions }))
+        };
+        Ok(rows.into_iter().filter_map(row).collect())
+    }
+}

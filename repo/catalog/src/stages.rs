@@ -1,0 +1,143 @@
+//! Stages of repositories, and the history of their changes.
+
+use aeterna_index::RepositoryId;
+use aeterna_repo_model::repository::State;
+use aeterna_repo_model::stage::{ArchivePhase, Stage};
+use time::OffsetDateTime;
+
+use super::archives::parse_phase;
+use super::rows::unreadable;
+use super::{Catalog, CatalogError, read, time_of};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Transition {
+    pub at: OffsetDateTime,
+    pub from: Stage,
+    pub to: Stage,
+    /// `None` if the node caused the change.
+    pub principal: Option<String>,
+    pub reason: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct StageColumns {
+    pub(crate) state: State,
+    pub(crate) phase: Option<ArchivePhase>,
+    pub(crate) is_indexed: bool,
+}
+
+impl StageColumns {
+    pub(crate) fn parse(
+        (state, phase, indexed_at): (String, Option<String>, Option<i64>),
+    ) -> Result<Self, CatalogError> {
+        let phase = phase.map(|phase| parse_phase(&phase)).transpose()?;
+        let state = state.parse().map_err(|_| unreadable("the state", &state))?;
+        Ok(Self { state, phase, is_indexed: indexed_at.is_some() })
+    }
+
+    pub(crate) fn stage(self) -> Stage {
+        Stage::of(self.state, self.phase)
+    }
+}
+
+/// Returns the SQL condition on archives that, combined with a condition on the state, selects the repositories (alias
+/// `r`) in a stage. Must agree with [`super::ArchiveStatus::stage`].
+pub(super) fn archive_condition(stage: Stage) -> String {
+    let archiving = "a.phase = 'archiving' OR (a.phase = 'archived' AND NOT a.cleared)";
+    let restoring = "(a.phase = 'restoring' AND r.state <> 'error')";
+    let (exists, phases) = match stage {
+        Stage::Archiving => ("EXISTS", archiving.to_owned()),
+        Stage::Restoring => ("EXISTS", restoring.to_owned()),
+        _ => ("NOT EXISTS", format!("{archiving} OR {restoring}")),
+    };
+    format!(
+        "{exists} (SELECT 1 FROM codesearch_archives a \
+         WHERE a.repository_id = r.id AND ({phases}))"
+    )
+}
+
+/// Reads the columns that determine a repository's stage, in a transaction. Yields `None` if the repository does not
+/// exist or was removed.
+macro_rules! staged {
+    ($tx:ident, $id:expr) => {{
+        let row: Option<(String, Option<String>, Option<i64>)> = sqlx::query_as(
+            "SELECT r.state, a.phase, r.indexed_at FROM codesearch_repositories r \
+             LEFT JOIN codesearch_archives a ON a.repository_id = r.id \
+             WHERE r.id = $1 AND r.removed_at IS NULL",
+        )
+        .bind($id)
+        .fetch_optional(&mut *$tx)
+        .await
+        .map_err(CatalogError::database("reading a state"))?;
+        row.map($crate::StageColumns::parse).transpose()?
+    }};
+}
+
+/// Records a change of a repository's stage, in the transaction that causes it. Does nothing if the
+/// stage stays the same.
+macro_rules! record_transition {
+    ($catalog:expr, $tx:ident, $id:expr, $stages:expr, ($by:expr, $why:expr)) => {{
+        let (from, to): (aeterna_repo_model::stage::Stage, aeterna_repo_model::stage::Stage) =
+            $stages;
+        let (by, why): (Option<&str>, &str) = ($by, $why);
+        if from != to {
+            let failed = || CatalogError::database("recording a change of state");
+            sqlx::query(
+                "INSERT INTO codesearch_transitions \
+                 (repository_id, at, from_stage, to_stage, principal, reason) \
+                 VALUES ($1, $2, $3, $4, $5, $6)",
+            )
+            .bind($id)
+            .bind($crate::now())
+            .bind(from.as_str())
+            .bind(to.as_str())
+            .bind(by.unwrap_or_default())
+            .bind(why)
+            .execute(&mut *$tx)
+            .await
+            .map_err(failed())?;
+            sqlx::query(
+                "DELETE FROM codesearch_transitions WHERE repository_id = $1 AND id <= \
+                 (SELECT id FROM codesearch_transitions WHERE repository_id = $1 \
+                  ORDER BY id DESC LIMIT 1 OFFSET $2)",
+            )
+            .bind($id)
+            .bind(i64::from($catalog.max_events))
+            .execute(&mut *$tx)
+            .await
+            .map_err(failed())?;
+        }
+    }};
+}
+pub(crate) use {record_transition, staged};
+
+impl Catalog {
+    pub async fn transitions(
+        &self,
+        id: RepositoryId,
+        limit: u32,
+    ) -> Result<Vec<Transition>, CatalogError> {
+        type Row = (i64, String, String, String, String);
+        let rows: Result<Vec<Row>, _> = read!(self, pool => sqlx::query_as(
+            "SELECT at, from_stage, to_stage, principal, reason FROM codesearch_transitions \
+             WHERE repository_id = $1 ORDER BY id DESC LIMIT $2",
+        )
+        .bind(id.0)
+        .bind(i64::from(limit))
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("reading changes of state"))?;
+        let stage = |word: String| word.parse().map_err(|_| unreadable("the state", &word));
+        let all = rows.into_iter().map(|(at, from, to, principal, reason)| {
+            let principal = Some(principal).filter(|name| !name.is_empty());
+            Ok(Transition {
+                at: time_of(at),
+                from: stage(from)?,
+                to: stage(to)?,
+                principal,
+                reason,
+            })
+        });
+        all.collect()
+    }
+}

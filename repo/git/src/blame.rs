@@ -1,0 +1,224 @@
+//! Finds the commit that last changed each line of a file, like `git blame`.
+//!
+//! Unlike gix's blame, which either completes or fails, this returns a partial result at the deadline.
+
+use std::collections::{BinaryHeap, HashMap};
+use std::ops::Range;
+use std::rc::Rc;
+use std::time::Instant;
+
+use aeterna_index::encoding::decode;
+use gix::diff::blob::Algorithm;
+use gix::hash::ObjectId;
+
+use super::GitError;
+use super::commit::CommitSummary;
+use super::file_log::{Version, Versions};
+use super::line_diff::hunks;
+use super::tree::Trees;
+
+const MAX_CACHED_TEXTS: usize = 4;
+pub const MAX_BLAMED_BYTES: u64 = 16 << 20;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Blame {
+    pub commits: Vec<CommitSummary>,
+    /// Ranges of lines, counted from 0, with the index of their commit; `None` if the commit was not found.
+    pub lines: Vec<(Range<u32>, Option<usize>)>,
+}
+
+/// A [`Blame`] that also has the location of each line before its last change.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LineOrigins {
+    pub origins: Vec<Origin>,
+    pub lines: Vec<BlamedRange>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Origin {
+    pub commit: CommitSummary,
+    /// The first parent that has the file, and the file's path there.
+    pub previous: Option<(String, Vec<u8>)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct BlamedRange {
+    /// Counted from 0.
+    pub lines: Range<u32>,
+    /// Index into [`LineOrigins::origins`]; `None` if the commit was not found.
+    pub origin: Option<usize>,
+    /// Line of the previous version at which the change was made, counted from 0.
+    pub previous_line: u32,
+}
+
+impl From<LineOrigins> for Blame {
+    fn from(LineOrigins { origins, lines }: LineOrigins) -> Self {
+        Self {
+            commits: origins.into_iter().map(|origin| origin.commit).collect(),
+            lines: lines.into_iter().map(|range| (range.lines, range.origin)).collect(),
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Line {
+    /// Line number in the blamed file.
+    number: u32,
+    /// Line number in the version that is being compared.
+    here: u32,
+    /// Number of the line that this line replaced, in the first parent that has the file.
+    replaced: Option<u32>,
+}
+
+pub fn blame(
+    trees: &mut Trees<'_, '_>,
+    path: &[u8],
+    commit: ObjectId,
+    until: Instant,
+) -> Result<Blame, GitError> {
+    line_origins(trees, path, commit, until).map(Blame::from)
+}
+
+pub fn line_origins(
+    trees: &mut Trees<'_, '_>,
+    path: &[u8],
+    commit: ObjectId,
+    until: Instant,
+) -> Result<LineOrigins, GitError> {
+    let mut versions = Versions::new(trees, true);
+    let Some(first) = versions.read((commit, path.into()))? else {
+        return Ok(LineOrigins::default());
+    };
+    let mut texts = Texts::default();
+    let count = match first.object {
+        Some(id) => texts.read(versions.trees, id)?.map_or(0, |text| line_count(&text)),
+        None => 0,
+    };
+    let mut found: Vec<(Option<usize>, u32)> = vec![(None, 0); count as usize];
+    let mut origins = Vec::new();
+    let all = (0..count).map(|number| Line { number, here: number, replaced: None });
+    let mut open = HashMap::from([(first.position(), all.collect::<Vec<Line>>())]);
+    let mut queue = BinaryHeap::from([first]);
+    while !open.is_empty()
+        && Instant::now() < until
+        && let Some(version) = queue.pop()
+    {
+        // Skip a version that was queued twice and has already been compared.
+        let Some(mut lines) = open.remove(&version.position()) else { continue };
+        let (parents, are_all_there) = versions.parents(&version)?;
+        let same = parents.iter().position(|parent| parent.object == version.object);
+        let previous = parents.iter().find(|parent| parent.object.is_some()).map(Version::position);
+        for (at, parent) in parents.into_iter().enumerate() {
+            let taken = match same {
+                Some(same) if same == at => std::mem::take(&mut lines),
+                Some(_) => Vec::new(),
+                None => {
+                    let both = (&parent, &version);
+                    match texts.unchanged(versions.trees, both, &mut lines, until)? {
+                        Some(taken) => taken,
+                        None => {
+                            // The comparison failed, so these lines stay unattributed.
+                            lines.clear();
+                            break;
+                        }
+                    }
+                }
+            };
+            if !taken.is_empty() {
+                open.entry(parent.position()).or_default().extend(taken);
+                queue.push(parent);
+            }
+        }
+        if are_all_there && !lines.is_empty() {
+            for line in lines {
+                found[line.number as usize] = (Some(origins.len()), line.replaced.unwrap_or(0));
+            }
+            let previous = previous.map(|(id, path)| (id.to_string(), path.to_vec()));
+            origins.push(Origin { commit: version.about, previous });
+        }
+    }
+    let mut lines: Vec<BlamedRange> = Vec::new();
+    for (line, (origin, previous_line)) in (0..count).zip(found) {
+        match lines.last_mut() {
+            Some(last) if last.origin == origin => last.lines.end = line + 1,
+            _ => lines.push(BlamedRange { lines: line..line + 1, origin, previous_line }),
+        }
+    }
+    Ok(LineOrigins { origins, lines })
+}
+
+fn line_count(text: &[u8]) -> u32 {
+    let feeds = text.iter().filter(|byte| **byte == b'\n').count();
+    let has_rest = text.last().is_some_and(|byte| *byte != b'\n');
+    u32::try_from(feeds + usize::from(has_rest)).unwrap_or(u32::MAX)
+}
+
+/// Cached texts of versions, converted to UTF-8 if their encoding is known.
+#[derive(Default)]
+struct Texts {
+    kept: HashMap<ObjectId, Rc<Vec<u8>>>,
+}
+
+impl Texts {
+    fn read(
+        &mut self,
+        trees: &mut Trees<'_, '_>,
+        id: ObjectId,
+    ) -> Result<Option<Rc<Vec<u8>>>, GitError> {
+        if let Some(text) = self.kept.get(&id) {
+            return Ok(Some(Rc::clone(text)));
+        }
+        let Some(bytes) = trees.content(&id, MAX_BLAMED_BYTES)? else { return Ok(None) };
+        let text =
+            decode(bytes, None).map_or_else(|| bytes.to_vec(), |(text, _)| text.into_bytes());
+        if self.kept.len() == MAX_CACHED_TEXTS {
+            self.kept.clear();
+        }
+        let text = Rc::new(text);
+        self.kept.insert(id, Rc::clone(&text));
+        Ok(Some(text))
+    }
+
+    /// Removes the lines that are unchanged from a parent, and returns them with their line numbers in the parent.
+    /// Returns `None` if a text cannot be read or the deadline has passed.
+    fn unchanged(
+        &mut self,
+        trees: &mut Trees<'_, '_>,
+        (parent, version): (&Version, &Version),
+        lines: &mut Vec<Line>,
+        until: Instant,
+    ) -> Result<Option<Vec<Line>>, GitError> {
+        let (Some(before), Some(after)) = (parent.object, version.object) else {
+            return Ok(Some(Vec::new()));
+        };
+        let (Some(before), Some(after)) = (self.read(trees, before)?, self.read(trees, after)?)
+        else {
+            return Ok(None);
+        };
+        let Some(hunks) = hunks(Algorithm::Histogram, &before, &after, until) else {
+            return Ok(None);
+        };
+        let mut taken = Vec::new();
+        let last = line_count(&before).saturating_sub(1);
+        lines.retain_mut(|line| {
+            // `next - 1` is the last hunk that begins at or before the line.
+            let next = hunks.partition_point(|hunk| hunk.after.start <= line.here);
+            let here = match next.checked_sub(1).map(|at| &hunks[at]) {
+                Some(hunk) if line.here < hunk.after.end => {
+                    let level = hunk.before.start + (line.here - hunk.after.start);
+                    let end = hunk.before.end.saturating_sub(1).max(hunk.before.start);
+                    line.replaced.get_or_insert(level.min(end).min(last));
+                    return true;
+                }
+                Some(hunk) => hunk.before.end + (line.here - hunk.after.end),
+                None => line.here,
+            };
+            taken.push(Line { number: line.number, here, replaced: None });
+            false
+        });
+        Ok(Some(taken))
+    }
+}

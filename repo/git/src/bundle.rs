@@ -1,0 +1,451 @@
+//! Writes and reads git bundles with the `git` program.
+//!
+//! `git` runs without a shell and without this process's environment and configuration. All transports are disabled,
+//! and its process group is killed after a timeout.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{BufRead, BufReader, Read, Seek, SeekFrom, Write};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use gix::bstr::BString;
+use gix::hash::{Kind as HashKind, ObjectId};
+
+use super::GitError;
+use super::mirror::Mirror;
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+/// Maximum length of a line in a bundle's header: an id, and the name of a ref or the title of a commit.
+const MAX_LINE: u64 = 64 << 10;
+const MAX_OUTPUT_BYTES: u64 = 4096;
+const SETTINGS: [&str; 5] = [
+    "protocol.allow=never",
+    "core.hooksPath=/dev/null",
+    "core.fsmonitor=false",
+    "safe.directory=*",
+    "pack.threads=1",
+];
+
+pub struct Git<'a> {
+    pub program: &'a Path,
+    pub timeout: Duration,
+    pub stop: &'a (dyn Fn() -> bool + Sync),
+}
+
+pub struct BundleContents {
+    /// Full names of refs with their objects, which the mirror must have.
+    pub refs: Vec<(BString, ObjectId)>,
+    /// Objects that every reader of the bundle already has.
+    pub without: Vec<ObjectId>,
+}
+
+impl BundleContents {
+    fn revisions(&self) -> String {
+        let wanted = self.refs.iter().map(|(_, id)| format!("{id}\n"));
+        wanted.chain(self.without.iter().map(|id| format!("^{id}\n"))).collect()
+    }
+}
+
+impl Git<'_> {
+    /// Writes a bundle of a mirror's objects. Returns `false` if there is nothing to write. After
+    /// an error, no file is left.
+    pub fn create_bundle(
+        &self,
+        mirror: &Mirror,
+        contents: &BundleContents,
+        into: &Path,
+    ) -> Result<bool, GitError> {
+        if !self.has_new_objects(mirror, contents)? {
+            return Ok(false);
+        }
+        let made = self.write_bundle(mirror, contents, into).and_then(|()| {
+            let synced = File::open(into).and_then(|file| file.sync_all());
+            synced.map_err(GitError::io("cannot sync", into))
+        });
+        if made.is_err() {
+            // Remove the partial file. A failure here must not mask the original error.
+            let _ = std::fs::remove_file(into);
+        }
+        made.map(|()| true)
+    }
+
+    /// Writes the header directly and lets `git` append the pack. `git bundle create` reads refs from standard input
+    /// only since 2.31, and many refs exceed the limit for arguments. `gitformat-bundle` describes the format.
+    fn write_bundle(
+        &self,
+        mirror: &Mirror,
+        contents: &BundleContents,
+        into: &Path,
+    ) -> Result<(), GitError> {
+        let mut header = match mirror.hash() {
+            HashKind::Sha256 => b"# v3 git bundle\n@object-format=sha256\n".to_vec(),
+            _ => b"# v2 git bundle\n".to_vec(),
+        };
+        for commit in self.boundary(mirror, contents)? {
+            header.extend_from_slice(format!("-{commit} \n").as_bytes());
+        }
+        for (name, id) in &contents.refs {
+            header.extend_from_slice(format!("{id} ").as_bytes());
+            header.extend_from_slice(name);
+            header.push(b'\n');
+        }
+        header.push(b'\n');
+        let mut file = File::create(into).map_err(GitError::io("cannot create", into))?;
+        file.write_all(&header).map_err(GitError::io("cannot write", into))?;
+        let mut command = self.command(mirror);
+        command.args(["pack-objects", "-q", "--stdout", "--revs", "--thin", "--delta-base-offset"]);
+        self.run_into(command, contents.revisions().as_bytes(), into, file.into()).map(drop)
+    }
+
+    /// Returns the bundle's prerequisites: the commits that a repository must have before it can unbundle.
+    fn boundary(
+        &self,
+        mirror: &Mirror,
+        contents: &BundleContents,
+    ) -> Result<BTreeSet<ObjectId>, GitError> {
+        if contents.without.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let mut listed = tempfile::tempfile().map_err(GitError::io("cannot create", "a list"))?;
+        let output = listed.try_clone().map_err(GitError::io("cannot open", "a list"))?;
+        let mut command = self.command(mirror);
+        command.args(["rev-list", "--boundary", "--stdin"]);
+        let input = contents.revisions();
+        self.run_into(command, input.as_bytes(), mirror.path(), output.into())?;
+        listed.rewind().map_err(GitError::io("cannot read", "a list"))?;
+        let mut boundary = BTreeSet::new();
+        for line in BufReader::new(listed).lines() {
+            let line = line.map_err(GitError::io("cannot read", "a list"))?;
+            let commit = line.strip_prefix('-').map(str::as_bytes).map(ObjectId::from_hex);
+            boundary.extend(commit.and_then(Result::ok));
+        }
+        Ok(boundary)
+    }
+
+    fn has_new_objects(
+        &self,
+        mirror: &Mirror,
+        contents: &BundleContents,
+    ) -> Result<bool, GitError> {
+        let mut command = self.command(mirror);
+        command.args(["rev-list", "--objects", "--no-object-names", "--max-count=1", "--stdin"]);
+        let found = self.run(command, contents.revisions().as_bytes(), mirror.path())?;
+        Ok(!found.trim_ascii().is_empty())
+    }
+
+    /// Adds the objects of a bundle to a mirror, and refs that keep them reachable. The mirror's
+    /// refs must lead to the objects that the bundle builds on.
+    pub fn unbundle(&self, mirror: &Mirror, bundle: &Path) -> Result<(), GitError> {
+        let tips = tips(bundle)?;
+        let mut command = self.command(mirror);
+        command.args(["bundle", "unbundle"]).arg(bundle);
+        self.run(command, b"", bundle)?;
+        let mut refs = mirror.refs()?;
+        let name = |id: &ObjectId| BString::from(format!("refs/aeterna/tips/{id}"));
+        refs.refs.extend(tips.into_iter().map(|id| (name(&id), id)));
+        mirror.write_refs(&refs)
+    }
+
+    /// Verifies a bundle by cloning it into `folder`. The clone must contain `tips`. Returns the
+    /// index of its pack. The caller removes the folder.
+    pub fn verify_by_clone(
+        &self,
+        (mirror, tips): (&Mirror, &[ObjectId]),
+        bundle: &Path,
+        folder: &Path,
+    ) -> Result<PathBuf, GitError> {
+        let mut command = self.command(mirror);
+        command.args(["bundle", "verify", "--quiet"]).arg(bundle);
+        self.run(command, b"", bundle)?;
+        let mut command = self.program();
+        // Git reads a bundle through the file protocol.
+        command.args(["-c", "protocol.file.allow=always", "clone", "--quiet", "--mirror"]);
+        command.arg(bundle).arg(folder);
+        self.run(command, b"", bundle)?;
+        let failed = |detail: &str| GitError::Bundle {
+            path: bundle.to_owned(),
+            detail: format!("a clone of it {detail}"),
+        };
+        let clone = Mirror::open(folder)?.ok_or_else(|| failed("is empty"))?;
+        let objects = clone.objects(1)?;
+        let mut reader = objects.reader();
+        if tips.iter().any(|tip| reader.header(tip).is_err()) {
+            return Err(failed("lacks objects"));
+        }
+        let packs = clone.objects_path().join("pack");
+        let entries = std::fs::read_dir(&packs).map_err(GitError::io("cannot list", &packs))?;
+        let mut indexes = entries
+            .filter_map(|entry| Some(entry.ok()?.path()))
+            .filter(|path| path.extension().is_some_and(|extension| extension == "idx"));
+        match (indexes.next(), indexes.next()) {
+            (Some(index), None) => Ok(index),
+            _ => Err(failed("has not one pack")),
+        }
+    }
+
+    pub(super) fn command(&self, mirror: &Mirror) -> Command {
+        let mut command = self.program();
+        command.current_dir(mirror.path()).arg("--git-dir").arg(mirror.path());
+        command
+    }
+
+    fn program(&self) -> Command {
+        let mut command = Command::new(self.program);
+        command.env_clear();
+        if let Some(path) = std::env::var_os("PATH") {
+            command.env("PATH", path);
+        }
+        command
+            .env("GIT_CONFIG_NOSYSTEM", "1")
+            .env("GIT_CONFIG_GLOBAL", "/dev/null")
+            .env("GIT_NO_LAZY_FETCH", "1")
+            .env("GIT_NO_REPLACE_OBJECTS", "1")
+            .env("GIT_TERMINAL_PROMPT", "0")
+            .env("LC_ALL", "C");
+        for setting in SETTINGS {
+            command.args(["-c", setting]);
+        }
+        command
+    }
+
+    /// Runs `git` and returns the beginning of its output.
+    pub(super) fn run(
+        &self,
+        command: Command,
+        input: &[u8],
+        what: &Path,
+    ) -> Result<Vec<u8>, GitError> {
+        self.run_into(command, input, what, Stdio::piped())
+    }
+
+    fn run_into(
+        &self,
+        mut command: Command,
+        input: &[u8],
+        what: &Path,
+        output: Stdio,
+    ) -> Result<Vec<u8>, GitError> {
+        let failed = |detail: String| GitError::Bundle { path: what.to_owned(), detail };
+        command.stdin(Stdio::piped()).stdout(output).stderr(Stdio::piped()).process_group(0);
+        let child = command.spawn().map_err(GitError::io("cannot start", self.program))?;
+        let mut running = ChildGuard(child);
+        let stdout = running.0.stdout.take();
+        let (Some(mut stdin), Some(stderr)) = (running.0.stdin.take(), running.0.stderr.take())
+        else {
+            return Err(failed("it has no streams".to_owned()));
+        };
+        std::thread::scope(|scope| {
+            // Each stream has a thread, so that a full pipe cannot block `git`.
+            scope.spawn(move || drop(stdin.write_all(input)));
+            let out = scope.spawn(|| stdout.map(start_of).unwrap_or_default());
+            let errors = scope.spawn(|| start_of(stderr));
+            let ended = self.wait(&mut running, what);
+            if ended.is_err() {
+                running.kill();
+            }
+            let out = out.join().unwrap_or_default();
+            let errors = errors.join().unwrap_or_default();
+            let succeeded = ended?;
+            if succeeded { Ok(out) } else { Err(failed(one_line(&errors))) }
+        })
+    }
+
+    fn wait(&self, running: &mut ChildGuard, what: &Path) -> Result<bool, GitError> {
+        let started = Instant::now();
+        loop {
+            let status = running.0.try_wait().map_err(GitError::io("cannot wait for", "git"))?;
+            if let Some(status) = status {
+                return Ok(status.success());
+            }
+            if (self.stop)() {
+                return Err(GitError::Cancelled);
+            }
+            if started.elapsed() > self.timeout {
+                let location = what.display().to_string();
+                return Err(GitError::TimedOut { location, what: "git", limit: self.timeout });
+            }
+            std::thread::sleep(CHECK_INTERVAL);
+        }
+    }
+}
+
+/// Moves the pack of a bundle into a mirror, with its index. A bundle is a header followed by a
+/// pack, so nothing has to be unpacked.
+pub fn install_pack(bundle: &Path, index: &Path, mirror: &Mirror) -> Result<(), GitError> {
+    let file = File::open(bundle).map_err(GitError::io("cannot open", bundle))?;
+    let mut reader = BufReader::new(file);
+    let mut line = Vec::new();
+    loop {
+        line.clear();
+        let limited = reader.by_ref().take(MAX_LINE).read_until(b'\n', &mut line);
+        match limited.map_err(GitError::io("cannot read", bundle))? {
+            0 => {
+                let detail = "it ends before its pack".to_owned();
+                return Err(GitError::Bundle { path: bundle.to_owned(), detail });
+            }
+            1 if line == b"\n" => break,
+            _ => {}
+        }
+    }
+    let folder = mirror.objects_path().join("pack");
+    let received = folder.join("received");
+    let mut into = File::create(&received).map_err(GitError::io("cannot create", &received))?;
+    let bytes =
+        std::io::copy(&mut reader, &mut into).map_err(GitError::io("cannot copy", bundle))?;
+    // Packs are named after the checksum at their end.
+    let mut sum = vec![0; mirror.hash().len_in_bytes()];
+    let end = reader.seek(SeekFrom::End(-(sum.len() as i64)));
+    end.and_then(|_| reader.read_exact(&mut sum)).map_err(GitError::io("cannot read", bundle))?;
+    let name = ObjectId::try_from(&*sum).map_err(|error| GitError::Bundle {
+        path: bundle.to_owned(),
+        detail: format!("the checksum of its {bytes} bytes is none: {error}"),
+    })?;
+    let pack = folder.join(format!("pack-{name}.pack"));
+    std::fs::rename(&received, &pack).map_err(GitError::io("cannot rename", &pack))?;
+    let beside = pack.with_extension("idx");
+    std::fs::rename(index, &beside).map_err(GitError::io("cannot move into place", &beside))
+}
+
+struct ChildGuard(Child);
+
+impl ChildGuard {
+    fn kill(&mut self) {
+        if let Ok(Some(_)) = self.0.try_wait() {
+            return;
+        }
+        if let Ok(group) = i32::try_from(self.0.id()) {
+            // SAFETY: a plain system call; the group was made for this child, which is not reaped.
+            unsafe { libc::kill(-group, libc::SIGKILL) };
+        }
+        // After a kill, this only collects the exit status.
+        let _ = self.0.wait();
+    }
+}
+
+impl Drop for ChildGuard {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+fn tips(bundle: &Path) -> Result<Vec<ObjectId>, GitError> {
+    let file = File::open(bundle).map_err(GitError::io("cannot open", bundle))?;
+    let mut reader = BufReader::new(file);
+    let (mut tips, mut line, mut starts) = (Vec::new(), Vec::new(), true);
+    loop {
+        line.clear();
+        let limited = reader.by_ref().take(MAX_LINE).read_until(b'\n', &mut line);
+        limited.map_err(GitError::io("cannot read", bundle))?;
+        if line.is_empty() || (starts && line == b"\n") {
+            return Ok(tips);
+        }
+        // Other lines do not begin with an id: the signature, capabilities and prerequisites.
+        let id = line.split(|byte| *byte == b' ').next().unwrap_or_default();
+        tips.extend(ObjectId::from_hex(id).ok().filter(|_| starts));
+        starts = line.ends_with(b"\n");
+    }
+}
+
+/// Drains the stream, so that `git` never blocks on a full pipe, and returns the first bytes.
+fn start_of(mut stream: impl Read) -> Vec<u8> {
+    let mut kept = Vec::new();
+    // A read error ends the output.
+    let _ = stream.by_ref().take(MAX_OUTPUT_BYTES).read_to_end(&mut kept);
+    let _ = std::io::copy(&mut stream, &mut std::io::sink());
+    kept
+}
+
+fn one_line(text: &[u8]) -> String {
+    let text = String::from_utf8_lossy(text);
+    let text: String = text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
+    text.trim().to_owned()
+}
+
+pub fn is_installed(program: &Path) -> bool {
+    let found = Command::new(program)
+        .arg("--version")
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .status();
+    found.is_ok_and(|status| status.success())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+
+    fn git(folder: &Path, arguments: &[&str]) -> String {
+        let output = Command::new("git")
+            .args(["-c", "user.name=Ann", "-c", "user.email=ann@example.com"])
+            .args(["-c", "protocol.file.allow=always"])
+            .args(arguments)
+            .env("GIT_CONFIG_GLOBAL", "/dev/null")
+            .env("GIT_CONFIG_NOSYSTEM", "1")
+            .current_dir(folder)
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{arguments:?}: {}", one_line(&output.stderr));
+        String::from_utf8(output.stdout).unwrap().trim().to_owned()
+    }
+
+    fn commit(folder: &Path, text: &str) -> ObjectId {
+        git(folder, &["commit", "--quiet", "--allow-empty", "-m", text]);
+        ObjectId::from_hex(git(folder, &["rev-parse", "HEAD"]).as_bytes()).unwrap()
+    }
+
+    /// Returns a `git` wrapper that rejects options added after 2.30, the oldest supported version.
+    fn old_git(folder: &Path) -> PathBuf {
+        let path = folder.join("old-git");
+        let script = "#!/bin/sh\ncase \"$*\" in *'bundle create'*--stdin*) exit 129 ;; esac\nexec git \"$@\"\n";
+        std::fs::write(&path, script).unwrap();
+        std::fs::set_permissions(&path, PermissionsExt::from_mode(0o755)).unwrap();
+        path
+    }
+
+    #[test]
+    fn plain_git_reads_bundles_that_an_old_git_made() {
+        for format in ["sha1", "sha256"] {
+            let folder = tempfile::tempdir().unwrap();
+            let folder = folder.path();
+            git(folder, &["init", "--quiet", "--object-format", format, "-b", "main", "work"]);
+            let work = folder.join("work");
+            let first = commit(&work, "one");
+            git(&work, &["tag", "-a", "-m", "first", "v1"]);
+            let tag = git(&work, &["rev-parse", "v1"]);
+            let tag = ObjectId::from_hex(tag.as_bytes()).unwrap();
+            let second = commit(&work, "two");
+            git(folder, &["clone", "--quiet", "--mirror", "work", "mirror"]);
+            let mirror = Mirror::open(&folder.join("mirror")).unwrap().unwrap();
+            let program = old_git(folder);
+            let timeout = Duration::from_secs(60);
+            let maker = Git { program: &program, timeout, stop: &|| false };
+            let refs = |main| {
+                vec![(BString::from("refs/heads/main"), main), (BString::from("refs/tags/v1"), tag)]
+            };
+            let [full, new, none] = ["full", "new", "none"].map(|name| folder.join(name));
+            let contents = BundleContents { refs: refs(first), without: Vec::new() };
+            assert!(maker.create_bundle(&mirror, &contents, &full).unwrap());
+            let contents = BundleContents { refs: refs(second), without: vec![first, tag] };
+            assert!(maker.create_bundle(&mirror, &contents, &new).unwrap());
+            let contents = BundleContents { refs: refs(second), without: vec![second, tag] };
+            assert!(!maker.create_bundle(&mirror, &contents, &none).unwrap());
+            git(folder, &["clone", "--quiet", "full", "copy"]);
+            let copy = folder.join("copy");
+            git(&copy, &["bundle", "verify", "--quiet", "../new"]);
+            git(&copy, &["fetch", "--quiet", "../new", "refs/heads/main:refs/heads/now"]);
+            assert_eq!(git(&copy, &["rev-parse", "now"]), second.to_string(), "{format}");
+            // Without the commits that it builds on, a bundle is refused.
+            git(folder, &["init", "--quiet", "--object-format", format, "empty"]);
+            let verify = ["bundle", "verify", "--quiet", "../new"];
+            let mut verified = Command::new("git");
+            verified.args(verify).current_dir(folder.join("empty"));
+            assert!(!verified.output().unwrap().status.success());
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Reads a commit with its changed lines, for the index of commits.
+
+use std::time::Instant;
+
+use aeterna_index::{ContentId, FileDiff, FileStatus, NewCommit, OmitReason};
+use gix::diff::blob::Algorithm;
+use gix::hash::ObjectId;
+
+use super::GitError;
+use super::changes::{Change, changed_files};
+use super::commit::details;
+use super::line_diff::hunks;
+use super::patch::{COMPARISON_DEADLINE, Patch, text};
+use super::renames::find_renames;
+use super::tree::Trees;
+
+/// Limits on the size of a commit's changed lines: per file, per vendored or generated file, and in total.
+const FILE_BYTES: usize = 512 << 10;
+const DERIVED_FILE_BYTES: usize = 32 << 10;
+const COMMIT_BYTES: usize = 16 << 20;
+
+/// Returns the commit and its size. A merge has no changed files, as in `git log`.
+pub fn read_commit(
+    trees: &mut Trees<'_, '_>,
+    id: ObjectId,
+) -> Result<(NewCommit, usize), GitError> {
+    let unreadable =
+        || GitError::Object { id: id.to_string(), detail: "it is missing or damaged".to_owned() };
+    let commit = details(trees, id)?.ok_or_else(unreadable)?;
+    let parent = commit.parents.first().map(|parent| ObjectId::from_hex(parent.as_bytes()));
+    let (mut files, mut bytes) = (Vec::new(), commit.message.len());
+    if commit.parents.len() < 2 {
+        let parent = parent.transpose().map_err(|_| unreadable())?;
+        let old = parent.map(|parent| trees.tree_of(&parent)).transpose()?;
+        let new = trees.tree_of(&id)?;
+        let (mut changes, has_all) = changed_files(trees, old, new)?;
+        find_renames(trees, &mut changes)?;
+        for change in &changes {
+            let file = file_diff(trees, change, bytes < COMMIT_BYTES)?;
+            bytes += file.bytes() + change.path().len();
+            files.push(file);
+        }
+        // A change with an empty path is a placeholder for the files that are not listed.
+        files.extend(
+            (!has_all).then(|| FileDiff::omitted(b"", FileStatus::Modified, OmitReason::Missing)),
+        );
+    }
+    let commit = NewCommit {
+        id: ContentId::from_bytes(id.as_bytes()).ok_or_else(unreadable)?,
+        author: commit.about.author,
+        authored: commit.authored,
+        committer: commit.committer,
+        committed: commit.about.seconds,
+        message: commit.message,
+        files,
+    };
+    Ok((commit, bytes))
+}
+
+fn file_diff(
+    trees: &mut Trees<'_, '_>,
+    change: &Change,
+    has_room: bool,
+) -> Result<FileDiff, GitError> {
+    let (old, new, path) = (change.old.as_ref(), change.new.as_ref(), change.path());
+    let (status, old_path) = match (old, new) {
+        (None, _) => (FileStatus::Added, &[][..]),
+        (_, None) => (FileStatus::Deleted, &[][..]),
+        (Some(old), _) if change.similarity.is_some() => (FileStatus::Renamed, &old.path[..]),
+        _ => (FileStatus::Modified, &[][..]),
+    };
+    let omitted = |reason| Ok(FileDiff::omitted(path, status, reason));
+    if old.map(|side| side.id) == new.map(|side| side.id) {
+        return Ok(FileDiff::new((old_path, path), status, ("", ""), &[]));
+    }
+    if !has_room {
+        return omitted(OmitReason::TooLarge);
+    }
+    let (old, new) = match (text(trees, old)?, text(trees, new)?) {
+        (Ok(old), Ok(new)) => (old, new),
+        (Err(Patch::Binary), _) | (_, Err(Patch::Binary)) => return omitted(OmitReason::Binary),
+        (Err(Patch::TooLarge), _) | (_, Err(Patch::TooLarge)) => {
+            return omitted(OmitReason::TooLarge);
+        }
+        _ => return omitted(OmitReason::Missing),
+    };
+    let until = Instant::now() + COMPARISON_DEADLINE;
+    // `git log -G` uses this algorithm by default.
+    let Some(hunks) = hunks(Algorithm::Myers, old.as_bytes(), new.as_bytes(), until) else {
+        return omitted(OmitReason::TooLarge);
+    };
+    let hunks: Vec<_> = hunks.into_iter().map(|hunk| (hunk.before, hunk.after)).collect();
+    let mut file = FileDiff::new((old_path, path), status, (&old, &new), &hunks);
+    if file.bytes() > if file.is_derived() { DERIVED_FILE_BYTES } else { FILE_BYTES } {
+        file.omit_lines();
+    }
+    Ok(file)
+}

@@ -1,0 +1,104 @@
+//! Fetches remotes into bare mirrors, and reads from the mirrors.
+//!
+//! No hook, filter or configured command of a repository is ever run. The only programs that are
+//! started are `ssh` with its agent, and `git` for bundles and documents.
+//!
+//! - [`fetch()`] brings the selected branches and tags of a [`RemoteUrl`] into a [`Mirror`].
+//! - [`RefSnapshot`] holds the refs of a mirror, and selects the revisions to index.
+//! - [`ObjectDb`] opens its packs; each thread reads them through an [`ObjectReader`].
+//! - [`Trees`] lists and compares the files of commits. [`blame()`], [`file_log()`] and [`last_changes`] walk the
+//!   history.
+//!
+//! A sync fetches, selects revisions, and compares their trees with the indexed ones. The index then reads the new
+//! contents through a [`MirrorSource`]. Every call blocks. `aeterna_repo` exports this crate as its module `git`.
+//!
+//! ```
+//! use aeterna_repo_git::{Mirror, RefSnapshot};
+//!
+//! let folder = tempfile::tempdir()?;
+//! Mirror::create(folder.path(), gix::hash::Kind::Sha1)?;
+//!
+//! let mirror = Mirror::open(folder.path())?.ok_or("the folder holds no mirror")?;
+//! let refs: RefSnapshot = mirror.refs()?;
+//! assert!(refs.select(&["release/*".to_owned()]).is_empty());
+//! assert_eq!(mirror.objects(1 << 20)?.pack_count(), 0);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod address_guard;
+mod ancestry;
+mod blame;
+mod bundle;
+mod changes;
+mod commit;
+mod commit_diffs;
+mod commit_graph;
+mod commit_log;
+mod compat;
+mod error;
+mod fetch;
+mod file_log;
+mod history;
+mod http;
+mod import;
+mod line_diff;
+mod local;
+mod login;
+mod mapping;
+mod mirror;
+mod objects;
+mod packs;
+mod patch;
+mod progress;
+mod refs;
+mod remote;
+mod renames;
+mod selection;
+mod source;
+mod ssh;
+mod ssh_agent;
+mod tree;
+mod wiki_pages;
+
+pub use aeterna_repo_model::git::{GitError, RemoteUrl, SshUrl};
+
+pub use blame::{Blame, BlamedRange, LineOrigins, MAX_BLAMED_BYTES, Origin, blame};
+pub use commit::{CommitDetails, CommitSummary};
+pub use commit_log::{CommitLog, Divergence};
+pub use fetch::{FetchContext, Fetched, MirrorPaths, fetch, fetch_from};
+pub use file_log::{FileLog, PathCommit, PathLog, file_log};
+pub use history::{File, LastChanges, LastChangesQuery, last_changes};
+pub use import::{Document, DocumentText};
+pub use login::Remote;
+pub use mirror::Mirror;
+pub use objects::{ObjectDb, ObjectReader};
+pub use patch::{Patch, PatchHunk};
+pub use refs::{DETACHED_HEAD, RefSnapshot, SelectedRevision, Selector, check_glob};
+pub use source::MirrorSource;
+pub use tree::{Difference, Listing, Trees};
+
+// For the manager only.
+#[doc(hidden)]
+pub use self::{
+    ancestry::{Ancestry, MAX_ANCESTORS},
+    blame::line_origins,
+    bundle::{BundleContents, Git, install_pack, is_installed},
+    changes::{Side, changed_files},
+    commit::{details, node},
+    commit_diffs::read_commit,
+    commit_graph::{CommitGraph, is_recent_ancestor},
+    commit_log::commit_log,
+    fetch::{check, has_changed, remove_folder},
+    file_log::{parse_cursor, path_log},
+    history::new_changes,
+    mirror::{sync_folder, write_durably},
+    objects::object_id,
+    patch::patch,
+    refs::HEAD_REF,
+    renames::find_renames,
+    selection::{committed_at, newest},
+    wiki_pages::{Page, read_pages},
+};
+
+#[doc(hidden)]
+pub use self::compat::*;

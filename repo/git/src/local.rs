@@ -1,0 +1,383 @@
+//! Copies the packs and loose objects of a local repository into its mirror.
+//!
+//! `git-upload-pack` would read the source's configuration, refuse a source with a missing object,
+//! and inflate every object again on arrival. A copy starts no program, takes all objects that
+//! exist, and runs at the speed of the disk. The files are not linked, as a mapped file must not
+//! change while it is read.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use aeterna_repo_model::repository::{Phase, Progress};
+use gix::bstr::{BString, ByteSlice};
+use gix::hash::Kind as HashKind;
+
+use super::GitError;
+use super::error::describe;
+use super::fetch::FetchContext;
+use super::mirror::{Mirror, sync_folder};
+use super::refs::RefSnapshot;
+
+/// Bytes copied between two checks for cancellation.
+const CHUNK: u64 = 16 << 20;
+/// Maximum number of listings of the source, whose packs may change while they are copied.
+const MAX_ROUNDS: usize = 5;
+
+pub(crate) struct LocalSource {
+    location: String,
+    /// The `objects` folders of the repository and of its alternates.
+    objects: Vec<PathBuf>,
+    pub(crate) hash: HashKind,
+    pub(crate) refs: RefSnapshot,
+    pub(crate) notices: Vec<String>,
+    shallow: Option<PathBuf>,
+}
+
+/// Paths of a source's files, relative to its `objects` folder.
+#[derive(Debug)]
+pub(crate) struct SourceFiles(BTreeSet<PathBuf>);
+
+impl SourceFiles {
+    /// Removes files from the mirror that the source does not have. Otherwise old packs would
+    /// accumulate with each repacking of the source.
+    pub(crate) fn prune(&self, mirror: &Mirror) -> Result<(), GitError> {
+        let target = mirror.objects_path();
+        let present = list(std::slice::from_ref(&target), "the mirror")?;
+        for relative in present.keys().filter(|relative| !self.0.contains(*relative)) {
+            let path = target.join(relative);
+            fs::remove_file(&path).map_err(GitError::io("cannot remove", path))?;
+        }
+        Ok(())
+    }
+}
+
+/// Maps each source file's path relative to the `objects` folder to its full path and size.
+type Files = BTreeMap<PathBuf, (PathBuf, u64)>;
+
+impl LocalSource {
+    pub(crate) fn open(path: &Path) -> Result<Self, GitError> {
+        let location = path.display().to_string();
+        let failed = |error: gix::Error| refused(path, &error);
+        let options = gix::open::Options::isolated().with(gix::sec::Trust::Reduced);
+        let repository = gix::open_opts(path, options).map_err(&failed)?;
+        if let Some(format) = repository.config_snapshot().string("extensions.refStorage")
+            && !format.eq_ignore_ascii_case(b"files")
+        {
+            let detail = format!(
+                "its branches and tags are stored as {format}, which is not supported; \
+                 convert them with `git refs migrate --ref-format=files`"
+            );
+            return Err(GitError::Unreadable { location, detail });
+        }
+        let common = repository.common_dir().to_owned();
+        let own = common.join("objects");
+        let mut notices = Vec::new();
+        let mut objects = vec![own.clone()];
+        match gix::odb::alternate::resolve(own, &common) {
+            Ok(alternates) => objects.extend(alternates),
+            Err(error) => notices.push(format!("its alternates cannot be read: {error}")),
+        }
+        let mut refs = RefSnapshot::default();
+        read_head(&repository, &mut refs).map_err(&failed)?;
+        read_refs(&repository, &mut refs, &mut notices).map_err(&failed)?;
+        if repository.workdir().is_some() {
+            notices.push(
+                "only commits are indexed: what a working tree holds beyond them is not found"
+                    .to_owned(),
+            );
+        }
+        let shallow = Some(common.join("shallow")).filter(|file| file.is_file());
+        if shallow.is_some() {
+            notices.push("it is a shallow clone: its history is not complete".to_owned());
+        }
+        let hash = repository.object_hash();
+        Ok(Self { location, objects, hash, refs, notices, shallow })
+    }
+
+    /// Copies missing files into the mirror without changing its refs. Returns the files of the source.
+    pub(crate) fn copy_into(
+        &self,
+        mirror: &Mirror,
+        context: &FetchContext<'_>,
+    ) -> Result<SourceFiles, GitError> {
+        let mut copied =
+            Copier { source: self, target: mirror.objects_path(), context, done: 0, total: 0 };
+        // Repacking the source moves objects to other files. Repeat until nothing has moved.
+        let mut files = self.files()?;
+        for _ in 0..MAX_ROUNDS {
+            copied.run(&files)?;
+            let again = self.files()?;
+            if again.keys().eq(files.keys()) {
+                break;
+            }
+            files = again;
+        }
+        let copy = mirror.path().join("shallow");
+        match &self.shallow {
+            Some(shallow) => {
+                let text = fs::read(shallow).map_err(GitError::io("cannot read", shallow))?;
+                super::mirror::write_durably(&copy, &text)?;
+            }
+            // The source is no longer shallow.
+            None if copy.exists() => {
+                fs::remove_file(&copy).map_err(GitError::io("cannot remove", copy))?;
+            }
+            None => {}
+        }
+        Ok(SourceFiles(files.into_keys().collect()))
+    }
+    fn files(&self) -> Result<Files, GitError> {
+        list(&self.objects, &self.location)
+    }
+}
+
+fn refused(path: &Path, error: &gix::Error) -> GitError {
+    let (location, detail) = (path.display().to_string(), describe(error));
+    if is_denied(error) {
+        return GitError::permission_denied(&location, &detail);
+    }
+    // gix treats files without read permission as missing.
+    let inner = path.join(".git");
+    let folder = if inner.is_dir() { inner } else { path.to_owned() };
+    for name in ["HEAD", "config", "packed-refs", "refs", "objects"] {
+        let file = folder.join(name);
+        if let Err(error) = File::open(&file)
+            && error.kind() == io::ErrorKind::PermissionDenied
+        {
+            let reason = format!("{}: {error}", file.display());
+            return GitError::permission_denied(&location, &reason);
+        }
+    }
+    GitError::NotARepository { location, detail }
+}
+
+fn is_denied(error: &gix::Error) -> bool {
+    error.is_permission_denied()
+        || error
+            .iter_errors()
+            .filter_map(|error| error.downcast_ref::<io::Error>())
+            .any(|error| error.kind() == io::ErrorKind::PermissionDenied)
+}
+
+fn read_head(repository: &gix::Repository, refs: &mut RefSnapshot) -> Result<(), gix::Error> {
+    let head = repository.head()?;
+    match head.kind {
+        gix::head::Kind::Symbolic(reference) => {
+            refs.head_branch = Some(reference.name.as_bstr().to_owned());
+            refs.head = reference.target.try_id().map(ToOwned::to_owned);
+        }
+        gix::head::Kind::Unborn(name) => refs.head_branch = Some(name.as_bstr().to_owned()),
+        gix::head::Kind::Detached { target, .. } => refs.head = Some(target),
+    }
+    Ok(())
+}
+
+fn read_refs(
+    repository: &gix::Repository,
+    refs: &mut RefSnapshot,
+    notices: &mut Vec<String>,
+) -> Result<(), gix::Error> {
+    let platform = repository.references()?;
+    let mut unusable = 0usize;
+    for reference in platform.all()? {
+        let mut reference = match reference {
+            Ok(reference) => reference,
+            Err(error) if is_denied(&error) => return Err(error),
+            Err(_) => {
+                unusable += 1;
+                continue;
+            }
+        };
+        let name: BString = reference.name().as_bstr().to_owned();
+        if !RefSnapshot::keeps(name.as_bstr()) {
+            continue;
+        }
+        match reference.try_id().map(|id| id.detach()) {
+            Some(id) => drop(refs.refs.insert(name, id)),
+            None => match reference.peel_to_id() {
+                Ok(id) => drop(refs.refs.insert(name, id.detach())),
+                Err(_) => unusable += 1,
+            },
+        }
+    }
+    if unusable > 0 {
+        notices.push(format!("{unusable} of its branches and tags cannot be read"));
+    }
+    // A symbolic HEAD refers to one of the refs that were just read.
+    if let Some(branch) = &refs.head_branch
+        && refs.head.is_none()
+    {
+        refs.head = refs.refs.get(branch).copied();
+    }
+    Ok(())
+}
+
+/// Lists the packs, indexes and loose objects in these folders. Links are not followed.
+fn list(folders: &[PathBuf], location: &str) -> Result<Files, GitError> {
+    let denied = |reason: String| GitError::permission_denied(location, &reason);
+    let mut files = Files::new();
+    for objects in folders {
+        let entries = fs::read_dir(objects).map_err(|error| {
+            let detail = format!("{}: {error}", objects.display());
+            match error.kind() {
+                io::ErrorKind::PermissionDenied => GitError::permission_denied(location, &detail),
+                _ => GitError::NotARepository { location: location.to_owned(), detail },
+            }
+        })?;
+        for entry in entries.flatten() {
+            let name = entry.file_name();
+            let Some(folder) = name.to_str() else { continue };
+            if folder == "pack" {
+                list_folder(&entry.path(), &name, is_pack_file, &mut files).map_err(&denied)?;
+            } else if folder.len() == 2 && folder.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+                list_folder(&entry.path(), &name, is_object_name, &mut files).map_err(&denied)?;
+            }
+        }
+    }
+    // A pack is useless without its index, and an index without its pack.
+    let paired = |path: &PathBuf| match path.extension().and_then(|extension| extension.to_str()) {
+        Some("pack") => files.contains_key(&path.with_extension("idx")),
+        Some("idx") => files.contains_key(&path.with_extension("pack")),
+        _ => true,
+    };
+    Ok(files.iter().filter(|(path, _)| paired(path)).map(|(p, f)| (p.clone(), f.clone())).collect())
+}
+
+/// Adds the wanted files of a folder. A folder without read permission is an error, as its objects
+/// would be missing without notice. A missing folder is not an error, as repacking removes folders.
+fn list_folder(
+    folder: &Path,
+    name: &OsString,
+    wanted: fn(&str) -> bool,
+    files: &mut Files,
+) -> Result<(), String> {
+    let entries = match fs::read_dir(folder) {
+        Ok(entries) => entries,
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            return Err(format!("{}: {error}", folder.display()));
+        }
+        Err(_) => return Ok(()),
+    };
+    for entry in entries.flatten() {
+        let file = entry.file_name();
+        let Some(text) = file.to_str().filter(|text| wanted(text)) else { continue };
+        // `DirEntry::metadata` does not follow links.
+        if let Ok(metadata) = entry.metadata()
+            && metadata.is_file()
+        {
+            files
+                .entry(Path::new(name).join(text))
+                .or_insert_with(|| (entry.path(), metadata.len()));
+        }
+    }
+    Ok(())
+}
+
+fn is_pack_file(name: &str) -> bool {
+    name.strip_suffix(".pack").or_else(|| name.strip_suffix(".idx")).is_some_and(|stem| {
+        !stem.is_empty()
+            && stem.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-' || b == b'_')
+    }) && !name.starts_with("tmp")
+}
+
+fn is_object_name(name: &str) -> bool {
+    (name.len() == 38 || name.len() == 62) && name.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+struct Copier<'a> {
+    source: &'a LocalSource,
+    target: PathBuf,
+    context: &'a FetchContext<'a>,
+    done: u64,
+    total: u64,
+}
+
+impl Copier<'_> {
+    fn run(&mut self, files: &Files) -> Result<(), GitError> {
+        let missing: Vec<_> =
+            files.iter().filter(|(relative, (_, size))| !self.has(relative, *size)).collect();
+        self.total = self.done + missing.iter().map(|(_, (_, size))| size).sum::<u64>();
+        let whole: u64 = files.values().map(|(_, size)| size).sum();
+        if whole > self.context.config.max_repository_bytes {
+            return Err(GitError::TooLarge {
+                location: self.source.location.clone(),
+                limit: self.context.config.max_repository_bytes,
+            });
+        }
+        // Copy indexes last, as a pack is used as soon as its index exists.
+        let (indexes, others): (Vec<_>, Vec<_>) = missing
+            .into_iter()
+            .partition(|(relative, _)| relative.extension().is_some_and(|e| e == "idx"));
+        let many = others.len() + indexes.len() > 64;
+        for (relative, (from, size)) in others.into_iter().chain(indexes) {
+            self.file(relative, from, *size, !many)?;
+        }
+        if many {
+            sync_file_system(&self.target)?;
+        }
+        sync_folder(&self.target.join("pack"))
+    }
+
+    fn has(&self, relative: &Path, size: u64) -> bool {
+        fs::metadata(self.target.join(relative)).is_ok_and(|found| found.len() == size)
+    }
+
+    fn file(
+        &mut self,
+        relative: &Path,
+        from: &Path,
+        size: u64,
+        sync: bool,
+    ) -> Result<(), GitError> {
+        let source = fs::OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW).open(from);
+        let mut source = match source {
+            Ok(source) => source,
+            // The source was repacked. The next round finds the objects in another file.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                let reason = format!("{}: {error}", from.display());
+                return Err(GitError::permission_denied(&self.source.location, &reason));
+            }
+            Err(error) => return Err(GitError::io("cannot open", from)(error)),
+        };
+        let target = self.target.join(relative);
+        if let Some(folder) = target.parent() {
+            fs::create_dir_all(folder).map_err(GitError::io("cannot create", folder))?;
+        }
+        let temporary = self.target.join("pack/copying");
+        let mut out =
+            File::create(&temporary).map_err(GitError::io("cannot create", &temporary))?;
+        let mut left = size;
+        while left > 0 {
+            self.context.check(self.done)?;
+            let copied = io::copy(&mut (&mut source).take(CHUNK.min(left)), &mut out)
+                .map_err(GitError::io("cannot copy to", &temporary))?;
+            if copied == 0 {
+                break;
+            }
+            left -= copied;
+            self.done += copied;
+            let total = Some(self.total);
+            (self.context.report)(Progress::new(Phase::Fetching, self.done, total, self.done));
+        }
+        if sync {
+            out.sync_all().map_err(GitError::io("cannot sync", &temporary))?;
+        }
+        fs::rename(&temporary, &target).map_err(GitError::io("cannot create", &target))
+    }
+}
+
+/// Syncs the whole file system, which is faster than a sync for each of many small files.
+fn sync_file_system(folder: &Path) -> Result<(), GitError> {
+    use std::os::fd::AsRawFd;
+    let file = File::open(folder).map_err(GitError::io("cannot open", folder))?;
+    // SAFETY: a plain system call on a descriptor that is open for its duration.
+    match unsafe { libc::syncfs(file.as_raw_fd()) } {
+        0 => Ok(()),
+        _ => Err(GitError::io("cannot sync", folder)(io::Error::last_os_error())),
+    }
+}

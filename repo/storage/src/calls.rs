@@ -1,0 +1,573 @@
+//! Calls to the object store, with a deadline, a limited number of attempts, and a limit for concurrent calls.
+
+use std::future::Future;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_repo_model::spans;
+use bytes::Bytes;
+use futures_util::TryStreamExt;
+use object_store::multipart::MultipartStore;
+use object_store::path::Path;
+use object_store::{
+    GetOptions, GetResultPayload, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutOptions,
+};
+use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
+use tokio::task::JoinHandle;
+use tracing::Instrument;
+
+use super::bandwidth::Bandwidth;
+use super::buffers::{Buffer, Buffers};
+use super::counters::{ColdAction, ColdOutcome, Counters};
+use super::{ColdError, ColdLimits};
+
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(10);
+/// Maximum length of an error message from the store, in characters. Some stores answer with a whole page.
+const MAX_REASON_CHARS: usize = 400;
+
+pub(crate) struct Store {
+    pub(crate) shown: String,
+    pub(crate) objects: Arc<dyn ObjectStore>,
+    pub(crate) multipart: Option<Arc<dyn MultipartStore>>,
+    pub(crate) folder: Option<PathBuf>,
+}
+
+struct Multipart(Arc<dyn MultipartStore>);
+
+impl std::fmt::Debug for Multipart {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Multipart")
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Calls {
+    pub(crate) store: Arc<dyn ObjectStore>,
+    /// The store's multipart interface, if the store can resume interrupted uploads.
+    multipart: Option<Multipart>,
+    pub(super) folder: Option<PathBuf>,
+    pub(super) shown: String,
+    base: String,
+    /// Whether other nodes write to the store. If so, support for conditional writes is checked before the first write.
+    is_shared: bool,
+    /// Set once the check for conditional writes has succeeded.
+    pub(super) conditions: OnceCell<()>,
+    pub(crate) limits: ColdLimits,
+    slots: Arc<Semaphore>,
+    pub(crate) counters: Counters,
+    pub(crate) upload: Bandwidth,
+    download: Bandwidth,
+    buffers: Buffers,
+}
+
+pub(crate) enum Fault {
+    Missing,
+    Exists,
+    Denied(String),
+    /// A later attempt may succeed.
+    Transient(String),
+}
+
+/// Holds a slot of the concurrency limit until it is dropped.
+pub(crate) struct FetchedPart {
+    // Dropped first, so that there are never more buffers than slots.
+    buffer: Buffer,
+    _slot: Option<OwnedSemaphorePermit>,
+}
+
+impl FetchedPart {
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.buffer.bytes
+    }
+}
+
+impl Calls {
+    pub(crate) fn new(
+        store: Store,
+        (prefix, is_shared): (&str, bool),
+        limits: ColdLimits,
+    ) -> Result<Self, ColdError> {
+        let base = prefix.trim_matches('/').to_owned();
+        Path::parse(&base).map_err(|error| ColdError::Config {
+            reason: format!("the prefix {base:?} cannot be used: {error}"),
+        })?;
+        Ok(Self {
+            store: store.objects,
+            multipart: store.multipart.map(Multipart),
+            folder: store.folder,
+            shown: store.shown,
+            base,
+            is_shared,
+            conditions: OnceCell::new(),
+            counters: Counters::default(),
+            slots: Arc::new(Semaphore::new(limits.calls.max(1))),
+            upload: Bandwidth::new(limits.upload_rate),
+            download: Bandwidth::new(limits.download_rate),
+            buffers: Buffers::default(),
+            limits,
+        })
+    }
+
+    pub(crate) fn multipart(&self) -> Option<&dyn MultipartStore> {
+        self.multipart.as_ref().map(|Multipart(store)| &**store)
+    }
+
+    pub(crate) fn path(&self, key: &str) -> Result<Path, ColdError> {
+        let full =
+            if self.base.is_empty() { key.to_owned() } else { format!("{}/{key}", self.base) };
+        Path::parse(full).map_err(|error| ColdError::Damaged {
+            key: key.to_owned(),
+            detail: format!("it is no key: {error}"),
+        })
+    }
+
+    pub(crate) async fn slot(&self) -> Option<OwnedSemaphorePermit> {
+        // The semaphore is never closed.
+        self.slots.clone().acquire_owned().await.ok()
+    }
+
+    /// Retries a call until it succeeds, fails permanently, or has used all attempts.
+    pub(crate) async fn attempts<T, F>(
+        &self,
+        action: ColdAction,
+        key: &str,
+        call: impl Fn() -> F,
+    ) -> Result<Result<T, Fault>, ColdError>
+    where
+        F: Future<Output = object_store::Result<T>>,
+    {
+        let mut wait = self.limits.first_wait;
+        let mut attempt = 1;
+        loop {
+            let span = tracing::debug_span!(
+                "call to cold storage",
+                otel.kind = "client",
+                action = action.verb(),
+                key,
+                attempt
+            );
+            let answer = tokio::time::timeout(self.limits.call_timeout, call());
+            let fault = match answer.instrument(span.clone()).await {
+                Ok(Ok(value)) => {
+                    self.counters.answered(action);
+                    return Ok(Ok(value));
+                }
+                Ok(Err(error)) => fault(&error),
+                Err(_) => {
+                    Fault::Transient(format!("no answer within {:?}", self.limits.call_timeout))
+                }
+            };
+            if let Fault::Denied(reason) | Fault::Transient(reason) = &fault {
+                spans::failed(&span, reason);
+            }
+            let reason = match fault {
+                Fault::Transient(reason) if reason.contains("NoSuchBucket") => {
+                    self.counters.failed(action, ColdOutcome::Failed, &reason);
+                    return Err(no_bucket());
+                }
+                Fault::Transient(reason) => reason,
+                Fault::Denied(reason) => {
+                    self.counters.failed(action, ColdOutcome::Denied, &reason);
+                    let (action, key) = (action.verb(), key.to_owned());
+                    return Err(ColdError::Denied { action, key, reason });
+                }
+                report => {
+                    self.counters.answered(action);
+                    return Ok(Err(report));
+                }
+            };
+            if attempt >= self.limits.attempts.max(1) {
+                self.counters.failed(action, ColdOutcome::Failed, &reason);
+                let (action, key) = (action.verb(), key.to_owned());
+                return Err(ColdError::Unavailable { action, key, reason });
+            }
+            self.counters.count(action, ColdOutcome::Retried);
+            tracing::debug!(?action, key, attempt, reason, "cold storage is asked again");
+            tokio::time::sleep(wait).await;
+            wait = (wait * 2).min(MAX_RETRY_DELAY);
+            attempt += 1;
+        }
+    }
+
+    /// Reads an object of at most `limit` bytes; returns `None` if it is missing.
+    pub(crate) async fn read(&self, key: &str, limit: u64) -> Result<Option<Bytes>, ColdError> {
+        let path = self.path(key)?;
+        let _slot = self.slot().await;
+        let found = self
+            .attempts(ColdAction::Read, key, || async {
+                let found = self.store.get_opts(&path, GetOptions::default()).await?;
+                let size = found.meta.size;
+                if size > limit {
+                    return Ok(Err(size));
+                }
+                found.bytes().await.map(Ok)
+            })
+            .await?;
+        match found {
+            Ok(Ok(bytes)) => {
+                self.counters.fetched(bytes.len() as u64);
+                self.download.take(bytes.len() as u64).await;
+                Ok(Some(bytes))
+            }
+            Ok(Err(size)) => Err(ColdError::Damaged {
+                key: key.to_owned(),
+                detail: format!("it has {size} bytes, more than the limit of {limit}"),
+            }),
+            Err(Fault::Missing) => Ok(None),
+            Err(other) => Err(unexpected_answer(ColdAction::Read, key, &other)),
+        }
+    }
+
+    /// Fetches a byte range of an object that must exist. Callers get concurrency slots in order. The fetch runs in a
+    /// separate task, so that it continues while the caller's future is not polled.
+    pub(crate) async fn part(
+        self: &Arc<Self>,
+        key: &str,
+        range: Range<u64>,
+    ) -> Result<FetchedPart, ColdError> {
+        let slot = self.slot().await;
+        let (calls, name) = (Arc::clone(self), key.to_owned());
+        let fetching = tokio::spawn(async move { calls.part_in(slot, &name, range).await });
+        let mut fetching = AbortOnDrop(fetching);
+        let fetched = (&mut fetching.0).await;
+        fetched.unwrap_or_else(|error| {
+            let (action, key) = (ColdAction::Read.verb(), key.to_owned());
+            Err(ColdError::Unavailable { action, key, reason: error.to_string() })
+        })
+    }
+
+    async fn part_in(
+        &self,
+        slot: Option<OwnedSemaphorePermit>,
+        key: &str,
+        range: Range<u64>,
+    ) -> Result<FetchedPart, ColdError> {
+        let path = self.path(key)?;
+        self.download.take(range.end - range.start).await;
+        let found =
+            self.attempts(ColdAction::Read, key, || self.read_range(&path, range.clone())).await?;
+        match found {
+            Ok(buffer) => {
+                self.counters.fetched(buffer.bytes.len() as u64);
+                Ok(FetchedPart { buffer, _slot: slot })
+            }
+            Err(Fault::Missing) => Err(ColdError::Missing { key: key.to_owned() }),
+            Err(other) => Err(unexpected_answer(ColdAction::Read, key, &other)),
+        }
+    }
+
+    async fn read_range(&self, path: &Path, range: Range<u64>) -> object_store::Result<Buffer> {
+        let mut buffer = self.buffers.take();
+        let length = usize::try_from(range.end - range.start).unwrap_or_default();
+        let found = self.store.get_opts(path, GetOptions::new().with_range(Some(range))).await?;
+        if matches!(found.payload, GetResultPayload::File(..)) {
+            // A local file is read whole: a stream would switch threads for each small chunk. That read allocates its
+            // own memory, so the reused memory is freed first.
+            buffer.bytes = Vec::new();
+            buffer.bytes = found.bytes().await?.into();
+            return Ok(buffer);
+        }
+        buffer.bytes.reserve_exact(length);
+        let mut chunks = found.into_stream();
+        while let Some(chunk) = chunks.try_next().await? {
+            buffer.bytes.extend_from_slice(&chunk);
+        }
+        Ok(buffer)
+    }
+
+    pub(crate) async fn size(&self, key: &str) -> Result<Option<u64>, ColdError> {
+        let path = self.path(key)?;
+        let _slot = self.slot().await;
+        match self.attempts(ColdAction::Head, key, || self.store.head(&path)).await? {
+            Ok(meta) => Ok(Some(meta.size)),
+            Err(Fault::Missing) => Ok(None),
+            Err(other) => Err(unexpected_answer(ColdAction::Head, key, &other)),
+        }
+    }
+
+    /// Writes an object unless it exists. Returns whether the stored object has these bytes.
+    pub(crate) async fn create(&self, key: &str, bytes: Bytes) -> Result<bool, ColdError> {
+        if self.is_shared {
+            self.check_conditions().await?;
+        }
+        if self.put_new(key, &bytes).await? {
+            return Ok(true);
+        }
+        // An earlier attempt may have written the object although its response was lost.
+        let stored = self.read(key, bytes.len() as u64).await;
+        match stored {
+            Ok(stored) => Ok(stored.as_ref() == Some(&bytes)),
+            Err(ColdError::Damaged { .. }) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Writes an object unless it exists. Returns whether the object was written.
+    pub(super) async fn put_new(&self, key: &str, bytes: &Bytes) -> Result<bool, ColdError> {
+        let path = self.path(key)?;
+        let _slot = self.slot().await;
+        self.upload.take(bytes.len() as u64).await;
+        let options = || PutOptions { mode: PutMode::Create, ..PutOptions::default() };
+        let put = || self.store.put_opts(&path, bytes.clone().into(), options());
+        match self.attempts(ColdAction::Write, key, put).await? {
+            Ok(_) => {
+                self.counters.sent(bytes.len() as u64);
+                Ok(true)
+            }
+            Err(Fault::Exists) => Ok(false),
+            // "Not found" on a create means that the bucket is missing.
+            Err(Fault::Missing) => Err(no_bucket()),
+            Err(other) => Err(unexpected_answer(ColdAction::Write, key, &other)),
+        }
+    }
+
+    /// Lists the objects below a folder whose keys come after `after`, sorted by key. The keys are relative to the
+    /// configured prefix of cold storage.
+    pub(crate) async fn list(
+        &self,
+        folder: &str,
+        after: Option<&str>,
+    ) -> Result<Vec<(String, ObjectMeta)>, ColdError> {
+        let path = self.path(folder)?;
+        let after = after.map(|after| self.path(after)).transpose()?;
+        let _slot = self.slot().await;
+        let listed = self
+            .attempts(ColdAction::List, folder, || async {
+                let stream = match &after {
+                    Some(after) => self.store.list_with_offset(Some(&path), after),
+                    None => self.store.list(Some(&path)),
+                };
+                stream.try_collect::<Vec<_>>().await
+            })
+            .await?;
+        let listed = match listed {
+            Ok(listed) => listed,
+            // Nothing was written to the folder yet.
+            Err(Fault::Missing) => Vec::new(),
+            Err(other) => return Err(unexpected_answer(ColdAction::List, folder, &other)),
+        };
+        let mut found: Vec<(String, ObjectMeta)> = listed
+            .into_iter()
+            .filter_map(|meta| {
+                let full = meta.location.as_ref();
+                let key = if self.base.is_empty() {
+                    full
+                } else {
+                    full.strip_prefix(&self.base)?.strip_prefix('/')?
+                };
+                Some((key.to_owned(), meta))
+            })
+            .collect();
+        found.sort_by(|a, b| a.0.cmp(&b.0));
+        Ok(found)
+    }
+
+    pub(crate) async fn folders(&self, folder: &str) -> Result<Vec<String>, ColdError> {
+        let path = self.path(folder)?;
+        let _slot = self.slot().await;
+        let list = || self.store.list_with_delimiter(Some(&path));
+        match self.attempts(ColdAction::List, folder, list).await? {
+            Ok(listed) => Ok(listed
+                .common_prefixes
+                .iter()
+                .filter_map(|path| path.filename().map(str::to_owned))
+                .collect()),
+            Err(Fault::Missing) => Ok(Vec::new()),
+            Err(other) => Err(unexpected_answer(ColdAction::List, folder, &other)),
+        }
+    }
+
+    /// Removes unfinished uploads that killed processes left in a local folder. Listings do not contain them.
+    pub(crate) async fn remove_unfinished(&self, folder: &str, grace: Duration) {
+        let Some(root) = &self.folder else { return };
+        let folder = root.join(folder);
+        // Failures are logged, and the next collection tries again.
+        let _ = tokio::task::spawn_blocking(move || remove_staged(&folder, grace)).await;
+    }
+
+    /// Removes an object. A missing object is not an error.
+    pub(crate) async fn delete(&self, key: &str) -> Result<(), ColdError> {
+        let path = self.path(key)?;
+        let _slot = self.slot().await;
+        match self.attempts(ColdAction::Remove, key, || self.store.delete(&path)).await? {
+            Ok(()) | Err(Fault::Missing) => Ok(()),
+            Err(other) => Err(unexpected_answer(ColdAction::Remove, key, &other)),
+        }
+    }
+}
+
+/// Removes the local store's temporary files (`name#123`) that are older than `grace`.
+fn remove_staged(folder: &std::path::Path, grace: Duration) {
+    let Ok(entries) = std::fs::read_dir(folder) else { return };
+    for entry in entries.flatten() {
+        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            remove_staged(&entry.path(), grace);
+            continue;
+        }
+        let name = entry.file_name();
+        let suffix = name.to_str().and_then(|name| name.rsplit_once('#')).map(|(_, suffix)| suffix);
+        let is_staged = suffix.is_some_and(|suffix| {
+            !suffix.is_empty() && suffix.bytes().all(|byte| byte.is_ascii_digit())
+        });
+        let written = entry.metadata().and_then(|meta| meta.modified());
+        let is_old = written.is_ok_and(|at| at.elapsed().is_ok_and(|age| age >= grace));
+        if is_staged
+            && is_old
+            && let Err(error) = std::fs::remove_file(entry.path())
+        {
+            tracing::warn!(%error, path = %entry.path().display(), "cannot remove an unfinished upload");
+        }
+    }
+}
+
+struct AbortOnDrop<T>(JoinHandle<T>);
+
+impl<T> Drop for AbortOnDrop<T> {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// Maximum number of parts of an upload in S3 and Google Cloud Storage.
+const MAX_PARTS: u64 = 10_000;
+
+/// Returns the size of a file's parts: `wanted`, or more if there would be too many parts.
+pub(crate) fn part_bytes(size: u64, wanted: u64) -> u64 {
+    wanted.max(size.div_ceil(MAX_PARTS))
+}
+
+pub(crate) fn ranges(size: u64, part: u64) -> impl Iterator<Item = Range<u64>> {
+    let part = part.max(1);
+    (0..size.div_ceil(part)).map(move |number| number * part..(number * part + part).min(size))
+}
+
+fn fault(error: &object_store::Error) -> Fault {
+    use object_store::Error;
+    match error {
+        Error::NotFound { .. } => Fault::Missing,
+        Error::AlreadyExists { .. } | Error::Precondition { .. }
+            if CONFLICTS.iter().any(|code| error.to_string().contains(code)) =>
+        {
+            Fault::Transient(reason(error))
+        }
+        Error::AlreadyExists { .. } | Error::Precondition { .. } => Fault::Exists,
+        Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => {
+            Fault::Denied(reason(error))
+        }
+        _ => {
+            let text = error.to_string();
+            if text.contains(NO_UPLOAD) {
+                Fault::Missing
+            } else if REFUSALS.iter().any(|code| text.contains(code)) {
+                Fault::Denied(reason(error))
+            } else {
+                Fault::Transient(reason(error))
+            }
+        }
+    }
+}
+
+/// Error codes of S3 and Azure for a write that conflicts with another write or with the deletion of the container.
+/// They do not tell whether the object exists.
+const CONFLICTS: [&str; 2] = ["ConditionalRequestConflict", "ContainerBeingDeleted"];
+
+/// Error code of S3 and Google Cloud Storage for an expired multipart upload. Needed because some errors of
+/// `object_store` hide the status 404.
+const NO_UPLOAD: &str = "<Code>NoSuchUpload</Code>";
+
+/// S3 error codes for refused requests, which are not retried. Not all of them come with status 401 or 403.
+const REFUSALS: [&str; 9] = [
+    "403 Forbidden",
+    "401 Unauthorized",
+    "SignatureDoesNotMatch",
+    "ExpiredToken",
+    "TokenRefreshRequired",
+    "InvalidToken",
+    "InvalidAccessKeyId",
+    "RequestTimeTooSkewed",
+    "AuthorizationHeaderMalformed",
+];
+
+fn no_bucket() -> ColdError {
+    ColdError::Config { reason: "the bucket does not exist; make it, or name another".to_owned() }
+}
+
+pub(crate) fn unexpected_answer(action: ColdAction, key: &str, fault: &Fault) -> ColdError {
+    let reason = match fault {
+        Fault::Missing => "it is not there",
+        Fault::Exists => "it is there already",
+        Fault::Denied(reason) | Fault::Transient(reason) => reason,
+    };
+    let (action, key) = (action.verb(), key.to_owned());
+    ColdError::Unavailable { action, key, reason: reason.to_owned() }
+}
+
+/// Formats the store's error on one line with limited length. Keeps only the code and message of an XML response.
+pub(crate) fn reason(error: &object_store::Error) -> String {
+    let mut text = error.to_string();
+    let tag = |name: &str| {
+        let (_, rest) = text.split_once(&format!("<{name}>"))?;
+        Some(rest.split_once(&format!("</{name}>"))?.0.to_owned())
+    };
+    if let Some(code) = tag("Code") {
+        text = format!("{code}: {}", tag("Message").unwrap_or_default());
+    }
+    let mut words: String = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    if let Some((at, _)) = words.char_indices().nth(MAX_REASON_CHARS) {
+        words.truncate(at);
+        words.push('…');
+    }
+    words
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_files_have_larger_parts() {
+        let (mib, tib) = (1 << 20, 1 << 40);
+        assert_eq!(part_bytes(100 * mib, 8 * mib), 8 * mib);
+        assert_eq!(ranges(5 * tib, part_bytes(5 * tib, 8 * mib)).count(), 10_000);
+    }
+
+    #[test]
+    fn a_conflicting_write_is_retried() {
+        let refused = |code: &str| object_store::Error::AlreadyExists {
+            path: "a".to_owned(),
+            source: format!("409 Conflict: <Error><Code>{code}</Code></Error>").into(),
+        };
+        assert!(matches!(fault(&refused("ConditionalRequestConflict")), Fault::Transient(_)));
+        assert!(matches!(fault(&refused("PreconditionFailed")), Fault::Exists));
+    }
+
+    #[test]
+    fn old_unfinished_uploads_are_removed() {
+        let folder = tempfile::tempdir().unwrap();
+        for name in ["a.segment", "a.segment#1", "b#c"] {
+            std::fs::write(folder.path().join(name), "x").unwrap();
+        }
+        let left = || std::fs::read_dir(folder.path()).unwrap().count();
+        remove_staged(folder.path(), Duration::from_secs(3600));
+        assert_eq!(left(), 3);
+        remove_staged(folder.path(), Duration::ZERO);
+        assert_eq!(left(), 2);
+        assert!(!folder.path().join("a.segment#1").exists());
+    }
+
+    #[test]
+    fn parts_cover_a_file_once() {
+        for (size, part) in [(0, 5), (1, 5), (5, 5), (6, 5), (23, 5), (3, 0)] {
+            let parts: Vec<_> = ranges(size, part).collect();
+            let mut end = 0;
+            for range in &parts {
+                assert_eq!(range.start, end, "{size} {part}");
+                assert!(range.end > range.start);
+                end = range.end;
+            }
+            assert_eq!(end, size);
+        }
+    }
+}

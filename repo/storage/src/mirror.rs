@@ -1,0 +1,72 @@
+//! Git mirrors in cold storage: their refs, and bundles of their objects.
+//!
+//! Mirrors need no fence: every uploaded state was once a state of the remote, and the next fetch after a restore
+//! brings it up to date. If two owners upload a mirror, the higher epoch wins.
+
+use std::collections::BTreeMap;
+
+use uuid::Uuid;
+
+use super::layout::{ManifestScope, Position};
+use super::manifest::{ColdFile, ColdManifest};
+use super::upload::{LocalFile, ResumeState, Target};
+use super::{ColdError, ColdStorage};
+
+/// Maximum number of attempts to write a manifest, as another writer may take its position first.
+const MAX_ATTEMPTS: u32 = 5;
+
+impl ColdStorage {
+    pub async fn newest_mirror(&self, id: Uuid) -> Result<Option<ColdManifest>, ColdError> {
+        let place = ManifestScope::Mirror(id);
+        let positions = self.positions(place, None).await?;
+        self.newest_of(place, &positions).await
+    }
+
+    /// Uploads files of a mirror under the epoch of its shard's owner. Files in `kept` were uploaded before.
+    #[doc(hidden)]
+    pub async fn upload_mirror(
+        &self,
+        (id, epoch): (Uuid, u64),
+        files: Vec<LocalFile>,
+        kept: BTreeMap<String, ColdFile>,
+    ) -> Result<ColdManifest, ColdError> {
+        let place = ManifestScope::Mirror(id);
+        let mut all = kept;
+        let into = Target { place, epoch, before: &ResumeState::default() };
+        let (sent, _) = self.upload_files(into, files, &|_| {}).await?;
+        all.extend(sent);
+        for _ in 0..MAX_ATTEMPTS {
+            let top = self.positions(place, None).await?.pop();
+            let at = match top.filter(|top| top.epoch >= epoch) {
+                // Safe without a fence: positions under this epoch sort below those of any later owner.
+                Some(top) if top.epoch == epoch => top.next(),
+                Some(by) => return Err(ColdError::Outdated { place, epoch, by }),
+                None => Position { epoch, sequence: 0 },
+            };
+            let manifest = ColdManifest::uploaded(place, at, Uuid::new_v4(), 0, all.clone());
+            if self.create_manifest(&manifest).await? {
+                return Ok(manifest);
+            }
+        }
+        let (action, key) = ("writing", format!("{place}/manifests"));
+        let reason = "other writers were always first".to_owned();
+        Err(ColdError::Unavailable { action, key, reason })
+    }
+
+    #[doc(hidden)]
+    pub async fn restore_mirror_file(
+        &self,
+        file: &ColdFile,
+        into: &std::path::Path,
+    ) -> Result<(), ColdError> {
+        self.restore_file((file, None), into, &|_| {}).await
+    }
+
+    #[doc(hidden)]
+    pub async fn remove_mirror(&self, id: Uuid) -> Result<(), ColdError> {
+        for (key, _) in self.calls.list(&ManifestScope::Mirror(id).to_string(), None).await? {
+            self.calls.delete(&key).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,188 @@
+//! Downloads the files of a manifest into a folder, and verifies their checksums.
+
+use std::fs::{self, File};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use futures_util::{StreamExt, TryStreamExt};
+use parking_lot::Mutex;
+
+use super::calls::{FetchedPart, ranges};
+use super::checksums::Hasher;
+use super::manifest::{ColdFile, ColdManifest};
+use super::upload::blocking;
+use super::{ColdError, ColdProgress, ColdStorage};
+
+const CONCURRENT_PARTS: usize = 4;
+
+struct HashingWriter {
+    file: File,
+    hasher: Hasher,
+}
+
+impl ColdStorage {
+    /// Writes the files of a manifest to an empty folder, verifies them and syncs them. The folder
+    /// must not be used before this returns.
+    ///
+    /// # Errors
+    /// Fails with [`ColdError::Missing`] or [`ColdError::Damaged`] if a file is lost.
+    pub async fn restore(
+        &self,
+        manifest: &ColdManifest,
+        into: &Path,
+        progress: ColdProgress,
+    ) -> Result<(), ColdError> {
+        self.restore_files(manifest, into, progress, None).await?;
+        let (manifest, into) = (manifest.clone(), into.to_owned());
+        blocking(move || sync_files(&manifest, &into)).await
+    }
+
+    /// Like [`ColdStorage::restore`], but continues without lost files and returns their keys. The
+    /// caller must sync the files (`sync_files`).
+    #[doc(hidden)]
+    pub async fn restore_available(
+        &self,
+        manifest: &ColdManifest,
+        into: &Path,
+        progress: ColdProgress,
+    ) -> Result<Vec<String>, ColdError> {
+        let lost = Mutex::default();
+        self.restore_files(manifest, into, progress, Some(&lost)).await?;
+        Ok(lost.into_inner())
+    }
+
+    async fn restore_files(
+        &self,
+        manifest: &ColdManifest,
+        into: &Path,
+        progress: ColdProgress,
+        lost: Option<&Mutex<Vec<String>>>,
+    ) -> Result<(), ColdError> {
+        let total = manifest.bytes();
+        progress(0, total);
+        let done = AtomicU64::new(0);
+        let advance = |bytes| progress(done.fetch_add(bytes, Ordering::Relaxed) + bytes, total);
+        let advance = &advance;
+        let files: Vec<(PathBuf, ColdFile)> =
+            manifest.files().map(|(name, file)| (into.join(name), file.clone())).collect();
+        let fetching = files.into_iter().map(|(path, file)| async move {
+            let restored =
+                self.restore_file((&file, manifest.xxh3_of(&file)), &path, advance).await;
+            match (restored, lost) {
+                (Err(error), Some(lost)) if error.is_lost() => {
+                    tracing::error!(%error, "a file of a shard is lost");
+                    let removed = fs::remove_file(&path);
+                    removed.map_err(ColdError::io("cannot remove", path))?;
+                    lost.lock().push(file.key.clone());
+                    Ok(())
+                }
+                (result, _) => result,
+            }
+        });
+        futures_util::stream::iter(fetching)
+            .buffer_unordered(self.calls.limits.files.max(1))
+            .try_collect::<()>()
+            .await
+    }
+
+    /// Fetches and verifies a file, but does not sync it. It is verified by its XXH3 if that is known, and else by its
+    /// SHA-256.
+    pub(crate) async fn restore_file(
+        &self,
+        (file, xxh3): (&ColdFile, Option<&str>),
+        path: &Path,
+        report: &impl Fn(u64),
+    ) -> Result<(), ColdError> {
+        let damaged = |detail: String| ColdError::Damaged { key: file.key.clone(), detail };
+        let (hasher, checksum) = match xxh3 {
+            Some(xxh3) => (Hasher::xxh3(), xxh3),
+            None => (Hasher::sha256(), file.sha256.as_str()),
+        };
+        let created = path.to_owned();
+        let mut writing = blocking(move || {
+            let file =
+                File::create_new(&created).map_err(ColdError::io("cannot create", created))?;
+            Ok(HashingWriter { file, hasher })
+        })
+        .await?;
+        let fetching = ranges(file.bytes, self.calls.limits.part_bytes).map(|range| async move {
+            let wanted = range.end - range.start;
+            let part = self.calls.part(&file.key, range).await;
+            part.map(|part| (part, wanted))
+        });
+        let mut parts = futures_util::stream::iter(fetching).buffered(CONCURRENT_PARTS);
+        while let Some(fetched) = parts.next().await {
+            let (part, wanted) = match fetched {
+                Ok(fetched) => fetched,
+                Err(error) => {
+                    // Fetched parts hold slots of the concurrency limit, and could block the next call.
+                    drop(parts);
+                    return Err(self.cause(file, error).await);
+                }
+            };
+            if part.bytes().len() as u64 != wanted {
+                return Err(damaged(format!("it has fewer than its {} bytes", file.bytes)));
+            }
+            writing = write(writing, part, path).await?;
+            report(wanted);
+        }
+        drop(parts);
+        let fits = writing.hasher.finish() == checksum;
+        if fits { Ok(()) } else { Err(damaged("its checksum does not fit".to_owned())) }
+    }
+
+    /// Refines the error of a failed read by checking whether the object is truncated.
+    async fn cause(&self, file: &ColdFile, error: ColdError) -> ColdError {
+        let ColdError::Unavailable { .. } = error else { return error };
+        match self.calls.size(&file.key).await {
+            Ok(Some(size)) if size != file.bytes => ColdError::Damaged {
+                key: file.key.clone(),
+                detail: format!("it has {size} bytes, not {}", file.bytes),
+            },
+            _ => error,
+        }
+    }
+}
+
+async fn write(
+    mut writing: HashingWriter,
+    part: FetchedPart,
+    path: &Path,
+) -> Result<HashingWriter, ColdError> {
+    let path = path.to_owned();
+    blocking(move || {
+        writing.hasher.update(part.bytes());
+        writing.file.write_all(part.bytes()).map_err(ColdError::io("cannot write", path))?;
+        Ok(writing)
+    })
+    .await
+}
+
+/// Syncs the files of a manifest in a folder. Some may have been removed meanwhile.
+pub fn sync_files(manifest: &ColdManifest, folder: &Path) -> Result<(), ColdError> {
+    for (name, _) in manifest.files() {
+        let path = folder.join(name);
+        match File::open(&path).and_then(|file| file.sync_all()) {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+                return Err(ColdError::io("cannot sync", path)(error));
+            }
+            _ => {}
+        }
+    }
+    sync_folder(folder)
+}
+
+pub fn sync_folder(folder: &Path) -> Result<(), ColdError> {
+    aeterna_files::sync_folder(folder).map_err(ColdError::io("cannot sync", folder))
+}
+
+pub fn empty_folder(folder: &Path) -> Result<(), ColdError> {
+    match fs::remove_dir_all(folder) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            return Err(ColdError::io("cannot remove", folder)(error));
+        }
+        _ => {}
+    }
+    fs::create_dir_all(folder).map_err(ColdError::io("cannot create", folder))
+}
