@@ -6,6 +6,7 @@ use std::collections::HashMap;
 
 use aeterna_access::credential::Prefix;
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use tokio::sync::watch;
 use uuid::Uuid;
 
@@ -30,6 +31,7 @@ pub mod shards {
 
 // New code calls these on `RepoManager::for_caller` or `RepoManager::for_tenant`.
 #[doc(hidden)]
+#[boxed]
 impl RepoManager {
     pub async fn add(&self, add: AddRepository) -> Result<Added, ManagerError> {
         self.add_as(RepositoryId(Uuid::now_v7()), add).await
@@ -115,6 +117,7 @@ impl RepoManager {
 }
 
 #[doc(hidden)]
+#[boxed]
 impl Operations<'_> {
     pub async fn keepings(
         &self,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::collection::account;
 use uuid::Uuid;
 
@@ -76,6 +77,7 @@ impl SourceRow {
     }
 }
 
+#[boxed]
 impl Catalog {
     /// Records the participants in a repository's issues, and returns the number of new ones. `reading` is the start
     /// time of the current full scan of issues, in seconds since 1970.

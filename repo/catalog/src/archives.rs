@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::repository::State;
 use aeterna_repo_model::stage::{ArchivePhase, Stage};
 use sqlx::AssertSqlSafe;
@@ -76,6 +77,7 @@ fn archive((phase, bundle, bytes, since, is_cleared): ArchiveRow) -> Result<Arch
     })
 }
 
+#[boxed]
 impl Catalog {
     pub async fn archive(&self, id: RepositoryId) -> Result<Option<Archive>, CatalogError> {
         let row: Result<Option<ArchiveRow>, _> = on!(self, pool => sqlx::query_as(

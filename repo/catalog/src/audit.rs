@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use aeterna_access::audit::{
     AuditEvent, AuditRecord, BrokenChain, BrokenLog, Chain, Digest, Link, verify,
 };
+use aeterna_repo_boxed::boxed;
 use sqlx::{FromRow, Row};
 use time::OffsetDateTime;
 
@@ -164,6 +165,7 @@ fn ends_error(action: &'static str, error: sqlx::Error) -> CatalogError {
     }
 }
 
+#[boxed]
 impl Catalog {
     /// Appends events to the chains of their tenants, atomically. Returns the records, grouped by tenant and in the
     /// order of the events. If this fails, the caller must not perform the audited actions.

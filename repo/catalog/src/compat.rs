@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -19,6 +20,7 @@ pub use crate::{
 };
 
 #[doc(hidden)]
+#[boxed]
 impl Catalog {
     pub async fn keepings(
         &self,

@@ -2,6 +2,7 @@
 //! find only some of the repositories.
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::descriptions::topics;
@@ -100,6 +101,7 @@ impl From<StatusRow> for ConnectedStatus {
     }
 }
 
+#[boxed]
 impl Catalog {
     /// Returns the repositories of a connection that pass its filter, by name.
     pub async fn connected_statuses(

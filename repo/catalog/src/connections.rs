@@ -1,5 +1,6 @@
 //! Connections to forges, and their polling schedule.
 
+use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -146,6 +147,7 @@ macro_rules! connection_columns {
     };
 }
 
+#[boxed]
 impl Catalog {
     /// Adds a connection, or updates the tenant's connection with the same URL. Returns the connection and whether it
     /// is new. An update cannot turn off the forge's access control; only [`Catalog::decide_by_policies`] does.

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use aeterna_repo_boxed::boxed;
+
 use super::{Catalog, CatalogError, now, on};
 
 /// Time for which handled messages are remembered. GitHub repeats messages for up to three days.
@@ -16,6 +18,7 @@ pub enum Delivery {
     InProgress,
 }
 
+#[boxed]
 impl Catalog {
     /// Reserves a message until [`Catalog::end_delivery`]. If the node dies first, the reservation expires after
     /// `lease`, and the message is handled when the forge resends it.

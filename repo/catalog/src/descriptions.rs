@@ -1,6 +1,7 @@
 //! Names, URLs and attributes that repositories have on their forges.
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::naming::record_former_name;
@@ -21,6 +22,7 @@ pub struct ForgeDescription {
     pub description: String,
 }
 
+#[boxed]
 impl Catalog {
     /// Applies a forge's description to a repository and its other parts. Returns whether anything changed. A new name
     /// or URL triggers a fetch. Other changes only rerun an existing job, which may have started with the old

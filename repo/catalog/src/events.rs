@@ -1,6 +1,7 @@
 //! The event log of each repository, which keeps only the newest events.
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::repository::{Event, EventKind};
 
 use super::rows::unreadable;
@@ -8,6 +9,7 @@ use super::{Catalog, CatalogError, in_transaction, now, read, time_of};
 
 const MAX_MESSAGE_CHARS: usize = 2_000;
 
+#[boxed]
 impl Catalog {
     /// Adds an event, and deletes the repository's oldest events beyond the limit.
     pub async fn add_event(

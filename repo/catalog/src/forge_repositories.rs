@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::descriptions::{list, topics};
@@ -170,6 +171,7 @@ macro_rules! connected_columns {
     };
 }
 
+#[boxed]
 impl Catalog {
     pub async fn connected(
         &self,

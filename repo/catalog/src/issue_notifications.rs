@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::{Catalog, CatalogError, on};
 
 const MAX_READ: i64 = 1_000;
 
+#[boxed]
 impl Catalog {
     pub async fn record_issue_notification(
         &self,

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use sqlx::{AssertSqlSafe, ColumnIndex, Decode, FromRow, Row, Type};
 use uuid::Uuid;
 
@@ -90,6 +91,7 @@ fn job(row: JobRow) -> Result<Job, CatalogError> {
     })
 }
 
+#[boxed]
 impl Catalog {
     /// Requests a job and resets its attempts. If a job exists, the stronger kind wins: remove, then reindex, then
     /// sync.

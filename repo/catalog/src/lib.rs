@@ -88,6 +88,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::DatabaseUrl;
 use sqlx::sqlite::{
     SqliteConnectOptions, SqliteJournalMode, SqlitePool, SqlitePoolOptions, SqliteSynchronous,
@@ -314,6 +315,7 @@ pub struct Catalog {
     fence: Option<Fence>,
 }
 
+#[boxed]
 impl Catalog {
     pub async fn open(
         url: &DatabaseUrl,

@@ -1,6 +1,7 @@
 //! Changes a repository's name and branches, and looks up repositories by their former names.
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::rows::Record;
@@ -40,6 +41,7 @@ macro_rules! record_former_name {
 }
 pub(super) use record_former_name;
 
+#[boxed]
 impl Catalog {
     /// Changes the name and branches of a repository and its other parts. `updated_at` is left to the resulting job,
     /// because clients poll that column to wait for the job.

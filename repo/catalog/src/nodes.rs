@@ -1,5 +1,7 @@
 //! The table of a cluster's nodes, for people and tools that read the database directly.
 
+use aeterna_repo_boxed::boxed;
+
 use super::rows::from_row;
 use super::{Catalog, CatalogError, now, on};
 
@@ -59,6 +61,7 @@ fn number(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
 }
 
+#[boxed]
 impl Catalog {
     /// Writes the row of a node, unless the stored row has a later generation, or has the same generation and is marked
     /// as stopped.

@@ -1,5 +1,6 @@
 //! Reads all repositories page by page, to bound memory use.
 
+use aeterna_repo_boxed::boxed;
 use sqlx::AssertSqlSafe;
 use uuid::Uuid;
 
@@ -34,6 +35,7 @@ pub struct Pages<'a> {
     after: Uuid,
 }
 
+#[boxed]
 impl Pages<'_> {
     pub async fn next(&mut self) -> Result<Option<Vec<Record>>, CatalogError> {
         let of_shard = if self.shard.is_some() { "AND r.shard = $3" } else { "" };

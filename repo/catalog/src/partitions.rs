@@ -4,6 +4,7 @@
 //! and dropped when they expire. Rows of a month without a partition go to the default one, and
 //! move when the month gets its partition. SQLite has no partitions.
 
+use aeterna_repo_boxed::boxed;
 use sqlx::{AssertSqlSafe, Error, Executor, Postgres};
 use time::{Date, OffsetDateTime};
 
@@ -27,6 +28,7 @@ const LOCK: &str = "SET LOCAL lock_timeout = '5s'; \
 /// Name of a partition and its exclusive end, in days since 1970. The default partition has no end.
 type Partition = (String, Option<i64>);
 
+#[boxed]
 impl Catalog {
     /// Creates the partitions for this month and the following months. Drops event and usage partitions that end before
     /// the day `first`, in days since 1970. Does nothing in SQLite.

@@ -1,6 +1,7 @@
 //! The last sign-in of each person at the identity provider, and sign-outs by administrators.
 
 use aeterna_access::Caller;
+use aeterna_repo_boxed::boxed;
 use serde_json::Value;
 use time::OffsetDateTime;
 
@@ -36,6 +37,7 @@ fn caller_text(caller: &Caller) -> String {
     serde_json::to_string(caller).unwrap_or_default()
 }
 
+#[boxed]
 impl Catalog {
     /// Records a sign-in whose claims are current.
     pub async fn record_sign_in(&self, caller: &Caller) -> Result<(), CatalogError> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use aeterna_repo_boxed::boxed;
 use serde_json::Value;
 use time::OffsetDateTime;
 
@@ -73,6 +74,7 @@ fn stored(version: u64) -> i64 {
     i64::try_from(version).unwrap_or(i64::MAX)
 }
 
+#[boxed]
 impl Catalog {
     pub async fn policies(&self, version: Option<u64>) -> Result<Option<PolicySet>, CatalogError> {
         let row: Result<Option<PolicyRow>, _> = on!(self, pool => sqlx::query_as(

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -153,6 +154,7 @@ macro_rules! queue_pushes {
 }
 pub(super) use queue_pushes;
 
+#[boxed]
 impl Catalog {
     #[doc(hidden)]
     pub fn fence(&self) -> Option<Fence> {

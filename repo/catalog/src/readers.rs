@@ -6,6 +6,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::place;
 use uuid::Uuid;
 
@@ -130,6 +131,7 @@ impl<'a> TrustedReaders<'a> {
     }
 }
 
+#[boxed]
 impl Catalog {
     /// Returns the version of [`Catalog::readers`], or `None` while no forge provides readers.
     pub async fn readers_version(&self) -> Result<Option<ReadersVersion>, CatalogError> {

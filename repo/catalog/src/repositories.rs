@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::repository::{Revision, State};
 use aeterna_repo_model::stage::Stage;
 use sqlx::AssertSqlSafe;
@@ -68,6 +69,7 @@ pub struct IndexedFacts {
     pub document_count: u64,
 }
 
+#[boxed]
 impl Catalog {
     /// Appends `/` to the URL keys of local paths, because earlier versions gave `/x/two` the same key as `/x/two.git`.
     /// This is not a migration: those versions refuse to start with an unknown migration, and they keep adding such

@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::RemoteUrl;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
@@ -186,6 +187,7 @@ impl RequestRow {
     }
 }
 
+#[boxed]
 impl Catalog {
     /// Adds a request, or returns the tenant's pending request for the same URL.
     ///

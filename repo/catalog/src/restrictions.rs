@@ -13,6 +13,7 @@ pub(super) mod places;
 
 use std::collections::{HashMap, HashSet};
 
+use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::{authority, identity, place};
 use uuid::Uuid;
 
@@ -171,6 +172,7 @@ pub(super) fn failed() -> impl FnOnce(sqlx::Error) -> CatalogError {
     CatalogError::database("recording who may find repositories")
 }
 
+#[boxed]
 impl Catalog {
     async fn all_restrictions(&self) -> Result<RestrictionsByTenant, CatalogError> {
         let rows: Result<Vec<(String, String, String, String)>, _> = on!(self, pool => sqlx::query_as(

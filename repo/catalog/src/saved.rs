@@ -1,5 +1,6 @@
 //! Repository sets and saved searches. Their definitions are opaque to the catalog.
 
+use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 
 use super::text::placeholders;
@@ -73,6 +74,7 @@ fn items(rows: Result<Vec<Row>, sqlx::Error>) -> Result<Vec<SavedItem>, CatalogE
     Ok(rows.into_iter().map(item).collect())
 }
 
+#[boxed]
 impl Catalog {
     /// Lists a person's items, and all items of the tenant that are shared with anyone.
     pub async fn saved_items(

@@ -1,6 +1,7 @@
 //! Uploaded SCIP indexes. Their blocks are opaque to the catalog.
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -27,6 +28,7 @@ pub struct Upload {
 
 type Row = (Uuid, String, String, String, i64, i64, i64, i64);
 
+#[boxed]
 impl Catalog {
     /// Stores an upload in one transaction. Replaces an upload with the same commit, root and indexer, and evicts the
     /// oldest uploads of that root and indexer. Returns false and changes nothing if other roots and indexers already

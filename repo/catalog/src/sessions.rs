@@ -2,6 +2,7 @@
 
 use aeterna_access::audit::Digest;
 use aeterna_access::session::Session;
+use aeterna_repo_boxed::boxed;
 
 use super::rows::{from_row, unreadable};
 use super::{Catalog, CatalogError, millis, now, on};
@@ -12,6 +13,7 @@ struct SessionRow {
 
 from_row!(SessionRow { session });
 
+#[boxed]
 impl Catalog {
     /// Adds a session, and deletes expired ones.
     pub async fn insert_session(

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::rows::{Record, RepositoryRow, repository_columns};
@@ -31,6 +32,7 @@ impl Fence {
     }
 }
 
+#[boxed]
 impl Catalog {
     /// Returns a catalog whose changes are refused once the shard is owned under another epoch.
     pub fn under(&self, fence: Fence) -> Self {

@@ -1,6 +1,7 @@
 //! The lease by which a standalone server keeps other servers out of its database. Cluster nodes share their database
 //! and take no lease.
 
+use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::rows::from_row;
@@ -19,6 +20,7 @@ pub struct SoleServer {
 
 from_row!(SoleServer { server, start, name, beats });
 
+#[boxed]
 impl Catalog {
     /// Takes the lease if it is free, if this server held it before a restart, or if the holder's row still equals
     /// `silent` (no heartbeat since that row was read). Otherwise returns the holder.

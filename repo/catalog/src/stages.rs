@@ -1,6 +1,7 @@
 //! Stages of repositories, and the history of their changes.
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::repository::State;
 use aeterna_repo_model::stage::{ArchivePhase, Stage};
 use time::OffsetDateTime;
@@ -111,6 +112,7 @@ macro_rules! record_transition {
 }
 pub(crate) use {record_transition, staged};
 
+#[boxed]
 impl Catalog {
     pub async fn transitions(
         &self,

@@ -3,6 +3,7 @@
 use aeterna_access::audit::AuditEvent;
 use aeterna_access::token::{Lineage, MAX_LINEAGE, Origin, Ownership, TokenRecord};
 use aeterna_access::{Action, Memberships, SignIn};
+use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::tokens::{MAX_CLOCK_SKEW, ownership_text};
@@ -13,6 +14,7 @@ const ADMINISTRATOR: &str = "administrator";
 /// Number of a principal's earlier tokens that are searched for the one that a token was made with.
 const MAX_EARLIER_TOKENS: u32 = 10_000;
 
+#[boxed]
 impl Catalog {
     /// Returns a token of any tenant with its ancestors; `None` if one of them is missing, or there are too many.
     pub async fn token_lineage(&self, id: Uuid) -> Result<Option<Lineage>, CatalogError> {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use aeterna_access::Scope;
 use aeterna_access::audit::Digest;
 use aeterna_access::token::{Origin, TokenRecord};
+use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -124,6 +125,7 @@ pub(super) fn ownership_text(origin: &Origin) -> String {
     serde_json::to_string(&origin.ownership).unwrap_or_default()
 }
 
+#[boxed]
 impl Catalog {
     /// Adds a token whose origin is inferred when it is first used.
     pub async fn insert_token(&self, token: &TokenRecord) -> Result<(), CatalogError> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use sqlx::AssertSqlSafe;
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -58,6 +59,7 @@ fn used(searches: i64, reads: i64) -> UsageCounts {
     UsageCounts { searches: number(searches), reads: number(reads) }
 }
 
+#[boxed]
 impl Catalog {
     /// Adds to the counts of `day`, given in days since 1970. Each count belongs to a tenant or to a single repository.
     pub async fn add_usage(

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 
 use super::Operations;
 use super::inner::Inner;
@@ -26,6 +27,7 @@ impl Inner {
     }
 }
 
+#[boxed]
 impl Operations<'_> {
     /// Requests that a repository be archived. It stays searchable until it is in cold storage, and
     /// then uses neither index nor disk. Does nothing if it is archived already.

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use gix::hash::ObjectId;
 
 use super::browse::{HISTORY_CACHE_BYTES, tree_entry, unreadable};
@@ -58,6 +59,7 @@ pub struct ChangedFile {
     pub patch: Option<Patch>,
 }
 
+#[boxed]
 impl Operations<'_> {
     /// Reads the commit of a revision. See [`Self::file`] for the syntax of revisions.
     pub async fn commit(

@@ -60,6 +60,7 @@ use aeterna_access::Caller;
 use aeterna_access::credential::IdentityStore;
 use aeterna_index::search::{UnindexedRepository, Visible};
 use aeterna_index::{RepositoryId, ShardSet, Sharing};
+use aeterna_repo_boxed::boxed;
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
@@ -108,6 +109,7 @@ pub struct RepoManager {
     threads: Mutex<Vec<thread::JoinHandle<()>>>,
 }
 
+#[boxed]
 impl RepoManager {
     /// Opens the catalog, the index and the mirrors, reconciles them, and starts due jobs. Requires
     /// a multi-threaded tokio runtime that outlives the manager.

@@ -3,6 +3,7 @@
 use aeterna_access::{Caller, SignIn};
 use aeterna_index::search::Visible;
 use aeterna_index::{OmittedChange, RepositoryId};
+use aeterna_repo_boxed::boxed;
 use tokio::sync::watch;
 use uuid::Uuid;
 
@@ -53,6 +54,7 @@ pub struct Operations<'a> {
     pub(super) by: Option<&'a str>,
 }
 
+#[boxed]
 impl<'a> Operations<'a> {
     pub(super) fn new(manager: &'a RepoManager, caller: &'a Caller) -> Self {
         let is_known = !matches!(caller.sign_in, SignIn::Local | SignIn::Node);

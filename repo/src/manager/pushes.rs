@@ -11,6 +11,7 @@ use aeterna_index::{
     CommitKey, CommitNode, CommitUpdate, ContentId, FileEntry, ForgeTexts, NoProgress,
     RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange, Scratch,
 };
+use aeterna_repo_boxed::boxed;
 use gix::hash::ObjectId;
 
 use super::RepoManager;
@@ -36,6 +37,7 @@ const NO_BASE: &str =
 const UNREADABLE: &str =
     "The push was not searched: it was overwritten, or its commits cannot be read.";
 
+#[boxed]
 impl RepoManager {
     /// Waits until a job may have queued a push. Only one task may wait.
     pub async fn pushed(&self) {

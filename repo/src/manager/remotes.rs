@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use aeterna_access::credential::Prefix;
+use aeterna_repo_boxed::boxed;
 use tokio::runtime::Handle;
 use uuid::Uuid;
 
@@ -46,6 +47,7 @@ impl Inner {
     }
 }
 
+#[boxed]
 impl Operations<'_> {
     pub async fn check_remote(&self, url: &str) -> Result<(), ManagerError> {
         let inner = Arc::clone(&self.manager.inner);

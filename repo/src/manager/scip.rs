@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use aeterna_index::{ContentId, ReadError, RepositoryId};
+use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::browse::{HISTORY_CACHE_BYTES, unreadable};
@@ -41,6 +42,7 @@ impl CommitFiles<'_> {
     }
 }
 
+#[boxed]
 impl Operations<'_> {
     /// Runs `work` on a separate thread with the files of a revision. See [`Self::file`] for the syntax of revisions.
     pub async fn with_files<T: Send + 'static>(

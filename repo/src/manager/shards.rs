@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aeterna_index::search::Visible;
+use aeterna_repo_boxed::boxed;
 use tracing::Instrument;
 use tracing::field::Empty;
 
@@ -12,6 +13,7 @@ use crate::cold_storage::ColdProgress;
 use crate::shards::{self, Activated, SearchedCopy, ShardStatus, Shards};
 use crate::{ManagerError, spans};
 
+#[boxed]
 impl RepoManager {
     /// Takes over a shard under an epoch: fences former owners in the catalog and in cold storage,
     /// restores the index if necessary, opens it, reconciles it with the catalog, and starts

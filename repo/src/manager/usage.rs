@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{Output, SearchError, SearchRequest, SearchResponse};
+use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -122,6 +123,7 @@ type MayFind<'a> = &'a (dyn Fn(&Repository) -> bool + Sync);
 /// Counts by day (newest first) and by repository (most searched first).
 type Usage = (Vec<(OffsetDateTime, UsageCounts)>, Vec<RepositoryUsage>);
 
+#[boxed]
 impl Operations<'_> {
     /// Returns the usage of the last `days`, with the `listed` most searched repositories. `only` restricts the result
     /// to the repository with this id, name or URL. With `may_find`, reads count only for repositories that the caller

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use aeterna_repo_boxed::boxed;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -35,6 +36,7 @@ impl ArchiveManifest {
     }
 }
 
+#[boxed]
 impl ColdStorage {
     /// Uploads the files of a repository to a new folder, and verifies them by reading them back.
     /// Returns the key and size of the bundle.

@@ -1,5 +1,6 @@
 //! Checks all shards and mirrors in cold storage for missing and damaged objects.
 
+use aeterna_repo_boxed::boxed;
 use futures_util::StreamExt;
 use serde::Serialize;
 use uuid::Uuid;
@@ -63,6 +64,7 @@ impl Audit {
     }
 }
 
+#[boxed]
 impl ColdStorage {
     /// Audits every shard and mirror with [`ColdStorage::verify`]. Returns `None` if no cluster has
     /// ever claimed this cold storage. Changes nothing.

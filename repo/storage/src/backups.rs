@@ -3,6 +3,8 @@
 
 use std::time::SystemTime;
 
+use aeterna_repo_boxed::boxed;
+
 use super::layout::BACKUPS;
 use super::{ColdError, ColdStorage};
 
@@ -24,6 +26,7 @@ pub struct LastBackups {
     pub drill: Option<SystemTime>,
 }
 
+#[boxed]
 impl ColdStorage {
     pub async fn last_backups(&self) -> Result<LastBackups, ColdError> {
         let listed = self.calls.list(BACKUPS, None).await?;

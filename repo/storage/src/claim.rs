@@ -1,6 +1,7 @@
 //! Claims cold storage for a cluster, once, by a conditional write. If several nodes start at the
 //! same time, exactly one of them founds the cluster.
 
+use aeterna_repo_boxed::boxed;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -20,6 +21,7 @@ pub struct ClusterClaim {
     pub made_at: OffsetDateTime,
 }
 
+#[boxed]
 impl ColdStorage {
     /// Claims this cold storage for a cluster unless it is already claimed. Returns the winning claim.
     pub async fn claim(&self, mine: &ClusterClaim) -> Result<ClusterClaim, ColdError> {

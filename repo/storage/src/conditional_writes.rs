@@ -6,6 +6,7 @@
 use std::fs::{self, File};
 use std::path::Path;
 
+use aeterna_repo_boxed::boxed;
 use bytes::Bytes;
 use rustix::io::Errno;
 use uuid::Uuid;
@@ -20,6 +21,7 @@ use super::{ColdError, ColdStorage};
 const CONTENT: &[u8] = b"A test whether conditional writes work; it can be deleted.\n";
 const UNKNOWN: [&str; 2] = ["NotImplemented", "501 Not Implemented"];
 
+#[boxed]
 impl ColdStorage {
     /// Checks that the store honours conditional writes. A success is cached, and the check leaves no object behind.
     ///

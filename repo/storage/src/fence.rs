@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use aeterna_repo_boxed::boxed;
 use bytes::Bytes;
 use uuid::Uuid;
 
@@ -35,6 +36,7 @@ impl ShardFence {
     }
 }
 
+#[boxed]
 impl ColdStorage {
     /// Takes over a shard and its content under an epoch. From then on, manifests from earlier owners, or from other
     /// processes under the same epoch, are ignored.

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
+use aeterna_repo_boxed::boxed;
 use object_store::ObjectMeta;
 
 use super::layout::{self, ManifestScope, Position};
@@ -16,6 +17,7 @@ pub struct CollectedGarbage {
     pub bytes: u64,
 }
 
+#[boxed]
 impl ColdStorage {
     /// Removes superseded manifests and unreferenced files that are older than `grace` by the store's clock. Keeps the
     /// newest content with its files, and all objects of later epochs. Only the shard's owner may call this. A

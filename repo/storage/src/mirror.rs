@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::layout::{ManifestScope, Position};
@@ -15,6 +16,7 @@ use super::{ColdError, ColdStorage};
 /// Maximum number of attempts to write a manifest, as another writer may take its position first.
 const MAX_ATTEMPTS: u32 = 5;
 
+#[boxed]
 impl ColdStorage {
     pub async fn newest_mirror(&self, id: Uuid) -> Result<Option<ColdManifest>, ColdError> {
         let place = ManifestScope::Mirror(id);

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use aeterna_repo_boxed::boxed;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
@@ -25,6 +26,7 @@ pub struct Recovery {
     pub made_at: OffsetDateTime,
 }
 
+#[boxed]
 impl ColdStorage {
     /// Claims a recovery by its number unless it is already claimed. Returns the winning claim.
     pub async fn claim_recovery(&self, mine: &Recovery) -> Result<Recovery, ColdError> {

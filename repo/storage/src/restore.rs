@@ -5,6 +5,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use aeterna_repo_boxed::boxed;
 use futures_util::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 
@@ -21,6 +22,7 @@ struct HashingWriter {
     hasher: Hasher,
 }
 
+#[boxed]
 impl ColdStorage {
     /// Writes the files of a manifest to an empty folder, verifies them and syncs them. The folder
     /// must not be used before this returns.

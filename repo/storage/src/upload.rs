@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use aeterna_index::MANIFEST_FILE;
+use aeterna_repo_boxed::boxed;
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt};
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -39,6 +40,7 @@ pub struct LocalFile {
     pub bytes: u64,
 }
 
+#[boxed]
 impl ColdStorage {
     /// Uploads the files in `exported` that cold storage lacks, then a manifest of all files.
     /// Finally checks whether the shard was taken over meanwhile. `generation` is that of the

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use aeterna_repo_boxed::boxed;
 use futures_util::{StreamExt, TryStreamExt};
 use serde::Serialize;
 use uuid::Uuid;
@@ -54,6 +55,7 @@ struct ReferencedFile {
     by: Position,
 }
 
+#[boxed]
 impl ColdStorage {
     /// Audits every manifest of a shard or mirror, and the files that they list. Writes nothing, and may run
     /// concurrently with uploads and garbage collection. `read` receives the number of checksummed bytes. Lost objects
@@ -110,9 +112,9 @@ impl ColdStorage {
         positions: &[Position],
         (verified, lost): (&mut Verification, &mut Vec<(Position, ColdError)>),
     ) -> Result<(Option<Position>, BTreeMap<String, ReferencedFile>), ColdError> {
-        let reading = positions.iter().rev().map(|at| async move {
-            let read: Result<ColdManifest, ColdError> = self.read_manifest(place, *at).await;
-            (*at, read)
+        let reading = positions.iter().rev().copied().map(|at| async move {
+            let read: Result<ColdManifest, ColdError> = self.read_manifest(place, at).await;
+            (at, read)
         });
         let mut read = futures_util::stream::iter(reading).buffered(self.calls.limits.files.max(1));
         let (mut newest, mut named) = (None, BTreeMap::new());
@@ -146,6 +148,8 @@ impl ColdStorage {
             let wrong = self.verify_content(&named.file, read).await?;
             Ok::<_, ColdError>(wrong.map(|error| (named.by, error)))
         });
+        // The compiler cannot prove a future `Send` that holds a closure over references.
+        let checking: Vec<_> = checking.collect();
         let checked: Vec<_> = futures_util::stream::iter(checking)
             .buffer_unordered(self.calls.limits.files.max(1))
             .try_collect()

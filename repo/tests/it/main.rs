@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 mod access;
+mod boxed;
 mod browse;
 mod catalog;
 mod catalog_outage;

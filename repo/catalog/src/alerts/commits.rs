@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -44,6 +45,7 @@ fn events_of(rows: Result<Vec<EventRow>, sqlx::Error>) -> Result<Vec<AlertEvent>
     rows.into_iter().map(event_of).collect()
 }
 
+#[boxed]
 impl Catalog {
     /// Lists the repositories that have unchecked events, or that were indexed since their last check.
     #[doc(hidden)]

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -120,6 +121,7 @@ fn millis_after(wait: Duration) -> i64 {
     millis(OffsetDateTime::now_utc() + wait)
 }
 
+#[boxed]
 impl Catalog {
     /// Lists due deliveries, at most `per_receiver` for each receiver. Receivers are interleaved, so that one
     /// receiver's backlog cannot starve the others.

@@ -1,6 +1,7 @@
 //! Alert events. Each event records the new matches that one change caused.
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -219,6 +220,7 @@ macro_rules! record_alert_events {
 
 pub(crate) use record_alert_events;
 
+#[boxed]
 impl Catalog {
     /// Records events with their deliveries in one transaction, and returns the ids of the new ones.
     pub async fn add_alert_events(

@@ -5,6 +5,7 @@ mod commits;
 mod deliveries;
 mod events;
 
+use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -139,6 +140,7 @@ macro_rules! is_held {
     };
 }
 
+#[boxed]
 impl Catalog {
     /// Stores an alert with its channels, unless its name is taken or a limit is reached.
     pub async fn add_alert(

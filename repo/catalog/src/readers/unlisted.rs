@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::{place, without_port};
 use uuid::Uuid;
 
@@ -17,6 +18,7 @@ fn is_below(place: &str, prefix: &str) -> bool {
     place.starts_with(prefix) || is_ssh && without_port(place).starts_with(&without_port(prefix))
 }
 
+#[boxed]
 impl Catalog {
     /// Returns the repositories that are hidden until the next poll of their forge, and requests these polls.
     pub async fn request_polls_for_unlisted(&self) -> Result<HashSet<RepositoryId>, CatalogError> {

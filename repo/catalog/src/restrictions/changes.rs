@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::place;
 use uuid::Uuid;
 
@@ -12,6 +13,7 @@ use crate::connections::NewConnection;
 use crate::text::escape_like;
 use crate::{Catalog, CatalogError, on};
 
+#[boxed]
 impl Catalog {
     /// Returns the places whose restrictions end if policies alone decide for a connection. `id` is `None` for a new
     /// connection.

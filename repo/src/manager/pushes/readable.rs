@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use gix::hash::ObjectId;
 
 use crate::catalog::Record;
@@ -21,6 +22,7 @@ fn tips(repository: &Repository) -> BTreeSet<String> {
     repository.revisions.iter().map(|revision| revision.commit.clone()).collect()
 }
 
+#[boxed]
 impl RepoManager {
     /// Returns whether each of these commits of stored events can be read, according to the catalog. Commits that are
     /// not yet checked against the current revisions are left out. Works on any node.
