@@ -36,6 +36,9 @@ const MOVED: &[(&str, &str)] = &[
     ("aeterna_node::stop", "aeterna_node_service::stop"),
     ("aeterna_node::telemetry", "aeterna_node_service::telemetry"),
     ("aeterna_node::web", "aeterna_node_web"),
+    ("aeterna_repo::catalog", "aeterna_repo_catalog"),
+    ("aeterna_repo::cold_storage", "aeterna_repo_storage"),
+    ("aeterna_repo::git", "aeterna_repo_git"),
 ];
 
 /// Adds a directive for the current path of each moved module that `filter` selects.
@@ -99,6 +102,7 @@ mod tests {
             ("info", &[][..]),
             ("info,aeterna_node=debug", &["join", "hooks", "execute"]),
             ("info,aeterna_repo=debug", &["fetch"]),
+            ("info,aeterna_repo::git=debug", &["fetch"]),
             ("aeterna_node::cluster::join", &["join"]),
             ("aeterna_node::cluster::start=debug", &[]),
             ("aeterna_node::http=debug", &["hooks", "execute"]),
