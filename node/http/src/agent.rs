@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use aeterna_node_api::access::{PolicyDocument, PolicyText};
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::extract::JsonBody;
 use aeterna_node_search::request::problem::Problem;
@@ -36,7 +35,7 @@ pub async fn alive() -> StatusCode {
 /// Lists the newest policy documents.
 #[utoipa::path(get, path = "/v1/policies", tag = "cedar-agent", operation_id = "cedar_agent_policies", responses(
     (status = 200, body = Vec<PolicyDocument>),
-    (status = 409, description = "The policies come from files", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The policies come from files"),
 ))]
 pub async fn list(
     State(state): State<Arc<ServerState>>,
@@ -50,8 +49,8 @@ pub async fn list(
 #[utoipa::path(put, path = "/v1/policies/{id}", tag = "cedar-agent", operation_id = "cedar_agent_store", request_body = PolicyText,
     params(("id" = String, Path, description = "Name of the document, such as the path of a file")), responses(
     (status = 200, body = PolicyDocument),
-    (status = 400, description = "The document is invalid; the previous version stays in force", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The policies come from files", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The document is invalid; the previous version stays in force"),
+    (status = 409, description = "The policies come from files"),
 ))]
 pub async fn store(
     State(state): State<Arc<ServerState>>,
@@ -68,8 +67,8 @@ pub async fn store(
 #[utoipa::path(delete, path = "/v1/policies/{id}", tag = "cedar-agent", operation_id = "cedar_agent_remove",
     params(("id" = String, Path, description = "Name of the document, such as the path of a file")), responses(
     (status = 204),
-    (status = 404, description = "There is no such document", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "This is the last document, or the policies come from files", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "There is no such document"),
+    (status = 409, description = "This is the last document, or the policies come from files"),
 ))]
 pub async fn remove(
     State(state): State<Arc<ServerState>>,
@@ -84,7 +83,7 @@ pub async fn remove(
 /// sign-in.
 #[utoipa::path(put, path = "/v1/data", tag = "cedar-agent", operation_id = "cedar_agent_data", request_body = Value, responses(
     (status = 204),
-    (status = 400, description = "The list is not empty", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The list is not empty"),
 ))]
 pub async fn data(JsonBody(entities): JsonBody<Value>) -> Result<StatusCode, Problem> {
     let is_empty = match &entities {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use aeterna_access::Caller;
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::repos::{Repository, Transition, TransitionList};
 use aeterna_node_api::usage::{DayUsage, RepositoryUsage, Usage};
 use aeterna_node_search::request::access::Authorized;
@@ -51,8 +50,8 @@ pub async fn shown_one(
 #[utoipa::path(post, path = "/api/v1/repos/{id}/archive", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 202, description = "The repository is being archived, and stays searchable until that ends", body = Repository),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The repository was never indexed", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
+    (status = 409, description = "The repository was never indexed"),
     ForwardingErrors,
 ))]
 pub async fn archive(
@@ -71,7 +70,7 @@ pub async fn archive(
 #[utoipa::path(post, path = "/api/v1/repos/{id}/restore", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 202, description = "The repository is being restored", body = Repository),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
     ForwardingErrors,
 ))]
 pub async fn restore(
@@ -90,7 +89,7 @@ pub async fn restore(
 #[utoipa::path(put, path = "/api/v1/repos/{id}/pin", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 200, body = Repository),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
 ))]
 pub async fn pin(
     State(state): State<Arc<ServerState>>,
@@ -105,7 +104,7 @@ pub async fn pin(
 #[utoipa::path(delete, path = "/api/v1/repos/{id}/pin", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 200, body = Repository),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
 ))]
 pub async fn unpin(
     State(state): State<Arc<ServerState>>,
@@ -131,7 +130,7 @@ async fn set_pinned(
 #[utoipa::path(get, path = "/api/v1/repos/{id}/transitions", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), EventParameters), responses(
     (status = 200, body = TransitionList),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
 ))]
 pub async fn transitions(
     State(state): State<Arc<ServerState>>,
@@ -159,8 +158,8 @@ pub struct UsageParameters {
 /// Shows how often the repositories that the caller may find were searched and read.
 #[utoipa::path(get, path = "/api/v1/usage", tag = "repositories", params(UsageParameters), responses(
     (status = 200, body = Usage),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 404),
 ))]
 pub async fn usage(
     State(state): State<Arc<ServerState>>,

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use aeterna_node_api::access::{AuditEntry, AuditList, AuditVerified};
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::extract::Parameters;
 use aeterna_node_search::request::problem::Problem;
@@ -31,7 +30,7 @@ pub struct AuditParameters {
 /// unreadable record is listed with its number.
 #[utoipa::path(get, path = "/api/v1/audit", tag = "access", operation_id = "list_audit", params(AuditParameters), responses(
     (status = 200, body = AuditList),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
 ))]
 pub async fn list(
     State(state): State<Arc<ServerState>>,
@@ -55,7 +54,7 @@ pub async fn list(
 /// Verifies that no record of the log was changed or removed.
 #[utoipa::path(get, path = "/api/v1/audit/verify", tag = "access", operation_id = "verify_audit", responses(
     (status = 200, body = AuditVerified),
-    (status = 500, description = "The log is not intact: `brokenAudit` has the first inconsistent record", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 500, description = "The log is not intact: `brokenAudit` has the first inconsistent record"),
 ))]
 pub async fn verify(
     State(state): State<Arc<ServerState>>,

@@ -6,7 +6,6 @@ use std::time::Duration;
 use aeterna_node_api::cluster::{
     ClusterStatus, NodeList, Rebalance, RecoverPlan, RecoverRequest, Shard, ShardList,
 };
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_search::request::extract::{JsonBody, Parameters};
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
@@ -66,7 +65,7 @@ fn cluster_of(state: &ServerState) -> Result<&Arc<Cluster>, Problem> {
 /// Shows the cluster status as this node sees it, without waiting for other nodes.
 #[utoipa::path(get, path = "/api/v1/cluster", tag = "cluster", responses(
     (status = 200, body = ClusterStatus),
-    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The server is not in a cluster"),
 ))]
 pub async fn status(
     State(state): State<Arc<ServerState>>,
@@ -79,7 +78,7 @@ pub async fn status(
 /// Lists the nodes.
 #[utoipa::path(get, path = "/api/v1/cluster/nodes", tag = "cluster", responses(
     (status = 200, body = NodeList),
-    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The server is not in a cluster"),
 ))]
 pub async fn nodes(
     State(state): State<Arc<ServerState>>,
@@ -91,7 +90,7 @@ pub async fn nodes(
 /// Lists the shards with their owners and states.
 #[utoipa::path(get, path = "/api/v1/cluster/shards", tag = "cluster", responses(
     (status = 200, body = ShardList),
-    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The server is not in a cluster"),
 ))]
 pub async fn shards(
     State(state): State<Arc<ServerState>>,
@@ -104,7 +103,7 @@ pub async fn shards(
 #[utoipa::path(get, path = "/api/v1/cluster/shards/{shard}", tag = "cluster",
     params(("shard" = u32, Path, description = "Number of the shard")), responses(
     (status = 200, body = Shard),
-    (status = 404, description = "There is no such shard, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "There is no such shard, or the server is not in a cluster"),
 ))]
 pub async fn shard(
     State(state): State<Arc<ServerState>>,
@@ -119,9 +118,9 @@ pub async fn shard(
 #[utoipa::path(post, path = "/api/v1/cluster/shards/{shard}/move", tag = "cluster",
     params(("shard" = u32, Path, description = "Number of the shard")), request_body = MoveRequest, responses(
     (status = 202, description = "The shard is being moved, or stays with its owner", body = Shard),
-    (status = 404, description = "There is no such shard, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The shard cannot be moved to that node", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "There is no such shard, or the server is not in a cluster"),
+    (status = 409, description = "The shard cannot be moved to that node"),
+    (status = 503, description = "The cluster has no leader"),
 ))]
 pub async fn move_shard(
     State(state): State<Arc<ServerState>>,
@@ -136,9 +135,9 @@ pub async fn move_shard(
 #[utoipa::path(post, path = "/api/v1/cluster/shards/{shard}/pin", tag = "cluster",
     params(("shard" = u32, Path, description = "Number of the shard")), request_body = PinRequest, responses(
     (status = 200, body = Shard),
-    (status = 404, description = "There is no such shard, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The shard cannot be pinned to that node", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "There is no such shard, or the server is not in a cluster"),
+    (status = 409, description = "The shard cannot be pinned to that node"),
+    (status = 503, description = "The cluster has no leader"),
 ))]
 pub async fn pin_shard(
     State(state): State<Arc<ServerState>>,
@@ -151,9 +150,9 @@ pub async fn pin_shard(
 /// Moves shards from overloaded to underloaded nodes, transferring as few bytes as possible.
 #[utoipa::path(post, path = "/api/v1/cluster/rebalance", tag = "cluster", request_body = RebalanceRequest, responses(
     (status = 200, body = Rebalance),
-    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Shards are still being restored", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The server is not in a cluster"),
+    (status = 409, description = "Shards are still being restored"),
+    (status = 503, description = "The cluster has no leader"),
 ))]
 pub async fn rebalance(
     State(state): State<Arc<ServerState>>,
@@ -166,9 +165,9 @@ pub async fn rebalance(
 #[utoipa::path(post, path = "/api/v1/cluster/nodes/{name}/drain", tag = "cluster",
     params(("name" = String, Path, description = "Name of the node")), request_body = NoMembers, responses(
     (status = 202, description = "The node is draining", body = NodeList),
-    (status = 404, description = "There is no such node, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "No other node can take over the shards", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "There is no such node, or the server is not in a cluster"),
+    (status = 409, description = "No other node can take over the shards"),
+    (status = 503, description = "The cluster has no leader"),
 ))]
 pub async fn drain(
     State(state): State<Arc<ServerState>>,
@@ -184,8 +183,8 @@ pub async fn drain(
 #[utoipa::path(delete, path = "/api/v1/cluster/nodes/{name}/drain", tag = "cluster",
     params(("name" = String, Path, description = "Name of the node")), responses(
     (status = 200, description = "The node gets shards again", body = NodeList),
-    (status = 404, description = "There is no such node, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "There is no such node, or the server is not in a cluster"),
+    (status = 503, description = "The cluster has no leader"),
 ))]
 pub async fn undrain(
     State(state): State<Arc<ServerState>>,
@@ -201,8 +200,8 @@ pub async fn undrain(
 /// only voter until others join.
 #[utoipa::path(post, path = "/api/v1/cluster/recover", tag = "cluster", request_body = RecoverRequest, responses(
     (status = 202, description = "The node restarts, and recovers the group before it joins", body = RecoverPlan),
-    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The group has or can regain a quorum, or the named voters are not the lost ones", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The server is not in a cluster"),
+    (status = 409, description = "The group has or can regain a quorum, or the named voters are not the lost ones"),
 ))]
 pub async fn recover(
     State(state): State<Arc<ServerState>>,
@@ -233,9 +232,9 @@ pub async fn recover(
 #[utoipa::path(delete, path = "/api/v1/cluster/nodes/{name}", tag = "cluster", operation_id = "remove_node",
     params(("name" = String, Path, description = "Name of the node")), responses(
     (status = 204, description = "The node was removed"),
-    (status = 404, description = "There is no such node, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The node owns shards, or is alive", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "There is no such node, or the server is not in a cluster"),
+    (status = 409, description = "The node owns shards, or is alive"),
+    (status = 503, description = "The cluster has no leader"),
 ))]
 pub async fn remove(
     State(state): State<Arc<ServerState>>,

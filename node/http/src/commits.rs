@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use aeterna_node_api::commits::{CommitDetails, CommitList, Diff, DiffDetail};
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::blocking;
 use aeterna_node_search::request::extract::Parameters;
@@ -63,8 +62,8 @@ pub struct DiffParameters {
 #[utoipa::path(get, path = "/api/v1/repos/{id}/commit", tag = "repositories", operation_id = "show_commit",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), CommitParameters), responses(
     (status = 200, body = CommitDetails),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 404),
     ForwardingErrors,
 ))]
 pub async fn commit(
@@ -82,9 +81,9 @@ pub async fn commit(
 #[utoipa::path(get, path = "/api/v1/repos/{id}/commits", tag = "repositories", operation_id = "list_commits",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), CommitsParameters), responses(
     (status = 200, body = CommitList),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 422, description = "Too many commits would have to be read", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 404),
+    (status = 422, description = "Too many commits would have to be read"),
     ForwardingErrors,
 ))]
 pub async fn commits(
@@ -107,8 +106,8 @@ pub async fn commits(
 #[utoipa::path(get, path = "/api/v1/repos/{id}/diff", tag = "repositories", operation_id = "diff_revisions",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), DiffParameters), responses(
     (status = 200, body = Diff),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 404),
     ForwardingErrors,
 ))]
 pub async fn diff(

@@ -6,7 +6,6 @@ use aeterna_access::Caller;
 use aeterna_access::policy::Resource;
 use aeterna_forge::Kind;
 use aeterna_node_api::connections::{ConnectRequest, Connection, ConnectionList, Webhook};
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_follow::{ConnectError, ConnectOutcome, Forges, Requester, WIDEN, webhook_path};
 use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::extract::{JsonBody, Parameters};
@@ -53,7 +52,7 @@ async fn find(
 /// Lists the connections to forges. Counts include only repositories that the caller may find.
 #[utoipa::path(get, path = "/api/v1/connections", tag = "repositories", operation_id = "list_connections", responses(
     (status = 200, body = ConnectionList),
-    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403),
 ))]
 pub async fn list(
     State(state): State<Arc<ServerState>>,
@@ -73,9 +72,9 @@ pub async fn list(
 #[utoipa::path(post, path = "/api/v1/connections", tag = "repositories", operation_id = "connect", request_body = ConnectRequest, responses(
     (status = 201, body = Connection),
     (status = 200, description = "The existing connection was changed", body = Connection),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 422, description = "The forge does not answer, or cannot be read with the credential", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 403),
+    (status = 422, description = "The forge does not answer, or cannot be read with the credential"),
 ))]
 pub async fn add(
     State(state): State<Arc<ServerState>>,
@@ -121,7 +120,7 @@ fn problem_of(error: ConnectError) -> Problem {
 #[utoipa::path(get, path = "/api/v1/connections/{id}", tag = "repositories", operation_id = "show_connection",
     params(("id" = String, Path, description = "Id of the connection")), responses(
     (status = 200, body = Connection),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
 ))]
 pub async fn show(
     State(state): State<Arc<ServerState>>,
@@ -144,7 +143,7 @@ pub async fn show(
 #[utoipa::path(post, path = "/api/v1/connections/{id}/sync", tag = "repositories", operation_id = "sync_connection",
     params(("id" = String, Path, description = "Id of the connection")), responses(
     (status = 202, description = "The forge's repositories will be listed shortly"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
 ))]
 pub async fn sync(
     State(state): State<Arc<ServerState>>,
@@ -164,9 +163,9 @@ pub async fn sync(
 #[utoipa::path(delete, path = "/api/v1/connections/{id}", tag = "repositories", operation_id = "disconnect",
     params(("id" = String, Path, description = "Id of the connection")), responses(
     (status = 204, description = "The connection was removed"),
-    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The connection provides the permissions of repositories that are still on this server", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403),
+    (status = 404),
+    (status = 409, description = "The connection provides the permissions of repositories that are still on this server"),
 ))]
 pub async fn remove(
     State(state): State<Arc<ServerState>>,

@@ -10,7 +10,6 @@ use aeterna_node_api::credentials::{
     Credential, CredentialChanged, CredentialList, CredentialRequest, CredentialTestRequest,
     CredentialTested, RotateRequest, SecretSource,
 };
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::extract::{JsonBody, Parameters};
 use aeterna_node_search::request::problem::Problem;
@@ -48,8 +47,8 @@ fn id_of(text: &str) -> Result<Uuid, Problem> {
 /// Lists the credentials of git remotes, without their secrets.
 #[utoipa::path(get, path = "/api/v1/credentials", tag = "repositories", operation_id = "list_credentials", responses(
     (status = 200, body = CredentialList),
-    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "The credentials cannot be read now", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403),
+    (status = 503, description = "The credentials cannot be read now"),
 ))]
 pub async fn list(
     State(state): State<Arc<ServerState>>,
@@ -63,9 +62,9 @@ pub async fn list(
 /// Adds a credential, and retries the repositories whose remotes had refused access.
 #[utoipa::path(post, path = "/api/v1/credentials", tag = "repositories", operation_id = "add_credential", request_body = CredentialRequest, responses(
     (status = 201, body = CredentialChanged),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "A credential with this prefix already exists", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 403),
+    (status = 409, description = "A credential with this prefix already exists"),
 ))]
 pub async fn add(
     State(state): State<Arc<ServerState>>,
@@ -205,8 +204,8 @@ fn expiry_after(days: Option<u32>) -> Result<Option<OffsetDateTime>, Problem> {
 #[utoipa::path(put, path = "/api/v1/credentials/{id}", tag = "repositories", operation_id = "rotate_credential",
     params(("id" = String, Path, description = "Id of the credential")), request_body = RotateRequest, responses(
     (status = 200, body = CredentialChanged),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 404),
 ))]
 pub async fn rotate(
     State(state): State<Arc<ServerState>>,
@@ -231,7 +230,7 @@ pub async fn rotate(
 #[utoipa::path(delete, path = "/api/v1/credentials/{id}", tag = "repositories", operation_id = "remove_credential",
     params(("id" = String, Path, description = "Id of the credential")), responses(
     (status = 204, description = "The credential was removed"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
 ))]
 pub async fn remove(
     State(state): State<Arc<ServerState>>,
@@ -247,8 +246,8 @@ pub async fn remove(
 #[utoipa::path(post, path = "/api/v1/credentials/{id}/test", tag = "repositories", operation_id = "test_credential",
     params(("id" = String, Path, description = "Id of the credential")), request_body = CredentialTestRequest, responses(
     (status = 200, body = CredentialTested),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 404),
 ))]
 pub async fn test(
     State(state): State<Arc<ServerState>>,

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::repos::{File, Tree, TreeEntry};
 use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::extract::Parameters;
@@ -69,9 +68,9 @@ pub fn path_of(text: Option<String>, base64: Option<String>) -> Result<Option<Ve
 #[utoipa::path(get, path = "/api/v1/repos/{id}/file", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), PathParameters), responses(
     (status = 200, body = File),
-    (status = 400, description = "The path is outside of the repository, or is not a file", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 422, description = "The file is too large", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The path is outside of the repository, or is not a file"),
+    (status = 404),
+    (status = 422, description = "The file is too large"),
     ForwardingErrors,
 ))]
 pub async fn file(
@@ -91,8 +90,8 @@ pub async fn file(
 #[utoipa::path(get, path = "/api/v1/repos/{id}/tree", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), TreeParameters), responses(
     (status = 200, body = Tree),
-    (status = 400, description = "The path is outside of the repository, or is not a folder", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The path is outside of the repository, or is not a folder"),
+    (status = 404),
     ForwardingErrors,
 ))]
 pub async fn tree(

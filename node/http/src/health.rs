@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::stop::Stop;
@@ -92,7 +91,7 @@ pub async fn live(State(state): State<Arc<ServerState>>) -> Json<Alive> {
 /// and say what the node is waiting for.
 #[utoipa::path(get, path = "/readyz", tag = "operation", responses(
     (status = 200, body = Ready),
-    (status = 503, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503),
 ))]
 pub async fn ready(State(state): State<Arc<ServerState>>) -> Result<Json<Ready>, Problem> {
     let ready = readiness(&state).await?;
@@ -203,7 +202,7 @@ async fn count_by_state(manager: &RepoManager) -> Result<Vec<(&'static str, u64)
 /// repeated call or one later signal has no effect; a second signal stops immediately.
 #[utoipa::path(post, path = "/internal/shutdown", tag = "operation", responses(
     (status = 204, description = "All work has ended or was abandoned; the process exits"),
-    (status = 403, description = "The request is not from the server's machine", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "The request is not from the server's machine"),
 ))]
 pub async fn shutdown(
     State(state): State<Arc<ServerState>>,

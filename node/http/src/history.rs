@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use aeterna_node_api::history::{FileBlame, FileHistory};
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::extract::Parameters;
 use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
@@ -69,8 +68,8 @@ impl HistorySlots {
 #[utoipa::path(get, path = "/api/v1/repos/{id}/history", tag = "repositories", operation_id = "file_history",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), HistoryParameters), responses(
     (status = 200, body = FileHistory),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 404),
     ForwardingErrors,
 ))]
 pub async fn history(
@@ -97,9 +96,9 @@ pub async fn history(
 #[utoipa::path(get, path = "/api/v1/repos/{id}/blame", tag = "repositories", operation_id = "file_blame",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), PathParameters), responses(
     (status = 200, body = FileBlame),
-    (status = 400, description = "The path is outside of the repository, or is not a file", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 422, description = "The file is too large", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The path is outside of the repository, or is not a file"),
+    (status = 404),
+    (status = 422, description = "The file is too large"),
     ForwardingErrors,
 ))]
 pub async fn blame(

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 use aeterna_access::token::Secret;
 use aeterna_forge::Kind;
 use aeterna_forge::webhook::{self, Message, RequestError};
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_follow::Forges;
 use aeterna_node_search::request::extract::{Parameters, unread};
 use aeterna_node_search::request::problem::Problem;
@@ -86,10 +85,10 @@ impl MessageBudget {
 #[utoipa::path(post, path = "/hooks/{kind}/{connection}", tag = "repositories", operation_id = "hook", request_body = String,
     params(("kind" = String, Path, description = "`github`, `gitlab`, `gitea` or `bitbucket`"), ("connection" = String, Path, description = "Id of the connection")), responses(
     (status = 202, description = "The message was accepted"),
-    (status = 400, description = "The body is neither JSON nor a form with JSON", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 401, description = "The message is not signed with the connection's secret", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 413, description = "The body is too large", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "The message cannot be handled now; it may be sent again", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The body is neither JSON nor a form with JSON"),
+    (status = 401, description = "The message is not signed with the connection's secret"),
+    (status = 413, description = "The body is too large"),
+    (status = 503, description = "The message cannot be handled now; it may be sent again"),
 ))]
 pub async fn take(
     State(state): State<Arc<ServerState>>,

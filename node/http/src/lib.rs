@@ -171,7 +171,7 @@ fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
 pub fn api(routes: OpenApiRouter, state: &Arc<ServerState>) -> Router {
     let (routes, document) = routes.split_for_parts();
     let routes = routes
-        .layer(axum::Extension(openapi::Document::new(&document)))
+        .layer(axum::Extension(openapi::Document::new(document)))
         .layer(from_fn_with_state(Arc::clone(state), access::admit));
     routes.clone().layer(axum::Extension(in_process::Routes(routes)))
 }

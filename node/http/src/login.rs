@@ -11,7 +11,6 @@ use aeterna_access::oidc::{
 };
 use aeterna_access::session::Session;
 use aeterna_node_api::access::{Credential, LoginPoll, LoginSession, LoginStarted};
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::{json, time_of};
 use aeterna_node_search::request::extract::{JsonBody, Parameters};
 use aeterna_node_search::request::problem::Problem;
@@ -75,8 +74,8 @@ fn credential(tokens: &Tokens) -> Credential {
 /// Starts a sign-in: the person confirms the code on a page of the identity provider.
 #[utoipa::path(post, path = "/api/v1/login", tag = "access", operation_id = "start_login", responses(
     (status = 200, body = LoginStarted),
-    (status = 409, description = "There is no identity provider", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "The identity provider does not answer", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "There is no identity provider"),
+    (status = 503, description = "The identity provider does not answer"),
 ))]
 pub async fn start(
     State(state): State<Arc<ServerState>>,
@@ -98,7 +97,7 @@ pub async fn start(
 /// Checks whether the person has confirmed the code.
 #[utoipa::path(post, path = "/api/v1/login/poll", tag = "access", operation_id = "poll_login", request_body = LoginSession, responses(
     (status = 200, body = LoginPoll),
-    (status = 401, description = "The person refused, or the code has expired", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 401, description = "The person refused, or the code has expired"),
 ))]
 pub async fn poll(
     State(state): State<Arc<ServerState>>,
@@ -119,7 +118,7 @@ pub async fn poll(
 /// Replaces an expired credential by a new one, with the roles and groups that the person has now.
 #[utoipa::path(post, path = "/api/v1/login/refresh", tag = "access", operation_id = "refresh_login", request_body = LoginSession, responses(
     (status = 200, body = Credential),
-    (status = 401, description = "Sign in again", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 401, description = "Sign in again"),
 ))]
 pub async fn refresh(
     State(state): State<Arc<ServerState>>,

@@ -1,10 +1,13 @@
 //! `/openapi.json`, generated from the handlers' types.
 
+use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody};
 use axum::Extension;
 use axum::body::Bytes;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use utoipa::OpenApi;
+use utoipa::openapi::path::{Operation, PathItem};
+use utoipa::openapi::{Content, Ref, RefOr};
+use utoipa::{OpenApi, ToSchema};
 
 #[derive(OpenApi)]
 #[openapi(
@@ -28,6 +31,7 @@ use utoipa::OpenApi;
         (name = "sourcegraph", description = "For Sourcegraph's command `src search`"),
         (name = "cedar-agent", description = "For OPAL's client, which keeps policies in git"),
     ),
+    components(schemas(ProblemBody)),
 )]
 struct Base;
 
@@ -40,9 +44,30 @@ pub fn document() -> utoipa::openapi::OpenApi {
 pub struct Document(Bytes);
 
 impl Document {
-    pub fn new(document: &utoipa::openapi::OpenApi) -> Self {
+    pub fn new(mut document: utoipa::openapi::OpenApi) -> Self {
+        for path in document.paths.paths.values_mut() {
+            let PathItem { get, put, post, patch, delete, .. } = path;
+            [get, put, post, patch, delete].into_iter().flatten().for_each(describe_problems);
+        }
         // Serialisation cannot fail: the document has only text keys and finite numbers.
-        Self(Bytes::from(serde_json::to_vec(document).unwrap_or_default()))
+        Self(Bytes::from(serde_json::to_vec(&document).unwrap_or_default()))
+    }
+}
+
+/// Gives the problem document to each error response that names no body, except in Zoekt's interface, which has errors
+/// of its own.
+fn describe_problems(operation: &mut Operation) {
+    if operation.tags.iter().flatten().any(|tag| tag == "zoekt") {
+        return;
+    }
+    for (status, response) in &mut operation.responses.responses {
+        if let RefOr::T(response) = response
+            && status.starts_with(['4', '5'])
+            && response.content.is_empty()
+        {
+            let problem = Content::new(Some(Ref::from_schema_name(ProblemBody::name())));
+            response.content.insert(PROBLEM_TYPE.to_owned(), RefOr::T(problem));
+        }
     }
 }
 

@@ -13,7 +13,6 @@ use aeterna_node_api::access::{
     CheckRequest, Checked, DecisionChange, PermissionChange, Policies, PolicyChanged,
     PolicyPreview, PolicyRequest, PolicyVersion, PolicyVersionList,
 };
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::time_of;
 use aeterna_node_search::request::access::{Authorized, resource_of};
 use aeterna_node_search::request::extract::{JsonBody, Parameters};
@@ -50,7 +49,7 @@ fn builtin() -> Policies {
 /// Shows policies.
 #[utoipa::path(get, path = "/api/v1/policies", tag = "access", operation_id = "show_policies", params(VersionParameter), responses(
     (status = 200, body = Policies),
-    (status = 404, description = "There is no such version", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "There is no such version"),
 ))]
 pub async fn show(
     State(state): State<Arc<ServerState>>,
@@ -87,8 +86,8 @@ pub async fn versions(
 /// Replaces all policies if the new ones are valid. Every node applies them within a second.
 #[utoipa::path(put, path = "/api/v1/policies", tag = "access", operation_id = "replace_policies", request_body = PolicyRequest, responses(
     (status = 200, body = PolicyChanged),
-    (status = 400, description = "The policies are invalid; the previous ones stay in force", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Another version is the newest, or the policies come from files", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The policies are invalid; the previous ones stay in force"),
+    (status = 409, description = "Another version is the newest, or the policies come from files"),
 ))]
 pub async fn replace(
     State(state): State<Arc<ServerState>>,
@@ -174,8 +173,8 @@ fn may_resolve_sets(state: &ServerState, caller: &Caller, policies: &PolicyEvalu
 /// Evaluates a decision under the current or the given policies, and explains it. Changes nothing.
 #[utoipa::path(post, path = "/api/v1/policies/check", tag = "access", operation_id = "check_policies", request_body = CheckRequest, responses(
     (status = 200, body = Checked),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, description = "There is no such repository", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 404, description = "There is no such repository"),
 ))]
 pub async fn check(
     State(state): State<Arc<ServerState>>,

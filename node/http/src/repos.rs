@@ -8,7 +8,6 @@ use aeterna_access::{Action, Caller};
 use aeterna_index::RepositoryId;
 use aeterna_index::query::About;
 use aeterna_node_api::encode_cursor;
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::repos::{
     AddRequest, ChangeRequest, Event, EventList, NotIndexedList, Repository, RepositoryList,
 };
@@ -96,7 +95,7 @@ fn decode_cursor(cursor: &str) -> Result<Vec<u8>, Problem> {
 /// Lists repositories by name.
 #[utoipa::path(get, path = "/api/v1/repos", tag = "repositories", params(ListParameters), responses(
     (status = 200, body = RepositoryList),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
 ))]
 pub async fn list(
     State(state): State<Arc<ServerState>>,
@@ -172,9 +171,9 @@ pub async fn load_readers_of_new(
 /// the caller may find it.
 #[utoipa::path(post, path = "/api/v1/repos", tag = "repositories", request_body = AddRequest, responses(
     (status = 202, description = "The repository is being indexed", body = Repository),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The name is taken, the URL belongs to a repository that the caller may not find, or the repository exists with another name or other branches", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 422, description = "The URL has no readable git repository", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 409, description = "The name is taken, the URL belongs to a repository that the caller may not find, or the repository exists with another name or other branches"),
+    (status = 422, description = "The URL has no readable git repository"),
     ForwardingErrors,
 ))]
 pub async fn add(
@@ -210,7 +209,7 @@ pub async fn add(
 #[utoipa::path(get, path = "/api/v1/repos/{id}", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 200, body = Repository),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
     ForwardingErrors,
 ))]
 pub async fn show(
@@ -228,9 +227,9 @@ pub async fn show(
 #[utoipa::path(patch, path = "/api/v1/repos/{id}", tag = "repositories", request_body = ChangeRequest,
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 202, description = "The repository was changed, and new branches are being indexed", body = Repository),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Another repository has the name, or a connected forge determines the name", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 404),
+    (status = 409, description = "Another repository has the name, or a connected forge determines the name"),
     ForwardingErrors,
 ))]
 pub async fn change(
@@ -276,7 +275,7 @@ fn changed_object(repository: &aeterna_repo::Repository, to: &RepositoryChanges)
 #[utoipa::path(delete, path = "/api/v1/repos/{id}", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 204, description = "The repository was removed"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
     ForwardingErrors,
 ))]
 pub async fn remove(
@@ -303,7 +302,7 @@ pub async fn remove(
 #[utoipa::path(post, path = "/api/v1/repos/{id}/sync", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 202, body = Repository),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
     ForwardingErrors,
 ))]
 pub async fn sync(
@@ -322,7 +321,7 @@ pub async fn sync(
 #[utoipa::path(post, path = "/api/v1/repos/{id}/reindex", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 202, body = Repository),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
     ForwardingErrors,
 ))]
 pub async fn reindex(
@@ -351,7 +350,7 @@ pub async fn queued(
 #[utoipa::path(get, path = "/api/v1/repos/{id}/not-indexed", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), NotIndexedParameters), responses(
     (status = 200, body = NotIndexedList),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
     ForwardingErrors,
 ))]
 pub async fn not_indexed(
@@ -379,7 +378,7 @@ pub async fn not_indexed(
 #[utoipa::path(get, path = "/api/v1/repos/{id}/events", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), EventParameters), responses(
     (status = 200, body = EventList),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
 ))]
 pub async fn events(
     State(state): State<Arc<ServerState>>,

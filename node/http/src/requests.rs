@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use aeterna_access::policy::{RequestAttributes, Resource, host_of};
 use aeterna_access::{Action, Caller};
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
 use aeterna_node_follow::Forges;
 use aeterna_node_search::request::access::Authorized;
@@ -106,7 +105,7 @@ async fn answer(
 /// Lists requests, the newest first.
 #[utoipa::path(get, path = "/api/v1/requests", tag = "repositories", operation_id = "list_requests", params(RequestParameters), responses(
     (status = 200, body = RequestList),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
 ))]
 pub async fn list(
     State(state): State<Arc<ServerState>>,
@@ -148,10 +147,10 @@ pub async fn list(
 #[utoipa::path(post, path = "/api/v1/requests", tag = "repositories", operation_id = "create_request", request_body = CreateRequest, responses(
     (status = 201, description = "The request is pending", body = RepositoryRequest),
     (status = 200, description = "A request for this URL is already pending", body = RepositoryRequest),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Someone else has requested the repository, or the caller has too many pending requests", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 422, description = "There is no git repository at this path", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 403),
+    (status = 409, description = "Someone else has requested the repository, or the caller has too many pending requests"),
+    (status = 422, description = "There is no git repository at this path"),
 ))]
 pub async fn create(
     State(state): State<Arc<ServerState>>,
@@ -214,7 +213,7 @@ fn url_problem(state: &ServerState, caller: &Caller, error: ManagerError) -> Pro
 #[utoipa::path(get, path = "/api/v1/requests/{id}", tag = "repositories", operation_id = "show_request",
     params(("id" = String, Path, description = "Id of the request")), responses(
     (status = 200, body = RepositoryRequest),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
 ))]
 pub async fn show(
     State(state): State<Arc<ServerState>>,
@@ -269,10 +268,10 @@ async fn decide(
 #[utoipa::path(post, path = "/api/v1/requests/{id}/approve", tag = "repositories", operation_id = "approve_request", request_body = Option<DecisionRequest>,
     params(("id" = String, Path, description = "Id of the request")), responses(
     (status = 200, description = "The request is approved; if `added` is false, the repository is added as soon as a node is available", body = RepositoryRequest),
-    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Another decision was made, or the request conflicts with an existing repository", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 422, description = "The request is approved, but its URL has no readable git repository", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403),
+    (status = 404),
+    (status = 409, description = "Another decision was made, or the request conflicts with an existing repository"),
+    (status = 422, description = "The request is approved, but its URL has no readable git repository"),
     ForwardingErrors,
 ))]
 pub async fn approve(
@@ -342,9 +341,9 @@ fn not_added(error: ManagerError) -> Problem {
 #[utoipa::path(post, path = "/api/v1/requests/{id}/reject", tag = "repositories", operation_id = "reject_request", request_body = Option<DecisionRequest>,
     params(("id" = String, Path, description = "Id of the request")), responses(
     (status = 200, body = RepositoryRequest),
-    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Another decision was made", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403),
+    (status = 404),
+    (status = 409, description = "Another decision was made"),
 ))]
 pub async fn reject(
     State(state): State<Arc<ServerState>>,
@@ -361,9 +360,9 @@ pub async fn reject(
 #[utoipa::path(post, path = "/api/v1/requests/{id}/cancel", tag = "repositories", operation_id = "cancel_request", request_body = Option<DecisionRequest>,
     params(("id" = String, Path, description = "Id of the request")), responses(
     (status = 200, body = RepositoryRequest),
-    (status = 403, description = "Someone else made the request", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Another decision was made", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "Someone else made the request"),
+    (status = 404),
+    (status = 409, description = "Another decision was made"),
 ))]
 pub async fn cancel(
     State(state): State<Arc<ServerState>>,

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use aeterna_index::query::{ParseOptions, parse};
 use aeterna_index::search::Linguist;
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::saved::{
     DefaultSet, RepositorySet, RepositorySets, SavedSearch, SavedSearchRequest, SavedSearches,
     SetRequest,
@@ -73,8 +72,8 @@ pub async fn list_sets(
 #[utoipa::path(get, path = "/api/v1/sets/{name}", tag = "saved",
     params(("name" = String, Path, description = "`name` or `@owner/name`")), responses(
     (status = 200, body = RepositorySet),
-    (status = 404, description = "The set does not exist, or is not shared with the caller", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Several shared sets have this name", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The set does not exist, or is not shared with the caller"),
+    (status = 409, description = "Several shared sets have this name"),
 ))]
 pub async fn show_set(
     State(state): State<Arc<ServerState>>,
@@ -90,9 +89,9 @@ pub async fn show_set(
     params(("name" = String, Path, description = "`name` or `@owner/name`"), SaveParameters), responses(
     (status = 200, description = "The set was replaced", body = RepositorySet),
     (status = 201, description = "The set was created", body = RepositorySet),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 403, description = "The set has another owner, or a policy names it", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The name is taken, or a limit is reached", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 403, description = "The set has another owner, or a policy names it"),
+    (status = 409, description = "The name is taken, or a limit is reached"),
 ))]
 pub async fn save_set(
     State(state): State<Arc<ServerState>>,
@@ -114,8 +113,8 @@ pub async fn save_set(
 #[utoipa::path(delete, path = "/api/v1/sets/{name}", tag = "saved",
     params(("name" = String, Path, description = "`name` or `@owner/name`")), responses(
     (status = 204, description = "The set was deleted"),
-    (status = 403, description = "The set has another owner, or a policy names it", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "The set has another owner, or a policy names it"),
+    (status = 404),
 ))]
 pub async fn delete_set(
     State(state): State<Arc<ServerState>>,
@@ -129,7 +128,7 @@ pub async fn delete_set(
 /// Chooses the caller's default set.
 #[utoipa::path(put, path = "/api/v1/default-set", tag = "saved", request_body = DefaultSet, responses(
     (status = 200, body = DefaultSet),
-    (status = 404, description = "The set does not exist, or is not shared with the caller", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The set does not exist, or is not shared with the caller"),
 ))]
 pub async fn choose_default_set(
     State(state): State<Arc<ServerState>>,
@@ -155,8 +154,8 @@ pub async fn list_saved_searches(
 #[utoipa::path(get, path = "/api/v1/saved-searches/{name}", tag = "saved",
     params(("name" = String, Path, description = "`name` or `@owner/name`")), responses(
     (status = 200, body = SavedSearch),
-    (status = 404, description = "The search does not exist, or is not shared with the caller", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Several shared searches have this name", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The search does not exist, or is not shared with the caller"),
+    (status = 409, description = "Several shared searches have this name"),
 ))]
 pub async fn show_saved_search(
     State(state): State<Arc<ServerState>>,
@@ -172,9 +171,9 @@ pub async fn show_saved_search(
     params(("name" = String, Path, description = "Name of the saved search"), SaveParameters), responses(
     (status = 200, description = "The search was replaced", body = SavedSearch),
     (status = 201, description = "The search was created", body = SavedSearch),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 403, description = "The search has another owner", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The name is taken, or a limit is reached", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 403, description = "The search has another owner"),
+    (status = 409, description = "The name is taken, or a limit is reached"),
 ))]
 pub async fn save_search(
     State(state): State<Arc<ServerState>>,
@@ -205,8 +204,8 @@ pub async fn save_search(
 #[utoipa::path(delete, path = "/api/v1/saved-searches/{name}", tag = "saved",
     params(("name" = String, Path, description = "Name of the saved search")), responses(
     (status = 204, description = "The search was deleted"),
-    (status = 403, description = "The search has another owner", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "The search has another owner"),
+    (status = 404),
 ))]
 pub async fn delete_saved_search(
     State(state): State<Arc<ServerState>>,

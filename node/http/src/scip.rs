@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use aeterna_node_api::navigation::{MAX_UPLOAD_BYTES, ScipUploaded, ScipUploads};
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_navigation::scip::{self, BuildError, Built};
 use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::extract::{Parameters, unread};
@@ -53,11 +52,11 @@ pub struct UploadParameters {
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), UploadParameters),
     request_body(content_type = "application/octet-stream", description = "The index"), responses(
     (status = 201, body = ScipUploaded),
-    (status = 400, description = "The body is not a SCIP index", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, description = "The repository or the commit is unknown", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The repository has too many indexes", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 413, description = "The index is too large", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 422, description = "No file of the index matches the commit", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The body is not a SCIP index"),
+    (status = 404, description = "The repository or the commit is unknown"),
+    (status = 409, description = "The repository has too many indexes"),
+    (status = 413, description = "The index is too large"),
+    (status = 422, description = "No file of the index matches the commit"),
     ForwardingErrors,
 ))]
 pub async fn upload(
@@ -144,7 +143,7 @@ fn problem_of(error: BuildError) -> Problem {
 #[utoipa::path(get, path = "/api/v1/repos/{id}/scip", tag = "navigation", operation_id = "list_scip",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 200, body = ScipUploads),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
 ))]
 pub async fn list(
     State(state): State<Arc<ServerState>>,
@@ -162,7 +161,7 @@ pub async fn list(
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"),
         ("upload" = String, Path, description = "Id of the index")), responses(
     (status = 204),
-    (status = 404, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404),
     ForwardingErrors,
 ))]
 pub async fn remove(

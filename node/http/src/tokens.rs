@@ -9,7 +9,6 @@ use aeterna_access::{Action, Caller, Memberships, Scope, SignIn};
 use aeterna_node_api::access::{
     CreatedToken, Me, SignOutCounts, SignOutRequest, Token, TokenList, TokenRequest,
 };
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_search::request::access::{Authorized, forbidden};
 use aeterna_node_search::request::extract::{JsonBody, Parameters};
 use aeterna_node_search::request::objects;
@@ -46,7 +45,7 @@ pub struct TokenParameters {
 /// Shows who the caller is.
 #[utoipa::path(get, path = "/api/v1/me", tag = "access", responses(
     (status = 200, body = Me),
-    (status = 401, description = "The caller is not signed in", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 401, description = "The caller is not signed in"),
 ))]
 pub async fn me(
     Authorized { caller, .. }: Authorized,
@@ -62,8 +61,8 @@ fn manages(state: &ServerState, caller: &Caller) -> bool {
 /// Lists tokens, the newest first.
 #[utoipa::path(get, path = "/api/v1/tokens", tag = "access", operation_id = "list_tokens", params(TokenParameters), responses(
     (status = 200, body = TokenList),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 403, description = "The caller may not list these tokens", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 403, description = "The caller may not list these tokens"),
 ))]
 pub async fn list(
     State(state): State<Arc<ServerState>>,
@@ -107,8 +106,8 @@ fn id_of(text: &str) -> Result<Uuid, Problem> {
 /// Creates a token. Only this response contains its secret.
 #[utoipa::path(post, path = "/api/v1/tokens", tag = "access", operation_id = "create_token", request_body = TokenRequest, responses(
     (status = 201, body = CreatedToken),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 403, description = "The token would have permissions that the caller may not grant", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 403, description = "The token would have permissions that the caller may not grant"),
 ))]
 pub async fn create(
     State(state): State<Arc<ServerState>>,
@@ -244,7 +243,7 @@ fn exceeds_caller(caller: &Caller, new: &NewToken) -> bool {
 #[utoipa::path(delete, path = "/api/v1/tokens/{id}", tag = "access", operation_id = "revoke_token",
     params(("id" = String, Path, description = "Id of the token")), responses(
     (status = 204, description = "The token was revoked"),
-    (status = 404, description = "The caller has no such token", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The caller has no such token"),
 ))]
 pub async fn revoke(
     State(state): State<Arc<ServerState>>,
@@ -272,8 +271,8 @@ pub async fn revoke(
 /// Ends all sessions, tokens and alerts of a principal, on every node.
 #[utoipa::path(post, path = "/api/v1/sign-out", tag = "access", operation_id = "sign_out_principal", request_body = SignOutRequest, responses(
     (status = 200, body = SignOutCounts),
-    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 403, description = "The caller may not manage this tenant's tokens", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400),
+    (status = 403, description = "The caller may not manage this tenant's tokens"),
 ))]
 pub async fn sign_out(
     State(state): State<Arc<ServerState>>,

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::Caller;
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters};
 use axum::extract::State;
 use axum::response::Response;
@@ -30,10 +29,10 @@ pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
 /// Searches the repositories that the caller may find.
 #[utoipa::path(get, path = "/api/v1/search", tag = "search", params(SearchParameters), responses(
     (status = 200, body = SearchAnswer),
-    (status = 400, description = "The query or a parameter is wrong", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 410, description = "The cursor has expired", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 429, description = "Too many searches run; try again after `Retry-After` seconds", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "`requireComplete` is set and the search is incomplete", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The query or a parameter is wrong"),
+    (status = 410, description = "The cursor has expired"),
+    (status = 429, description = "Too many searches run; try again after `Retry-After` seconds"),
+    (status = 503, description = "`requireComplete` is set and the search is incomplete"),
 ))]
 async fn get_search(
     State(state): State<Arc<ServerState>>,
@@ -46,12 +45,12 @@ async fn get_search(
 /// Searches with the parameters in a body, which suits long queries.
 #[utoipa::path(post, path = "/api/v1/search", tag = "search", request_body = SearchParameters, responses(
     (status = 200, body = SearchAnswer),
-    (status = 400, description = "The query or a parameter is wrong", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 410, description = "The cursor has expired", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 413, description = "The body is too large", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 415, description = "The body is not JSON", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 429, description = "Too many searches run; try again after `Retry-After` seconds", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "`requireComplete` is set and the search is incomplete", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The query or a parameter is wrong"),
+    (status = 410, description = "The cursor has expired"),
+    (status = 413, description = "The body is too large"),
+    (status = 415, description = "The body is not JSON"),
+    (status = 429, description = "Too many searches run; try again after `Retry-After` seconds"),
+    (status = 503, description = "`requireComplete` is set and the search is incomplete"),
 ))]
 async fn post_search(
     State(state): State<Arc<ServerState>>,

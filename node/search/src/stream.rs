@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use aeterna_index::search::{Progress, Ranked};
 use aeterna_node_api::json as written;
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters};
 use axum::extract::State;
 use axum::response::sse::{Event, KeepAlive, Sse};
@@ -34,10 +33,10 @@ const BATCH_BYTES: usize = 128 << 10;
 /// `/search`. A stream that ends without `done` was aborted.
 #[utoipa::path(get, path = "/api/v1/search/stream", tag = "search", params(SearchParameters), responses(
     (status = 200, description = "Server-sent events", body = String, content_type = "text/event-stream"),
-    (status = 400, description = "A parameter is wrong", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 410, description = "The cursor has expired", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 429, description = "Too many searches run", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "`requireComplete` is set and the search is incomplete", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "A parameter is wrong"),
+    (status = 410, description = "The cursor has expired"),
+    (status = 429, description = "Too many searches run"),
+    (status = 503, description = "`requireComplete` is set and the search is incomplete"),
 ))]
 pub async fn stream(
     State(state): State<Arc<ServerState>>,

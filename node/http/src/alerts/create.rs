@@ -7,8 +7,7 @@ use aeterna_access::token::Secret;
 use aeterna_access::{Caller, Scope};
 use aeterna_node_alerts::delivery::channels::{self, ChannelSecrets, EMAIL, SLACK, TEAMS, WEBHOOK};
 use aeterna_node_alerts::evaluation::check_query;
-use aeterna_node_api::alerts::{Alert, AlertRequest, CreatedAlert};
-use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_api::alerts::{AlertRequest, CreatedAlert, SavedAlert};
 use aeterna_node_api::summary::one_line;
 use aeterna_node_search::request::access::{Authorized, check_scope};
 use aeterna_node_search::request::extract::{JsonBody, Parameters};
@@ -30,9 +29,9 @@ const MAX_NAME_CHARS: usize = 100;
 /// Creates an alert. Only this response contains its signing secret and the URL of its feed.
 #[utoipa::path(post, path = "/api/v1/alerts", tag = "alerts", operation_id = "create_alert", request_body = AlertRequest, responses(
     (status = 201, body = CreatedAlert),
-    (status = 400, description = "The name, the query or a destination is refused", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 403, description = "An administrator paused the caller's alert with this query", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The name is taken, or a limit is reached", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The name, the query or a destination is refused"),
+    (status = 403, description = "An administrator paused the caller's alert with this query"),
+    (status = 409, description = "The name is taken, or a limit is reached"),
 ))]
 pub async fn create(
     State(state): State<Arc<ServerState>>,
@@ -64,7 +63,7 @@ pub async fn create(
         last_event_at: None,
     };
     let channels = channels_of(&state, new.id, &request, signing_secret.as_ref()).await?;
-    let alert = Alert::new(new.clone(), &channels, &caller.principal);
+    let alert = SavedAlert::new(new.clone(), &channels, &caller.principal);
     audit(&state, &caller, "add", &alert).await?;
     let limits = AlertLimits {
         per_owner: state.config.alerts_max_per_person,

@@ -8,7 +8,6 @@ use aeterna_access::Caller;
 use aeterna_index::RepositoryId;
 use aeterna_node_alerts::delivery::{Alerts, SEND_TIMEOUT, TESTS_PER_HOUR};
 use aeterna_node_api::alerts::{AlertDeliveryList, AlertEventList};
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::extract::Parameters;
 use aeterna_node_search::request::problem::Problem;
@@ -67,7 +66,7 @@ pub(super) async fn visible<T>(
 #[utoipa::path(get, path = "/api/v1/alerts/{id}/events", tag = "alerts", operation_id = "list_alert_events",
     params(("id" = String, Path, description = "Id or name of the alert"), NewestParameters), responses(
     (status = 200, body = AlertEventList),
-    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The caller has no such alert"),
 ))]
 pub async fn events(
     State(state): State<Arc<ServerState>>,
@@ -88,7 +87,7 @@ pub async fn events(
 #[utoipa::path(get, path = "/api/v1/alerts/{id}/deliveries", tag = "alerts", operation_id = "list_alert_deliveries",
     params(("id" = String, Path, description = "Id or name of the alert"), NewestParameters), responses(
     (status = 200, body = AlertDeliveryList),
-    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The caller has no such alert"),
 ))]
 pub async fn deliveries(
     State(state): State<Arc<ServerState>>,
@@ -107,9 +106,9 @@ pub async fn deliveries(
 #[utoipa::path(post, path = "/api/v1/alerts/{id}/test", tag = "alerts", operation_id = "test_alert",
     params(("id" = String, Path, description = "Id or name of the alert")), responses(
     (status = 200, body = AlertDeliveryList),
-    (status = 403, description = "An administrator paused the alert", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 429, description = "The caller has sent too many test messages", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "An administrator paused the alert"),
+    (status = 404, description = "The caller has no such alert"),
+    (status = 429, description = "The caller has sent too many test messages"),
 ))]
 pub async fn test(
     State(state): State<Arc<ServerState>>,

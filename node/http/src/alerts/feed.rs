@@ -6,7 +6,6 @@ use aeterna_access::audit::Digest;
 use aeterna_access::token::Secret;
 use aeterna_node_alerts::delivery::Alerts;
 use aeterna_node_api::alerts::AlertEvent;
-use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::summary::{Summary, one_line};
 use aeterna_node_api::time_of;
 use aeterna_node_search::request::extract::Parameters;
@@ -87,7 +86,7 @@ async fn visible_events(
 #[utoipa::path(get, path = "/feeds/{id}", tag = "alerts", operation_id = "alert_feed",
     params(("id" = String, Path, description = "Id of the alert"), FeedParameters), responses(
     (status = 200, description = "An Atom feed", content_type = "application/atom+xml"),
-    (status = 404, description = "There is no such feed, or the token is wrong", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "There is no such feed, or the token is wrong"),
 ))]
 pub async fn feed(
     State(state): State<Arc<ServerState>>,

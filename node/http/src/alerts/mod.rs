@@ -11,8 +11,7 @@ use aeterna_access::audit::Object;
 use aeterna_access::policy::Resource;
 use aeterna_access::{Action, Caller, Scope};
 use aeterna_node_alerts::evaluation::check_query;
-use aeterna_node_api::alerts::{Alert, AlertList};
-use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_api::alerts::{AlertList, SavedAlert};
 use aeterna_node_search::request::access::{Authorized, check_scope, forbidden};
 use aeterna_node_search::request::extract::Parameters;
 use aeterna_node_search::request::problem::Problem;
@@ -97,17 +96,21 @@ async fn described(
     state: &ServerState,
     caller: &Caller,
     alert: stored::Alert,
-) -> Result<Alert, Problem> {
+) -> Result<SavedAlert, Problem> {
     let catalog = state.manager.catalog();
     let held = catalog.held_alerts(&alert.tenant).await.map_err(ManagerError::from)?;
     let held = held.contains(&alert.id);
     let channels = catalog.alert_channels(&alert.tenant, Some(&alert.owner)).await;
     let channels = channels.map_err(ManagerError::from)?;
-    Ok(Alert { held, ..Alert::new(alert, &channels, &caller.principal) })
+    Ok(SavedAlert { held, ..SavedAlert::new(alert, &channels, &caller.principal) })
 }
 
 /// Reads an alert again after a change, since a concurrent one may have prevailed.
-async fn changed(state: &ServerState, caller: &Caller, id: Uuid) -> Result<Json<Alert>, Problem> {
+async fn changed(
+    state: &ServerState,
+    caller: &Caller,
+    id: Uuid,
+) -> Result<Json<SavedAlert>, Problem> {
     let alert = state.manager.catalog().alert(id).await.map_err(ManagerError::from)?;
     described(state, caller, alert.ok_or_else(not_found)?).await.map(Json)
 }
@@ -117,7 +120,7 @@ async fn check_not_held(
     state: &ServerState,
     caller: &Caller,
     operation: &str,
-    alert: &Alert,
+    alert: &SavedAlert,
 ) -> Result<(), Problem> {
     if !alert.held || is_administrator(state, caller) {
         return Ok(());
@@ -135,7 +138,7 @@ async fn audit(
     state: &ServerState,
     caller: &Caller,
     operation: &str,
-    alert: &Alert,
+    alert: &SavedAlert,
 ) -> Result<(), Problem> {
     record(state, caller, operation, alert, true).await
 }
@@ -144,10 +147,10 @@ async fn record(
     state: &ServerState,
     caller: &Caller,
     operation: &str,
-    alert: &Alert,
+    alert: &SavedAlert,
     is_allowed: bool,
 ) -> Result<(), Problem> {
-    let Alert { id, name, owner, query, .. } = alert;
+    let SavedAlert { id, name, owner, query, .. } = alert;
     let name = format!("alert {name} of {owner} to [{}]: {query}", alert.destinations());
     let object = Object { name, url: None, id: Some(id.clone()) };
     let recorded = state.access.record_as(caller, AUDITED_AS, &object, operation, is_allowed).await;
@@ -157,7 +160,7 @@ async fn record(
 /// Lists alerts, by owner and name.
 #[utoipa::path(get, path = "/api/v1/alerts", tag = "alerts", operation_id = "list_alerts", params(AlertParameters), responses(
     (status = 200, body = AlertList),
-    (status = 403, description = "The caller may not list everyone's alerts", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "The caller may not list everyone's alerts"),
 ))]
 pub async fn list(
     State(state): State<Arc<ServerState>>,
@@ -179,7 +182,7 @@ pub async fn list(
         let start = channels.partition_point(|channel| channel.alert < alert.id);
         let end = channels.partition_point(|channel| channel.alert <= alert.id);
         let held = held.contains(&alert.id);
-        Alert { held, ..Alert::new(alert, &channels[start..end], &caller.principal) }
+        SavedAlert { held, ..SavedAlert::new(alert, &channels[start..end], &caller.principal) }
     };
     Ok(Json(AlertList { alerts: alerts.into_iter().map(described).collect() }))
 }
@@ -187,15 +190,15 @@ pub async fn list(
 /// Shows an alert.
 #[utoipa::path(get, path = "/api/v1/alerts/{id}", tag = "alerts", operation_id = "show_alert",
     params(("id" = String, Path, description = "Id or name of the alert")), responses(
-    (status = 200, body = Alert),
-    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 200, body = SavedAlert),
+    (status = 404, description = "The caller has no such alert"),
 ))]
 pub async fn show(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<Alert>, Problem> {
+) -> Result<Json<SavedAlert>, Problem> {
     let alert = managed(&state, &caller, &id).await?;
     described(&state, &caller, alert).await.map(Json)
 }
@@ -203,15 +206,15 @@ pub async fn show(
 /// Pauses an alert, and cancels its pending deliveries.
 #[utoipa::path(post, path = "/api/v1/alerts/{id}/pause", tag = "alerts", operation_id = "pause_alert",
     params(("id" = String, Path, description = "Id or name of the alert")), responses(
-    (status = 200, body = Alert),
-    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 200, body = SavedAlert),
+    (status = 404, description = "The caller has no such alert"),
 ))]
 pub async fn pause(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<Alert>, Problem> {
+) -> Result<Json<SavedAlert>, Problem> {
     check_may_change(&caller)?;
     let alert = managed(&state, &caller, &id).await?;
     let (id, is_own) = (alert.id, alert.owner == caller.principal);
@@ -231,17 +234,17 @@ pub async fn pause(
 /// An alert that an administrator paused needs an administrator, and keeps its owner's sign-in.
 #[utoipa::path(post, path = "/api/v1/alerts/{id}/resume", tag = "alerts", operation_id = "resume_alert",
     params(("id" = String, Path, description = "Id or name of the alert")), responses(
-    (status = 200, body = Alert),
-    (status = 400, description = "The query is no longer valid", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 403, description = "An administrator paused the alert", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 200, body = SavedAlert),
+    (status = 400, description = "The query is no longer valid"),
+    (status = 403, description = "An administrator paused the alert"),
+    (status = 404, description = "The caller has no such alert"),
 ))]
 pub async fn resume(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<Alert>, Problem> {
+) -> Result<Json<SavedAlert>, Problem> {
     check_may_change(&caller)?;
     let alert = managed(&state, &caller, &id).await?;
     let (id, is_own) = (alert.id, alert.owner == caller.principal);
@@ -269,8 +272,8 @@ pub async fn resume(
 #[utoipa::path(delete, path = "/api/v1/alerts/{id}", tag = "alerts", operation_id = "remove_alert",
     params(("id" = String, Path, description = "Id or name of the alert")), responses(
     (status = 204, description = "The alert was removed"),
-    (status = 403, description = "An administrator paused the alert", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "An administrator paused the alert"),
+    (status = 404, description = "The caller has no such alert"),
 ))]
 pub async fn remove(
     State(state): State<Arc<ServerState>>,
