@@ -40,7 +40,7 @@ pub struct AlertRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CreatedAlert {
-    pub alert: Alert,
+    pub alert: SavedAlert,
     /// The key that signs webhook messages, in the format of the Standard Webhooks specification.
     #[serde(default, serialize_with = "exposed", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
@@ -54,7 +54,8 @@ pub struct CreatedAlert {
 /// A query whose new matches are reported.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Alert {
+#[schema(as = Alert)]
+pub struct SavedAlert {
     pub id: String,
     pub name: String,
     pub query: String,
@@ -74,7 +75,7 @@ pub struct Alert {
     pub last_event_at: Option<String>,
 }
 
-impl Alert {
+impl SavedAlert {
     /// Builds the view of an alert for the principal `reader`. `channels` may include channels of other alerts.
     pub fn new(alert: stored::Alert, channels: &[stored::Channel], reader: &str) -> Self {
         let channels = channels.iter().filter(|channel| channel.alert == alert.id);
@@ -123,7 +124,7 @@ impl std::fmt::Display for AlertChannel {
 /// Alerts, by owner and name.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct AlertList {
-    pub alerts: Vec<Alert>,
+    pub alerts: Vec<SavedAlert>,
 }
 
 /// The new matches of one change of a repository.

@@ -63,7 +63,7 @@ pub struct SearchAnswer {
     /// What was left out and why.
     pub skipped: Vec<Skipped>,
     /// Advice on the query.
-    pub alerts: Vec<Alert>,
+    pub alerts: Vec<SearchNotice>,
     /// Document counts by attribute, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub facets: Option<Facets>,
@@ -311,7 +311,8 @@ pub struct Skipped {
 
 /// A warning or hint about the query. The search still runs.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct Alert {
+#[schema(as = Alert)]
+pub struct SearchNotice {
     /// Stable code, for programs.
     pub code: String,
     /// Human-readable message.
@@ -408,7 +409,7 @@ impl SearchAnswer {
             },
             complete: response.complete,
             skipped: response.skipped.into_iter().map(Skipped::shortened).collect(),
-            alerts: response.alerts.into_iter().map(Alert::from).collect(),
+            alerts: response.alerts.into_iter().map(SearchNotice::from).collect(),
             facets: response.facets.map(Facets::from),
             explain: response.explain.map(|explain| Explain::new(explain, steps)),
             next_cursor: response.next,
@@ -474,7 +475,7 @@ impl From<engine::Skipped> for Skipped {
     }
 }
 
-impl From<engine::Alert> for Alert {
+impl From<engine::Alert> for SearchNotice {
     fn from(alert: engine::Alert) -> Self {
         Self {
             code: alert.code,

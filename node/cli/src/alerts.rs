@@ -5,7 +5,8 @@ use std::path::PathBuf;
 
 use aeterna_access::token::Secret;
 use aeterna_node_api::alerts::{
-    Alert, AlertDelivery, AlertDeliveryList, AlertEventList, AlertList, AlertRequest, CreatedAlert,
+    AlertDelivery, AlertDeliveryList, AlertEventList, AlertList, AlertRequest, CreatedAlert,
+    SavedAlert,
 };
 use aeterna_node_api::summary::Summary;
 use reqwest::Method;
@@ -117,11 +118,11 @@ fn print_created(created: &CreatedAlert) -> io::Result<()> {
     Ok(())
 }
 
-fn print_alert(alert: &Alert) -> io::Result<()> {
+fn print_alert(alert: &SavedAlert) -> io::Result<()> {
     print_facts(alert, &[])
 }
 
-fn print_facts(alert: &Alert, more: &[(&str, Option<&str>)]) -> io::Result<()> {
+fn print_facts(alert: &SavedAlert, more: &[(&str, Option<&str>)]) -> io::Result<()> {
     let destinations = alert.destinations();
     let facts = [
         ("name", Some(&*alert.name)),
@@ -139,12 +140,12 @@ fn print_facts(alert: &Alert, more: &[(&str, Option<&str>)]) -> io::Result<()> {
     io::stdout().write_all(aligned(&rows.collect::<Vec<_>>()).as_bytes())
 }
 
-fn print_state(alert: &Alert) -> io::Result<()> {
+fn print_state(alert: &SavedAlert) -> io::Result<()> {
     writeln!(io::stdout(), "{}  {}", shown(&alert.name), alert.state)
 }
 
 fn print_list(list: &AlertList) -> io::Result<()> {
-    let row = |one: &Alert| {
+    let row = |one: &SavedAlert| {
         [&one.id, &one.name, &one.owner, &one.state, &one.destinations(), &one.query]
             .map(|text| shown(text))
     };

@@ -37,7 +37,7 @@ use serde_json::json;
 use utoipa::IntoParams;
 
 use self::parse::{Count, PatternType, Search, parse};
-use self::types::{Alert, Filter, Found, LeftOut, Progress};
+use self::types::{Filter, Found, LeftOut, Progress, SourcegraphAlert};
 use super::zoekt::{Missing, replace_repositories};
 
 /// Default number of matches, without `count:` and `display`.
@@ -181,7 +181,7 @@ fn failed(problem: &Problem) -> Vec<Event> {
     let failure = match problem.status().is_client_error()
         && problem.status() != StatusCode::TOO_MANY_REQUESTS
     {
-        true => event("alert", &Alert::new(REFUSED, problem.detail())),
+        true => event("alert", &SourcegraphAlert::new(REFUSED, problem.detail())),
         false => event("error", &json!({"message": problem.detail()})),
     };
     vec![failure, event("progress", &Progress { done: true, ..Progress::default() })]
@@ -303,10 +303,10 @@ fn milliseconds(duration: Duration) -> u64 {
 }
 
 /// Converts alerts. Their rewrites are dropped, as they are not in Sourcegraph's language.
-fn alert_of(response: &SearchResponse) -> Option<Alert> {
+fn alert_of(response: &SearchResponse) -> Option<SourcegraphAlert> {
     let mut messages = response.alerts.iter().map(|alert| alert.message.as_str());
     let first = messages.next()?;
-    Some(Alert::new(first, messages.collect::<Vec<_>>().join("\n")))
+    Some(SourcegraphAlert::new(first, messages.collect::<Vec<_>>().join("\n")))
 }
 
 /// Returns the reasons why results may be missing.

@@ -2,7 +2,7 @@
 
 use aeterna_index::query::{AlertCode, as_phrase};
 use aeterna_node_api::saved::DEFAULT_SET;
-use aeterna_node_api::search::Alert;
+use aeterna_node_api::search::SearchNotice;
 
 use super::answer::Answer;
 use super::api::{Api, Failure};
@@ -69,7 +69,7 @@ fn corrections(page: &Page) -> Vec<(String, String)> {
 /// Adds a page's alerts to the answer as notes. A suggested query is included only if it has results.
 pub async fn note_alerts(api: &impl Api, page: &Page, answer: &mut Answer) -> Result<(), Failure> {
     // If pasted code has results, the agent needs no advice on quoting it.
-    let is_needed = |alert: &&Alert| page.is_empty() || !is(alert, AlertCode::LiteralQuery);
+    let is_needed = |alert: &&SearchNotice| page.is_empty() || !is(alert, AlertCode::LiteralQuery);
     for (number, alert) in page.found.alerts.iter().filter(is_needed).enumerate() {
         let mut note = alert.message.clone();
         if let Some(rewrite) = alert.rewrite.as_ref().filter(|_| number < MAX_SUGGESTIONS)
@@ -83,6 +83,6 @@ pub async fn note_alerts(api: &impl Api, page: &Page, answer: &mut Answer) -> Re
     Ok(())
 }
 
-fn is(alert: &Alert, code: AlertCode) -> bool {
+fn is(alert: &SearchNotice, code: AlertCode) -> bool {
     alert.code == code.as_str()
 }

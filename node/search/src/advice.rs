@@ -9,7 +9,7 @@ use aeterna_index::query::{About, Condition, ConditionOn, Interpretations};
 use aeterna_index::search::{
     SearchRequest, SearchResponse, SkipReason, about, conditions, interpretations,
 };
-use aeterna_node_api::search::{Alert, Corrected, SearchAnswer, SearchResult, Span};
+use aeterna_node_api::search::{Corrected, SearchAnswer, SearchNotice, SearchResult, Span};
 use aeterna_node_api::similar::{nearest, nearest_repository};
 
 use super::answer::Collected;
@@ -83,14 +83,14 @@ impl Advisor<'_> {
     fn correct(&self, answer: &mut SearchAnswer) {
         let Interpretations { alerts, queries } = interpretations(&self.request.query);
         let alerts = alerts.into_iter().map(aeterna_index::search::Alert::from);
-        answer.alerts.extend(alerts.map(Alert::from));
+        answer.alerts.extend(alerts.map(SearchNotice::from));
         for query in queries {
             let found = self.search(&query, self.request.page_size, self.request.chunks);
             let Some((results, response)) = found else { return };
             if results.is_empty() {
                 // The suggested query has no results either, so remove the suggestion.
                 let suggests_this_query =
-                    |alert: &&mut Alert| alert.rewrite.as_ref() == Some(&query);
+                    |alert: &&mut SearchNotice| alert.rewrite.as_ref() == Some(&query);
                 let alerts = answer.alerts.iter_mut().filter(suggests_this_query);
                 alerts.for_each(|alert| alert.rewrite = None);
                 continue;
@@ -123,7 +123,7 @@ impl Advisor<'_> {
         }
     }
 
-    fn alert(&self, condition: &Condition) -> Option<Alert> {
+    fn alert(&self, condition: &Condition) -> Option<SearchNotice> {
         let value = condition.value.as_str();
         let name = value.split('@').next().unwrap_or(value);
         let (message, instead) = match condition.on {
@@ -164,7 +164,7 @@ impl Advisor<'_> {
         let finds = |rewrite: &String| {
             self.search(rewrite, 1, false).is_some_and(|(results, _)| !results.is_empty())
         };
-        Some(Alert {
+        Some(SearchNotice {
             code: "matches-nothing".to_owned(),
             message,
             rewrite: rewrite.filter(finds),

@@ -13,7 +13,9 @@ use aeterna_index::RepositoryId;
 use aeterna_index::query::ErrorCode;
 use aeterna_index::search::{Intent, Progress, Ranked, SearchRequest, page_of};
 use aeterna_node_api::question::{QUESTION_PREFIX, RELATED_FAILED, RELATED_INCOMPLETE, SearchMode};
-use aeterna_node_api::search::{Alert, Count, Relation, SearchAnswer, SearchResult, Skipped, Span};
+use aeterna_node_api::search::{
+    Count, Relation, SearchAnswer, SearchNotice, SearchResult, Skipped, Span,
+};
 use axum::http::StatusCode;
 use serde::Deserialize;
 use uuid::Uuid;
@@ -209,7 +211,7 @@ fn explain_older_node(request: &SearchRequest, problem: Problem) -> Problem {
 }
 
 /// Returns an alert for the items that the search for related results skipped, except those already in `reported`.
-fn incomplete(gaps: Vec<Skipped>, reported: &[Skipped]) -> Option<Alert> {
+fn incomplete(gaps: Vec<Skipped>, reported: &[Skipped]) -> Option<SearchNotice> {
     let is_new = |gap: &Skipped| {
         !reported.iter().any(|other| other.reason == gap.reason && other.items == gap.items)
     };
@@ -218,8 +220,8 @@ fn incomplete(gaps: Vec<Skipped>, reported: &[Skipped]) -> Option<Alert> {
     (!messages.is_empty()).then(|| alert(RELATED_INCOMPLETE, message))
 }
 
-fn alert(code: &str, message: String) -> Alert {
-    Alert { code: code.to_owned(), message, rewrite: None, position: None }
+fn alert(code: &str, message: String) -> SearchNotice {
+    SearchNotice { code: code.to_owned(), message, rewrite: None, position: None }
 }
 
 /// Removes an internally added query prefix from an error's position and suggested rewrite.

@@ -3,7 +3,8 @@
 use aeterna_access::Action;
 use aeterna_access::token::Secret;
 use aeterna_node_api::alerts::{
-    Alert, AlertDelivery, AlertDeliveryList, AlertEventList, AlertList, AlertRequest, CreatedAlert,
+    AlertDelivery, AlertDeliveryList, AlertEventList, AlertList, AlertRequest, CreatedAlert,
+    SavedAlert,
 };
 use aeterna_node_api::summary::Summary;
 use aeterna_node_search::request::extract::Parameters;
@@ -33,7 +34,7 @@ pub struct ListParameters {
 #[derive(Template)]
 #[template(path = "alerts.html")]
 struct AlertsPage {
-    alerts: Vec<Alert>,
+    alerts: Vec<SavedAlert>,
     all: bool,
     may_see_all: bool,
 }
@@ -146,7 +147,7 @@ fn refused(problem: Problem, request: &AlertRequest) -> Result<Draft, Problem> {
 #[derive(Template)]
 #[template(path = "alert.html")]
 struct AlertPage {
-    alert: Alert,
+    alert: SavedAlert,
     is_own: bool,
     /// Whether the alert is held, and the visitor is no administrator.
     is_locked: bool,
@@ -159,7 +160,7 @@ struct AlertPage {
 
 async fn shown(
     visitor: &Visitor,
-    alert: Alert,
+    alert: SavedAlert,
     secrets: Vec<(&'static str, Secret)>,
 ) -> Result<Response, Problem> {
     let frame = visitor.frame(&alert.name).at(MENU);

@@ -10,7 +10,8 @@ use aeterna_index::search::{Intent, SearchRequest, about, intent};
 use aeterna_node_api::query::{Counting, Filter, counting, filters, parts, terms};
 use aeterna_node_api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
 use aeterna_node_api::search::{
-    Alert, Corrected, Count, Relation, SearchAnswer, SearchParameters, SearchResult, Skipped, Span,
+    Corrected, Count, Relation, SearchAnswer, SearchNotice, SearchParameters, SearchResult,
+    Skipped, Span,
 };
 use aeterna_node_search::answer::Collected;
 use aeterna_node_search::execute::{of_one_kind, request_of};
@@ -305,7 +306,8 @@ async fn shown(
     let has_matches = !answer.results.is_empty();
     let is_accident = has_matches && files > 0 && apart.is_none() && is_english(&words);
     let folded = is_accident.then(|| format!("{documents} with all of these words"));
-    let is_half_typed = |alert: &Alert| HALF_TYPED.iter().any(|code| code.as_str() == alert.code);
+    let is_half_typed =
+        |alert: &SearchNotice| HALF_TYPED.iter().any(|code| code.as_str() == alert.code);
     let is_doubtful = !has_matches && files == 0 || answer.alerts.iter().any(is_half_typed);
     let counted = (has_matches && corrected.is_none()).then(|| query.clone());
     let export = has_matches.then(|| links::export(&query));
@@ -388,7 +390,7 @@ fn linked(query: &str) -> Vec<(Filter, String)> {
 impl Results {
     fn refused(query: &str, problem: &Problem) -> Self {
         let body = problem.body();
-        let about = Alert {
+        let about = SearchNotice {
             code: body.code.clone(),
             message: body.detail.clone(),
             rewrite: body.rewrite.clone(),
@@ -437,7 +439,7 @@ impl Related {
 }
 
 impl Advice {
-    fn new(query: &str, alert: Alert) -> Self {
+    fn new(query: &str, alert: SearchNotice) -> Self {
         let marked = |Span { start, end }| parts(query, start, end).map(str::to_owned);
         let rewrite = alert.rewrite.map(|rewrite| (links::search(&rewrite), rewrite));
         Self { message: message(&alert.message), query: alert.position.map(marked), rewrite }

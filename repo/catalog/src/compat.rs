@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 use uuid::Uuid;
 
 use crate::{
-    ArchiveStatus, Catalog, CatalogError, Connection, ForgeRepository, PendingRepository,
+    ArchiveStatus, Catalog, CatalogError, Connection, ForgeRepository, Job, PendingRepository,
     QuietRepository, Record,
 };
 
@@ -18,6 +18,13 @@ pub use crate::{
     PartLayout as Parts, PendingRepository as Pending, QuietRepository as Quiet,
     RequestOutcome as Requested, TrackedRepository as Followed, UsageCounts as Used,
 };
+
+#[doc(hidden)]
+impl Job {
+    pub fn waits(&self, now: i64, longest: i64) -> Option<i64> {
+        self.delay_millis(now, longest)
+    }
+}
 
 #[doc(hidden)]
 #[boxed]

@@ -51,7 +51,7 @@ pub struct Job {
 impl Job {
     /// Returns the milliseconds until the job may start, or `None` if it will not be retried. A delay above `longest`
     /// can only come from a clock that was ahead, and counts as elapsed.
-    pub fn waits(&self, now: i64, longest: i64) -> Option<i64> {
+    pub fn delay_millis(&self, now: i64, longest: i64) -> Option<i64> {
         let left = self.next_attempt_at?.saturating_sub(now);
         Some(if left > longest { 0 } else { left.max(0) })
     }

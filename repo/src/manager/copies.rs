@@ -112,14 +112,14 @@ async fn compare_shard(
         inner.visibility.show_as_recorded(still, &records);
         return Ok(());
     }
-    let present = present(inner, shard, compare).await?;
+    let present = scan_catalog(inner, shard, compare).await?;
     inner.visibility.show_only(shard, still, present.iter().map(|(tenant, id)| (&**tenant, *id)));
     Ok(())
 }
 
 /// Passes a shard's catalog entries to `compare`, page by page. Returns the tenant and id of each repository that was
 /// not removed.
-async fn present(
+async fn scan_catalog(
     inner: &Inner,
     shard: u32,
     compare: impl Fn(&[Record]) -> Result<(), ManagerError>,
@@ -145,7 +145,7 @@ async fn show_shard(
     let compare = |records: &[Record]| {
         records.iter().filter(|_| is_it()).try_for_each(|record| compare(inner, record))
     };
-    let present = present(inner, held.shard, compare).await?;
+    let present = scan_catalog(inner, held.shard, compare).await?;
     inner.visibility.show_only(
         held.shard,
         is_it,

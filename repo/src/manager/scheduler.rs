@@ -98,12 +98,12 @@ async fn start_due(
     while inner.running.count() < inner.config.workers.max(1)
         && let Some((source, job)) = rest.next()
     {
-        let waits = job.waits(now, inner.longest_wait()).unwrap_or(0);
-        if waits > 0 {
-            sleep = sleep.min(Duration::from_millis(waits.unsigned_abs()));
+        let delay = job.delay_millis(now, inner.longest_wait()).unwrap_or(0);
+        if delay > 0 {
+            sleep = sleep.min(Duration::from_millis(delay.unsigned_abs()));
         }
         // Removals run even during a pause, because they free disk space.
-        let is_due = waits == 0 && (paused.is_none() || job.kind == JobKind::Remove);
+        let is_due = delay == 0 && (paused.is_none() || job.kind == JobKind::Remove);
         if !is_due || !inner.owns_repository(job.repository) {
             left.push((source, job));
             continue;

@@ -113,8 +113,8 @@ impl Inner {
             |jobs: &Vec<Job>| jobs.len() > MAX_EXACT_POSITIONS || listed(jobs).len() == due.len();
         let jobs = self.planned_jobs.get(has_all, self.catalog.jobs()).await?;
 
-        let waits = |job: &&Job| job.waits(now, longest) == Some(0);
-        let planned = jobs.iter().filter(waits).map(|job| job.repository);
+        let is_due = |job: &&Job| job.delay_millis(now, longest) == Some(0);
+        let planned = jobs.iter().filter(is_due).map(|job| job.repository);
         let listed = listed(&jobs);
         let is_last = |id: &RepositoryId| jobs.len() > MAX_EXACT_POSITIONS && !listed.contains(id);
         let last = due.iter().copied().filter(is_last);

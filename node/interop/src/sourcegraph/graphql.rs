@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use utoipa::ToSchema;
 
 use super::parse::PatternType;
-use super::types::{Alert, in_graphql};
+use super::types::{SourcegraphAlert, in_graphql};
 use super::{Plan, REFUSED, matches_of, milliseconds, page_of, plan, refused};
 use crate::contents::contents;
 
@@ -137,8 +137,9 @@ async fn run(
         .map(|skipped| skipped.message.clone());
     let advice = response.alerts.iter().map(|alert| alert.message.clone());
     let mut messages = advice.chain(gaps).chain(unread);
-    let alert =
-        messages.next().map(|first| Alert::new(first, messages.collect::<Vec<_>>().join("\n")));
+    let alert = messages
+        .next()
+        .map(|first| SourcegraphAlert::new(first, messages.collect::<Vec<_>>().join("\n")));
     Ok(json!({
         "results": shown,
         "limitHit": is_cut,
@@ -160,7 +161,7 @@ fn without_results(problem: &Problem) -> Value {
         "timedout": [],
         "resultCount": 0,
         "elapsedMilliseconds": 0,
-        "alert": Alert::new(REFUSED, problem.detail()),
+        "alert": SourcegraphAlert::new(REFUSED, problem.detail()),
     })
 }
 

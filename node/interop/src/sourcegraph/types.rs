@@ -300,7 +300,8 @@ pub struct LeftOut {
 /// Advice on the query, or the reason why it was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Alert {
+#[schema(as = Alert)]
+pub struct SourcegraphAlert {
     pub title: String,
     pub description: String,
     /// Always empty, as this server's rewrites are in another query language.
@@ -308,7 +309,7 @@ pub struct Alert {
     pub proposed_queries: [(); 0],
 }
 
-impl Alert {
+impl SourcegraphAlert {
     pub fn new(title: impl Into<String>, description: impl Into<String>) -> Self {
         Self { title: title.into(), description: description.into(), proposed_queries: [] }
     }

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use aeterna_index::search as engine;
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::search::{
-    Alert, Chunk, Position, Range, SearchResult, Skipped, Span, Symbol,
+    Chunk, Position, Range, SearchNotice, SearchResult, Skipped, Span, Symbol,
 };
 use base64::display::Base64Display;
 use base64::engine::general_purpose::STANDARD;
@@ -83,7 +83,7 @@ pub struct ZoektResult {
     skipped: Vec<Skipped>,
     /// An extension to Zoekt's format: advice on the query.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    alerts: Vec<Alert>,
+    alerts: Vec<SearchNotice>,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -234,7 +234,11 @@ impl ZoektReply {
         // Positions and rewrites refer to the translated query, which the client never sees.
         let alerts = response.alerts.into_iter();
         result.alerts = alerts
-            .map(|alert| Alert { rewrite: None, position: None, ..Alert::from(alert) })
+            .map(|alert| SearchNotice {
+                rewrite: None,
+                position: None,
+                ..SearchNotice::from(alert)
+            })
             .collect();
         Self { result }
     }
