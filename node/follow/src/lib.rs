@@ -4,6 +4,8 @@
 //! (`scan`). Every node then updates the repositories of its own shards accordingly (`follow`).
 //! Each step can be repeated, so a node may stop at any time.
 
+#![expect(clippy::disallowed_methods, reason = "the node acts for no caller")]
+
 mod accounts;
 mod connect;
 mod filter;

@@ -153,6 +153,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
+    #[expect(clippy::disallowed_methods, reason = "the test has no caller")]
     async fn an_approval_that_was_interrupted_is_finished_once() {
         let data = tempfile::tempdir().unwrap();
         let manager = RepoManager::open(ManagerConfig::new(data.path())).await.unwrap();

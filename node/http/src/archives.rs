@@ -62,8 +62,8 @@ pub async fn archive(
 ) -> Result<(StatusCode, Json<Repository>), Problem> {
     state.metrics.usage(&by.caller.tenant, "repoArchive");
     let repository = by.repository(&state, &id).await?;
-    state.manager.for_caller(&by.caller).archive(repository.id).await?;
-    queued(&state, &by.caller, repository.id).await
+    repository.archive().await?;
+    queued(&state, &by.caller, &repository).await
 }
 
 /// Restores an archived repository, or cancels its pending archival.
@@ -81,8 +81,8 @@ pub async fn restore(
 ) -> Result<(StatusCode, Json<Repository>), Problem> {
     state.metrics.usage(&by.caller.tenant, "repoRestore");
     let repository = by.repository(&state, &id).await?;
-    state.manager.for_caller(&by.caller).restore(repository.id).await?;
-    queued(&state, &by.caller, repository.id).await
+    repository.restore().await?;
+    queued(&state, &by.caller, &repository).await
 }
 
 /// Exempts a repository from being archived when it is unused.
@@ -116,14 +116,14 @@ pub async fn unpin(
 }
 
 async fn set_pinned(
-    state: &ServerState,
+    state: &Arc<ServerState>,
     by: &Authorized,
     id: &str,
     is_pinned: bool,
 ) -> Result<Json<Repository>, Problem> {
     let repository = by.repository(state, id).await?;
-    state.manager.for_caller(&by.caller).pin(repository.id, is_pinned).await?;
-    shown_one(state, &by.caller, repository).await
+    repository.pin(is_pinned).await?;
+    shown_one(state, &by.caller, repository.into_inner()).await
 }
 
 /// Lists the state changes of a repository, newest first, with their principals and reasons.
@@ -140,7 +140,7 @@ pub async fn transitions(
 ) -> Result<Json<TransitionList>, Problem> {
     let limit = limit_of(parameters.limit)?;
     let repository = by.repository(&state, &id).await?;
-    let all = state.manager.for_caller(&by.caller).transitions(repository.id, limit).await?;
+    let all = repository.transitions(limit).await?;
     Ok(Json(TransitionList { transitions: all.into_iter().map(Transition::from).collect() }))
 }
 

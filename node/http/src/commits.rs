@@ -73,8 +73,7 @@ pub async fn commit(
     Parameters(parameters): Parameters<CommitParameters>,
 ) -> Result<Json<CommitDetails>, Problem> {
     let repository = by.repository(&state, &id).await?;
-    let repositories = state.manager.for_caller(&by.caller);
-    Ok(Json(repositories.commit(repository.id, parameters.rev.as_deref()).await?.into()))
+    Ok(Json(repository.commit(parameters.rev.as_deref()).await?.into()))
 }
 
 /// Lists the commits of a revision, or those that a base lacks, newest first.
@@ -98,7 +97,7 @@ pub async fn commits(
     let offset = offset.unwrap_or_default() as usize;
     let wanted = Comparison { revision: rev, base, offset, limit: limit_of(limit)? };
     let _permit = histories.take()?;
-    let log = state.manager.for_caller(&by.caller).commit_log(repository.id, wanted).await?;
+    let log = repository.commit_log(wanted).await?;
     Ok(Json(CommitList::new(log, offset)))
 }
 
@@ -122,7 +121,6 @@ pub async fn diff(
     let (detail, offset) = (detail.unwrap_or_default(), offset.unwrap_or_default() as usize);
     let wanted = Comparison { revision: rev, base, offset, limit: limit_of(limit)? };
     let _permit = histories.take()?;
-    let repositories = state.manager.for_caller(&by.caller);
-    let diff = repositories.diff(repository.id, wanted, detail != DiffDetail::Names).await?;
+    let diff = repository.diff(wanted, detail != DiffDetail::Names).await?;
     blocking::run(move || Json(Diff::new(diff, offset, detail)).into_response()).await
 }

@@ -1,7 +1,7 @@
 //! Reports the status of a forge connection's repositories.
 
+use aeterna_access::Caller;
 use aeterna_access::policy::RepositoryAttributes;
-use aeterna_access::{Action, Caller};
 use aeterna_forge::{ListedRepository, Visibility};
 use aeterna_node_api::connections::RepositoryError;
 use aeterna_node_search::request::problem::Problem;
@@ -104,8 +104,7 @@ fn finds(
         default_branch: &one.default_branch,
     };
     if one.repository.is_some() {
-        let resource = aeterna_access::policy::Resource::Repository(attributes);
-        return state.access.allows(caller, Action::SearchRepository, &resource);
+        return state.access.may_find_described(caller, attributes);
     }
     let is_shown = match &one.readers {
         Some(_) if connection.has_outdated_readers => false,

@@ -81,8 +81,7 @@ pub async fn file(
 ) -> Result<Response, Problem> {
     let repository = by.repository(&state, &id).await?;
     let (path, revision) = parameters.file()?;
-    let repositories = state.manager.for_caller(&by.caller);
-    let file = repositories.file(repository.id, revision.as_deref(), &path).await?;
+    let file = repository.file(revision.as_deref(), &path).await?;
     file_json::response(file).await
 }
 
@@ -102,8 +101,7 @@ pub async fn tree(
 ) -> Result<Json<Tree>, Problem> {
     let repository = by.repository(&state, &id).await?;
     let path = path_of(parameters.path, parameters.path_base64)?.unwrap_or_default();
-    let repositories = state.manager.for_caller(&by.caller);
-    let mut entries = repositories.tree(repository.id, parameters.rev.as_deref(), &path).await?;
+    let mut entries = repository.tree(parameters.rev.as_deref(), &path).await?;
     // The entries are sorted by name, and a stable sort keeps that order within folders and files.
     entries.sort_by_key(|entry| entry.kind != TreeKind::Folder);
     Ok(Json(Tree { entries: entries.into_iter().map(TreeEntry::from).collect() }))

@@ -86,9 +86,8 @@ pub async fn history(
         .ok_or_else(|| Problem::parameter("path", "`path` is missing: say which file"))?;
     let limit = limit_of(parameters.limit)?;
     let _permit = histories.take()?;
-    let repositories = state.manager.for_caller(&by.caller);
     let (revision, file) = (parameters.rev.as_deref(), (&*path, parameters.follow == Some(true)));
-    let log = repositories.path_log(repository.id, revision, file, parameters.cursor, limit);
+    let log = repository.path_log(revision, file, parameters.cursor, limit);
     Ok(Json(log.await?.into()))
 }
 
@@ -111,6 +110,5 @@ pub async fn blame(
     let repository = by.repository(&state, &id).await?;
     let (path, revision) = parameters.file()?;
     let _permit = histories.take()?;
-    let repositories = state.manager.for_caller(&by.caller);
-    Ok(Json(repositories.line_origins(repository.id, revision.as_deref(), &path).await?.into()))
+    Ok(Json(repository.line_origins(revision.as_deref(), &path).await?.into()))
 }

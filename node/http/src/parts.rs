@@ -5,10 +5,11 @@ use std::sync::Arc;
 use aeterna_access::Caller;
 use aeterna_index::RepositoryId;
 use aeterna_node_api::repos::NotIndexedList;
+use aeterna_node_search::request::checked::CheckedRepository;
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::Location;
-use aeterna_repo::{ManagerError, Repository};
+use aeterna_repo::ManagerError;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::http::{Method, StatusCode};
@@ -19,10 +20,11 @@ use super::forward::{MAX_FORWARDED, forward};
 /// Removes all parts of a repository but the first, which must be removed last.
 ///
 /// Fails if the owner of a part is unreachable. Earlier parts stay removed, and a retry is safe.
+#[expect(clippy::disallowed_methods, reason = "the check of a repository covers its parts")]
 pub async fn remove_further(
     state: &Arc<ServerState>,
     caller: &Arc<Caller>,
-    repository: &Repository,
+    repository: &CheckedRepository,
 ) -> Result<(), Problem> {
     for part in repository.parts.iter().filter(|part| part.id != repository.id) {
         let Some(answer) = ask(state, caller, part.id, Method::DELETE, "").await? else {
@@ -41,10 +43,11 @@ pub async fn remove_further(
 
 /// Returns the unindexed files after a cursor from all parts of a repository except the first part. Fails if the owner
 /// of a part is unreachable.
+#[expect(clippy::disallowed_methods, reason = "the check of a repository covers its parts")]
 pub async fn not_indexed_further(
     state: &Arc<ServerState>,
     caller: &Arc<Caller>,
-    repository: &Repository,
+    repository: &CheckedRepository,
     (after, cursor, limit): (Option<&[u8]>, Option<&str>, usize),
 ) -> Result<Vec<NotIndexedList>, Problem> {
     let mut lists = Vec::new();

@@ -209,6 +209,7 @@ pub async fn check(
     };
     let decision = match action.resource() {
         ResourceKind::Repository => {
+            #[expect(clippy::disallowed_methods, reason = "only the decision is shown")]
             let repository = state.manager.for_caller(&caller).resolve(named()?).await?;
             decide(&resource_of(&repository))
         }

@@ -13,6 +13,7 @@ use aeterna_node_api::repos::{
 };
 use aeterna_node_follow::Forges;
 use aeterna_node_search::request::access::{Authorized, object_of};
+use aeterna_node_search::request::checked::CheckedRepository;
 use aeterna_node_search::request::extract::{JsonBody, Parameters};
 use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
 use aeterna_node_search::request::visible::{may_find, visible_repositories_in};
@@ -219,7 +220,7 @@ pub async fn show(
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<Repository>, Problem> {
     let repository = by.repository(&state, &id).await?;
-    shown_to(&state, &by.caller, repository).await
+    shown_to(&state, &by.caller, repository.into_inner()).await
 }
 
 /// Changes the name or the branches of a repository. Only new branches are indexed. The former name remains an alias
@@ -247,12 +248,11 @@ pub async fn change(
     by.check(&state.access, Action::AddRepository, &tenant, &object_of(&repository)).await?;
     let to = RepositoryChanges { name: request.name, branches: request.branches };
     let changed = changed_object(&repository, &to);
-    let repositories = state.manager.for_caller(&by.caller);
-    repositories.update_repository(repository.id, to, may_find(&state, &by.caller)).await?;
+    repository.update_repository(to).await?;
     if let Some(object) = changed {
         by.record(&state.access, Action::AddRepository, &object, true).await?;
     }
-    queued(&state, &by.caller, repository.id).await
+    queued(&state, &by.caller, &repository).await
 }
 
 /// Describes a change for the audit log. Returns `None` if nothing changes.
@@ -290,7 +290,7 @@ pub async fn remove(
         let repository = by.repository(&state, &id).await?;
         remove_further(&state, &by.caller, &repository).await?;
         tries -= 1;
-        match state.manager.for_caller(&by.caller).remove(repository.id).await {
+        match repository.remove().await {
             // Another part was created in the meantime.
             Err(ManagerError::Catalog(CatalogError::OtherParts { .. })) if tries > 0 => {}
             removed => return Ok(removed.map(|()| StatusCode::NO_CONTENT)?),
@@ -313,8 +313,8 @@ pub async fn sync(
 ) -> Result<(StatusCode, Json<Repository>), Problem> {
     state.metrics.usage(&by.caller.tenant, "repoSync");
     let repository = by.repository(&state, &id).await?;
-    state.manager.for_caller(&by.caller).sync(repository.id).await?;
-    queued(&state, &by.caller, repository.id).await
+    repository.sync().await?;
+    queued(&state, &by.caller, &repository).await
 }
 
 /// Indexes a repository from scratch.
@@ -332,17 +332,17 @@ pub async fn reindex(
 ) -> Result<(StatusCode, Json<Repository>), Problem> {
     state.metrics.usage(&by.caller.tenant, "repoReindex");
     let repository = by.repository(&state, &id).await?;
-    state.manager.for_caller(&by.caller).reindex(repository.id).await?;
-    queued(&state, &by.caller, repository.id).await
+    repository.reindex().await?;
+    queued(&state, &by.caller, &repository).await
 }
 
 /// Returns the repository with the job that was just queued.
 pub async fn queued(
     state: &ServerState,
     caller: &Caller,
-    id: RepositoryId,
+    repository: &CheckedRepository,
 ) -> Result<(StatusCode, Json<Repository>), Problem> {
-    let repository = state.manager.for_caller(caller).get(id).await?;
+    let repository = repository.get().await?;
     Ok((StatusCode::ACCEPTED, shown_to(state, caller, repository).await?))
 }
 
@@ -363,14 +363,12 @@ pub async fn not_indexed(
     let after = parameters.cursor.as_deref().map(decode_cursor).transpose()?;
     let repository = by.repository(&state, &id).await?;
     if parameters.history == Some(true) {
-        let operations = state.manager.for_caller(&by.caller);
-        let changes = operations.changes_not_indexed(repository.id, after, limit + 1).await?;
+        let changes = repository.changes_not_indexed(after, limit + 1).await?;
         return Ok(Json(NotIndexedList::of_changes(changes, limit)));
     }
     let page = (after.as_deref(), parameters.cursor.as_deref(), limit);
     let further = not_indexed_further(&state, &by.caller, &repository, page).await?;
-    let files =
-        state.manager.for_caller(&by.caller).not_indexed(repository.id, after, limit + 1).await?;
+    let files = repository.not_indexed(after, limit + 1).await?;
     Ok(Json(NotIndexedList::of(files, limit).united(further, limit)))
 }
 
@@ -388,6 +386,6 @@ pub async fn events(
 ) -> Result<Json<EventList>, Problem> {
     let limit = limit_of(parameters.limit)?;
     let repository = by.repository(&state, &id).await?;
-    let events = state.manager.for_caller(&by.caller).events(repository.id, limit).await?;
+    let events = repository.events(limit).await?;
     Ok(Json(EventList { events: events.into_iter().map(Event::from).collect() }))
 }

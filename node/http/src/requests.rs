@@ -82,6 +82,10 @@ fn shown(state: &ServerState, caller: &Caller, request: Stored) -> RepositoryReq
     shown
 }
 
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the repository is left out unless the caller may find it"
+)]
 async fn answer(
     state: &ServerState,
     caller: &Caller,

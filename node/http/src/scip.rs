@@ -8,7 +8,6 @@ use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::extract::{Parameters, unread};
 use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
 use aeterna_node_search::state::ServerState;
-use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::scip::{MAX_UPLOADS, Upload};
 use axum::Json;
 use axum::body::Bytes;
@@ -86,9 +85,9 @@ pub async fn upload(
         };
         unread(rejection.status(), reason)
     })?;
-    let (repositories, folder) = (state.manager.for_caller(&by.caller), root.clone());
+    let folder = root.clone();
     // The work continues if the client disconnects, so it holds the permit.
-    let converted = repositories.with_files(repository.id, Some(&commit), move |files| {
+    let converted = repository.with_files(Some(&commit), move |files| {
         (scip::build(&body, &folder, files), files.commit().to_owned(), permit)
     });
     let (built, commit, _permit) = converted.await?;
@@ -100,7 +99,7 @@ pub async fn upload(
     let stored_bytes = blocks.iter().map(|block| block.len() as u64).sum();
     let (id, created_at) = (Uuid::now_v7(), OffsetDateTime::now_utc());
     let upload = Upload { id, commit, root, indexer, files, text_bytes, stored_bytes, created_at };
-    if !repositories.add_scip_upload(repository.id, &upload, &blocks).await? {
+    if !repository.add_scip_upload(&upload, &blocks).await? {
         let detail = format!(
             "the repository has {MAX_UPLOADS} SCIP indexes; delete one with `aeterna scip delete`"
         );
@@ -151,8 +150,7 @@ pub async fn list(
     Path(id): Path<String>,
 ) -> Result<Json<ScipUploads>, Problem> {
     let repository = by.repository(&state, &id).await?;
-    let uploads = state.manager.catalog().scip_uploads(repository.id).await;
-    let uploads = uploads.map_err(ManagerError::from)?.into_iter().map(Into::into).collect();
+    let uploads = repository.scip_uploads().await?.into_iter().map(Into::into).collect();
     Ok(Json(ScipUploads { uploads }))
 }
 
@@ -171,7 +169,7 @@ pub async fn remove(
 ) -> Result<StatusCode, Problem> {
     let repository = by.repository(&state, &id).await?;
     let upload = Uuid::parse_str(&upload).unwrap_or_default();
-    if state.manager.for_caller(&by.caller).remove_scip_upload(repository.id, upload).await? {
+    if repository.remove_scip_upload(upload).await? {
         return Ok(StatusCode::NO_CONTENT);
     }
     let detail = "the repository has no SCIP index with this id; `aeterna scip list` lists them";

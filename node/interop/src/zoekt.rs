@@ -161,6 +161,7 @@ async fn whole_files(
 }
 
 /// Returns the remote URL of each repository among the results, by name.
+#[expect(clippy::disallowed_methods, reason = "the caller has found these repositories")]
 async fn urls_of(
     state: &ServerState,
     caller: &Caller,

@@ -124,11 +124,8 @@ impl<'a> Indexes<'a> {
 
     fn uploads(&self, number: u32) -> Rc<[Rc<Upload>]> {
         let list = || {
-            let (root, catalog) =
-                (self.workspace.root(number), self.workspace.state.manager.catalog());
-            let listed = self.workspace.wait(async {
-                Ok(catalog.scip_uploads(root.repository.id).await.map_err(ManagerError::from)?)
-            });
+            let root = self.workspace.root(number);
+            let listed = self.workspace.wait(async { Ok(root.repository.scip_uploads().await?) });
             let mut uploads = listed.unwrap_or_default();
             uploads.sort_by_key(|upload| upload.commit != root.commit);
             uploads.into_iter().map(Rc::new).collect()

@@ -10,12 +10,12 @@ use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_search::execute::{permit_of, within};
 use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::blocking;
+use aeterna_node_search::request::checked::CheckedRepository;
 use aeterna_node_search::request::extract::Parameters;
 use aeterna_node_search::request::in_process::{InProcess, Routes};
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::telemetry::request::{current, for_request};
-use aeterna_repo::Repository;
 use aeterna_syntax::navigation::FileId;
 use axum::extract::State;
 use axum::{Extension, Json};
@@ -175,7 +175,7 @@ fn page(position: &PositionParameters, lookup: Lookup) -> Result<Page, Problem> 
 }
 
 /// Returns the indexed revision to search: the requested revision if it is indexed, and otherwise the default branch.
-fn home(repository: Repository, (revision, commit): &(String, String)) -> Root {
+fn home(repository: CheckedRepository, (revision, commit): &(String, String)) -> Root {
     let indexed = &repository.revisions;
     let named = |name: &String| indexed.iter().find(|one| one.name == *name);
     let searched = named(revision)

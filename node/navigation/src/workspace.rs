@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::{Action, Caller};
+use aeterna_access::Caller;
 use aeterna_index::RepositoryId;
 use aeterna_index::query::quoted;
 use aeterna_index::query::regex::escaped;
@@ -18,12 +18,11 @@ use aeterna_node_api::json;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::repos::File;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters, SearchResult, Skipped};
-use aeterna_node_search::request::access::resource_of;
 use aeterna_node_search::request::blocking;
+use aeterna_node_search::request::checked::CheckedRepository;
 use aeterna_node_search::request::in_process::InProcess;
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
-use aeterna_repo::Repository;
 use aeterna_syntax::SymbolKind;
 use aeterna_syntax::navigation::{FileId, MAX_FILE_BYTES};
 use axum::http::{Method, StatusCode};
@@ -52,7 +51,7 @@ pub type SourceKey = (RepositoryId, Arc<str>, String);
 
 /// A repository at the revision that is searched.
 pub struct Root {
-    pub repository: Repository,
+    pub repository: CheckedRepository,
     pub revision: String,
     pub commit: String,
 }
@@ -280,15 +279,13 @@ impl Workspace {
 
     /// Adds the repository of a result as a root. Read permission is checked here, because cached files bypass the API.
     fn add_root(&self, result: &SearchResult) -> Option<u32> {
-        let repositories = self.state.manager.for_caller(&self.caller);
-        let repository =
-            self.wait(async { Ok(repositories.resolve(&result.repository_id).await?) })?;
-        let resource = resource_of(&repository);
-        if !self.state.access.allows(&self.caller, Action::ReadRepository, &resource) {
+        let checked =
+            CheckedRepository::if_readable(&self.state, &self.caller, &result.repository_id);
+        let Some(repository) = self.wait(async { Ok(checked.await?) })? else {
             let message = "repositories whose files you may not read are skipped";
-            self.gap("notPermitted", message, Some(&repository.name));
+            self.gap("notPermitted", message, Some(&result.repository));
             return None;
-        }
+        };
         let (revision, commit) = (result.branches.first()?.clone(), result.commit.clone());
         let mut roots = self.roots.borrow_mut();
         roots.push(Rc::new(Root { repository, revision, commit }));

@@ -88,6 +88,7 @@ async fn index_one(manager: Arc<RepoManager>, url: String) -> Option<String> {
 }
 
 /// Adds or syncs a repository. Also returns its previous `updatedAt`, if it existed.
+#[expect(clippy::disallowed_methods, reason = "the local user may do everything")]
 async fn start(
     manager: &RepoManager,
     url: &str,

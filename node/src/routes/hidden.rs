@@ -1,5 +1,7 @@
 //! Tests that hidden repositories leave no trace: responses equal those of a server without them.
 
+#![expect(clippy::disallowed_methods, reason = "the tests prepare servers without a caller")]
+
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;

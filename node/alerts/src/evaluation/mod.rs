@@ -168,6 +168,7 @@ async fn evaluate_all(
 /// Requests a fetch for a repository whose mirror lacks indexed commits. This happens when a
 /// shard's new owner has restored an index that is newer than the mirror, and the next regular
 /// fetch may be far off.
+#[expect(clippy::disallowed_methods, reason = "the node acts for no caller")]
 async fn fetch_again(state: &ServerState, id: RepositoryId) -> Result<(), ManagerError> {
     let Some(record) = state.manager.catalog().record(id).await? else { return Ok(()) };
     let repository = record.repository;

@@ -178,7 +178,7 @@ pub struct Uncounted;
 pub struct Authorized {
     pub caller: Arc<Caller>,
     /// The route's action, if it has exactly one.
-    action: Option<Action>,
+    pub(super) action: Option<Action>,
     /// The operation's name in the audit log.
     operation: &'static str,
     /// Whether the access decision is already in the audit log, or does not need to be recorded.
@@ -195,20 +195,6 @@ impl<S: Send + Sync> FromRequestParts<S> for Authorized {
 }
 
 impl Authorized {
-    /// Finds a repository by id, name or URL, and checks the route's action on it. A repository
-    /// that the caller may not find is reported as missing.
-    pub async fn repository(&self, state: &ServerState, what: &str) -> Result<Repository, Problem> {
-        let repository = state.manager.for_caller(&self.caller).resolve(what).await?;
-        state.access.load_readers_of(&[repository.id]).await?;
-        let action = self.action.ok_or_else(Problem::internal)?;
-        let resource = resource_of(&repository);
-        if !state.access.allows(&self.caller, Action::SearchRepository, &resource) {
-            return Err(ManagerError::NotFound { what: what.chars().take(200).collect() }.into());
-        }
-        self.check(&state.access, action, &resource, &object_of(&repository)).await?;
-        Ok(repository)
-    }
-
     /// Checks an action, and records the decision in the audit log.
     pub async fn check(
         &self,

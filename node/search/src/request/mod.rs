@@ -3,6 +3,7 @@
 
 pub mod access;
 pub mod blocking;
+pub mod checked;
 pub mod extract;
 pub mod in_process;
 mod limits;

@@ -1,10 +1,9 @@
 //! Lists the repositories that a caller may find.
 
-use aeterna_access::{Action, Caller};
+use aeterna_access::Caller;
 use aeterna_index::RepositoryId;
 use aeterna_repo::{ListFilter, Stage};
 
-use super::access::resource_of;
 use super::problem::Problem;
 use crate::state::ServerState;
 
@@ -42,7 +41,5 @@ pub fn may_find(
     state: &ServerState,
     caller: &Caller,
 ) -> impl Fn(&aeterna_repo::Repository) -> bool {
-    move |repository| {
-        state.access.allows(caller, Action::SearchRepository, &resource_of(repository))
-    }
+    move |repository| state.access.may_find(caller, repository)
 }

@@ -11,7 +11,7 @@ use aeterna_index::search::Visible;
 use aeterna_repo::catalog::{AccountSource, Readers};
 use uuid::Uuid;
 
-use super::readers::may_find;
+use super::readers::forges_allow;
 
 /// Visible accounts, cached for recent callers.
 #[derive(Default)]
@@ -58,9 +58,10 @@ fn find(
     caller: &Caller,
 ) -> HashSet<RepositoryId> {
     let Some(readers) = readers.as_deref() else { return HashSet::new() };
-    let may_find = |id| may_find(Some(readers), caller, id);
+    let is_allowed = |id| forges_allow(Some(readers), caller, id);
     let sources = readers.accounts.iter().filter(|source| source.tenant == caller.tenant);
-    let shown: Vec<&AccountSource> = sources.filter(|source| may_find(source.repository)).collect();
+    let shown: Vec<&AccountSource> =
+        sources.filter(|source| is_allowed(source.repository)).collect();
     let attributes = shown.iter().map(|source| RepositoryAttributes {
         id: source.repository.0,
         tenant: &source.tenant,
@@ -81,7 +82,7 @@ fn find(
     for source in shown.into_iter().filter(|source| found.contains(&source.repository.0)) {
         visible.extend(&source.of_code);
         // On some forges, people may read a repository's code and not its issues.
-        if may_find(source.issues) {
+        if is_allowed(source.issues) {
             visible.extend(&source.of_issues);
         }
     }

@@ -5,20 +5,17 @@
 //! fail instead.
 
 use aeterna_access::audit::Digest;
-use aeterna_access::policy::{RepositoryAttributes, Resource};
-use aeterna_access::{Action, Caller, SignIn};
+use aeterna_access::{Caller, SignIn};
 use aeterna_index::RepositoryId;
 use aeterna_repo::Repository;
 use aeterna_repo::catalog::CatalogError;
-use aeterna_repo::collection::{is_of_issues, tenant_of};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use super::callers::{Credential, Ended};
 use super::credential_cache::Freshness;
 use super::policies::LoadError;
-use super::readers::may_find;
-use super::{Access, Control, attributes_of};
+use super::{Access, Control};
 
 const TOKEN_ENDED: &str = "the token that created the alert was revoked or has expired";
 const ADMINISTRATOR_REPLACED: &str = "the administrator token that created the alert was replaced";
@@ -115,7 +112,7 @@ impl Access {
         repository: RepositoryId,
     ) -> Result<bool, PermissionsUnavailable> {
         let repository = self.with_current_permissions(repository).await?;
-        Ok(repository.is_some_and(|repository| self.finds(caller, &repository)))
+        Ok(repository.is_some_and(|repository| self.may_find(caller, &repository)))
     }
 
     /// Reloads changed policies and forge permissions, and reads a repository from the catalog.
@@ -147,7 +144,7 @@ impl Access {
         owner: &Caller,
         repository: &Repository,
     ) -> Result<bool, PermissionsUnavailable> {
-        if self.finds(owner, repository) {
+        if self.may_find(owner, repository) {
             return Ok(true);
         }
         match self.control_of(owner) {
@@ -156,24 +153,5 @@ impl Access {
             }
             _ => Ok(false),
         }
-    }
-
-    fn finds(&self, caller: &Caller, repository: &Repository) -> bool {
-        let tenant = tenant_of(&repository.tenant);
-        if tenant != caller.tenant {
-            return false;
-        }
-        let Some(control) = self.control_of(caller) else { return true };
-        let readers = control.readers.now();
-        let mut attributes = RepositoryAttributes { tenant, ..attributes_of(repository) };
-        if is_of_issues(&repository.tenant) {
-            let Some(readers) = readers.as_deref() else { return false };
-            let Some(code) = readers.issues.get(&repository.id) else { return false };
-            attributes.id = code.0;
-            attributes.default_branch =
-                readers.default_branches.get(code).map_or("", String::as_str);
-        }
-        may_find(readers.as_deref(), caller, repository.id)
-            && self.allows(caller, Action::SearchRepository, &Resource::Repository(attributes))
     }
 }

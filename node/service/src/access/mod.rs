@@ -30,9 +30,9 @@ use aeterna_access::{Action, Caller, SignIn};
 use aeterna_index::RepositoryId;
 use aeterna_index::query::About;
 use aeterna_index::search::{EVERY_ACCOUNT, Visible};
-use aeterna_repo::RepoManager;
 use aeterna_repo::catalog::CatalogError;
-use aeterna_repo::collection::{ACCOUNTS, ISSUES, collection};
+use aeterna_repo::collection::{ACCOUNTS, ISSUES, collection, is_of_issues, tenant_of};
+use aeterna_repo::{RepoManager, Repository};
 use time::OffsetDateTime;
 
 use self::accounts::VisibleAccounts;
@@ -43,7 +43,7 @@ use self::limits::Limits;
 pub use self::limits::{Exceeded, InProgress};
 use self::policies::Policies;
 pub use self::policies::{PolicyChange, PolicyChangeError};
-use self::readers::{ForgeReaders, may_find};
+use self::readers::{ForgeReaders, forges_allow};
 pub use self::replay::Preview;
 pub use self::settings::AccessError;
 use self::sign_in::SignInMethods;
@@ -89,7 +89,7 @@ impl Access {
     ) -> Option<Decision> {
         let control = self.control_of(caller)?;
         if let Resource::Repository(repository) = resource
-            && !may_find(control.readers.now().as_deref(), caller, RepositoryId(repository.id))
+            && !forges_allow(control.readers.now().as_deref(), caller, RepositoryId(repository.id))
         {
             return Some(Decision::hidden(action));
         }
@@ -111,6 +111,36 @@ impl Access {
 
     pub fn allows(&self, caller: &Caller, action: Action, resource: &Resource<'_>) -> bool {
         self.decide(caller, action, resource).is_none_or(|decision| decision.allowed)
+    }
+
+    /// Returns whether a caller may find a repository or a collection of issues. [`Self::visible`] answers this for all
+    /// repositories of a node at once.
+    pub fn may_find(&self, caller: &Caller, repository: &Repository) -> bool {
+        let tenant = tenant_of(&repository.tenant);
+        if tenant != caller.tenant {
+            return false;
+        }
+        let Some(control) = self.control_of(caller) else { return true };
+        let attributes = RepositoryAttributes { tenant, ..attributes_of(repository) };
+        if !is_of_issues(&repository.tenant) {
+            return self.may_find_described(caller, attributes);
+        }
+        // Issues need the forge's permission for themselves, and all permissions for their code.
+        let Some(readers) = control.readers.now() else { return false };
+        let Some(code) = readers.issues.get(&repository.id) else { return false };
+        let default_branch = readers.default_branches.get(code).map_or("", String::as_str);
+        let code = RepositoryAttributes { id: code.0, default_branch, ..attributes };
+        forges_allow(Some(&*readers), caller, repository.id)
+            && self.may_find_described(caller, code)
+    }
+
+    /// Like [`Self::may_find`], for a repository of the caller's tenant that is given by its attributes.
+    pub fn may_find_described(
+        &self,
+        caller: &Caller,
+        repository: RepositoryAttributes<'_>,
+    ) -> bool {
+        self.allows(caller, Action::SearchRepository, &Resource::Repository(repository))
     }
 
     /// Returns whether the policies would let a caller find a repository that is not on this

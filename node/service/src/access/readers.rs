@@ -110,7 +110,7 @@ impl Access {
 
 /// Returns whether the forges allow the caller to find a repository. A repository that the catalog
 /// does not list yet is hidden.
-pub fn may_find(readers: Option<&Readers>, caller: &Caller, id: RepositoryId) -> bool {
+pub fn forges_allow(readers: Option<&Readers>, caller: &Caller, id: RepositoryId) -> bool {
     let decides = |readers: &&Readers| {
         readers.by_forge && !matches!(caller.sign_in, SignIn::Local | SignIn::Node)
     };
@@ -141,10 +141,11 @@ mod tests {
             sign_in: SignIn::OpenId,
             ..Caller::local()
         };
-        let found = |name| [shown, kept, new].map(|id| may_find(Some(&readers), &caller(name), id));
+        let found =
+            |name| [shown, kept, new].map(|id| forges_allow(Some(&readers), &caller(name), id));
         assert_eq!(found("Ann"), [true, true, false]);
         assert_eq!(found("bob"), [true, false, false]);
-        assert!(may_find(None, &caller("bob"), kept));
-        assert!(may_find(Some(&readers), &Caller::local(), kept));
+        assert!(forges_allow(None, &caller("bob"), kept));
+        assert!(forges_allow(Some(&readers), &Caller::local(), kept));
     }
 }

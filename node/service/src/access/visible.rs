@@ -15,7 +15,7 @@ use aeterna_repo::collection::{is_of_issues, tenant_of};
 use aeterna_repo::{RepoManager, Repository};
 use uuid::Uuid;
 
-use super::readers::may_find;
+use super::readers::forges_allow;
 use crate::cache::{Cache, Digester, Key, Kind, Lookup};
 
 /// How long to wait for another thread that computes the same set.
@@ -158,10 +158,10 @@ fn find(
         .filter_map(|(info, texts)| {
             Some((governing_repository(info, readers.as_deref())?, info, texts))
         })
-        .filter(|(about, ..)| may_find(readers.as_deref(), caller, *about))
+        .filter(|(about, ..)| forges_allow(readers.as_deref(), caller, *about))
         // On some forges, people may read a repository's code and not its issues.
         .filter(|(_, info, _)| {
-            !is_of_issues(&info.tenant) || may_find(readers.as_deref(), caller, info.id)
+            !is_of_issues(&info.tenant) || forges_allow(readers.as_deref(), caller, info.id)
         })
         .collect();
     let attributes = shown

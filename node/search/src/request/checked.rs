@@ -1,0 +1,215 @@
+//! A repository that has passed the permission check, and the operations on it.
+//!
+//! `node/clippy.toml` disallows the manager's own methods for these operations, which take any id.
+
+#![expect(clippy::disallowed_methods, reason = "the permission is checked here")]
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use aeterna_access::{Action, Caller};
+use aeterna_index::OmittedChange;
+use aeterna_repo::catalog::Transition;
+use aeterna_repo::catalog::naming::RepositoryChanges;
+use aeterna_repo::catalog::scip::Upload;
+use aeterna_repo::git::{CommitDetails, CommitLog, LineOrigins, PathLog};
+use aeterna_repo::manager::{CommitFiles, Comparison, Diff};
+use aeterna_repo::{
+    Event, FileContent, ManagerError, NotIndexed, Operations, Repository, TreeEntry,
+};
+use uuid::Uuid;
+
+use super::access::{Authorized, object_of, resource_of};
+use super::problem::Problem;
+use super::visible::may_find;
+use crate::state::ServerState;
+
+/// A repository that a caller may find, and on which the policies allow the caller the action of the route.
+///
+/// Each method calls the method of [`Operations`] with the same name, on behalf of that caller.
+pub struct CheckedRepository {
+    repository: Repository,
+    caller: Arc<Caller>,
+    state: Arc<ServerState>,
+}
+
+impl Authorized {
+    /// Finds a repository by id, name or URL, and checks the route's action on it. A repository
+    /// that the caller may not find is reported as missing.
+    pub async fn repository(
+        &self,
+        state: &Arc<ServerState>,
+        what: &str,
+    ) -> Result<CheckedRepository, Problem> {
+        let repository = state.manager.for_caller(&self.caller).resolve(what).await?;
+        state.access.load_readers_of(&[repository.id]).await?;
+        let action = self.action.ok_or_else(Problem::internal)?;
+        if !state.access.may_find(&self.caller, &repository) {
+            return Err(ManagerError::NotFound { what: what.chars().take(200).collect() }.into());
+        }
+        let resource = resource_of(&repository);
+        self.check(&state.access, action, &resource, &object_of(&repository)).await?;
+        let (caller, state) = (Arc::clone(&self.caller), Arc::clone(state));
+        Ok(CheckedRepository { repository, caller, state })
+    }
+}
+
+impl Deref for CheckedRepository {
+    type Target = Repository;
+
+    fn deref(&self) -> &Repository {
+        &self.repository
+    }
+}
+
+impl CheckedRepository {
+    /// Checks a repository that a search has led to. Returns `None` if the caller may not read its files; as the caller
+    /// did not ask for it, that is not recorded in the audit log.
+    pub async fn if_readable(
+        state: &Arc<ServerState>,
+        caller: &Arc<Caller>,
+        id: &str,
+    ) -> Result<Option<Self>, ManagerError> {
+        let repository = state.manager.for_caller(caller).resolve(id).await?;
+        let is_readable = state.access.may_find(caller, &repository)
+            && state.access.allows(caller, Action::ReadRepository, &resource_of(&repository));
+        let (caller, state) = (Arc::clone(caller), Arc::clone(state));
+        Ok(is_readable.then_some(Self { repository, caller, state }))
+    }
+
+    pub fn into_inner(self) -> Repository {
+        self.repository
+    }
+
+    fn operations(&self) -> Operations<'_> {
+        self.state.manager.for_caller(&self.caller)
+    }
+
+    /// Reads the repository's entry from the catalog again.
+    pub async fn get(&self) -> Result<Repository, ManagerError> {
+        self.operations().get(self.id).await
+    }
+
+    pub async fn update_repository(&self, to: RepositoryChanges) -> Result<(), ManagerError> {
+        self.operations().update_repository(self.id, to, may_find(&self.state, &self.caller)).await
+    }
+
+    pub async fn sync(&self) -> Result<(), ManagerError> {
+        self.operations().sync(self.id).await
+    }
+
+    pub async fn reindex(&self) -> Result<(), ManagerError> {
+        self.operations().reindex(self.id).await
+    }
+
+    pub async fn remove(&self) -> Result<(), ManagerError> {
+        self.operations().remove(self.id).await
+    }
+
+    pub async fn archive(&self) -> Result<(), ManagerError> {
+        self.operations().archive(self.id).await
+    }
+
+    pub async fn restore(&self) -> Result<(), ManagerError> {
+        self.operations().restore(self.id).await
+    }
+
+    pub async fn pin(&self, is_pinned: bool) -> Result<(), ManagerError> {
+        self.operations().pin(self.id, is_pinned).await
+    }
+
+    pub async fn transitions(&self, limit: u32) -> Result<Vec<Transition>, ManagerError> {
+        self.operations().transitions(self.id, limit).await
+    }
+
+    pub async fn events(&self, limit: u32) -> Result<Vec<Event>, ManagerError> {
+        self.operations().events(self.id, limit).await
+    }
+
+    pub async fn not_indexed(
+        &self,
+        after: Option<Vec<u8>>,
+        limit: usize,
+    ) -> Result<Vec<NotIndexed>, ManagerError> {
+        self.operations().not_indexed(self.id, after, limit).await
+    }
+
+    pub async fn changes_not_indexed(
+        &self,
+        after: Option<Vec<u8>>,
+        limit: usize,
+    ) -> Result<Vec<OmittedChange>, ManagerError> {
+        self.operations().changes_not_indexed(self.id, after, limit).await
+    }
+
+    pub async fn file(
+        &self,
+        revision: Option<&str>,
+        path: &[u8],
+    ) -> Result<FileContent, ManagerError> {
+        self.operations().file(self.id, revision, path).await
+    }
+
+    pub async fn tree(
+        &self,
+        revision: Option<&str>,
+        path: &[u8],
+    ) -> Result<Vec<TreeEntry>, ManagerError> {
+        self.operations().tree(self.id, revision, path).await
+    }
+
+    pub async fn path_log(
+        &self,
+        revision: Option<&str>,
+        file: (&[u8], bool),
+        cursor: Option<String>,
+        limit: usize,
+    ) -> Result<PathLog, ManagerError> {
+        self.operations().path_log(self.id, revision, file, cursor, limit).await
+    }
+
+    pub async fn line_origins(
+        &self,
+        revision: Option<&str>,
+        path: &[u8],
+    ) -> Result<LineOrigins, ManagerError> {
+        self.operations().line_origins(self.id, revision, path).await
+    }
+
+    pub async fn commit(&self, revision: Option<&str>) -> Result<CommitDetails, ManagerError> {
+        self.operations().commit(self.id, revision).await
+    }
+
+    pub async fn commit_log(&self, wanted: Comparison) -> Result<CommitLog, ManagerError> {
+        self.operations().commit_log(self.id, wanted).await
+    }
+
+    pub async fn diff(&self, wanted: Comparison, with_patches: bool) -> Result<Diff, ManagerError> {
+        self.operations().diff(self.id, wanted, with_patches).await
+    }
+
+    pub async fn with_files<T: Send + 'static>(
+        &self,
+        revision: Option<&str>,
+        work: impl FnOnce(&mut CommitFiles<'_>) -> T + Send + 'static,
+    ) -> Result<T, ManagerError> {
+        self.operations().with_files(self.id, revision, work).await
+    }
+
+    pub async fn add_scip_upload(
+        &self,
+        upload: &Upload,
+        blocks: &[Vec<u8>],
+    ) -> Result<bool, ManagerError> {
+        self.operations().add_scip_upload(self.id, upload, blocks).await
+    }
+
+    pub async fn remove_scip_upload(&self, upload: Uuid) -> Result<bool, ManagerError> {
+        self.operations().remove_scip_upload(self.id, upload).await
+    }
+
+    /// Lists the SCIP indexes, the newest first.
+    pub async fn scip_uploads(&self) -> Result<Vec<Upload>, ManagerError> {
+        Ok(self.state.manager.catalog().scip_uploads(self.id).await?)
+    }
+}
