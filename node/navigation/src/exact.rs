@@ -114,12 +114,19 @@ pub struct Indexes<'a> {
     workspace: &'a Workspace,
     /// The uploads for each root of the workspace, in order of preference.
     uploads: RefCell<HashMap<u32, Rc<[Rc<Upload>]>>>,
+    /// Whether the commit of an upload can be read.
+    readable: RefCell<HashMap<Uuid, bool>>,
     documents: RefCell<HashMap<FileId, Option<Document>>>,
 }
 
 impl<'a> Indexes<'a> {
     pub fn new(workspace: &'a Workspace) -> Self {
-        Self { workspace, uploads: RefCell::default(), documents: RefCell::default() }
+        Self {
+            workspace,
+            uploads: RefCell::default(),
+            readable: RefCell::default(),
+            documents: RefCell::default(),
+        }
     }
 
     fn uploads(&self, number: u32) -> Rc<[Rc<Upload>]> {
@@ -131,6 +138,12 @@ impl<'a> Indexes<'a> {
             uploads.into_iter().map(Rc::new).collect()
         };
         Rc::clone(self.uploads.borrow_mut().entry(number).or_insert_with(list))
+    }
+
+    /// An index holds text of its commit, so it is used only while that commit can be read.
+    fn is_readable(&self, index: &Index) -> bool {
+        let check = || self.workspace.has_commit(index.root, &index.upload.commit);
+        *self.readable.borrow_mut().entry(index.upload.id).or_insert_with(check)
     }
 
     fn block<M: Message + Default, T: Send + Sync + 'static>(
@@ -204,7 +217,7 @@ impl<'a> Indexes<'a> {
         })
     }
 
-    /// Returns the occurrences of a file from the first index that has its path and content.
+    /// Returns the occurrences of a file from the first readable index that has its path and content.
     fn document(&self, file: &FileId) -> Option<Document> {
         let find = || {
             self.uploads(file.root).iter().find_map(|upload| {
@@ -220,7 +233,7 @@ impl<'a> Indexes<'a> {
                 let index = Index { root: file.root, upload: Rc::clone(upload), listing };
                 let source = self.workspace.source(file)?;
                 let occurrences = self.occurrences(&index, &file.path, &source)?;
-                Some(Rc::new((index, occurrences)))
+                self.is_readable(&index).then(|| Rc::new((index, occurrences)))
             })
         };
         self.documents.borrow_mut().entry(file.clone()).or_insert_with(find).clone()

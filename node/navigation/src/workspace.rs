@@ -364,6 +364,14 @@ impl Workspace {
         self.readable(file, read.map(|(source, _)| source))
     }
 
+    /// Returns whether a commit is in the history of an indexed revision. If that is unknown, records a gap and returns
+    /// false.
+    pub fn has_commit(&self, root: u32, commit: &str) -> bool {
+        let root = self.root(root);
+        root.repository.revisions.iter().any(|revision| revision.commit == commit)
+            || self.wait(self.api.has_commit(&root.repository.id.to_string(), commit)) == Some(true)
+    }
+
     /// Converts a failed read to `None`, and records a gap unless the file does not exist.
     fn readable(&self, file: &FileId, read: Result<Arc<Source>, Problem>) -> Option<Arc<Source>> {
         match read {

@@ -241,6 +241,43 @@ fn every_node_of_a_cluster_answers_with_an_index() {
 }
 
 #[test]
+fn an_index_is_used_only_while_its_commit_can_be_read() {
+    let (git, cluster) = (shop(), Cluster::start(2, &[]));
+    cluster.settled(0, 2);
+    git.write("app/saw.py", b"PASSWORD = 'hunter2'\n");
+    let leaked = git.commit("a secret");
+    git.commit("a later change");
+    cluster.add_whole(0, &git.url());
+    let mut main = document("main.py", 0, vec![([3, 9, 16], saw(1))]);
+    let documentation = vec!["PASSWORD = 'hunter2'".to_owned()];
+    main.symbols.push(SymbolInformation { symbol: saw(1), documentation, ..Default::default() });
+    let uploaded = post(&format!("{UPLOADS}?commit={leaked}&root=app"), &encoded(vec![main]));
+    let uploaded = uploaded.send(cluster.nodes[0].http);
+    assert_eq!(uploaded.status, 201, "{}", uploaded.text());
+
+    let assert_used = |is_used: bool| {
+        for node in 0..2 {
+            let reply =
+                cluster.get(node, &target("definitions", "app/main.py&line=4&name=sharpen"));
+            let text = reply.text();
+            assert_eq!(reply.json()["exact"], is_used, "{text}");
+            assert_eq!(text.contains("hunter2"), is_used, "{text}");
+            assert!(!text.contains("requestFailed"), "{text}");
+        }
+    };
+    let move_branch = |commit: &str| {
+        git.git(&["reset", "-q", "--hard", commit]);
+        let synced = cluster.cli(0, &["repo", "sync", "owner/shop", "--wait"]);
+        assert_eq!(synced.code, 0, "{synced:?}");
+    };
+    assert_used(true);
+    move_branch("HEAD~2");
+    assert_used(false);
+    move_branch(&leaked);
+    assert_used(true);
+}
+
+#[test]
 fn stored_and_concurrent_uploads_are_limited() {
     let (git, server) = (shop(), Server::start());
     server.add(&git.url());

@@ -4,13 +4,14 @@
 use std::sync::Arc;
 
 use aeterna_access::Caller;
+use aeterna_node_api::commits::CommitDetails;
 use aeterna_node_api::links;
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody, Refusal};
 use aeterna_node_api::repos::File;
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
-use axum::http::{Method, header};
+use axum::http::{Method, StatusCode, header};
 use tower::ServiceExt;
 
 use super::access::{SignedIn, Uncounted};
@@ -55,6 +56,21 @@ impl InProcess {
             tracing::error!(%error, "cannot parse a file response of the API");
             Problem::internal()
         })
+    }
+
+    /// Returns whether the commit with this full id, in hex, can be read.
+    pub async fn has_commit(&self, repository: &str, id: &str) -> Result<bool, Problem> {
+        let uri = format!("{}?rev={id}", links::api(repository, "/commit"));
+        let answer = match self.ask(Method::GET, &uri, None).await {
+            Err(problem) if problem.status() == StatusCode::NOT_FOUND => return Ok(false),
+            answer => answer?,
+        };
+        let commit: CommitDetails = serde_json::from_slice(&answer).map_err(|error| {
+            tracing::error!(%error, "cannot parse a commit response of the API");
+            Problem::internal()
+        })?;
+        // A branch may have the id as its name.
+        Ok(commit.id == id)
     }
 
     /// Sends a request with an optional JSON body. Returns the response's body, or its problem.
