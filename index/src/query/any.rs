@@ -4,7 +4,7 @@ use super::about::About;
 use super::error::{ErrorCode, QueryError};
 use super::lex::{Name, Term, Token};
 use super::options::ParseOptions;
-use super::parse::{find_pattern_type, parse, read};
+use super::parse::{Query, Source, parse};
 use super::qualifiers::Qualifier;
 use crate::ticket::TicketKind;
 
@@ -17,40 +17,56 @@ pub fn of_each_kind(
     input: &str,
     options: &ParseOptions<'_>,
 ) -> Result<Vec<(About, String)>, QueryError> {
-    let query = parse(input, options)?;
-    let tokens = find_pattern_type(input).map(|pattern_type| read(input, pattern_type, options));
-    let tokens = tokens.ok().and_then(Result::ok).map(|(tokens, _)| tokens).unwrap_or_default();
-    let terms = || {
-        tokens.iter().filter_map(|token| match token {
-            Token::Term(term) => Some(term),
-            _ => None,
-        })
-    };
-    let asks_for_any = |term: &&Term| {
-        matches!(term.name, Name::Known(Qualifier::Type | Qualifier::Is))
-            && About::of_value(&term.value.text) == Some(About::Any)
-    };
-    let Some(any) = terms().find(asks_for_any) else {
-        return Ok(vec![(About::Code, input.to_owned())]);
-    };
-    let refused = |message: &str| {
-        Err(QueryError::new(ErrorCode::NotSupportedHere, any.position.clone(), message))
-    };
-    if query.options.select.is_some() {
-        return refused("`type:any` lists whole documents: leave out `select:`");
-    }
-    // In searches of code, these names are plain text.
-    let is_of_issues =
-        |term: &Term| matches!(term.name, Name::Known(Qualifier::Milestone | Qualifier::Mentions));
-    let code = (!terms().any(is_of_issues)).then_some(About::Code);
-    let kinds = code.into_iter().chain(TicketKind::ALL.map(About::Tickets));
-    let queries = kinds.map(|about| {
+    let source = Source::new(input);
+    let if_valid = |text: String| parse(&text, options).is_ok().then_some(text);
+    source.of_each_kind(&source.parse(options)?, options, if_valid)
+}
+
+impl Source<'_> {
+    /// `query` is the parse of this text. `if_valid` parses the text for one kind, and returns `None` if that fails.
+    pub(crate) fn of_each_kind<T>(
+        &self,
+        query: &Query,
+        options: &ParseOptions<'_>,
+        if_valid: impl Fn(String) -> Option<T>,
+    ) -> Result<Vec<(About, T)>, QueryError> {
+        let (input, tokens) = (self.text(), self.tokens(options));
+        let terms = || {
+            tokens.iter().filter_map(|token| match token {
+                Token::Term(term) => Some(term),
+                _ => None,
+            })
+        };
+        let asks_for_any = |term: &&Term| {
+            matches!(term.name, Name::Known(Qualifier::Type | Qualifier::Is))
+                && About::of_value(&term.value.text) == Some(About::Any)
+        };
+        let Some(any) = terms().find(asks_for_any) else {
+            return Ok(if_valid(input.to_owned())
+                .map(|same| (About::Code, same))
+                .into_iter()
+                .collect());
+        };
+        let refused = |message: &str| {
+            Err(QueryError::new(ErrorCode::NotSupportedHere, any.position.clone(), message))
+        };
+        if query.options.select.is_some() {
+            return refused("`type:any` lists whole documents: leave out `select:`");
+        }
+        // In searches of code, these names are plain text.
+        let is_of_issues = |term: &Term| {
+            matches!(term.name, Name::Known(Qualifier::Milestone | Qualifier::Mentions))
+        };
+        let code = (!terms().any(is_of_issues)).then_some(About::Code);
+        let kinds = code.into_iter().chain(TicketKind::ALL.map(About::Tickets));
         let (before, after) = (&input[..any.position.start], &input[any.position.end..]);
-        (about, format!("{before}type:{}{after}", about.as_str()))
-    });
-    let queries: Vec<_> = queries.filter(|(_, text)| parse(text, options).is_ok()).collect();
-    match queries.is_empty() {
-        true => refused("no kind of document has all of these qualifiers"),
-        false => Ok(queries),
+        let of_kind = |about: About| {
+            Some((about, if_valid(format!("{before}type:{}{after}", about.as_str()))?))
+        };
+        let queries: Vec<_> = kinds.filter_map(of_kind).collect();
+        match queries.is_empty() {
+            true => refused("no kind of document has all of these qualifiers"),
+            false => Ok(queries),
+        }
     }
 }

@@ -5,7 +5,7 @@ use super::error::{ErrorCode, QueryError};
 use super::interpret::Interpreter;
 use super::lex::{Form, Name, Term, Token};
 use super::options::ParseOptions;
-use super::parse::{find_pattern_type, read};
+use super::parse::Source;
 use super::past::is_commit_id;
 use super::qualifiers::Qualifier;
 use super::tree::{Case, Node, Scope};
@@ -46,11 +46,16 @@ impl HistoryKind {
 /// Returns the kind of results of a history query, and `None` for other queries. For a history query,
 /// [`about`](super::about) returns [`About::Code`], because the same repositories are searched.
 pub fn history_kind(input: &str, options: &ParseOptions<'_>) -> Option<HistoryKind> {
-    if !may_be_of_history(input) {
-        return None;
+    Source::new(input).history_kind(options)
+}
+
+impl Source<'_> {
+    pub(crate) fn history_kind(&self, options: &ParseOptions<'_>) -> Option<HistoryKind> {
+        if !may_be_of_history(self.text()) {
+            return None;
+        }
+        HistoryKind::of(self.tokens(options))
     }
-    let (tokens, _) = read(input, find_pattern_type(input).ok()?, options).ok()?;
-    HistoryKind::of(&tokens)
 }
 
 /// Returns whether the text may be a history query. The lexer needs to know before parsing, because words such as

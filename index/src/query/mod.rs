@@ -48,6 +48,7 @@ pub(crate) use history::Field;
 pub use history::{HistoryKind, history_kind};
 pub use names::{NameMatch, NameMatcher};
 pub use options::{AnyLanguage, LanguageNames, ParseOptions};
+pub(crate) use parse::Source;
 pub use parse::{Query, about, parse};
 pub use past::PastRevision;
 pub use restate::{as_phrase, in_slashes, quoted, with_whole_words};

@@ -1,5 +1,8 @@
 //! Runs the lexer, the grouping and the interpreter to turn text into a [`Query`].
 
+use std::borrow::Cow;
+use std::sync::OnceLock;
+
 use super::about::{About, KindQualifiers};
 use super::alternatives;
 use super::command_line;
@@ -38,54 +41,106 @@ pub struct Query {
 ///
 /// Returns an error if the query exceeds a limit of `options`, or contains an invalid qualifier or regular expression.
 pub fn parse(input: &str, options: &ParseOptions<'_>) -> Result<Query, QueryError> {
-    match parse_once(input, options) {
-        Ok(mut query) => {
-            complete_alerts(&mut query, options);
-            Ok(query)
-        }
-        Err(error) => Err(complete_error(error, options)),
-    }
+    Source::new(input).parse(options)
 }
 
 /// Returns the kind of documents that a query searches. It is code by default, and for an invalid query.
 pub fn about(input: &str, options: &ParseOptions<'_>) -> About {
-    // A cheap check of the text, which saves parsing nearly every query twice.
-    let lower = input.to_ascii_lowercase();
-    if !lower.contains("type:") && !lower.contains("is:") {
-        return About::Code;
-    }
-    let pattern_type = find_pattern_type(input).ok().filter(|kind| *kind != PatternType::Question);
-    match pattern_type.map(|pattern_type| read(input, pattern_type, options)) {
-        Some(Ok((tokens, _))) => About::of(&tokens),
-        _ => About::Code,
-    }
+    Source::new(input).about(options)
 }
 
 /// Like [`parse`], but leaves the suggested rewrites unchecked, since checking them would parse again.
 pub(super) fn parse_once(input: &str, options: &ParseOptions<'_>) -> Result<Query, QueryError> {
-    if input.len() > options.max_length {
-        return Err(QueryError::new(
-            ErrorCode::QueryTooLong,
-            options.max_length..input.len(),
-            format!("the query has {} bytes; the limit is {}", input.len(), options.max_length),
-        ));
+    Source::new(input).parse_once(options)
+}
+
+/// The text of a query, which is split into tokens and grouped once, on first use. All calls must pass options with the
+/// same limits.
+pub(crate) struct Source<'a> {
+    text: Cow<'a, str>,
+    /// The error is that of an invalid `patterntype:`.
+    lexed: OnceLock<Result<Lexed, QueryError>>,
+}
+
+struct Lexed {
+    pattern_type: PatternType,
+    structure: Result<(Vec<Token>, Raw), Failure>,
+}
+
+impl<'a> Source<'a> {
+    pub(crate) fn new(text: impl Into<Cow<'a, str>>) -> Self {
+        Self { text: text.into(), lexed: OnceLock::new() }
     }
-    let pattern_type = find_pattern_type(input)?;
-    match read(input, pattern_type, options) {
-        Ok((tokens, raw)) => interpret(input, (&tokens, &raw), pattern_type, options),
-        Err(Failure::Error(error)) => Err(error),
-        Err(Failure::Broken(broken)) if pattern_type == PatternType::Question => {
-            let message = format!("in a group of qualifiers, {}", broken.reason);
-            Err(QueryError::new(ErrorCode::Unparseable, broken.position, message))
+
+    pub(crate) fn text(&self) -> &str {
+        &self.text
+    }
+
+    fn lexed(&self, options: &ParseOptions<'_>) -> Result<&Lexed, &QueryError> {
+        let lex = |pattern_type| Lexed {
+            pattern_type,
+            structure: read(self.text(), pattern_type, options),
+        };
+        self.lexed.get_or_init(|| find_pattern_type(self.text()).map(lex)).as_ref()
+    }
+
+    /// Returns no tokens if the structure of the query is invalid.
+    pub(super) fn tokens(&self, options: &ParseOptions<'_>) -> &[Token] {
+        match self.lexed(options) {
+            Ok(Lexed { structure: Ok((tokens, _)), .. }) => tokens,
+            _ => &[],
         }
-        Err(Failure::Broken(broken)) if pattern_type == PatternType::Regexp => {
-            Err(QueryError::new(
-                ErrorCode::Unparseable,
-                broken.position,
-                format!("{}; escape it with a backslash to search for it", broken.reason),
-            ))
+    }
+
+    pub(crate) fn is_question(&self, options: &ParseOptions<'_>) -> bool {
+        self.lexed(options).is_ok_and(|lexed| lexed.pattern_type == PatternType::Question)
+    }
+
+    pub(crate) fn about(&self, options: &ParseOptions<'_>) -> About {
+        // A cheap check of the text, which spares most callers the lexer.
+        let lower = self.text.to_ascii_lowercase();
+        let may_name_kind = lower.contains("type:") || lower.contains("is:");
+        match may_name_kind && !self.is_question(options) {
+            true => About::of(self.tokens(options)),
+            false => About::Code,
         }
-        Err(Failure::Broken(broken)) => Ok(whole_literal(input, &broken)),
+    }
+
+    pub(crate) fn parse(&self, options: &ParseOptions<'_>) -> Result<Query, QueryError> {
+        match self.parse_once(options) {
+            Ok(mut query) => {
+                complete_alerts(&mut query, options);
+                Ok(query)
+            }
+            Err(error) => Err(complete_error(error, options)),
+        }
+    }
+
+    fn parse_once(&self, options: &ParseOptions<'_>) -> Result<Query, QueryError> {
+        let input = self.text();
+        if input.len() > options.max_length {
+            return Err(QueryError::new(
+                ErrorCode::QueryTooLong,
+                options.max_length..input.len(),
+                format!("the query has {} bytes; the limit is {}", input.len(), options.max_length),
+            ));
+        }
+        let lexed = self.lexed(options).map_err(QueryError::clone)?;
+        let broken = match &lexed.structure {
+            Ok((tokens, raw)) => {
+                return interpret(input, (tokens.as_slice(), raw), lexed.pattern_type, options);
+            }
+            Err(Failure::Error(error)) => return Err(error.clone()),
+            Err(Failure::Broken(broken)) => broken,
+        };
+        let message = match lexed.pattern_type {
+            PatternType::Question => format!("in a group of qualifiers, {}", broken.reason),
+            PatternType::Regexp => {
+                format!("{}; escape it with a backslash to search for it", broken.reason)
+            }
+            PatternType::Literal | PatternType::Phrase => return Ok(whole_literal(input, broken)),
+        };
+        Err(QueryError::new(ErrorCode::Unparseable, broken.position.clone(), message))
     }
 }
 

@@ -9,7 +9,7 @@ use super::interpret::quote;
 use super::lex::{Form, Name, PatternType, Term, Token};
 use super::names::NameMatch;
 use super::options::ParseOptions;
-use super::parse::{find_pattern_type, parse, quoted_phrase, read};
+use super::parse::{Source, find_pattern_type, parse, quoted_phrase, read};
 use super::qualifiers::Qualifier;
 use super::question::is_option;
 use super::rewrite::without;
@@ -40,28 +40,40 @@ fn tokens_of(input: &str, options: &ParseOptions<'_>) -> Option<Vec<Token>> {
 /// Returns the name of each set in a query, with the position of its term.
 #[must_use]
 pub fn named_sets(input: &str, options: &ParseOptions<'_>) -> Vec<(String, Range<usize>)> {
-    let lower = input.to_ascii_lowercase();
-    if !lower.contains("set:") && !lower.contains("context:") {
-        return Vec::new();
-    }
-    let set = |token| match token {
-        Token::Term(Term { name: Name::Known(Qualifier::Set), value, position }) => {
-            Some((value.text, position))
-        }
-        _ => None,
-    };
-    tokens_of(input, options).into_iter().flatten().filter_map(set).collect()
+    Source::new(input).named_sets(options)
 }
 
 /// Returns whether a query has `repo:` or `org:` without a negation directly before it.
 #[must_use]
 pub fn names_repositories(input: &str, options: &ParseOptions<'_>) -> bool {
-    let mut is_negated = false;
-    tokens_of(input, options).into_iter().flatten().any(|token| {
-        let was_negated = std::mem::replace(&mut is_negated, matches!(token, Token::Not(_)));
-        let Token::Term(Term { name: Name::Known(qualifier), .. }) = token else { return false };
-        !was_negated && matches!(qualifier, Qualifier::Repository | Qualifier::Organisation)
-    })
+    Source::new(input).names_repositories(options)
+}
+
+impl Source<'_> {
+    pub(crate) fn named_sets(&self, options: &ParseOptions<'_>) -> Vec<(String, Range<usize>)> {
+        let lower = self.text().to_ascii_lowercase();
+        if !lower.contains("set:") && !lower.contains("context:") {
+            return Vec::new();
+        }
+        let set = |token: &Token| match token {
+            Token::Term(Term { name: Name::Known(Qualifier::Set), value, position }) => {
+                Some((value.text.clone(), position.clone()))
+            }
+            _ => None,
+        };
+        self.tokens(options).iter().filter_map(set).collect()
+    }
+
+    pub(crate) fn names_repositories(&self, options: &ParseOptions<'_>) -> bool {
+        let mut is_negated = false;
+        self.tokens(options).iter().any(|token| {
+            let was_negated = std::mem::replace(&mut is_negated, matches!(token, Token::Not(_)));
+            let Token::Term(Term { name: Name::Known(qualifier), .. }) = token else {
+                return false;
+            };
+            !was_negated && matches!(qualifier, Qualifier::Repository | Qualifier::Organisation)
+        })
+    }
 }
 
 /// Returns an equivalent query that is safe to put in parentheses. A query that is searched as one phrase or literal is

@@ -1,7 +1,5 @@
 //! Compiles a parsed query: plans and compiles its patterns, and prepares its filters.
 
-use std::time::Duration;
-
 use memchr::memmem::Finder;
 
 use crate::languages::Language;
@@ -12,7 +10,7 @@ use crate::query::tree::{
 };
 use crate::query::{
     self, About, Condition, Field, HistoryKind, Interpretations, LanguageNames, NameMatcher,
-    ParseOptions, QueryError, Together, parse, simplify,
+    ParseOptions, QueryError, Together, simplify,
 };
 use crate::symbols::SymbolKind;
 use crate::symbols::package::components;
@@ -21,12 +19,11 @@ use crate::trigram::fold;
 
 use super::expression::Expression;
 use super::pace::{Pace, Stopped};
+use super::parsed::ParsedQuery;
 use super::question::Question;
 use super::response::{Alert, SearchError};
 use super::weights::Weights;
 use super::wording::Wording;
-
-const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// Linguist's language names, for the parser.
 #[derive(Clone, Copy, Debug)]
@@ -83,18 +80,16 @@ pub struct EachKind {
 /// # Errors
 /// Returns an error if the query is invalid.
 pub fn of_each_kind(text: &str) -> Result<EachKind, SearchError> {
-    let options = ParseOptions::new(&Linguist);
-    let queries = query::of_each_kind(text, &options)?;
-    let alerts = parse(text, &options)?.alerts.into_iter().map(Alert::from).collect();
+    let parsed = ParsedQuery::new(text);
+    let queries = parsed.of_each_kind()?.into_iter();
+    let queries = queries.map(|(about, query)| (about, query.text().to_owned())).collect();
+    let alerts = parsed.query()?.alerts.iter().cloned().map(Alert::from).collect();
     Ok(EachKind { queries, alerts })
 }
 
 /// Returns whether the results of a query change with time alone, as those of `updated:<30d` do.
 pub fn depends_on_time(query: &str) -> bool {
-    let now = ParseOptions::new(&Linguist);
-    let later = ParseOptions { now: now.now + YEAR, ..now };
-    // Dates occur only in filters, which have a colon. Checking for one saves parsing most queries twice.
-    query.contains(':') && parse(query, &now) != parse(query, &later)
+    ParsedQuery::new(query).depends_on_time()
 }
 
 /// Searcher for the matches of one pattern.
@@ -224,8 +219,13 @@ impl From<crate::query::Alert> for Alert {
     }
 }
 
+#[cfg(test)]
 pub(crate) fn compile_query(text: &str) -> Result<Compiled, SearchError> {
-    let query = parse(text, &ParseOptions::new(&Linguist))?;
+    compile(&ParsedQuery::new(text))
+}
+
+pub(crate) fn compile(parsed: &ParsedQuery) -> Result<Compiled, SearchError> {
+    let (text, query) = (parsed.text(), parsed.query()?.clone());
     let root = simplify(query.root);
     let words = question_text(text).filter(|words| !words.is_empty());
     let question = words.map(|words| Question::new(&words));
@@ -239,8 +239,8 @@ pub(crate) fn compile_query(text: &str) -> Result<Compiled, SearchError> {
         atoms: Vec::new(),
         filters: Vec::new(),
         options: query.options,
-        about: about(text),
-        history: history_kind(text),
+        about: parsed.about(),
+        history: parsed.history_kind(),
         alerts: query.alerts.into_iter().map(Alert::from).collect(),
         unknown_attributes: query
             .unknown_attributes

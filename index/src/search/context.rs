@@ -6,11 +6,12 @@ use self_cell::self_cell;
 
 use super::budget::Budget;
 use super::candidates::{SegmentCandidates, candidates};
-use super::compile::{Compiled, Expr, compile_query};
+use super::compile::{Compiled, Expr, compile};
 use super::cursor::Cursor;
 use super::mode::Mode;
 use super::order::Order;
 use super::pace::Pace;
+use super::parsed::ParsedQuery;
 use super::past::add_commits;
 use super::pin::{Pinned, not_open, pin};
 use super::question::Shortlist;
@@ -90,14 +91,15 @@ impl Planned {
         open: &[Arc<Shard>],
         count: u32,
         request: &SearchRequest,
+        parsed: &ParsedQuery,
         past: &PastRevisions,
     ) -> Result<Self, SearchError> {
         let mut steps = Steps::start();
-        let mut query = compile_query(&request.query)?;
+        let mut query = compile(parsed)?;
         query.weights = request.weights;
         let budget = Budget::start(&request.limits, query.options.timeout, request.cancel.clone());
         past.evict();
-        let mut pinned = pin(open, count, request, past)?;
+        let mut pinned = pin(open, count, request, query.history.is_some(), past)?;
         let without_commits = add_commits(past, &query, request, &mut pinned)?;
         let mode = Mode::of(&query, request, &pinned);
         steps.end("plan");

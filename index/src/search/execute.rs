@@ -10,6 +10,7 @@ use super::context::{Context, Planned, Task};
 use super::cursor::Cursor;
 use super::event::SearchEvent;
 use super::pager::Pager;
+use super::parsed::ParsedQuery;
 use super::response::{SearchError, SearchRequest, SearchResponse};
 use super::serializer::{Serializer, WriteResult};
 use super::turns::Turns;
@@ -60,6 +61,7 @@ impl Searcher {
         let now = Instant::now();
         Search {
             task,
+            parsed: ParsedQuery::new(&request.query),
             past: &self.past,
             shards,
             count,
@@ -95,6 +97,8 @@ impl Searcher {
 #[must_use = "a search does nothing until it is iterated"]
 pub struct Search<'a> {
     pub(super) task: Task<'a>,
+    /// Always of the text of the task's request.
+    parsed: ParsedQuery,
     past: &'a PastRevisions,
     shards: Vec<Arc<Shard>>,
     count: u32,
@@ -119,6 +123,12 @@ impl Search<'_> {
     /// shards that are not open, and the results do not repeat the repositories of [`SearchEvent::InParts`].
     pub fn merged(mut self) -> Self {
         (self.task.closed_elsewhere, self.task.parts_elsewhere) = (true, true);
+        self
+    }
+
+    /// Uses a query that the caller has parsed already. If it is not of the request's text, it is ignored.
+    pub fn with_parsed(mut self, parsed: &ParsedQuery) -> Self {
+        self.parsed = parsed.for_text(&self.task.request.query);
         self
     }
 
@@ -159,7 +169,8 @@ impl Search<'_> {
         let task = &self.task;
         let (mut paging, turn) = match mem::replace(&mut self.stage, Stage::Failed) {
             Stage::New => {
-                let planned = Planned::new(&self.shards, self.count, &task.request, self.past)?;
+                let planned =
+                    Planned::new(&self.shards, self.count, &task.request, &self.parsed, self.past)?;
                 let cursor = Cursor { window: 0, within: 0, ..planned.pinned.cursor.clone() };
                 let (cursor, closed) = (cursor.encode(), planned.pinned.closed.clone());
                 self.stage = Stage::Planned(Box::new(planned));

@@ -1,11 +1,11 @@
 //! Settings of a search that follow from its query and its request.
 
-use super::compile::{Compiled, Linguist};
+use super::compile::Compiled;
+use super::parsed::ParsedQuery;
 use super::pin::Pinned;
 use super::response::{SearchError, SearchRequest};
 use super::window_size::WindowSize;
 use crate::query::tree::{Count as Wanted, QueryOptions, ResultType, Select};
-use crate::query::{ParseOptions, parse};
 
 pub(crate) struct Mode {
     /// Whether every candidate is verified before the first result is returned.
@@ -39,11 +39,10 @@ impl Mode {
 /// # Errors
 /// Returns an error if the query is invalid.
 pub fn page_of(request: &SearchRequest) -> Result<usize, SearchError> {
-    let query = parse(&request.query, &ParseOptions::new(&Linguist))?;
-    Ok(page(&query.options, request))
+    ParsedQuery::new(&request.query).page_of(request)
 }
 
-fn page(options: &QueryOptions, request: &SearchRequest) -> usize {
+pub(super) fn page(options: &QueryOptions, request: &SearchRequest) -> usize {
     match options.count {
         Some(Wanted::Limit(count)) => count.min(request.limits.documents),
         Some(Wanted::All) => request.limits.documents,

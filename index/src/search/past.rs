@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::compile::{Compiled, CompiledFilter, Linguist};
+use super::parsed::ParsedQuery;
 use super::pin::Pinned;
 use super::response::{SKIPPED_ITEMS, SearchRequest, SkipReason, Skipped};
 use super::unindexed::may_match;
@@ -12,7 +13,7 @@ use crate::IndexError;
 use crate::document::RepositoryInfo;
 use crate::query::past::is_past;
 use crate::query::tree::{Filter, Node};
-use crate::query::{About, NameMatch, ParseOptions, PastRevision, parse};
+use crate::query::{About, NameMatch, ParseOptions, PastRevision};
 use crate::shard::Snapshot;
 use crate::shard::manifest::RepositoryState;
 use crate::shard::past::{Allowance, MAX_SEARCH_BYTES, PastRevisions, Refusal, Wanted};
@@ -38,16 +39,16 @@ const TURNED_OFF: &str = "this server searches only indexed branches and tags, a
 /// Returns whether a query has a `rev:` with a commit id, an ancestor or a date. Only a node with the repository's
 /// history can answer it.
 pub fn names_past_revision(query: &str) -> bool {
-    fn has_one(node: &Node) -> bool {
-        match node {
-            Node::And(children) | Node::Or(children) => children.iter().any(has_one),
-            Node::Not(child) => has_one(child),
-            Node::Filter(Filter::Revision(NameMatch::Exact(name))) => is_past(name),
-            Node::All | Node::Nothing | Node::Pattern(_) | Node::Filter(_) => false,
-        }
+    ParsedQuery::new(query).names_past_revision()
+}
+
+pub(super) fn has_past_revision(node: &Node) -> bool {
+    match node {
+        Node::And(children) | Node::Or(children) => children.iter().any(has_past_revision),
+        Node::Not(child) => has_past_revision(child),
+        Node::Filter(Filter::Revision(NameMatch::Exact(name))) => is_past(name),
+        Node::All | Node::Nothing | Node::Pattern(_) | Node::Filter(_) => false,
     }
-    let parsed = || parse(query, &ParseOptions::new(&Linguist));
-    query.contains(':') && parsed().is_ok_and(|query| has_one(&query.root))
 }
 
 /// A repository that may have results, with its snapshot and the index of that snapshot in the search.

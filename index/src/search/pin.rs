@@ -27,6 +27,7 @@ pub(super) fn pin(
     open: &[Arc<Shard>],
     count: u32,
     request: &SearchRequest,
+    is_of_history: bool,
     past: &PastRevisions,
 ) -> Result<Pinned, SearchError> {
     let is_asked = |number: u32| match &request.shards {
@@ -35,21 +36,26 @@ pub(super) fn pin(
     };
     let shards: Vec<_> = open.iter().filter(|shard| is_asked(shard.number())).cloned().collect();
     match &request.cursor {
-        Some(text) => at_cursor(&shards, text, request, count, past),
-        None => Ok(at_current_states(shards, count, request)),
+        Some(text) => at_cursor(&shards, text, request, is_of_history, count, past),
+        None => Ok(at_current_states(shards, count, request, is_of_history)),
     }
 }
 
-fn at_current_states(shards: Vec<Arc<Shard>>, count: u32, request: &SearchRequest) -> Pinned {
-    let current = if is_of_history(request) { Shard::commit_view } else { Shard::snapshot };
+fn at_current_states(
+    shards: Vec<Arc<Shard>>,
+    count: u32,
+    request: &SearchRequest,
+    is_of_history: bool,
+) -> Pinned {
+    let current = if is_of_history { Shard::commit_view } else { Shard::snapshot };
     let snapshots: Vec<_> = shards.iter().map(|shard| current(shard)).collect();
     let states = shards.iter().zip(&snapshots);
     // A query that several searches share keeps doubling its windows: they are small anyway, and a node of an earlier
     // release may receive its cursors.
-    let doubles = request.share > 1 || is_of_history(request);
+    let doubles = request.share > 1 || is_of_history;
     let growth = if doubles { Growth::Double } else { Growth::Quarter };
     let cursor = Cursor {
-        request: hash(request, count, growth),
+        request: hash(request, is_of_history, count, growth),
         share: request.share.max(1),
         window: 0,
         within: 0,
@@ -76,12 +82,12 @@ fn at_cursor(
     shards: &[Arc<Shard>],
     text: &str,
     request: &SearchRequest,
+    is_of_history: bool,
     count: u32,
     past: &PastRevisions,
 ) -> Result<Pinned, SearchError> {
     let cursor = Cursor::decode(text).ok_or(SearchError::BadCursor)?;
-    let growth = growth_of(&cursor, request, count).ok_or(SearchError::BadCursor)?;
-    let is_of_history = is_of_history(request);
+    let growth = growth_of(&cursor, request, is_of_history, count).ok_or(SearchError::BadCursor)?;
     let found = cursor.shards.iter().map(|(number, state)| {
         let shard = shards.iter().find(|shard| shard.number() == *number)?;
         let snapshot = match is_of_history {
@@ -96,24 +102,27 @@ fn at_cursor(
 }
 
 /// Returns a hash of the settings that the results depend on.
-fn hash(request: &SearchRequest, count: u32, growth: Growth) -> u64 {
-    let history = if is_of_history(request) { "\0history" } else { "" };
+fn hash(request: &SearchRequest, is_of_history: bool, count: u32, growth: Growth) -> u64 {
+    let history = if is_of_history { "\0history" } else { "" };
     let growth = if growth == Growth::Quarter { "\0quarter" } else { "" };
     xxh3_64(format!("{}\0{}\0{count}{history}{growth}", request.query, request.facets).as_bytes())
 }
 
 /// Returns how the windows of a cursor's search grow, or `None` if the cursor is of another request.
-fn growth_of(cursor: &Cursor, request: &SearchRequest, count: u32) -> Option<Growth> {
-    let fits = |growth: &Growth| cursor.request == hash(request, count, *growth);
+fn growth_of(
+    cursor: &Cursor,
+    request: &SearchRequest,
+    is_of_history: bool,
+    count: u32,
+) -> Option<Growth> {
+    let fits = |growth: &Growth| cursor.request == hash(request, is_of_history, count, *growth);
     [Growth::Quarter, Growth::Double].into_iter().find(fits)
-}
-
-fn is_of_history(request: &SearchRequest) -> bool {
-    history_kind(&request.query).is_some()
 }
 
 /// Returns whether a search for this request in `count` shards made the cursor. This is false for the cursor of an
 /// earlier version that ran a history query as a code search.
 pub fn is_cursor_of(cursor: &str, request: &SearchRequest, count: u32) -> bool {
-    Cursor::decode(cursor).is_some_and(|cursor| growth_of(&cursor, request, count).is_some())
+    let is_of_history = history_kind(&request.query).is_some();
+    Cursor::decode(cursor)
+        .is_some_and(|cursor| growth_of(&cursor, request, is_of_history, count).is_some())
 }

@@ -2,8 +2,9 @@
 
 use super::budget::{Budget, Cancel};
 use super::candidates::candidates;
-use super::compile::{Compiled, Expr, compile_query};
+use super::compile::{Compiled, Expr, compile};
 use super::pace::Pace;
+use super::parsed::ParsedQuery;
 use super::response::{Limits, SearchError, Visible};
 use super::unindexed::may_match;
 use crate::document::{ForgeTexts, RepositoryInfo};
@@ -14,7 +15,10 @@ use crate::segment::postings::ListReader;
 use crate::shard::Snapshot;
 
 /// A compiled query. Relative dates in it count from the time of its compilation.
-pub struct PreparedQuery(Compiled);
+pub struct PreparedQuery {
+    compiled: Compiled,
+    parsed: ParsedQuery,
+}
 
 impl PreparedQuery {
     /// Compiles a query.
@@ -22,42 +26,48 @@ impl PreparedQuery {
     /// # Errors
     /// When the query is invalid.
     pub fn new(text: &str) -> Result<Self, SearchError> {
-        compile_query(text).map(Self)
+        let parsed = ParsedQuery::new(text);
+        Ok(Self { compiled: compile(&parsed)?, parsed })
+    }
+
+    /// The parse from which the query was compiled.
+    pub fn parsed(&self) -> &ParsedQuery {
+        &self.parsed
     }
 
     /// The kind of documents that the query searches.
     pub fn about(&self) -> About {
-        self.0.about
+        self.compiled.about
     }
 
     /// The kind of results of a history query; `None` for other queries.
     pub fn history(&self) -> Option<HistoryKind> {
-        self.0.history
+        self.compiled.history
     }
 
     /// The query's options, such as `count:`.
     pub fn options(&self) -> &QueryOptions {
-        &self.0.options
+        &self.compiled.options
     }
 
     /// Whether the query is a question in plain English.
     pub fn is_question(&self) -> bool {
-        self.0.question.is_some()
+        self.compiled.question.is_some()
     }
 
     /// Whether the query filters files by the author or date of their last change.
     pub fn asks_for_changes(&self) -> bool {
-        self.0.asks_for_changes()
+        self.compiled.asks_for_changes()
     }
 
     /// Whether the query needs the symbols of files.
     pub fn asks_for_definitions(&self) -> bool {
-        self.0.asks_for_definitions()
+        self.compiled.asks_for_definitions()
     }
 
     /// Returns false if the query's filters exclude the whole repository.
     pub fn covers(&self, repository: &RepositoryInfo, texts: &ForgeTexts) -> bool {
-        may_match(&self.0, &self.0.expr, (repository, texts)) != Some(false)
+        may_match(&self.compiled, &self.compiled.expr, (repository, texts)) != Some(false)
     }
 
     /// Returns false if filters and trigrams rule out every document. It reads no content.
@@ -67,11 +77,11 @@ impl PreparedQuery {
         for loaded in &snapshot.segments {
             let (contents, paths) = (loaded.segment.content_lists()?, loaded.segment.path_lists()?);
             let has_lists = loaded.segment.view()?.unlisted.len() == 0;
-            if has_lists && !self.has_grams(&self.0.expr, &contents, &paths) {
+            if has_lists && !self.has_grams(&self.compiled.expr, &contents, &paths) {
                 continue;
             }
-            let found = candidates(&self.0, snapshot, loaded, &Visible::All, &pace)?;
-            if pace.has_run_out() || !found.read_lists(&self.0)?.may.is_empty() {
+            let found = candidates(&self.compiled, snapshot, loaded, &Visible::All, &pace)?;
+            if pace.has_run_out() || !found.read_lists(&self.compiled)?.may.is_empty() {
                 return Ok(true);
             }
         }
@@ -86,7 +96,7 @@ impl PreparedQuery {
             Expr::And(children) => children.iter().all(has_child),
             Expr::Or(children) => children.iter().any(has_child),
             Expr::Atom(number) => {
-                let atom = &self.0.atoms[*number];
+                let atom = &self.compiled.atoms[*number];
                 atom.field.is_some_and(Field::is_person)
                     || atom.symbol.is_some()
                     || atom.in_content && has_all(&atom.plan.expr, contents)

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use aeterna_index::ShardSet;
-use aeterna_index::search::{Match, Search, SearchError, SearchEvent, SearchRequest};
+use aeterna_index::search::{Match, ParsedQuery, Search, SearchError, SearchEvent, SearchRequest};
 use tempfile::TempDir;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -43,6 +43,15 @@ fn pulled_results_equal_those_of_a_whole_response() {
     let response = search.response().unwrap();
     assert_eq!((response.counts, response.next), (whole.counts, whole.next));
     assert!(!search.can_resume());
+}
+
+#[test]
+fn a_search_ignores_the_parse_of_another_text() {
+    let (_folder, set) = needles(5);
+    let parsed = ParsedQuery::new("needle count:2");
+    let found =
+        |query: &str| pull(&mut set.start(&request(query), &write_path).with_parsed(&parsed)).len();
+    assert_eq!([found("needle count:2"), found("needle"), found("haystack")], [2, 5, 0]);
 }
 
 #[test]
