@@ -98,6 +98,21 @@ fn names_resolve_to_their_definitions() {
     bad_positions_are_refused(&server);
     agents_and_commands_take_a_position(&server);
     the_panel_has_the_groups(&server);
+    the_default_set_does_not_apply(&server);
+}
+
+fn the_default_set_does_not_apply(server: &Server) {
+    let lookups = || {
+        ["definitions", "references"]
+            .map(|lookup| places(&server.get(&target(lookup, "main.go&line=13&name=Shout"))))
+    };
+    let before = lookups();
+    assert!(before[0].iter().any(|place| place.starts_with("library:")), "{before:?}");
+    for arguments in [&["set", "save", "shop", "owner/shop"][..], &["set", "default", "shop"]] {
+        let ran = server.cli(arguments);
+        assert_eq!(ran.code, 0, "{ran:?}");
+    }
+    assert_eq!(lookups(), before);
 }
 
 fn definitions_follow_imports_and_types(server: &Server, old_commit: &str) {

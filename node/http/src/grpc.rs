@@ -12,6 +12,7 @@ use aeterna_index::search::{Limits, SearchRequest, Visible};
 use aeterna_node_api::json;
 use aeterna_node_search::execute::{number_of, permit_of};
 use aeterna_node_search::gather::{self, PartFailure, PartSlot, ShardEpochs};
+use aeterna_node_search::request::parsed::ParsedRequest;
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::Cluster;
@@ -145,7 +146,7 @@ impl Node for NodeService {
         let pauses = request.first.is_some();
         let start = || {
             let here = (&*self.cluster, &state.access, &state.pages);
-            gather::start_part(here, &by, request, &wanted, Some(running))
+            gather::start_part(here, &by, ParsedRequest::new(request), &wanted, Some(running))
         };
         let parts = span.in_scope(start);
         let may_resume = pauses.then(|| ResumeGuard::new(&self.searches, key, parts.more.clone()));

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
-use aeterna_index::search::{Ranked, Relation, SearchRequest, SearchResponse, SkipReason};
+use aeterna_index::search::{Ranked, Relation, SearchResponse, SkipReason};
 use aeterna_node_api::search::{ResultType, SearchParameters, SearchResult};
 use aeterna_node_api::{json as written, links};
 use aeterna_node_search::answer::read_results;
@@ -24,6 +24,7 @@ use aeterna_node_search::body::{self, Sender};
 use aeterna_node_search::execute::{check_query, request_of, search, start};
 use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::extract::Parameters;
+use aeterna_node_search::request::parsed::ParsedRequest;
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::sink::Sink;
 use aeterna_node_search::state::ServerState;
@@ -144,7 +145,7 @@ async fn run(
 }
 
 struct Plan {
-    request: SearchRequest,
+    request: ParsedRequest,
     matches: u64,
     missing: Missing,
 }

@@ -24,6 +24,7 @@ use aeterna_node_search::execute::{check_query, request_of, search, start};
 use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::blocking;
 use aeterna_node_search::request::in_process::{InProcess, Routes};
+use aeterna_node_search::request::parsed::ParsedRequest;
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::request::visible::visible_repositories;
 use aeterna_node_search::state::ServerState;
@@ -138,7 +139,7 @@ async fn plan(
     by: &Requester,
     mut query: Query,
     options: &ZoektOptions,
-) -> Result<(SearchRequest, Missing), Problem> {
+) -> Result<(ParsedRequest, Missing), Problem> {
     let Requester { state, caller, .. } = by;
     let missing = replace_repositories(state, caller, &mut query).await?;
     let mut request = request_for(state, caller, query.written())?;
@@ -214,12 +215,14 @@ fn request_for(
     state: &ServerState,
     caller: &Caller,
     query: String,
-) -> Result<SearchRequest, Problem> {
-    // The default set is not applied, because Zoekt's responses cannot report it.
-    let q = format!("{}{query}", aeterna_node_search::saved::NO_DEFAULT);
+) -> Result<ParsedRequest, Problem> {
     // Zoekt's statistics are derived from the explanation.
-    let parameters = SearchParameters { q, explain: Some(true), ..SearchParameters::default() };
-    request_of(state, caller, parameters)
+    let parameters =
+        SearchParameters { q: query, explain: Some(true), ..SearchParameters::default() };
+    let mut request = request_of(state, caller, parameters)?;
+    // Zoekt's responses cannot report that a default set was applied.
+    request.ignores_default_set = true;
+    Ok(request)
 }
 
 /// Runs a query in this server's language, and returns results without content.
@@ -228,14 +231,15 @@ async fn found(
     caller: &Arc<Caller>,
     query: String,
 ) -> Result<(SearchResponse, Vec<SearchResult>), Problem> {
-    let request = request_for(state, caller, query)?;
-    collected(state, caller, SearchRequest { chunks: false, ..request }).await
+    let mut request = request_for(state, caller, query)?;
+    request.chunks = false;
+    collected(state, caller, request).await
 }
 
 async fn collected(
     state: &Arc<ServerState>,
     caller: &Arc<Caller>,
-    request: SearchRequest,
+    request: ParsedRequest,
 ) -> Result<(SearchResponse, Vec<SearchResult>), Problem> {
     start(state, Arc::clone(caller), request, move |state, caller, request| {
         let mut results = Collected::default();

@@ -143,7 +143,7 @@ impl Workspace {
             state,
             navigator,
             caller,
-            api,
+            api: api.without_default_set(),
             runtime: Handle::current(),
             cancel,
             deadline: Instant::now() + DEADLINE,
@@ -232,7 +232,7 @@ impl Workspace {
     pub fn search(&self, query: &str, files: usize, cursor: Option<String>) -> FilePage {
         self.work.set(self.work.get() + SEARCH_BYTES);
         let parameters = SearchParameters {
-            q: format!("{}{query} case:yes", aeterna_node_search::saved::NO_DEFAULT),
+            q: format!("{query} case:yes"),
             page_size: i64::try_from(self.state.config.max_page_size.min(files as u64)).ok(),
             cursor,
             chunks: Some(false),

@@ -6,15 +6,13 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
 use aeterna_index::query::{About, Condition, ConditionOn, Interpretations};
-use aeterna_index::search::{
-    SearchRequest, SearchResponse, SkipReason, about, conditions, interpretations,
-};
+use aeterna_index::search::{SearchResponse, SkipReason, conditions, interpretations};
 use aeterna_node_api::search::{Corrected, SearchAnswer, SearchNotice, SearchResult, Span};
 use aeterna_node_api::similar::{nearest, nearest_repository};
 
 use super::answer::Collected;
 use crate::execute::of_one_kind;
-use crate::saved::NO_DEFAULT;
+use crate::request::parsed::ParsedRequest;
 use crate::state::ServerState;
 
 /// Total time limit for the extra searches.
@@ -26,12 +24,12 @@ const MAX_NAMES: usize = 10_000;
 pub fn advise(
     state: &Arc<ServerState>,
     caller: &Caller,
-    request: &SearchRequest,
+    request: &ParsedRequest,
     answer: &mut SearchAnswer,
 ) {
     let stats = &answer.stats;
     let is_empty = stats.document_count.value == 0 && stats.match_count.value == 0;
-    if !is_empty || request.cursor.is_some() || about(&request.query) == About::Any {
+    if !is_empty || request.cursor.is_some() || request.parsed().about() == About::Any {
         return;
     }
     let spent = Duration::from_secs_f64(stats.duration_ms.max(0.0) / 1e3);
@@ -46,15 +44,22 @@ pub fn advise(
 struct Advisor<'a> {
     state: &'a Arc<ServerState>,
     caller: &'a Caller,
-    request: &'a SearchRequest,
+    request: &'a ParsedRequest,
     until: Instant,
 }
 
 impl Advisor<'_> {
+    /// Returns the request for a query that ignores the caller's default set.
+    fn everywhere(&self, query: &str) -> ParsedRequest {
+        let mut request = self.request.with_text(query);
+        request.ignores_default_set = true;
+        request
+    }
+
     /// Runs another query. Returns `None` if it fails or no time is left.
     fn search(
         &self,
-        query: &str,
+        mut request: ParsedRequest,
         page_size: usize,
         chunks: bool,
     ) -> Option<(Vec<SearchResult>, SearchResponse)> {
@@ -62,15 +67,11 @@ impl Advisor<'_> {
         if left.is_zero() || self.request.cancel.is_cancelled() {
             return None;
         }
-        let mut request = SearchRequest {
-            query: query.to_owned(),
-            page_size,
-            chunks,
-            facets: false,
-            explain: false,
-            require_complete: false,
-            ..self.request.clone()
-        };
+        request.page_size = page_size;
+        request.chunks = chunks;
+        request.facets = false;
+        request.explain = false;
+        request.require_complete = false;
         request.limits.deadline = left;
         // Ignore `count:`, as all of these results are held in memory.
         request.limits.documents = page_size;
@@ -85,7 +86,8 @@ impl Advisor<'_> {
         let alerts = alerts.into_iter().map(aeterna_index::search::Alert::from);
         answer.alerts.extend(alerts.map(SearchNotice::from));
         for query in queries {
-            let found = self.search(&query, self.request.page_size, self.request.chunks);
+            let request = self.request.with_text(&query);
+            let found = self.search(request, self.request.page_size, self.request.chunks);
             let Some((results, response)) = found else { return };
             if results.is_empty() {
                 // The suggested query has no results either, so remove the suggestion.
@@ -114,8 +116,9 @@ impl Advisor<'_> {
                     written.to_owned()
                 }
             };
-            let query = format!("{NO_DEFAULT}{query}");
-            let Some((results, response)) = self.search(&query, 1, false) else { return };
+            let Some((results, response)) = self.search(self.everywhere(&query), 1, false) else {
+                return;
+            };
             if !results.is_empty() || !is_certain(&response) {
                 continue;
             }
@@ -162,7 +165,8 @@ impl Advisor<'_> {
             [before, &instead, after].concat()
         });
         let finds = |rewrite: &String| {
-            self.search(rewrite, 1, false).is_some_and(|(results, _)| !results.is_empty())
+            let found = self.search(self.request.with_text(rewrite), 1, false);
+            found.is_some_and(|(results, _)| !results.is_empty())
         };
         Some(SearchNotice {
             code: "matches-nothing".to_owned(),
@@ -174,7 +178,7 @@ impl Advisor<'_> {
 
     /// Lists the repositories that the caller may find, and returns the names that `names` extracts from them.
     fn repositories(&self, names: impl Fn(SearchResult) -> Vec<String>) -> Vec<String> {
-        let found = self.search(&format!("{NO_DEFAULT}type:repo"), MAX_NAMES, false);
+        let found = self.search(self.everywhere("type:repo"), MAX_NAMES, false);
         let results = found.map(|(results, _)| results).unwrap_or_default();
         let mut names: Vec<String> = results.into_iter().flat_map(names).collect();
         names.sort_unstable();

@@ -7,9 +7,7 @@ use std::time::Duration;
 
 use aeterna_access::Caller;
 use aeterna_index::query::{About, AnyLanguage, ParseOptions, parse};
-use aeterna_index::search::{
-    Alert, Cancel, Limits, SearchRequest, SearchResponse, about, history_kind,
-};
+use aeterna_index::search::{Alert, Cancel, Limits, ParsedQuery, SearchRequest, SearchResponse};
 use aeterna_node_api::search::SearchParameters;
 use aeterna_node_service::config::Config;
 use aeterna_node_service::telemetry::request::{current, for_request};
@@ -21,6 +19,7 @@ use tokio::time::timeout;
 
 use super::mixed;
 use super::restricted::{Restricted, finds_everything, restrict};
+use crate::request::parsed::ParsedRequest;
 use crate::request::problem::Problem;
 use crate::sink::Sink;
 use crate::state::ServerState;
@@ -34,7 +33,7 @@ pub fn request_of(
     state: &ServerState,
     caller: &Caller,
     parameters: SearchParameters,
-) -> Result<SearchRequest, Problem> {
+) -> Result<ParsedRequest, Problem> {
     let config = &state.config;
     check_query(&parameters.q, config.max_query_bytes)?;
     let page_size = match parameters.page_size {
@@ -45,9 +44,10 @@ pub fn request_of(
         None => 0,
         Some(lines) => within("context", lines, 0, config.max_context_lines)?,
     };
-    let visible = state.access.visible(caller, about(&parameters.q));
-    let deadline = deadline_of(&parameters.q, config);
-    Ok(SearchRequest {
+    let parsed = ParsedQuery::new(&parameters.q);
+    let visible = state.access.visible(caller, parsed.about());
+    let deadline = deadline_of(&parsed, config);
+    let request = SearchRequest {
         page_size: usize::try_from(page_size).unwrap_or(usize::MAX),
         context_lines: usize::try_from(context_lines).unwrap_or(usize::MAX),
         chunks: parameters.chunks != Some(false),
@@ -64,7 +64,8 @@ pub fn request_of(
             ..Limits::default()
         },
         ..SearchRequest::new(parameters.q, visible)
-    })
+    };
+    Ok(ParsedRequest::with_parse(request, parsed))
 }
 
 /// Hashes the tenant and principal into the id by which the engine tells callers apart.
@@ -89,26 +90,30 @@ pub fn check_query(query: &str, max_bytes: u64) -> Result<(), Problem> {
     Ok(())
 }
 
-fn requested_timeout(query: &str) -> Option<Duration> {
-    // This avoids a second parse of most queries.
-    if !query.contains("timeout:") {
+fn requested_timeout(parsed: &ParsedQuery) -> Option<Duration> {
+    // This leaves the parse of most queries to the thread that searches.
+    if !parsed.text().contains("timeout:") {
         return None;
     }
-    parse(query, &ParseOptions::new(&AnyLanguage)).ok()?.options.timeout
+    match parsed.query() {
+        Ok(query) => query.options.timeout,
+        // The text may still be searched as a question, in which `lang:go?` is valid.
+        Err(_) => parse(parsed.text(), &ParseOptions::new(&AnyLanguage)).ok()?.options.timeout,
+    }
 }
 
 /// Returns the default deadline, or the maximum one if the query has `timeout:`; the engine then applies that value.
-fn deadline_of(query: &str, config: &Config) -> Duration {
-    Duration::from_secs(match requested_timeout(query) {
+fn deadline_of(parsed: &ParsedQuery, config: &Config) -> Duration {
+    Duration::from_secs(match requested_timeout(parsed) {
         Some(_) => config.max_search_timeout_seconds,
         None => config.search_timeout_seconds,
     })
 }
 
 /// Returns an alert if `timeout:` exceeds the maximum.
-fn timeout_alert(request: &SearchRequest) -> Option<Alert> {
+fn timeout_alert(request: &ParsedRequest) -> Option<Alert> {
     let longest = request.limits.deadline;
-    requested_timeout(&request.query).filter(|asked| *asked > longest).map(|_| Alert {
+    requested_timeout(&request.parsed()).filter(|asked| *asked > longest).map(|_| Alert {
         code: "timeout-shortened".to_owned(),
         message: format!(
             "a search may take {} s at most (`search.max_timeout_seconds`); `timeout:` asked for more",
@@ -156,8 +161,8 @@ impl<T> Drop for RunningSearch<T> {
 pub fn start<T: Send + 'static>(
     state: &Arc<ServerState>,
     caller: Arc<Caller>,
-    request: SearchRequest,
-    run: impl FnOnce(&Arc<ServerState>, &Caller, &SearchRequest) -> Result<T, Problem> + Send + 'static,
+    request: ParsedRequest,
+    run: impl FnOnce(&Arc<ServerState>, &Caller, &ParsedRequest) -> Result<T, Problem> + Send + 'static,
 ) -> Result<RunningSearch<T>, Problem> {
     let permit = Arc::clone(&state.searches).try_acquire_owned().ok();
     if permit.is_none() && state.waiting.available_permits() == 0 {
@@ -212,10 +217,10 @@ fn busy(state: &ServerState) -> Problem {
 pub fn of_one_kind(
     state: &Arc<ServerState>,
     caller: &Caller,
-    request: &SearchRequest,
+    request: &ParsedRequest,
     sink: &mut dyn Sink,
 ) -> Result<SearchResponse, Problem> {
-    if state.config.history_max_commits == 0 && history_kind(&request.query).is_some() {
+    if state.config.history_max_commits == 0 && request.parsed().history_kind().is_some() {
         let detail = "the history is not indexed on this server; `history.max_commits` turns it on";
         return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
     }
@@ -232,12 +237,12 @@ pub fn of_one_kind(
 pub fn search(
     state: &Arc<ServerState>,
     caller: &Caller,
-    request: &SearchRequest,
+    request: &ParsedRequest,
     sink: &mut dyn Sink,
 ) -> Result<SearchResponse, Problem> {
     let is_restricted = !finds_everything(state, caller);
     let sink: &mut dyn Sink = if is_restricted { &mut Restricted::new(sink) } else { sink };
-    let answer = match about(&request.query) {
+    let answer = match request.parsed().about() {
         About::Any => mixed::search(state, caller, request, sink),
         About::Code | About::Tickets(_) => of_one_kind(state, caller, request, sink),
     };
@@ -248,7 +253,7 @@ pub fn search(
             }
             state.manager.count_search(&caller.tenant);
             response.alerts.extend(timeout_alert(request));
-            response.alerts.extend(saved::default_alert(state, caller, &request.query));
+            response.alerts.extend(saved::default_alert(state, caller, request));
             let steps: Vec<_> =
                 response.steps.iter().map(|step| (step.step, step.elapsed)).collect();
             state.metrics.search(response.elapsed, &steps);
@@ -269,5 +274,19 @@ pub fn search(
             state.metrics.search_ended(outcome);
             Err(problem)
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_timeout_of_a_question_is_found() {
+        let seconds =
+            |text: &str| requested_timeout(&ParsedQuery::new(text)).map(|it| it.as_secs());
+        assert_eq!(seconds("needle"), None);
+        assert_eq!(seconds("needle timeout:30s"), Some(30));
+        assert_eq!(seconds("timeout:30s how are retries delayed in lang:go?"), Some(30));
     }
 }

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use aeterna_access::Caller;
 use aeterna_index::query::About;
 use aeterna_index::search::{
-    Counts, EachKind, Ending, FACET_VALUES, FacetValue, Gather, Place, Ranked, SearchError,
-    SearchRequest, SearchResponse, of_each_kind, page_of,
+    Alert, Counts, Ending, FACET_VALUES, FacetValue, Gather, ParsedQuery, Place, Ranked,
+    SearchError, SearchResponse,
 };
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::execute::of_one_kind;
+use crate::request::parsed::ParsedRequest;
 use crate::request::problem::Problem;
 use crate::sink::Sink;
 use crate::state::ServerState;
@@ -60,7 +61,7 @@ impl Cursor {
 
 struct KindSearch {
     about: About,
-    query: String,
+    query: ParsedQuery,
     next: Position,
     found: Vec<Ranked>,
 }
@@ -69,11 +70,12 @@ struct KindSearch {
 pub fn search(
     state: &Arc<ServerState>,
     caller: &Caller,
-    request: &SearchRequest,
+    request: &ParsedRequest,
     sink: &mut dyn Sink,
 ) -> Result<SearchResponse, Problem> {
     let started = Instant::now();
-    let EachKind { queries, alerts } = of_each_kind(&request.query)?;
+    let parsed = request.parsed();
+    let queries = parsed.of_each_kind()?;
     let query = xxh3_64(request.query.as_bytes());
     let before = match &request.cursor {
         Some(text) => {
@@ -88,7 +90,7 @@ pub fn search(
     let kind = |((about, query), next)| KindSearch { about, query, next, found: Vec::new() };
     let mut kinds: Vec<KindSearch> = queries.into_iter().zip(nexts).map(kind).collect();
     let (mut endings, mut counted) = (Vec::new(), Vec::new());
-    let (mut wanted, mut is_first) = (page_of(request)?, true);
+    let (mut wanted, mut is_first) = (request.page()?, true);
     loop {
         let shares = shares(&kinds, turn, wanted);
         let mut taken = 0;
@@ -114,7 +116,7 @@ pub fn search(
         is_first = false;
     }
     let mut response = merge(endings, started.elapsed());
-    response.alerts.splice(0..0, alerts);
+    response.alerts.splice(0..0, parsed.query()?.alerts.iter().cloned().map(Alert::from));
     if let Some(facets) = &mut response.facets {
         counted.retain(|one| one.count > 0);
         facets.kind = counted;
@@ -139,19 +141,16 @@ impl KindSearch {
         &mut self,
         state: &Arc<ServerState>,
         caller: &Caller,
-        (request, deadline): (&SearchRequest, Duration),
+        (request, deadline): (&ParsedRequest, Duration),
         number: usize,
     ) -> Result<(usize, SearchResponse), Problem> {
-        let mut request = SearchRequest {
-            query: self.query.clone(),
-            visible: state.access.visible(caller, self.about),
-            page_size: number.max(1),
-            facet_values: usize::MAX,
-            cursor: match &self.next {
-                Position::After(cursor) => Some(cursor.clone()),
-                Position::First | Position::End => None,
-            },
-            ..request.clone()
+        let mut request = request.with_query(self.query.clone());
+        request.visible = state.access.visible(caller, self.about);
+        request.page_size = number.max(1);
+        request.facet_values = usize::MAX;
+        request.cursor = match &self.next {
+            Position::After(cursor) => Some(cursor.clone()),
+            Position::First | Position::End => None,
         };
         request.limits.deadline = deadline;
         request.limits.documents = number.max(1);
@@ -238,7 +237,7 @@ mod tests {
                 for number in 0..there.len() {
                     let next =
                         if given[number] < there[number] { Position::First } else { Position::End };
-                    let (about, query) = (About::Code, String::new());
+                    let (about, query) = (About::Code, ParsedQuery::new(""));
                     kinds.push(KindSearch { about, query, next, found: Vec::new() });
                 }
                 let mut wanted = size;

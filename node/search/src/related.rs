@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use aeterna_access::Caller;
 use aeterna_index::RepositoryId;
 use aeterna_index::query::ErrorCode;
-use aeterna_index::search::{Intent, Progress, Ranked, SearchRequest, page_of};
+use aeterna_index::search::{Intent, Progress, Ranked};
 use aeterna_node_api::question::{QUESTION_PREFIX, RELATED_FAILED, RELATED_INCOMPLETE, SearchMode};
 use aeterna_node_api::search::{
     Count, Relation, SearchAnswer, SearchNotice, SearchResult, Skipped, Span,
@@ -23,6 +23,7 @@ use uuid::Uuid;
 use super::advice::advise;
 use super::answer::Collected;
 use crate::execute::{of_one_kind, search};
+use crate::request::parsed::ParsedRequest;
 use crate::request::problem::Problem;
 use crate::sink::Sink;
 use crate::state::ServerState;
@@ -39,7 +40,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 pub fn answer(
     state: &Arc<ServerState>,
     caller: &Caller,
-    request: &SearchRequest,
+    request: &ParsedRequest,
     mode: SearchMode,
     sink: &mut dyn Sink,
 ) -> Result<SearchAnswer, Problem> {
@@ -59,7 +60,7 @@ pub fn answer(
 struct Search<'a> {
     state: &'a Arc<ServerState>,
     caller: &'a Caller,
-    request: &'a SearchRequest,
+    request: &'a ParsedRequest,
     started: Instant,
 }
 
@@ -73,8 +74,7 @@ impl Search<'_> {
 
     fn question(&self, mode: SearchMode) -> Result<SearchAnswer, Problem> {
         let prefix = if mode == SearchMode::Question { QUESTION_PREFIX } else { "" };
-        let query = format!("{prefix}{}", self.request.query);
-        let mut request = SearchRequest { query, ..self.request.clone() };
+        let mut request = self.request.with_text(&format!("{prefix}{}", self.request.query));
         // The page is held in memory, so `count:` must not make it larger than other pages.
         let largest = usize::try_from(self.state.config.max_page_size).unwrap_or(usize::MAX);
         request.limits.documents = request.limits.documents.min(largest);
@@ -141,15 +141,13 @@ impl Search<'_> {
     /// Searches the query as a question. Returns the best files that are not in `matched`, and what the search skipped.
     /// The error is the reason for a failure.
     fn related(&self, matched: &[FileKey]) -> Result<(Vec<SearchResult>, Vec<Skipped>), String> {
-        let mut request = SearchRequest {
-            query: format!("{QUESTION_PREFIX}{}", self.request.query),
-            facets: false,
-            explain: false,
-            require_complete: false,
-            ..self.request.clone()
-        };
+        let question = format!("{QUESTION_PREFIX}{}", self.request.query);
+        let mut request = self.request.with_text(&question);
+        request.facets = false;
+        request.explain = false;
+        request.require_complete = false;
         // The text is not a valid question either, so there are no related results.
-        let Ok(page) = page_of(&request) else { return Ok(Default::default()) };
+        let Ok(page) = request.page() else { return Ok(Default::default()) };
         let wanted = page.min(MAX_RELATED);
         request.page_size = wanted + matched.len();
         request.limits.documents = request.page_size;
@@ -188,7 +186,7 @@ impl Search<'_> {
 
 /// Returns whether a query consists of plain words, one of which was refused as an unknown qualifier, as in `why is
 /// status:error returned twice`.
-fn is_sentence_with_colon(request: &SearchRequest, mode: SearchMode, problem: &Problem) -> bool {
+fn is_sentence_with_colon(request: &ParsedRequest, mode: SearchMode, problem: &Problem) -> bool {
     let (query, body) = (&request.query, problem.body());
     let other_words = body.position.and_then(|Span { start, end }| {
         Some([query.get(..start as usize)?, query.get(end as usize..)?].join(" "))
@@ -200,8 +198,8 @@ fn is_sentence_with_colon(request: &SearchRequest, mode: SearchMode, problem: &P
 
 /// Replaces the error of an older node that does not know `patterntype:question` with advice to upgrade. Such a node is
 /// recognised by refusing a value that this node accepts.
-fn explain_older_node(request: &SearchRequest, problem: Problem) -> Problem {
-    if problem.body().code != ErrorCode::InvalidValue.as_str() || page_of(request).is_err() {
+fn explain_older_node(request: &ParsedRequest, problem: Problem) -> Problem {
+    if problem.body().code != ErrorCode::InvalidValue.as_str() || request.page().is_err() {
         return problem;
     }
     Problem::unavailable(
@@ -281,7 +279,7 @@ impl Sink for FewFiles<'_> {
 
 #[cfg(test)]
 mod tests {
-    use aeterna_index::search::Visible;
+    use aeterna_index::search::{SearchRequest, Visible};
 
     use super::*;
 
@@ -290,7 +288,7 @@ mod tests {
         let code = |query: &str, code: &str| {
             let request = SearchRequest::new(format!("{QUESTION_PREFIX}{query}"), Visible::All);
             let refusal = Problem::new(StatusCode::BAD_REQUEST, code, "refused");
-            explain_older_node(&request, refusal).body().code.clone()
+            explain_older_node(&ParsedRequest::new(request), refusal).body().code.clone()
         };
         assert_eq!(code("timer wheel", "invalid-value"), "questions-unavailable");
         assert_eq!(code("timer wheel count:none", "invalid-value"), "invalid-value");

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use aeterna_access::Caller;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters};
+use axum::Extension;
 use axum::extract::State;
 use axum::response::Response;
 use utoipa_axum::router::OpenApiRouter;
@@ -15,6 +16,7 @@ use crate::body::{self, Writer};
 use crate::execute::{request_of, start};
 use crate::request::access::Authorized;
 use crate::request::extract::{JsonBody, Parameters};
+use crate::request::in_process::WithoutDefaultSet;
 use crate::request::problem::Problem;
 use crate::state::ServerState;
 use crate::{related, stream};
@@ -39,7 +41,7 @@ async fn get_search(
     Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<SearchParameters>,
 ) -> Result<Response, Problem> {
-    answer(&state, caller, parameters).await
+    answer(&state, caller, parameters, None).await
 }
 
 /// Searches with the parameters in a body, which suits long queries.
@@ -55,18 +57,21 @@ async fn get_search(
 async fn post_search(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
+    everywhere: Option<Extension<WithoutDefaultSet>>,
     JsonBody(parameters): JsonBody<SearchParameters>,
 ) -> Result<Response, Problem> {
-    answer(&state, caller, parameters).await
+    answer(&state, caller, parameters, everywhere).await
 }
 
 async fn answer(
     state: &Arc<ServerState>,
     caller: Arc<Caller>,
     parameters: SearchParameters,
+    everywhere: Option<Extension<WithoutDefaultSet>>,
 ) -> Result<Response, Problem> {
     let mode = parameters.mode.unwrap_or_default();
-    let request = request_of(state, &caller, parameters)?;
+    let mut request = request_of(state, &caller, parameters)?;
+    request.ignores_default_set = everywhere.is_some();
     let (sender, body) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let search = start(state, caller, request, move |state, caller, request| {
         let mut answer = Answer::new(Writer::new(sender.with_slot(&state.searches)));

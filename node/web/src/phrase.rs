@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use aeterna_access::Caller;
 use aeterna_index::query::Together;
-use aeterna_index::search::{SearchRequest, together};
+use aeterna_index::search::together;
 use aeterna_node_api::search::Count;
 use aeterna_node_search::answer::Collected;
 use aeterna_node_search::execute::of_one_kind;
+use aeterna_node_search::request::parsed::ParsedRequest;
 use aeterna_node_search::state::ServerState;
 
 /// Counting of the files that contain all the words stops at this number.
@@ -27,11 +28,12 @@ pub struct Phrase {
 /// phrase. Blocks.
 ///
 /// Errors give `None`: the search for the words then runs as typed, and reports its own errors.
-pub fn find(state: &Arc<ServerState>, caller: &Caller, request: &SearchRequest) -> Option<Phrase> {
+pub fn find(state: &Arc<ServerState>, caller: &Caller, request: &ParsedRequest) -> Option<Phrase> {
     let queries = together(&request.query).filter(|_| request.cursor.is_none())?;
     let count = |query: &str, page_size: usize| {
-        let query = query.to_owned();
-        let mut request = SearchRequest { query, page_size, chunks: false, ..request.clone() };
+        let mut request = request.with_text(query);
+        request.page_size = page_size;
+        request.chunks = false;
         request.limits.documents = page_size;
         request.limits.deadline = request.limits.deadline.min(TIME_LIMIT);
         let response = of_one_kind(state, caller, &request, &mut Collected::default()).ok()?;

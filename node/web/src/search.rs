@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use aeterna_access::Action;
 use aeterna_index::query::AlertCode;
-use aeterna_index::search::{Intent, SearchRequest, about, intent};
+use aeterna_index::search::{Intent, about, intent};
 use aeterna_node_api::query::{Counting, Filter, counting, filters, parts, terms};
 use aeterna_node_api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
 use aeterna_node_api::search::{
@@ -246,7 +246,7 @@ async fn found(
     within_limits(visitor, request, |state, caller, request| {
         let phrase = phrase::find(state, caller, request);
         let query = phrase.as_ref().map_or(&request.query, |phrase| &phrase.queries.phrase);
-        let request = SearchRequest { query: query.clone(), ..request.clone() };
+        let request = request.with_text(query);
         let mut results = Collected::default();
         let answer = related::answer(state, caller, &request, SearchMode::Auto, &mut results)?;
         Ok((SearchAnswer { results: results.take(), ..answer }, phrase))

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use aeterna_access::Caller;
-use aeterna_index::search::SearchRequest;
 use aeterna_node_search::execute::start;
+use aeterna_node_search::request::parsed::ParsedRequest;
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 
@@ -13,8 +13,8 @@ use super::visitor::Visitor;
 /// Runs several searches on a blocking thread. They count as one search against the caller's limits.
 pub async fn within_limits<T: Send + 'static>(
     visitor: &Visitor,
-    request: SearchRequest,
-    work: impl FnOnce(&Arc<ServerState>, &Caller, &SearchRequest) -> Result<T, Problem> + Send + 'static,
+    request: ParsedRequest,
+    work: impl FnOnce(&Arc<ServerState>, &Caller, &ParsedRequest) -> Result<T, Problem> + Send + 'static,
 ) -> Result<T, Problem> {
     let _counted = visitor.state.access.begin(&visitor.caller)?;
     start(&visitor.state, Arc::clone(&visitor.caller), request, work)?.finish().await

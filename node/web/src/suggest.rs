@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use aeterna_index::languages::Language;
 use aeterna_index::query::{About, GLOBAL_SET, quoted};
-use aeterna_index::search::{SearchRequest, history_kind};
+use aeterna_index::search::history_kind;
 use aeterna_node_api::query::{filter, name_and_value, scope, terms};
 use aeterna_node_api::repos::{Repository, RepositoryList};
 use aeterna_node_api::search::{Count, Relation, SearchAnswer, SearchParameters, SearchResult};
@@ -250,7 +250,8 @@ impl Names<'_> {
             ..SearchParameters::default()
         };
         let page_size = if facets { 1 } else { CANDIDATES };
-        let mut request = SearchRequest { page_size, ..request_of(state, caller, parameters)? };
+        let mut request = request_of(state, caller, parameters)?;
+        request.page_size = page_size;
         request.limits.documents = page_size;
         request.limits.deadline = request.limits.deadline.min(DEADLINE);
         within_limits(self.visitor, request, |state, caller, request| {

@@ -209,7 +209,7 @@ impl Changes {
         for watch in watches {
             let Some(added) = self.added(&watch) else { continue };
             let may_match = match added.cut {
-                Some(_) => covers_revision(&watch.alert.query, revision, default_branch),
+                Some(_) => covers_revision(watch.query.parsed(), revision, default_branch),
                 None => added.index.may_match(&watch.query)?,
             };
             if may_match {

@@ -6,10 +6,8 @@ use std::sync::Arc;
 use aeterna_access::Caller;
 use aeterna_index::TicketKind;
 use aeterna_index::query::tree::{Count, Filter, Node, ResultType};
-use aeterna_index::query::{About, HistoryKind, ParseOptions, named_sets, parse};
-use aeterna_index::search::{
-    Linguist, PreparedQuery, SearchError, depends_on_time, names_past_revision,
-};
+use aeterna_index::query::{About, HistoryKind};
+use aeterna_index::search::{ParsedQuery, PreparedQuery, SearchError};
 use aeterna_node_search::execute as search;
 use aeterna_node_search::request::blocking;
 use aeterna_node_search::request::problem::Problem;
@@ -30,7 +28,7 @@ impl Queries {
             return Ok(Arc::clone(known));
         }
         let query = Arc::new(PreparedQuery::new(text)?);
-        if !depends_on_time(text) {
+        if !query.parsed().depends_on_time() {
             let mut all = self.0.lock();
             if all.len() >= MAX_COMPILED {
                 all.clear();
@@ -54,12 +52,16 @@ pub(super) fn kind_of(query: &PreparedQuery) -> Option<MatchKind> {
 }
 
 pub(super) fn names_set(text: &str) -> bool {
-    !named_sets(text, &ParseOptions::new(&Linguist)).is_empty()
+    !ParsedQuery::new(text).named_sets().is_empty()
 }
 
 /// Returns false if the query's `rev:` filters exclude a branch or tag.
-pub(super) fn covers_revision(text: &str, revision: &str, default_branch: Option<&str>) -> bool {
-    let Ok(query) = parse(text, &ParseOptions::new(&Linguist)) else { return true };
+pub(super) fn covers_revision(
+    parsed: &ParsedQuery,
+    revision: &str,
+    default_branch: Option<&str>,
+) -> bool {
+    let Ok(query) = parsed.query() else { return true };
     matches_revision(&query.root, revision, default_branch == Some(revision)) != Some(false)
 }
 
@@ -88,7 +90,7 @@ fn matches_revision(node: &Node, revision: &str, is_default: bool) -> Option<boo
 pub async fn check_query(state: &ServerState, caller: &Caller, query: &str) -> Result<(), Problem> {
     search::check_query(query, state.config.max_query_bytes)?;
     let (text, has_history) = (query.to_owned(), state.config.history_max_commits > 0);
-    let check = move || PreparedQuery::new(&text).map(|query| refusal(&query, &text, has_history));
+    let check = move || PreparedQuery::new(&text).map(|query| refusal(&query, has_history));
     if let Some(reason) = blocking::run(check).await?? {
         let detail = format!("this query cannot be an alert: {reason}");
         return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
@@ -96,7 +98,7 @@ pub async fn check_query(state: &ServerState, caller: &Caller, query: &str) -> R
     aeterna_node_search::saved::resolve(state, caller, query).await.map(drop)
 }
 
-fn refusal(query: &PreparedQuery, text: &str, has_history: bool) -> Option<&'static str> {
+fn refusal(query: &PreparedQuery, has_history: bool) -> Option<&'static str> {
     let options = query.options();
     Some(if query.is_question() {
         "a question has no exact matches; search for words or a regular expression"
@@ -104,7 +106,7 @@ fn refusal(query: &PreparedQuery, text: &str, has_history: bool) -> Option<&'sta
         "an alert watches code, `type:commit`, `type:diff`, `type:issue` or `type:pr`; choose one"
     } else if query.history().is_some() && !has_history {
         "the history is not indexed on this server; `history.max_commits` turns it on"
-    } else if names_past_revision(text) {
+    } else if query.parsed().names_past_revision() {
         "a past commit never changes; name a branch in `rev:`"
     } else if query.asks_for_changes() {
         "`author:` and dates describe commits; add `type:diff` or `type:commit`"
@@ -122,7 +124,7 @@ fn refusal(query: &PreparedQuery, text: &str, has_history: bool) -> Option<&'sta
 
 #[cfg(test)]
 mod tests {
-    use super::covers_revision;
+    use super::{ParsedQuery, covers_revision};
 
     #[test]
     fn only_rev_filters_exclude_a_revision() {
@@ -141,7 +143,7 @@ mod tests {
             ("type:commit hotfix rev:next", "main", false),
             ("type:diff needle rev:next", "main", false),
         ] {
-            let found = covers_revision(query, revision, Some("main"));
+            let found = covers_revision(&ParsedQuery::new(query), revision, Some("main"));
             assert_eq!(found, is_covered, "{query} in {revision}");
         }
     }

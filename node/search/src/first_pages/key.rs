@@ -1,8 +1,10 @@
 //! The cache key of a search's first page.
 
-use aeterna_index::search::{Limits, SearchRequest, Visible, depends_on_time, history_kind};
+use aeterna_index::search::{Limits, SearchRequest, Visible};
 use aeterna_node_service::cache::{Digester, Key, Kind, RepositorySets};
 use aeterna_repo::RepoManager;
+
+use crate::request::parsed::ParsedRequest;
 
 /// Each shard's number, with a value that identifies the state of its snapshot.
 pub type States = Vec<(u32, u64)>;
@@ -16,7 +18,7 @@ pub type States = Vec<(u32, u64)>;
 pub fn key_of(
     sets: &RepositorySets,
     manager: &RepoManager,
-    request: &SearchRequest,
+    request: &ParsedRequest,
 ) -> Option<(Key, States)> {
     // The pattern has no `..`, so that a new field causes a compile error until it is added to the key or ignored.
     let SearchRequest {
@@ -38,7 +40,7 @@ pub fn key_of(
         cancel: _,
         caller: _,
         weights,
-    } = request;
+    } = &**request;
     // The deadline and the memory limit do not affect the content of a complete response.
     let Limits {
         deadline: _,
@@ -49,7 +51,8 @@ pub fn key_of(
         ranges_per_document,
         line_bytes,
     } = limits;
-    if cursor.is_some() || *explain || depends_on_time(query) || history_kind(query).is_some() {
+    let parsed = request.parsed();
+    if cursor.is_some() || *explain || parsed.depends_on_time() || parsed.history_kind().is_some() {
         return None;
     }
     let visible = match visible {
@@ -165,7 +168,7 @@ mod tests {
         let manager = RepoManager::open(ManagerConfig::new(data.path())).await.unwrap();
         let sets = RepositorySets::default();
         let key = |change: &Change| {
-            let mut request = SearchRequest::new("needle", only([1, 2]));
+            let mut request = ParsedRequest::new(SearchRequest::new("needle", only([1, 2])));
             change(&mut request);
             key_of(&sets, &manager, &request).map(|(key, _)| key)
         };

@@ -10,11 +10,12 @@ mod search;
 
 use std::sync::Arc;
 
-use aeterna_index::search::{SearchError, SearchEvent, SearchRequest, SearchResponse};
+use aeterna_index::search::{SearchError, SearchEvent, SearchResponse};
 use aeterna_node_service::cache::Cache;
 use aeterna_repo::RepoManager;
 
 pub use self::search::{LocalSearch, Reader};
+use crate::request::parsed::ParsedRequest;
 use crate::sink::Sink;
 
 pub struct FirstPages {
@@ -34,7 +35,7 @@ impl FirstPages {
     /// Answers a request on a server without a cluster. Blocks.
     pub fn search(
         &self,
-        request: &SearchRequest,
+        request: &ParsedRequest,
         sink: &mut dyn Sink,
     ) -> Result<SearchResponse, SearchError> {
         let reader = if sink.is_live() { Reader::LiveClient } else { Reader::Client };

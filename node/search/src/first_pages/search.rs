@@ -5,7 +5,7 @@ use std::mem;
 use std::time::Instant;
 
 use aeterna_index::search::{
-    Intent, Match, Ranked, Search, SearchError, SearchEvent, SearchRequest, SearchResponse, intent,
+    Match, Ranked, Search, SearchError, SearchEvent, SearchRequest, SearchResponse,
 };
 use aeterna_index::{IndexError, RepositoryId};
 use aeterna_node_api::result::write_result;
@@ -15,6 +15,7 @@ use super::FirstPages;
 use super::key::key_of;
 use super::page::{DecodedPage, Page};
 use super::recorder::Recorder;
+use crate::request::parsed::ParsedRequest;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reader {
@@ -29,7 +30,7 @@ pub enum Reader {
 /// Yields events like [`Search`]. Dropping it records a search in the usage statistics of each repository with results.
 pub struct LocalSearch<'a> {
     pages: &'a FirstPages,
-    request: &'a SearchRequest,
+    request: &'a ParsedRequest,
     reader: Reader,
     /// `None` while the events come from a cached page.
     search: Option<Search<'a>>,
@@ -56,7 +57,7 @@ struct End {
 
 impl<'a> LocalSearch<'a> {
     /// Blocks while an identical search fills the cache.
-    pub fn start(pages: &'a FirstPages, request: &'a SearchRequest, reader: Reader) -> Self {
+    pub fn start(pages: &'a FirstPages, request: &'a ParsedRequest, reader: Reader) -> Self {
         let started = Instant::now();
         let mut this = Self {
             pages,
@@ -103,7 +104,8 @@ impl<'a> LocalSearch<'a> {
     }
 
     fn search_index(&mut self, request: &SearchRequest) {
-        let search = self.pages.manager.index().start(request, &write);
+        let search =
+            self.pages.manager.index().start(request, &write).with_parsed(&self.request.parsed());
         self.search = Some(if self.reader == Reader::Merger { search.merged() } else { search });
     }
 
@@ -129,7 +131,7 @@ impl<'a> LocalSearch<'a> {
         self.search_index(&SearchRequest {
             cursor: Some(response.pinned),
             first: Some(2 * self.to_skip.max(1)),
-            ..self.request.clone()
+            ..SearchRequest::clone(self.request)
         });
     }
 
@@ -195,9 +197,8 @@ impl Iterator for LocalSearch<'_> {
 impl Drop for LocalSearch<'_> {
     fn drop(&mut self) {
         // The node that answers the client counts questions, because only that node knows which repositories the
-        // preceding exact search has already counted. The check for a colon saves parsing most queries again.
-        let query = &self.request.query;
-        if query.contains(':') && intent(query) == Intent::Question {
+        // preceding exact search has already counted.
+        if self.request.parsed().is_question() {
             return;
         }
         let searched = self.search.iter().flat_map(Search::repositories);

@@ -7,7 +7,7 @@ use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use aeterna_index::query::ErrorCode;
-use aeterna_index::search::{SearchError, history_kind, is_cursor_of};
+use aeterna_index::search::{SearchError, is_cursor_of};
 use tokio::time::timeout;
 
 use super::part::MessageStream;
@@ -178,7 +178,7 @@ impl Gathering<'_> {
     /// Returns whether a message shows that its node cannot search the history. An older node either refuses a valid
     /// history query, or runs it as a code search.
     fn lacks_history(&self, part: &Message) -> bool {
-        let is_of_history = || history_kind(&self.request.query).is_some();
+        let is_of_history = || self.request.parsed().history_kind().is_some();
         match part {
             Message::Begin(begin) => {
                 let shards = self.cluster.manager().index().count();

@@ -20,8 +20,8 @@ use std::time::{Duration, Instant};
 use aeterna_access::Caller;
 use aeterna_cluster::name::NodeName;
 use aeterna_index::search::{
-    Cancel, Ending, Gather, Held, Progress, Ranked, SearchError, SearchRequest, SearchResponse,
-    SkipReason, Skipped, Step, cursor_at, history_kind, names_past_revision, page_of,
+    Cancel, Ending, Gather, Held, Progress, Ranked, SearchError, SearchResponse, SkipReason,
+    Skipped, Step, cursor_at,
 };
 use aeterna_node_api::result::unite_results;
 use aeterna_node_service::access::Access;
@@ -36,6 +36,7 @@ use self::plan::{Assignment, Plan, shard_names};
 pub use self::remote::{WITHOUT_ACCESS, encoded};
 use self::shards::{UnservedShard, unserved_warnings};
 use crate::first_pages::FirstPages;
+use crate::request::parsed::ParsedRequest;
 use crate::sink::Sink;
 
 const BATCH: usize = 64;
@@ -115,7 +116,7 @@ impl PartFailure {
 pub fn search(
     (cluster, access, pages): (&Arc<Cluster>, &Arc<Access>, &Arc<FirstPages>),
     caller: &Caller,
-    request: &SearchRequest,
+    request: &ParsedRequest,
     sink: &mut dyn Sink,
 ) -> Result<SearchResponse, GatherError> {
     let started = Instant::now();
@@ -127,7 +128,7 @@ pub fn search(
     }
     shed(cluster, &plan)?;
     cluster.metrics().scattered(plan.assignments.len());
-    let page = page_of(request)?;
+    let (page, parsed) = (request.page()?, request.parsed());
     let begins: Vec<_> = plan.assignments.iter().map(|assignment| assignment.begin).collect();
     let mut gathering = Gathering {
         access,
@@ -146,9 +147,10 @@ pub fn search(
         progress: None,
         // History searches are not hedged: copies of shards have no history, so their answers
         // would be incomplete.
-        slow_after: cluster.hedging().bound().filter(|_| {
-            history_kind(&request.query).is_none() && !names_past_revision(&request.query)
-        }),
+        slow_after: cluster
+            .hedging()
+            .bound()
+            .filter(|_| parsed.history_kind().is_none() && !parsed.names_past_revision()),
         held_back: Vec::new(),
         held: request.require_complete.then(Held::default),
     };
@@ -197,7 +199,7 @@ struct Gathering<'a> {
     caller: &'a Caller,
     runtime: Handle,
     until: Instant,
-    request: &'a SearchRequest,
+    request: &'a ParsedRequest,
     plan: Plan,
     cluster: &'a Arc<Cluster>,
     gather: Gather,
@@ -338,19 +340,18 @@ fn next(
 }
 
 fn part_request(
-    request: &SearchRequest,
+    request: &ParsedRequest,
     assignment: &Assignment,
     nodes: usize,
     page: usize,
-) -> SearchRequest {
-    SearchRequest {
-        cursor: assignment.cursor.clone(),
-        share: u32::try_from(nodes).unwrap_or(u32::MAX),
-        // Each node first sends an equal share of the page. Formatting unneeded results costs more
-        // than a second request.
-        first: Some(page.div_ceil(nodes.max(1))),
-        facet_values: usize::MAX,
-        cancel: Cancel::default(),
-        ..request.clone()
-    }
+) -> ParsedRequest {
+    let mut part = request.clone();
+    part.cursor.clone_from(&assignment.cursor);
+    part.share = u32::try_from(nodes).unwrap_or(u32::MAX);
+    // Each node first sends an equal share of the page. Formatting unneeded results costs more
+    // than a second request.
+    part.first = Some(page.div_ceil(nodes.max(1)));
+    part.facet_values = usize::MAX;
+    part.cancel = Cancel::default();
+    part
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
 use aeterna_index::search::{
-    Cancel, Ending, Ranked, SearchError, SearchEvent, SearchRequest, SearchResponse, Skipped, about,
+    Cancel, Ending, Ranked, SearchError, SearchEvent, SearchResponse, Skipped,
 };
 use aeterna_node_service::access::Access;
 use aeterna_node_service::cluster::Cluster;
@@ -23,6 +23,7 @@ use tokio::time::timeout;
 use super::shards::{LocalShards, UnservedShard, searchable_shards};
 use super::{Begin, Message, PartFailure};
 use crate::first_pages::{FirstPages, LocalSearch, Reader};
+use crate::request::parsed::ParsedRequest;
 use crate::slots::Slot;
 
 /// Capacity of the channel, in messages.
@@ -66,7 +67,7 @@ impl MessageStream {
         Self { parts, responded: Arc::default(), more, _guard: guard }
     }
 
-    /// Returns the next message, or a keepalive after [`KEEPALIVE_INTERVAL`]; `None` after the
+    /// Returns the next message, or a keepalive after `KEEPALIVE_INTERVAL`; `None` after the
     /// last.
     pub async fn next_or_keepalive(&mut self) -> Option<Message> {
         timeout(KEEPALIVE_INTERVAL, self.parts.recv())
@@ -96,7 +97,7 @@ impl Drop for CancelOnDrop {
 pub fn start(
     (cluster, access, pages): (&Cluster, &Arc<Access>, &Arc<FirstPages>),
     caller: &Caller,
-    mut request: SearchRequest,
+    mut request: ParsedRequest,
     wanted: &ShardEpochs,
     running: Option<PartSlot>,
 ) -> MessageStream {
@@ -119,8 +120,9 @@ pub fn start(
             || tracing::debug_span!("search of shards", shards = wanted.len()).entered();
         let _searching = traces::is_on().then(searching);
         let started = Instant::now();
+        let about = request.parsed().about();
         let (LocalShards { serving, away, stale: skipped }, visible) =
-            searchable_shards((&manager, &access), &map, &wanted, (&caller, about(&request.query)));
+            searchable_shards((&manager, &access), &map, &wanted, (&caller, about));
         request.shards = Some(serving);
         request.visible = visible;
         request.unindexed = manager.unindexed();

@@ -27,6 +27,7 @@ use super::part::{CancelOnDrop, MessageStream};
 use super::plan::Assignment;
 use super::shards::UnservedShard;
 use super::{Begin, GatherError, Message, PartFailure};
+use crate::request::parsed::ParsedRequest;
 
 /// Error text for a node that would ignore the caller's permissions.
 pub const WITHOUT_ACCESS: &str =
@@ -38,7 +39,7 @@ const PARTS_AHEAD: usize = 4;
 pub fn start(
     cluster: &Arc<Cluster>,
     caller: &Caller,
-    request: SearchRequest,
+    request: ParsedRequest,
     assignment: &Assignment,
     until: Instant,
 ) -> MessageStream {

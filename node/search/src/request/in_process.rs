@@ -26,21 +26,31 @@ pub struct Routes(pub Router);
 /// Maximum size of a response; a file's JSON may be six times as large as the file.
 const MAX_ANSWER: usize = 256 << 20;
 
+/// Marks a search that ignores the caller's default set. Clients cannot set an extension; they write `set:global`.
+#[derive(Clone, Copy, Debug)]
+pub struct WithoutDefaultSet;
+
 #[derive(Clone)]
 pub struct InProcess {
     api: Router,
     caller: Arc<Caller>,
     is_counted: bool,
+    ignores_default_set: bool,
 }
 
 impl InProcess {
     pub fn new(api: Router, caller: Arc<Caller>) -> Self {
-        Self { api, caller, is_counted: true }
+        Self { api, caller, is_counted: true, ignores_default_set: false }
     }
 
     /// Exempts the requests from the caller's limits, for a handler that bounds them itself.
     pub fn uncounted(self) -> Self {
         Self { is_counted: false, ..self }
+    }
+
+    /// Makes searches with `POST /api/v1/search` ignore the caller's default set.
+    pub fn without_default_set(self) -> Self {
+        Self { ignores_default_set: true, ..self }
     }
 
     pub async fn file(
@@ -86,6 +96,9 @@ impl InProcess {
         }
         if !self.is_counted {
             request = request.extension(Uncounted);
+        }
+        if self.ignores_default_set {
+            request = request.extension(WithoutDefaultSet);
         }
         let request = request.extension(SignedIn(Arc::clone(&self.caller)));
         let request = request.body(Body::from(body.unwrap_or_default()));

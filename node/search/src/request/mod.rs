@@ -8,5 +8,6 @@ pub mod extract;
 pub mod in_process;
 mod limits;
 pub mod objects;
+pub mod parsed;
 pub mod problem;
 pub mod visible;

@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use aeterna_access::Caller;
 use aeterna_index::query::{
-    AlertCode, GLOBAL_SET, ParseOptions, Query, named_sets, names_repositories, parse,
-    restricted_to, simplify, with_groups,
+    AlertCode, GLOBAL_SET, ParseOptions, Query, named_sets, parse, restricted_to, simplify,
+    with_groups,
 };
-use aeterna_index::search::{Alert, Linguist, SearchError, SearchRequest, SearchResponse, about};
+use aeterna_index::search::{Alert, Linguist, ParsedQuery, SearchResponse};
 use aeterna_node_api::saved::DEFAULT_SET;
 use aeterna_node_api::search::Span;
 use aeterna_node_service::sets::definition::filter_of;
@@ -20,11 +20,12 @@ use axum::http::StatusCode;
 
 use super::defaults::DefaultSet;
 use super::items::{candidates, choose};
+use crate::request::parsed::ParsedRequest;
 use crate::request::problem::Problem;
 use crate::state::ServerState;
 
-/// Prefix of a query to which the caller's default set must not apply.
-pub const NO_DEFAULT: &str = "set:global ";
+/// The start of a query that asks for all repositories, as the alert about a default set suggests it.
+const GLOBAL_PREFIX: &str = "set:global ";
 /// A filter that every repository satisfies, and that can be negated.
 const EVERY_REPOSITORY: &str = "(fork:yes)";
 
@@ -32,24 +33,29 @@ fn options() -> ParseOptions<'static> {
     ParseOptions::new(&Linguist)
 }
 
-fn parsed(query: &str) -> Result<Query, Problem> {
-    parse(query, &options()).map_err(|error| SearchError::from(error).into())
-}
-
 /// Returns a query with the same meaning for the caller, without sets. The default set does not
 /// apply.
 pub async fn resolve(state: &ServerState, caller: &Caller, query: &str) -> Result<String, Problem> {
-    let written = named_sets(query, &options());
+    let resolved = without_sets(state, caller, &ParsedQuery::new(query)).await?;
+    Ok(resolved.text().to_owned())
+}
+
+async fn without_sets(
+    state: &ServerState,
+    caller: &Caller,
+    parsed: &ParsedQuery,
+) -> Result<ParsedQuery, Problem> {
+    let (query, written) = (parsed.text(), parsed.named_sets());
     if written.is_empty() {
-        return Ok(query.to_owned());
+        return Ok(parsed.clone());
     }
-    parsed(query)?;
+    parsed.query()?;
     let is_global = |name: &str| name.eq_ignore_ascii_case(GLOBAL_SET);
-    let plain = query.strip_prefix(NO_DEFAULT).filter(|rest| {
+    let plain = query.strip_prefix(GLOBAL_PREFIX).filter(|rest| {
         written.len() == 1 && !matches!(rest.split_whitespace().next(), Some("AND" | "OR"))
     });
     if let Some(plain) = plain {
-        return Ok(plain.to_owned());
+        return Ok(ParsedQuery::new(plain));
     }
     let names: Vec<&str> =
         written.iter().map(|(name, _)| &**name).filter(|name| !is_global(name)).collect();
@@ -89,13 +95,12 @@ fn stored_filter(item: &SavedItem) -> Result<String, Problem> {
 }
 
 /// Validates a resolved query before the search does, because the search's errors would quote the resolved text.
-fn checked(text: String) -> Result<String, Problem> {
-    let is_structured = |query: Query| {
-        !query.alerts.iter().any(|alert| alert.code == AlertCode::LiteralQuery)
-            && named_sets(&text, &options()).is_empty()
-    };
-    if parse(&text, &options()).is_ok_and(is_structured) {
-        return Ok(text);
+fn checked(text: String) -> Result<ParsedQuery, Problem> {
+    let parsed = ParsedQuery::new(text);
+    let is_structured =
+        |query: &Query| !query.alerts.iter().any(|alert| alert.code == AlertCode::LiteralQuery);
+    if parsed.query().is_ok_and(is_structured) && parsed.named_sets().is_empty() {
+        return Ok(parsed);
     }
     let detail = "the query is too long or too complex together with its sets; use fewer or \
                   smaller sets, or `set:global` in place of your default set";
@@ -122,18 +127,27 @@ fn restrict(query: &str, filter: &str) -> String {
     restricted_to(&text, filter, &options())
 }
 
-/// Returns the caller's default set, unless the query chooses its own repositories.
-fn default_for(state: &ServerState, caller: &Caller, query: &str) -> Option<Arc<DefaultSet>> {
-    if !named_sets(query, &options()).is_empty() {
+/// Returns the caller's default set, unless the request ignores it or its query chooses its own repositories.
+fn default_for(
+    state: &ServerState,
+    caller: &Caller,
+    request: &ParsedRequest,
+) -> Option<Arc<DefaultSet>> {
+    let parsed = request.parsed();
+    if request.ignores_default_set || !parsed.named_sets().is_empty() {
         return None;
     }
     let default = state.default_sets.of(state.manager.catalog(), caller)?;
-    (!names_repositories(query, &options()) && !about(query).is_of_accounts()).then_some(default)
+    (!parsed.names_repositories() && !parsed.about().is_of_accounts()).then_some(default)
 }
 
 /// Returns the alert that names the default set, if one applies to the query. Blocks.
-pub fn default_alert(state: &ServerState, caller: &Caller, query: &str) -> Option<Alert> {
-    let default = default_for(state, caller, query)?;
+pub fn default_alert(
+    state: &ServerState,
+    caller: &Caller,
+    request: &ParsedRequest,
+) -> Option<Alert> {
+    let default = default_for(state, caller, request)?;
     let name = &default.full_name;
     Some(match choose(SavedKind::Set, caller, name, &default.items) {
         Ok(_) => Alert {
@@ -141,7 +155,7 @@ pub fn default_alert(state: &ServerState, caller: &Caller, query: &str) -> Optio
             message: format!(
                 "only your default set `{name}` was searched; `set:global` searches all repositories"
             ),
-            rewrite: Some(restrict(query, NO_DEFAULT.trim_end())),
+            rewrite: Some(restrict(&request.query, GLOBAL_PREFIX.trim_end())),
             position: None,
         },
         Err(_) => Alert {
@@ -160,28 +174,28 @@ pub fn default_alert(state: &ServerState, caller: &Caller, query: &str) -> Optio
 pub fn with_sets(
     state: &ServerState,
     caller: &Caller,
-    request: &SearchRequest,
-    search: impl FnOnce(&SearchRequest) -> Result<SearchResponse, Problem>,
+    request: &ParsedRequest,
+    search: impl FnOnce(&ParsedRequest) -> Result<SearchResponse, Problem>,
 ) -> Result<SearchResponse, Problem> {
-    let typed = &request.query;
-    let default = default_for(state, caller, typed);
+    let typed = request.parsed();
+    let default = default_for(state, caller, request);
     let default = default.as_ref().and_then(|default| {
         choose(SavedKind::Set, caller, &default.full_name, &default.items).ok()
     });
-    if default.is_none() && named_sets(typed, &options()).is_empty() {
+    if default.is_none() && typed.named_sets().is_empty() {
         return search(request);
     }
-    let original = parsed(typed)?;
+    let original = typed.query()?;
     let query = match default {
-        Some(set) => checked(restrict(typed, &stored_filter(set)?))?,
-        None => state.default_sets.runtime.block_on(resolve(state, caller, typed))?,
+        Some(set) => checked(restrict(typed.text(), &stored_filter(set)?))?,
+        None => state.default_sets.runtime.block_on(without_sets(state, caller, &typed))?,
     };
-    if !typed.starts_with(NO_DEFAULT) {
+    if !typed.text().starts_with(GLOBAL_PREFIX) {
         state.metrics.usage(&caller.tenant, "set_search");
     }
-    match search(&SearchRequest { query, ..request.clone() }) {
+    match search(&request.with_query(query)) {
         Ok(mut response) => {
-            as_typed(&mut response, original);
+            as_typed(&mut response, original.clone());
             Ok(response)
         }
         Err(mut problem) => {
@@ -220,7 +234,8 @@ mod tests {
             ("x OR lang:go", "repo:a (x OR lang:go)"),
             (r#""x OR count:5""#, r#"repo:a "x OR count:5""#),
         ] {
-            assert_eq!(checked(restrict(query, "repo:a")).ok().as_deref(), Some(expected));
+            let restricted = checked(restrict(query, "repo:a")).ok();
+            assert_eq!(restricted.as_ref().map(|parsed| parsed.text()), Some(expected));
         }
     }
 }

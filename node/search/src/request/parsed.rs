@@ -1,0 +1,98 @@
+//! The engine's request, together with its parsed query and the options that only a node knows.
+
+use std::ops::{Deref, DerefMut};
+
+use aeterna_index::search::{ParsedQuery, SearchError, SearchRequest};
+
+/// A search as it passes through a node. Clones share the parse of the query.
+#[derive(Clone, Debug)]
+pub struct ParsedRequest {
+    request: SearchRequest,
+    parsed: ParsedQuery,
+    /// Whether to search all repositories even if the caller has a default set. Sets that the query names still apply.
+    pub ignores_default_set: bool,
+}
+
+impl ParsedRequest {
+    pub fn new(request: SearchRequest) -> Self {
+        let parsed = ParsedQuery::new(&request.query);
+        Self::with_parse(request, parsed)
+    }
+
+    /// `parsed` is used only while the request has the same text.
+    pub fn with_parse(request: SearchRequest, parsed: ParsedQuery) -> Self {
+        Self { request, parsed, ignores_default_set: false }
+    }
+
+    /// Returns the parse of the request's current text.
+    pub fn parsed(&self) -> ParsedQuery {
+        self.parsed.for_text(&self.request.query)
+    }
+
+    /// Returns a request with the same options for another text.
+    pub fn with_text(&self, text: &str) -> Self {
+        self.with_query(self.parsed.for_text(text))
+    }
+
+    /// Returns a request with the same options for another query.
+    pub fn with_query(&self, parsed: ParsedQuery) -> Self {
+        let request = SearchRequest { query: parsed.text().to_owned(), ..self.request.clone() };
+        Self { request, parsed, ignores_default_set: self.ignores_default_set }
+    }
+
+    /// Returns the number of results per page, or the error of an invalid query.
+    pub fn page(&self) -> Result<usize, SearchError> {
+        self.parsed.page_of(&self.request)
+    }
+}
+
+impl Deref for ParsedRequest {
+    type Target = SearchRequest;
+
+    fn deref(&self) -> &SearchRequest {
+        &self.request
+    }
+}
+
+impl DerefMut for ParsedRequest {
+    fn deref_mut(&mut self) -> &mut SearchRequest {
+        &mut self.request
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_index::query::About;
+    use aeterna_index::search::Visible;
+
+    use super::*;
+
+    fn request(text: &str) -> ParsedRequest {
+        ParsedRequest::new(SearchRequest::new(text, Visible::All))
+    }
+
+    #[test]
+    fn copies_of_a_request_share_its_parse() {
+        let first = request("needle");
+        let (one, other) = (first.parsed(), first.with_text("needle").parsed());
+        assert!(std::ptr::eq(one.query().unwrap(), other.query().unwrap()));
+    }
+
+    #[test]
+    fn a_changed_text_is_parsed_again() {
+        let mut request = request("needle count:3");
+        assert_eq!((request.parsed().about(), request.page().unwrap()), (About::Code, 3));
+        request.query = "type:any needle count:4".to_owned();
+        assert_eq!((request.parsed().about(), request.page().unwrap()), (About::Any, 4));
+    }
+
+    #[test]
+    fn a_rewritten_query_keeps_the_options() {
+        let mut first = request("needle count:3");
+        first.ignores_default_set = true;
+        first.page_size = 7;
+        let second = first.with_text("thread");
+        assert_eq!((second.query.as_str(), second.page().unwrap()), ("thread", 7));
+        assert!(second.ignores_default_set);
+    }
+}
