@@ -10,10 +10,10 @@ use aeterna_node_api::access::{Credential, LoginSession};
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody};
 use parking_lot::Mutex;
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
+use rustls::CertificateError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tempfile::{SpooledTempFile, spooled_tempfile};
-use tokio_rustls::rustls::{self, CertificateError};
 use url::Url;
 
 use super::credentials::{self, CredentialsError, TOKEN_VARIABLE};
@@ -128,7 +128,7 @@ impl Client {
         self.bytes(self.request(Method::POST, segments).json(body)).await
     }
 
-    /// Posts JSON. A response larger than [`IN_MEMORY`] is written to a temporary file.
+    /// Posts JSON. A response larger than `IN_MEMORY` is written to a temporary file.
     pub async fn post_for_file(
         &self,
         segments: &[&str],

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use aeterna_node_api::navigation::{MAX_UPLOAD_BYTES, ScipUpload, ScipUploaded, ScipUploads};
-use axum::body::Bytes;
+use bytes::Bytes;
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Method, RequestBuilder};
 
