@@ -1,8 +1,19 @@
 //! `cargo xtask`: the tasks of contributors and CI, in one program that only needs cargo.
 //!
+//! [`run`] parses the command line, and calls the task's module, such as `test` or `check`. A task builds what it needs
+//! ([`build`]), installs missing programs ([`tools`]), and runs them as [`children`], to which signals are forwarded.
 //! `test` and `check` do not change the source tree, and `fix` does. `bench` measures and writes `docs/benchmarks.md`.
 //!
 //! The public modules serve the benchmark, which is a program of its own in `benches/`.
+//!
+//! # Example
+//!
+//! ```
+//! use aeterna_xtask::metrics::sum_of;
+//!
+//! let scraped = b"searches_total{node=\"a\"} 2\nsearches_total{node=\"b\"} 3\n";
+//! assert_eq!(sum_of("searches_total", scraped), Some(5.0));
+//! ```
 
 mod azure;
 mod bench;

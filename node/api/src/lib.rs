@@ -1,5 +1,29 @@
-//! Types of the HTTP API. Handlers send them, `/openapi.json` describes them, and the command line
-//! reads them.
+//! The types of the HTTP API. Handlers send them, `/openapi.json` describes them, and commands, pages and tools for
+//! agents read them. Their JSON is a promise to clients; the crate has no handlers and opens no connections.
+//!
+//! - [`search::SearchParameters`] and [`search::SearchAnswer`] are the request and the response of a search.
+//! - [`problem::ProblemBody`] is the body of an error.
+//! - Other groups of routes have a module each, such as [`repos`] and [`alerts`].
+//!
+//! A handler parses its parameters into one of these types, converts the answer of the engine or the catalog into
+//! another, and serialises it. Search results are too many for that: [`result::write_result`] writes their JSON
+//! directly.
+//!
+//! # Example
+//!
+//! ```
+//! use aeterna_node_api::search::SearchParameters;
+//! use aeterna_node_api::{bytes_of, text_of};
+//!
+//! let parameters: SearchParameters = serde_json::from_str(r#"{"q": "fn main", "pageSize": 5}"#)?;
+//! assert_eq!((parameters.q.as_str(), parameters.page_size), ("fn main", Some(5)));
+//!
+//! // Paths and contents that are not UTF-8 are also sent in base64.
+//! let (text, base64) = text_of(b"caf\xe9.txt".to_vec());
+//! assert_eq!(text, "caf\u{fffd}.txt");
+//! assert_eq!(bytes_of(&text, base64.as_deref()), b"caf\xe9.txt");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 pub mod access;
 pub mod alerts;

@@ -1,4 +1,4 @@
-//! Arguments of `cluster`, `shard`, `node`, `backup` and `storage`.
+//! Arguments of `cluster status`, `shard` and `node`.
 
 use clap::{Args, Subcommand};
 

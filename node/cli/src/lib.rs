@@ -1,48 +1,74 @@
-//! The command line: dispatches each command, prints its error, and chooses the exit status.
+//! The commands that talk to a server. `serve` and the commands that work without a server are in `aeterna-node`.
+//!
+//! - [`Command`] has a variant for each command. The arguments, and thus the help, are in the `*_args` modules.
+//! - [`client::Client`] calls the HTTP API with the token from [`credentials`].
+//! - [`terminal`] formats tables, and escapes text that comes from a server.
+//!
+//! [`Command::run`] sends a command's requests, prints the responses, and returns an [`Exit`] or a [`CommandError`].
+//! [`finish`] prints the error, and chooses the exit status.
+//!
+//! # Example
+//!
+//! ```
+//! use aeterna_node_cli::Command;
+//! use clap::Parser;
+//!
+//! #[derive(Parser)]
+//! struct Arguments {
+//!     #[command(subcommand)]
+//!     command: Command,
+//! }
+//!
+//! let arguments = Arguments::try_parse_from(["aeterna", "search", "--count", "fn main"])?;
+//! let Command::Search(search) = arguments.command else { panic!("another command") };
+//! assert!(search.count);
+//! assert_eq!(search.query, ["fn main"]);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 // Replaces the printing macros of std, which panic on a closed pipe.
 #[macro_use]
 extern crate aeterna_node_system;
 
-pub mod access;
-pub mod access_args;
-pub mod alert_args;
-pub mod alerts;
+mod access;
+mod access_args;
+mod alert_args;
+mod alerts;
 pub mod client;
 pub mod client_config;
 pub mod cluster;
 pub mod cluster_args;
 mod command;
-pub mod connect;
+mod connect;
 pub mod connect_args;
-pub mod credential_args;
+mod credential_args;
 pub mod credentials;
-pub mod git_credentials;
+mod git_credentials;
 pub mod grep_args;
 mod listing;
-pub mod login;
-pub mod mcp;
-pub mod navigation;
-pub mod navigation_args;
+mod login;
+mod mcp;
+mod navigation;
+mod navigation_args;
 mod preview;
 mod print;
 pub mod progress;
-pub mod repo_args;
+mod repo_args;
 pub mod repos;
-pub mod request_args;
-pub mod requests;
-pub mod saved;
-pub mod saved_args;
-pub mod scip;
-pub mod search;
+mod request_args;
+mod requests;
+mod saved;
+mod saved_args;
+mod scip;
+mod search;
 pub mod search_args;
 pub mod server_args;
-pub mod shards;
+mod shards;
 mod similar;
 mod spool;
 pub mod terminal;
-pub mod usage;
-pub mod usage_args;
+mod usage;
+mod usage_args;
 
 use std::io;
 use std::process::ExitCode;

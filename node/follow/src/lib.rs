@@ -1,8 +1,41 @@
 //! Follows connected forges: adds, updates and removes repositories as their forges do.
 //!
-//! One node at a time lists the repositories of a forge and stores the result in the catalog
-//! (`scan`). Every node then updates the repositories of its own shards accordingly (`follow`).
-//! Each step can be repeated, so a node may stop at any time.
+//! - [`Forges`] connects and disconnects forges and handles their webhooks. [`Forges::run`] does the background work.
+//! - [`Filter`] selects the repositories of a connection.
+//! - [`Issues`] supplies issues and pull requests to the repository manager.
+//!
+//! One node at a time lists the repositories of a forge and stores the result in the catalog (`scan`). Every node then
+//! updates the repositories of its own shards accordingly (`follow`). Each step can be repeated, so a node may stop at
+//! any time.
+//!
+//! # Example
+//!
+//! ```
+//! use aeterna_forge::{ListedRepository, Visibility};
+//! use aeterna_node_api::connections::ConnectionFilter;
+//! use aeterna_node_follow::Filter;
+//!
+//! let listed = |name: &str| ListedRepository {
+//!     name: name.to_owned(),
+//!     shown_to: Visibility::Members,
+//!     // …
+//! #   id: "7".to_owned(),
+//! #   url: format!("https://git.example.com/{name}.git"),
+//! #   fork: false,
+//! #   archived: false,
+//! #   empty: false,
+//! #   topics: Vec::new(),
+//! #   description: String::new(),
+//! #   bytes: None,
+//! #   pushed: String::new(),
+//! #   has_wiki: false,
+//! };
+//! let wanted = ConnectionFilter { include: vec!["acme/api-*".to_owned()], ..Default::default() };
+//! let filter = Filter::new(&wanted)?;
+//! assert!(filter.passes(&listed("acme/api-server")));
+//! assert!(!filter.passes(&listed("acme/web")));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 #![expect(clippy::disallowed_methods, reason = "the node acts for no caller")]
 
@@ -173,7 +206,7 @@ impl Forges {
         Ok(())
     }
 
-    /// Waits for the poll that a new repository is hidden until, if there is one, for at most [`LISTING_TIMEOUT`].
+    /// Waits for the poll that a new repository is hidden until, if there is one, for at most `LISTING_TIMEOUT`.
     pub async fn wait_until_listed(&self, id: RepositoryId) -> Result<(), ManagerError> {
         let (catalog, started) = (self.manager.catalog(), Instant::now());
         let mut pause = LISTING_PAUSE;

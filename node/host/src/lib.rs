@@ -2,6 +2,40 @@
 //!
 //! This is a crate of its own because those two must not use each other, and because the simulation must run the same
 //! adapter as a node.
+//!
+//! A node or the simulation implements [`LocalShards`], and [`shard_host`] wraps it. The adapter passes on each step of
+//! the supervisor, and translates the resulting errors and shard states.
+//!
+//! # Example
+//!
+//! ```
+//! # use std::sync::Arc;
+//! # use aeterna_cluster::name::{Epoch, ShardId};
+//! # use aeterna_cluster::supervisor::HostError;
+//! # use aeterna_repo::{Activated, ManagerError, ShardStatus};
+//! use aeterna_host::{LocalShards, shard_host};
+//!
+//! struct NoCluster;
+//!
+//! #[async_trait::async_trait]
+//! impl LocalShards for NoCluster {
+//!     async fn activate(&self, _: u32, _: u64) -> Result<Activated, ManagerError> {
+//!         Err(ManagerError::NoCluster)
+//!     }
+//!     // …
+//! #   async fn replicate(&self, _: u32, _: u64) -> Result<(), ManagerError> { Ok(()) }
+//! #   async fn hand_over(&self, _: u32) -> Result<(), ManagerError> { Ok(()) }
+//! #   async fn release(&self, _: u32, _: bool) -> Result<(), ManagerError> { Ok(()) }
+//! #   fn states(&self) -> Vec<ShardStatus> { Vec::new() }
+//! }
+//!
+//! # #[tokio::main]
+//! # async fn main() {
+//! let host = shard_host(Arc::new(NoCluster));
+//! let outcome = host.activate(ShardId(3), Epoch(1)).await;
+//! assert!(matches!(outcome, Err(HostError::Failed(_))));
+//! # }
+//! ```
 
 use std::sync::Arc;
 

@@ -1,4 +1,37 @@
-//! The HTTP API: its routes, and the layers that every request passes.
+//! The REST and gRPC handlers, the listener, and the layers that every request passes. The routes of searches, of
+//! navigation and of other tools' APIs are in crates of their own; the program joins them with [`routes()`].
+//!
+//! # How a request runs
+//!
+//! 1. [`listener::serve`] accepts the connection, with [`tls`] if that is configured. Until the node has started,
+//!    [`starting::router`] answers.
+//! 2. The layers of [`layered`] give the request an id, a span and limits, and apply the [`guard`].
+//! 3. The layer of [`api`] identifies the caller, and checks the permission that the route needs.
+//! 4. In a cluster, a repository operation is forwarded to the owner of its shard, where [`grpc::NodeService`] receives
+//!    it.
+//! 5. The handler returns a type of `aeterna_node_api`, or an error that becomes a problem document.
+//!
+//! # Example
+//!
+//! ```
+//! use aeterna_node_http::{guard::Guard, starting};
+//! use aeterna_node_service::{starting::Starting, stop::Stop};
+//! use axum::{body::Body, http::Request};
+//! use tower::ServiceExt;
+//!
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let guard = Guard { listen: [127, 0, 0, 1].into(), is_signed_in: false };
+//! let router = starting::router(Starting::new("node-1".to_owned(), Stop::default()), guard);
+//!
+//! // A starting node is alive, but not ready.
+//! for (path, status) in [("/livez", 200), ("/readyz", 503)] {
+//!     let request = Request::get(path).header("host", "localhost").body(Body::empty())?;
+//!     assert_eq!(router.clone().oneshot(request).await?.status(), status);
+//! }
+//! # Ok(())
+//! # }
+//! ```
 
 mod agent;
 mod alerts;

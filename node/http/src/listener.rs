@@ -39,7 +39,7 @@ pub struct Peer(pub SocketAddr);
 
 #[derive(Clone, Copy, Debug)]
 pub struct ListenerLimits {
-    /// Maximum number of connections, without [`EXTRA_CONNECTIONS`].
+    /// Maximum number of connections, without `EXTRA_CONNECTIONS`.
     pub connections: usize,
     /// Time limit for the head of a request; for the first one, it includes the TLS handshake.
     pub head_timeout: Duration,

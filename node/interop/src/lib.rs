@@ -1,3 +1,47 @@
+//! The APIs of Zoekt and Sourcegraph, so that their clients work with this server.
+//!
+//! [`routes()`] is the only entry. A handler in `zoekt` or `sourcegraph` parses a query in the other tool's language,
+//! translates it to this server's, runs it through `aeterna_node_search`, and converts the results to the other tool's
+//! types. So permissions and limits are those of any search, and other nodes see only one query language.
+//!
+//! # Example
+//!
+//! ```
+//! # use std::sync::Arc;
+//! # use aeterna_access::Caller;
+//! # use aeterna_node_search::first_pages::FirstPages;
+//! # use aeterna_node_search::request::{access::admit, in_process::InProcess};
+//! # use aeterna_node_search::state::ServerState;
+//! # use aeterna_node_service::{access::Access, cache::Cache, config::Config};
+//! # use aeterna_node_service::{stop::Stop, telemetry::Metrics};
+//! # use aeterna_repo::{ManagerConfig, RepoManager};
+//! # use axum::{http::Method, middleware::from_fn_with_state};
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let folder = tempfile::tempdir()?;
+//! # let config = Config { data: folder.path().to_owned(), ..Config::default() };
+//! # let manager = RepoManager::open(ManagerConfig::new(&config.data)).await?;
+//! # let metrics = Arc::new(Metrics::default());
+//! # let cache = Cache::open(&config, Arc::clone(&metrics));
+//! # let access = Access::open(&config, Arc::clone(&manager), Arc::clone(&cache)).await?;
+//! # let pages = FirstPages::new(manager, cache);
+//! # let address = aeterna_node_api::DEFAULT_ADDRESS;
+//! # let state = ServerState::new(access, pages, None, config, metrics, address, Stop::default());
+//! # let state = Arc::new(state);
+//! // `state` is the `ServerState` of a server without repositories.
+//! let (routes, _) = aeterna_node_interop::routes(&state).split_for_parts();
+//! let routes = routes.layer(from_fn_with_state(Arc::clone(&state), admit));
+//! let api = InProcess::new(routes, Arc::new(Caller::local()));
+//!
+//! let json = api.ask(Method::POST, "/api/list", Some(br#"{"Q": ""}"#.to_vec())).await;
+//! let json = json.map_err(|problem| problem.detail().to_owned())?;
+//! let reply: serde_json::Value = serde_json::from_slice(&json)?;
+//! assert_eq!(reply["List"]["Stats"]["Repos"], 0);
+//! # state.manager.shutdown().await;
+//! # Ok(())
+//! # }
+//! ```
+
 mod contents;
 mod sourcegraph;
 mod zoekt;

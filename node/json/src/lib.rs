@@ -1,7 +1,22 @@
 //! Writes the chunks of search results as the JSON of the HTTP API.
 //!
 //! Chunks make up nearly all of a response. This code is a crate of its own so that it is fully optimised, which would
-//! take too long for the whole server. Each `name` below is the JSON that precedes a value, such as `,"path":`.
+//! take too long for the whole server.
+//!
+//! `aeterna_node_api` calls [`write_chunks`] for each result, and functions such as [`write_string`] for its other
+//! fields. Each appends to a buffer; `name` is the JSON that precedes the value, such as `,"path":`.
+//!
+//! # Example
+//!
+//! ```
+//! use aeterna_json::{write_number, write_string};
+//!
+//! let mut json = Vec::new();
+//! write_string(&mut json, r#"{"content":"#, "fn main() {\n");
+//! write_number(&mut json, r#","line":"#, 7);
+//! json.push(b'}');
+//! assert_eq!(json, br#"{"content":"fn main() {\n","line":7}"#);
+//! ```
 
 mod string;
 

@@ -1,11 +1,33 @@
 //! Tools for coding agents, over the Model Context Protocol (MCP).
 //!
-//! The tools call the HTTP API, and respond with text like that of grep, within the size that the
-//! agent requests. `aeterna mcp` serves them on standard input and output, and the server at
-//! `/mcp`.
+//! The tools call the HTTP API, and respond with text like that of grep, within the size that the agent requests.
 //!
-//! A tool that searches takes three steps: `correct` chooses the query to run, `results` fetches
-//! its pages, and `listing` writes them into an `answer`.
+//! - [`Tools`] is the MCP server. `aeterna mcp` serves it on standard input and output, and a node at `/mcp`.
+//! - [`api::Api`] is its only access to a server: over HTTP in the first case, and within the process in the second. It
+//!   takes an [`api::Call`], and returns JSON or an [`api::Failure`].
+//!
+//! A tool that searches takes three steps: `correct` chooses the query to run, `results` fetches its pages, and
+//! `listing` writes them into an `answer`.
+//!
+//! # Example
+//!
+//! ```
+//! use aeterna_node_mcp::Tools;
+//! use aeterna_node_mcp::api::{Api, Call, Failure};
+//! use rmcp::ServerHandler;
+//!
+//! struct Offline;
+//!
+//! impl Api for Offline {
+//!     async fn ask(&self, call: Call) -> Result<Vec<u8>, Failure> {
+//!         Err(Failure(format!("cannot reach /{}", call.segments().join("/"))))
+//!     }
+//! }
+//!
+//! let server = Tools::new(Offline).get_info();
+//! assert_eq!(server.server_info.name, "aeterna");
+//! assert!(server.capabilities.tools.is_some());
+//! ```
 
 mod answer;
 pub mod api;

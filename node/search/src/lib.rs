@@ -1,3 +1,55 @@
+//! One search, on one node or many, and the parts that the handlers of all crates share.
+//!
+//! - [`state::ServerState`] holds the components and limits of a server.
+//! - [`request`] has the permission check, the extractors, and the error type [`request::problem::Problem`].
+//! - [`routes()`] returns the routes of `/api/v1/search`.
+//! - A [`sink::Sink`] receives the results of a search, as JSON and in rank order.
+//!
+//! # How a search runs
+//!
+//! [`request::access::admit`] identifies the caller. [`execute`] validates the search and waits for a free slot, and
+//! [`saved`] replaces the repository sets in its query. A single server searches its shards through the cache of
+//! [`first_pages`]. In a cluster, [`gather`] has other nodes do that too, and merges their results. [`answer`] writes
+//! the response while the search runs, and [`related`] adds the best files for a question.
+//!
+//! # Example
+//!
+//! ```
+//! # use std::sync::Arc;
+//! # use aeterna_access::Caller;
+//! # use aeterna_node_search::first_pages::FirstPages;
+//! # use aeterna_node_search::request::{access::admit, in_process::InProcess};
+//! # use aeterna_node_search::state::ServerState;
+//! # use aeterna_node_service::{access::Access, cache::Cache, config::Config};
+//! # use aeterna_node_service::{stop::Stop, telemetry::Metrics};
+//! # use aeterna_repo::{ManagerConfig, RepoManager};
+//! # use axum::{http::Method, middleware::from_fn_with_state};
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let folder = tempfile::tempdir()?;
+//! let config = Config { data: folder.path().to_owned(), ..Config::default() };
+//! let manager = RepoManager::open(ManagerConfig::new(&config.data)).await?;
+//! let metrics = Arc::new(Metrics::default());
+//! let cache = Cache::open(&config, Arc::clone(&metrics));
+//! let access = Access::open(&config, Arc::clone(&manager), Arc::clone(&cache)).await?;
+//! let pages = FirstPages::new(manager, cache);
+//! let address = aeterna_node_api::DEFAULT_ADDRESS;
+//! let state = ServerState::new(access, pages, None, config, metrics, address, Stop::default());
+//! let state = Arc::new(state);
+//!
+//! let (routes, _) = aeterna_node_search::routes(&state).split_for_parts();
+//! let routes = routes.layer(from_fn_with_state(Arc::clone(&state), admit));
+//! let api = InProcess::new(routes, Arc::new(Caller::local()));
+//!
+//! let json = api.ask(Method::GET, "/api/v1/search?q=needle", None).await;
+//! let json = json.map_err(|problem| problem.detail().to_owned())?;
+//! let answer: aeterna_node_api::search::SearchAnswer = serde_json::from_slice(&json)?;
+//! assert!(answer.complete && answer.results.is_empty());
+//! state.manager.shutdown().await;
+//! # Ok(())
+//! # }
+//! ```
+
 mod advice;
 pub mod answer;
 pub mod body;

@@ -1,8 +1,25 @@
-//! The web UI: pages rendered on the server, with one style sheet and one script. Pages work
-//! without the script.
+//! The web UI: pages rendered on the server, with one style sheet and one script. Pages work without the script.
 //!
-//! Pages get their data from the API's routes, on behalf of their [`visitor`]. So permissions,
-//! forwarding to the owner of a shard, errors and the audit log are the same as for the API.
+//! - [`pages`] returns the routes of the pages. Most have a module here, and a template in `templates/`.
+//! - [`for_browsers`] is the outermost layer of the server: it shows errors as pages, and applies the base path.
+//! - [`manual::Page`] is a page of the manual, which the program supplies.
+//!
+//! `visitor` identifies the user of a request. The page then gets its data from the API's routes on that user's behalf,
+//! and fills in its template. So permissions, forwarding to the owner of a shard, errors and the audit log are the same
+//! as for the API.
+//!
+//! # Example
+//!
+//! ```
+//! use aeterna_node_web::manual::{Page, html_of};
+//!
+//! let manual = [
+//!     Page { name: "start", text: "# Start\n\nWrite a [query](queries.md)." },
+//!     Page { name: "queries", text: "# Queries" },
+//! ];
+//! let html = html_of(&manual, &manual[0]);
+//! assert!(html.contains(r#"<a href="/help/queries">query</a>"#));
+//! ```
 
 mod alerts;
 mod assets;

@@ -1,3 +1,5 @@
+//! Metrics of the cluster and of cold storage.
+
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

@@ -263,7 +263,7 @@ impl Cluster {
     }
 
     /// Returns whether this node has had a complete routing table since its start. Before that, its
-    /// searches would miss shards of other nodes. Returns true after [`GOSSIP_WAIT`] in any case,
+    /// searches would miss shards of other nodes. Returns true after `GOSSIP_WAIT` in any case,
     /// as nodes that have not gossiped by then are not running.
     pub fn has_complete_routing(&self) -> bool {
         if self.had_complete_routing.load(Ordering::Acquire) {
@@ -372,7 +372,7 @@ impl Cluster {
     }
 
     /// Returns an id for a new repository whose shard is served. A new cluster serves no shard in
-    /// its first seconds, so this waits up to [`FIRST_SHARD_TIMEOUT`].
+    /// its first seconds, so this waits up to `FIRST_SHARD_TIMEOUT`.
     pub async fn location_for_new(&self, tenant: &str, name: &str) -> (RepositoryId, Location) {
         let until = Instant::now() + FIRST_SHARD_TIMEOUT;
         loop {
