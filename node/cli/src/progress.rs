@@ -47,6 +47,12 @@ pub struct ProgressDisplay {
     last_line: String,
 }
 
+impl Default for ProgressDisplay {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl ProgressDisplay {
     pub fn new() -> Self {
         let bar = std::io::stderr().is_terminal().then(|| {
