@@ -523,6 +523,7 @@ pub enum LoginPoll {
 /// The credential of a signed-in person.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(as = LoginCredential)]
 pub struct Credential {
     /// Sent as `Authorization: Bearer …`.
     pub token: String,

@@ -54,7 +54,6 @@ pub struct CreatedAlert {
 /// A query whose new matches are reported.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[schema(as = Alert)]
 pub struct SavedAlert {
     pub id: String,
     pub name: String,

@@ -77,6 +77,25 @@ async fn every_route_needs_a_permission_or_is_open_on_purpose() {
     state.manager.shutdown().await;
 }
 
+/// Of two types with the same name, the document has only one.
+#[tokio::test(flavor = "multi_thread")]
+async fn similar_types_have_their_own_schemas() {
+    let data = tempfile::tempdir().unwrap();
+    let state = state(data.path()).await;
+    let (_, document) = Components::new(Arc::clone(&state)).described().split_for_parts();
+    let schemas = &serde_json::to_value(&document).unwrap()["components"]["schemas"];
+    for (schema, field) in [
+        ("Alert", "rewrite"),
+        ("SavedAlert", "query"),
+        ("Credential", "prefix"),
+        ("LoginCredential", "session"),
+        ("Progress", "phase"),
+    ] {
+        assert!(schemas[schema]["properties"][field].is_object(), "{schema} lacks {field}");
+    }
+    state.manager.shutdown().await;
+}
+
 /// Client generators use operation ids as method names.
 #[tokio::test(flavor = "multi_thread")]
 async fn operation_ids_are_unique() {

@@ -300,7 +300,6 @@ pub struct LeftOut {
 /// Advice on the query, or the reason why it was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[schema(as = Alert)]
 pub struct SourcegraphAlert {
     pub title: String,
     pub description: String,
