@@ -22,7 +22,6 @@ use tracing_subscriber::{EnvFilter, Layer};
 
 pub use metrics::{Metrics, RepositoryGauges};
 
-use self::request::ACCESS_LOG;
 use self::statements::Statements;
 use self::stderr::LogWriter;
 use self::traces::Traces;
@@ -32,7 +31,7 @@ use crate::config::{Config, LogFormat};
 /// Starts logging to standard error, and sends traces if that is configured, until the returned
 /// value is dropped.
 ///
-/// The default filter omits the access log from human-readable output. Invalid OpenTelemetry
+/// By default, human-readable output has only warnings and errors. Invalid OpenTelemetry
 /// variables only cause warnings.
 pub fn start(config: &Config) -> Option<Traces> {
     let human = match config.log_format {
@@ -41,12 +40,11 @@ pub fn start(config: &Config) -> Option<Traces> {
         LogFormat::Auto => std::io::stderr().is_terminal(),
     };
     let usual = if human {
-        format!("warn,aeterna_node=info,{ACCESS_LOG}=warn")
+        "warn"
     } else {
         "info,gix=warn,chitchat=warn,rmcp=warn,openraft=error,openraft::replication=off,openraft::core=off"
-            .to_owned()
     };
-    let directives = config.log_filter.0.as_deref().map_or(usual, targets::with_current_paths);
+    let directives = targets::with_current_paths(config.log_filter.0.as_deref().unwrap_or(usual));
     // The filter was validated with the configuration.
     let filter = EnvFilter::try_new(directives).unwrap_or_else(|_| EnvFilter::new("info"));
     let (sending, warnings) = otel::exporter_config(config, |name| std::env::var(name).ok());
