@@ -90,8 +90,10 @@ use std::time::Duration;
 
 use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::DatabaseUrl;
+use sqlx::Connection as _;
 use sqlx::sqlite::{
-    SqliteConnectOptions, SqliteJournalMode, SqlitePool, SqlitePoolOptions, SqliteSynchronous,
+    SqliteConnectOptions, SqliteConnection, SqliteJournalMode, SqlitePool, SqlitePoolOptions,
+    SqliteSynchronous,
 };
 use time::OffsetDateTime;
 
@@ -364,6 +366,7 @@ impl Catalog {
         let pool = SqlitePoolOptions::new()
             .max_connections(connections)
             .acquire_timeout(LOCK_TIMEOUT)
+            .after_release(|connection, _| Box::pin(has_left_transaction(connection)))
             .connect_with(options)
             .await
             .map_err(CatalogError::database("opening the database"))?;
@@ -396,6 +399,14 @@ impl Catalog {
     }
 }
 
+/// After errors such as a full disk, SQLite rolls a transaction back by itself. The rollback of sqlx then fails, and sqlx
+/// would refuse every later transaction on that connection.
+async fn has_left_transaction(connection: &mut SqliteConnection) -> Result<bool, sqlx::Error> {
+    // The ping waits for the rollback that a dropped transaction has queued.
+    connection.ping().await?;
+    Ok(!connection.is_in_transaction())
+}
+
 /// Keeps other processes from migrating a SQLite file until the returned lock file is closed.
 async fn lock_migrations(path: PathBuf) -> Result<File, CatalogError> {
     let mut name = path.into_os_string();
@@ -424,4 +435,25 @@ pub fn millis(at: OffsetDateTime) -> i64 {
 pub fn time_of(millis: i64) -> OffsetDateTime {
     OffsetDateTime::from_unix_timestamp_nanos(i128::from(millis) * 1_000_000)
         .unwrap_or(OffsetDateTime::UNIX_EPOCH)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn transactions_work_after_sqlite_has_rolled_one_back() {
+        let folder = tempfile::tempdir().unwrap();
+        let url = DatabaseUrl::sqlite(&folder.path().join("catalog.db"));
+        let catalog = Catalog::open(&url, 1, 10).await.unwrap();
+        let Pool::Sqlite(pool) = &catalog.pool else { panic!("the catalog is not SQLite") };
+
+        let mut failed = pool.begin_with("BEGIN IMMEDIATE").await.unwrap();
+        // A full disk has the same effect.
+        sqlx::query("ROLLBACK").execute(&mut *failed).await.unwrap();
+        drop(failed);
+
+        let next = pool.begin_with("BEGIN IMMEDIATE").await.unwrap();
+        next.commit().await.unwrap();
+    }
 }
