@@ -97,6 +97,21 @@ fn count_all_is_all_in_every_form() {
 }
 
 #[test]
+fn a_pipe_gets_every_page() {
+    let names: Vec<String> = (0..30).map(|n| format!("f{n:02}.txt")).collect();
+    let files: Vec<_> = names.iter().map(|name| (name.as_str(), &b"common\n"[..])).collect();
+    let (_git, server) = indexed(&files, &["search.page_size=7", "search.max_page_size=10"]);
+    for form in [&[][..], &["-l"], &["-c"], &["-o"], &["--vimgrep"]] {
+        let ran = server.cli(&[&["search", "common"], form].concat());
+        assert_eq!((ran.stdout.lines().count(), ran.stderr.as_str()), (30, ""), "{form:?}");
+    }
+    assert_eq!(server.cli(&["search", "common count:3"]).stdout.lines().count(), 3);
+    let page: Value =
+        serde_json::from_str(&server.cli(&["search", "--json", "common"]).stdout).unwrap();
+    assert_eq!(page["results"].as_array().unwrap().len(), 7);
+}
+
+#[test]
 fn options_of_ripgrep_mean_what_they_do_there() {
     let text = b"one\nneedle needles\nthree\nfour\n";
     let (_git, server) =

@@ -15,7 +15,7 @@ use super::spool::SpooledAnswer;
 use super::terminal::{printable, use_colors};
 
 /// Page size of search requests.
-const PAGE: u64 = 1000;
+pub const PAGE: u64 = 1000;
 
 pub struct Listing {
     printer: Printer<BufWriter<StdoutLock<'static>>>,
@@ -193,7 +193,11 @@ pub fn total(count: Count) -> String {
 }
 
 fn rest(query: &str, count: Count, kind: Option<ResultType>, shown: u64) {
-    let total = total(count);
+    let value = match count.relation {
+        Relation::Eq => count.value,
+        Relation::Gte => count.value.max(shown),
+    };
+    let total = total(Count { value, ..count });
     let advice = "use --limit N for more, or add count:all for all";
     if about(query) == About::Any {
         eprintln!("{shown} of {total} results shown; {advice}");

@@ -18,7 +18,7 @@ use tempfile::SpooledTempFile;
 
 use super::client::{Client, ClientError};
 use super::grep_args::GrepArgs;
-use super::listing::{Listing, total};
+use super::listing::{Listing, PAGE, total};
 use super::saved::find_search;
 use super::search_args::SearchArgs;
 use super::spool::SpooledAnswer;
@@ -135,6 +135,22 @@ impl Search<'_> {
         SpooledAnswer::read(post(self.client, body).await?)
     }
 
+    /// Asks for a large page, or for the usual one if `search.max_page_size` is lower.
+    async fn ask_for_large_page(
+        &self,
+        query: &str,
+        cursor: String,
+    ) -> Result<SpooledAnswer, CommandError> {
+        match self.ask(query, Some(PAGE), Some(cursor.clone())).await {
+            Err(CommandError::Client(ClientError::Problem(problem)))
+                if problem.detail.contains("`pageSize`") =>
+            {
+                self.ask(query, None, Some(cursor)).await
+            }
+            answer => answer,
+        }
+    }
+
     /// Prints the server's JSON. With `count:all`, the results of all pages are joined into one
     /// answer.
     async fn json(&self, query: &str) -> Result<Exit, CommandError> {
@@ -177,7 +193,10 @@ impl Search<'_> {
         let is_about = args.facets || args.explain;
         let mut listing = Listing::new(args, limit);
         let mut cursor = args.cursor.clone();
-        let wants_all = wants_all(typed, limit);
+        // As with grep, a pipe gets every result unless a limit or a single page was asked for.
+        let is_unlimited = limit.is_none() && cursor.is_none() && !has_count(typed);
+        let is_piped_whole = is_unlimited && !io::stdout().is_terminal();
+        let wants_all = is_piped_whole || wants_all(typed, limit);
         // On a terminal, prefer lines that contain the words as a phrase. A script gets every line with one of the
         // words.
         let is_for_people = listing.is_for_people() && cursor.is_none() && !is_about;
@@ -186,8 +205,12 @@ impl Search<'_> {
             false => (typed.to_owned(), None),
         };
         let (mut is_first, mut is_cut, mut related) = (true, false, Vec::new());
+        let mut first_count = None;
         loop {
-            let mut found = self.ask(&query, listing.left(), cursor.take()).await?;
+            let mut found = match cursor.take() {
+                Some(cursor) if is_piped_whole => self.ask_for_large_page(&query, cursor).await?,
+                cursor => self.ask(&query, listing.left(), cursor).await?,
+            };
             is_cut |= is_cut_short(&found.rest);
             if std::mem::take(&mut is_first) {
                 print_notices(&found.rest);
@@ -204,6 +227,8 @@ impl Search<'_> {
             if is_about {
                 return print_facets_or_plan(args, &found.rest, found.results > 0);
             }
+            // The counts of later pages leave out the results before them.
+            let count = *first_count.get_or_insert(found.rest.stats.document_count);
             listing.page(&mut found)?;
             let wants_more = wants_all || listing.left().is_some_and(|left| left > 0);
             cursor = found.rest.next_cursor.take();
@@ -212,7 +237,6 @@ impl Search<'_> {
             }
             let (shown, is_for_people) = (listing.shown(), listing.is_for_people());
             let has_more = cursor.is_some() && !wants_all;
-            let count = found.rest.stats.document_count;
             listing.end(&query, count, has_more)?;
             if let Some(apart) = apart {
                 let files = self.ask(&apart, Some(1), None).await?.rest.stats.document_count;

@@ -56,7 +56,7 @@ pub struct SearchArgs {
     /// Lines of context above and below a match.
     #[arg(short = 'C', long, value_name = "LINES", default_value_t = 0)]
     pub context: u64,
-    /// Maximum number of results. Default: the server's page size; `count:all` in the query prints all.
+    /// Maximum number of results. Default: all in a pipe; one page on a terminal and with `--json`, unless the query has `count:all`.
     #[arg(short = 'n', long, value_name = "RESULTS", value_parser = clap::value_parser!(u64).range(1..))]
     pub limit: Option<u64>,
     /// Continue after the response that had this `nextCursor`.
