@@ -110,6 +110,17 @@ fn helm() -> Result<PathBuf> {
 mod tests {
     use super::*;
 
+    /// `appVersion` is the default tag of the image.
+    #[test]
+    fn the_chart_has_the_version_of_the_program() {
+        let chart = fs::read_to_string(paths::workspace().unwrap().join(CHART).join("Chart.yaml"));
+        let chart = chart.unwrap();
+        for key in ["version: ", "appVersion: "] {
+            let version = chart.lines().find_map(|line| line.strip_prefix(key));
+            assert_eq!(version, Some(env!("CARGO_PKG_VERSION")), "{key}");
+        }
+    }
+
     #[test]
     fn values_are_the_blocks_of_yaml() {
         let page = "# A\n```sh\nls\n```\n```yaml\na: 1\nb: 2\n```\ntext\n\n```yaml\nc: 3\n```\n";
