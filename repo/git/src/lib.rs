@@ -74,6 +74,7 @@ pub use mirror::Mirror;
 pub use objects::{ObjectDb, ObjectReader};
 pub use patch::{Patch, PatchHunk};
 pub use refs::{DETACHED_HEAD, RefSnapshot, SelectedRevision, Selector, check_glob};
+pub use remote::MAX_LISTED_TAGS;
 pub use source::MirrorSource;
 pub use tree::{Difference, Listing, Trees};
 

@@ -28,7 +28,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// real tag matches the rest.
 const LIST_TAGS: &str = "+refs/tags/*.aeterna-list-only:refs/tags/*.aeterna-list-only";
 /// Maximum number of unselected tags that a mirror records.
-const MAX_LISTED_TAGS: usize = 10_000;
+pub const MAX_LISTED_TAGS: usize = 10_000;
 
 /// Placeholder URL. gix requires a URL even for an existing connection, but does not use it. The real URL cannot be
 /// passed, because gix rejects some valid ssh addresses.
