@@ -20,6 +20,18 @@ pub struct PastRevision {
 }
 
 impl PastRevision {
+    /// Returns whether `start` begins with a name that can only be that of a branch or tag.
+    pub fn starts_at_name(&self) -> bool {
+        !is_past(self.start.split(['~', '^']).next().unwrap_or_default())
+    }
+
+    /// Returns the meanings of a value of `rev:`, in the order in which they are tried. As in git, a tag comes before
+    /// the date that it is named after.
+    pub(crate) fn meanings(name: &str, now: i64) -> impl Iterator<Item = Self> {
+        let tag = end_of_day(name).map(|_| Self { start: name.to_owned(), before: None });
+        tag.into_iter().chain(Self::parse(name, now))
+    }
+
     /// Returns `None` for an `at.time(…)` without a valid date. Ages count from `now`, in seconds since 1970.
     pub(crate) fn parse(name: &str, now: i64) -> Option<Self> {
         let Some(call) = name.strip_prefix(AT_TIME) else {

@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 
 use super::compile::{Atom, Compiled, Expr};
 use super::definitions::languages_of;
+use super::files_left_out::FilesLeftOut;
 use super::history::ScannedUnits;
 use super::pace::{Pace, Stopped};
 use super::response::{SKIPPED_ITEMS, SearchError, Visible};
@@ -52,6 +53,7 @@ pub(crate) struct SegmentCandidates<'a> {
     pub(crate) omitted: Vec<(OmitReason, u64)>,
     /// The first few omitted documents. Only a history search sets this; it names them instead of counting them.
     pub(crate) unsearched: Vec<u32>,
+    pub(super) left_out: FilesLeftOut,
     pub(super) scanned: ScannedUnits,
     /// Languages of the documents that pass the filters, if the query asks for definitions.
     pub(crate) languages: Vec<Language>,
@@ -193,6 +195,7 @@ pub(crate) fn candidates<'a>(
         let withheld = finder.left_by_filters(&query.expr, &filters, &withheld).count();
         omitted.extend((withheld > 0).then(|| (OmitReason::Missing, u64::from(withheld))));
     }
+    let left_out = finder.files_left_out((&allowed, &left), &filters, &paths, pace)?;
     let Finder { view, posting_bytes: path_bytes, .. } = finder;
     let seen = if left.is_empty() { None } else { visible_units(snapshot, loaded, &view, visible) };
     let read = OnceLock::new();
@@ -206,6 +209,7 @@ pub(crate) fn candidates<'a>(
         filters,
         omitted,
         unsearched,
+        left_out,
         scanned: ScannedUnits::default(),
         languages,
         path_bytes,
@@ -280,7 +284,7 @@ impl Finder<'_, '_> {
     }
 
     /// Returns the documents that would satisfy the expression, or its negation, with suitable content.
-    fn matches_with_any_content(
+    pub(super) fn matches_with_any_content(
         &self,
         expr: &Expr,
         negated: bool,

@@ -21,9 +21,9 @@ use super::serializer::Serializer;
 use super::steps::Steps;
 use super::unit_cache::UnitCache;
 use super::units::rarest_first;
-use super::windows::order_of;
+use super::windows::{order_of, shared_order};
 use super::workers::Workers;
-use super::{definitions, unindexed};
+use super::{definitions, files_left_out, unindexed};
 use crate::IndexError;
 use crate::query::About;
 use crate::shard::past::PastRevisions;
@@ -43,6 +43,8 @@ pub(super) struct Task<'a> {
     pub(super) closed_elsewhere: bool,
     /// Whether the caller merges the repositories that are indexed in parts.
     pub(super) parts_elsewhere: bool,
+    /// Whether the caller merges the results with those of other shards.
+    pub(super) is_merged: bool,
 }
 
 /// A compiled query, and the snapshots that it will search.
@@ -52,6 +54,7 @@ pub(super) struct Planned {
     budget: Budget,
     pub(super) pinned: Pinned,
     report: Report,
+    has_failed_lookups: bool,
 }
 
 /// The parts of the response that are known before any candidate is verified, and the times of the steps.
@@ -73,6 +76,7 @@ pub(super) struct Context {
     segments: Segments,
     shortlist: Option<Shortlist>,
     unit_cache: UnitCache,
+    has_failed_lookups: bool,
 }
 
 type Candidates<'a> = Vec<SegmentCandidates<'a>>;
@@ -101,6 +105,7 @@ impl Planned {
         past.evict();
         let mut pinned = pin(open, count, request, query.history.is_some(), past)?;
         let without_commits = add_commits(past, &query, request, &mut pinned)?;
+        let has_failed_lookups = !without_commits.is_empty();
         let mode = Mode::of(&query, request, &pinned);
         steps.end("plan");
 
@@ -118,7 +123,7 @@ impl Planned {
             plan: if request.explain { query.plan_text() } else { String::new() },
             steps,
         };
-        Ok(Self { query, mode, budget, pinned, report })
+        Ok(Self { query, mode, budget, pinned, report, has_failed_lookups })
     }
 
     /// Finds the candidates and their order. Call it during the search's turn.
@@ -126,7 +131,7 @@ impl Planned {
         self,
         task: &Task,
     ) -> Result<(Context, Order, Report), SearchError> {
-        let Self { mut query, mode, budget, pinned, mut report } = self;
+        let Self { mut query, mut mode, budget, pinned, mut report, has_failed_lookups } = self;
         let Pinned { shards, snapshots, closed, .. } = pinned;
         let Task { request, workers, .. } = task;
         if !closed.is_empty() && !task.closed_elsewhere {
@@ -140,17 +145,29 @@ impl Planned {
         })?;
         let found = segments.borrow_dependent();
         query.alerts.extend(definitions::alert(&query, found));
+        query.alerts.extend(files_left_out::alert(found));
+        let may_widen = task.is_merged
+            && request.cursor.is_none()
+            && request.share > 1
+            && !mode.exhaustive
+            && query.history.is_none();
         sort_by_cost(&mut query.expr, found);
         let (order, shortlist) = match &query.question {
             Some(question) => {
                 let shortlist = Shortlist::new(&query, question, found, workers)?;
                 (Order::of(found, shortlist.candidates()), Some(shortlist))
             }
+            None if may_widen => {
+                let share = &mut report.cursor.share;
+                (shared_order(&query, (&mut mode, share), found, workers)?, None)
+            }
             None => (order_of(&query, &mode, found, workers)?, None),
         };
         report.steps.end("candidates");
         let unit_cache = UnitCache::default();
-        Ok((Context { query, mode, budget, segments, shortlist, unit_cache }, order, report))
+        let context =
+            Context { query, mode, budget, segments, shortlist, unit_cache, has_failed_lookups };
+        Ok((context, order, report))
     }
 }
 
@@ -165,6 +182,7 @@ impl Context {
             budget: &self.budget,
             serializer: task.serializer.as_ref(),
             parts_elsewhere: task.parts_elsewhere,
+            has_failed_lookups: self.has_failed_lookups,
             workers: &task.workers,
             unit_cache: &self.unit_cache,
             shortlist: self.shortlist.as_ref(),

@@ -57,6 +57,7 @@ impl Searcher {
             workers: Workers::new(&self.pool, &self.turns, request.caller).shared_by(request.share),
             closed_elsewhere: false,
             parts_elsewhere: false,
+            is_merged: false,
         };
         let now = Instant::now();
         Search {
@@ -121,8 +122,10 @@ enum Stage {
 impl Search<'_> {
     /// Declares that the caller merges this search with those of other shards. The response then does not report the
     /// shards that are not open, and the results do not repeat the repositories of [`SearchEvent::InParts`].
+    /// The search ranks more than its [share](SearchRequest::share) of candidates if the first results depend on them.
     pub fn merged(mut self) -> Self {
         (self.task.closed_elsewhere, self.task.parts_elsewhere) = (true, true);
+        self.task.is_merged = true;
         self
     }
 

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use super::budget::Stop;
 use super::candidates::SegmentCandidates;
 use super::filters::unknown_revisions;
-use super::history;
 use super::past::{NO_COMMIT_THAT_OLD, NOT_IN_HISTORY, NOT_INDEXED};
 use super::response::{Alert, SKIPPED_ITEMS, SearchError, SkipReason, Skipped};
 use super::running::Running;
+use super::selection::{Selected, selected};
+use super::{files_left_out, history};
 use crate::document::{OmitReason, RepositoryId};
 use crate::query::About;
 use crate::query::past::{is_dated, is_past};
@@ -60,6 +61,8 @@ pub(super) fn reasons(running: Running) -> Vec<Skipped> {
     // Tickets are stored under an internal branch. If no repository has that branch, there are no tickets, so no
     // results are missing.
     let unknown = match query.about {
+        // A repository that could not be checked may have the revision.
+        _ if running.has_failed_lookups => Vec::new(),
         About::Code | About::Any => unknown_revisions(query, snapshots, &request.visible),
         About::Tickets(_) => Vec::new(),
     };
@@ -72,11 +75,11 @@ pub(super) fn reasons(running: Running) -> Vec<Skipped> {
             skip(SkipReason::RevisionNotIndexed, message.to_owned(), unknown);
         }
     }
-    let states = snapshots.iter().flat_map(|snapshot| &snapshot.manifest.repositories);
-    let mut damaged: Vec<String> = states
-        .filter(|(id, state)| state.damaged && request.visible.contains(id))
-        .map(|(_, state)| state.info.name.clone())
-        .collect();
+    let names = |keep: &dyn Fn(&Selected) -> bool| -> Vec<String> {
+        let found = selected(query, &request.visible, snapshots, keep);
+        found.iter().map(|one| one.state.info.name.clone()).collect()
+    };
+    let mut damaged = names(&|one| one.state.damaged);
     let lost = snapshots.iter().flat_map(|snapshot| &snapshot.manifest.lost);
     damaged.extend(lost.filter(|id| request.visible.contains(id)).map(RepositoryId::to_string));
     if !damaged.is_empty() {
@@ -108,11 +111,7 @@ pub(super) fn reasons(running: Running) -> Vec<Skipped> {
         );
     }
     if query.asks_for_changes() {
-        let pending = snapshots.iter().flat_map(|snapshot| {
-            let visible = snapshot.infos.values().filter(|info| request.visible.contains(&info.id));
-            visible.filter(move |info| snapshot.history_pending(info.id))
-        });
-        let pending: Vec<String> = pending.map(|info| info.name.clone()).collect();
+        let pending = names(&|one| one.snapshot.history_pending(one.state.info.id));
         if !pending.is_empty() {
             skip(
                 SkipReason::IndexStale,
@@ -133,6 +132,7 @@ pub(super) fn reasons(running: Running) -> Vec<Skipped> {
             Vec::new(),
         );
     }
+    skipped.extend(files_left_out::reasons(segments));
     if query.history.is_some() {
         skipped.extend(history::reasons(running));
     }

@@ -18,6 +18,8 @@ use crate::query::About;
 use crate::segment::symbols::folded_name;
 
 const MAX_PRIOR: usize = 127;
+/// Prior of an ordinary file without gains.
+const ORDINARY: usize = 12;
 /// Gains in prior, in this order: the document defines a term of the query; it defines a name that begins with a term;
 /// its path contains a term.
 const DEFINING: usize = 24;
@@ -61,6 +63,8 @@ type Later = (usize, usize, Class);
 pub(crate) struct Order {
     classes: Vec<Class>,
     len: usize,
+    /// Number of candidates, from the first, whose prior is higher than that of an ordinary file.
+    promising: usize,
     later: Vec<Later>,
     /// Unread segments, by ascending highest prior.
     waiting: Vec<UnreadSegment>,
@@ -154,7 +158,10 @@ impl Order {
         };
         let rest = self.later.split_off(known);
         let known = std::mem::replace(&mut self.later, rest);
-        known.into_iter().for_each(|(.., class)| self.push(class));
+        for (prior, _, class) in known {
+            self.promising += if prior > ORDINARY { class.count } else { 0 };
+            self.push(class);
+        }
         Ok(true)
     }
 
@@ -163,6 +170,16 @@ impl Order {
             self.len += class.count;
             self.classes.push(class);
         }
+    }
+
+    /// Returns the known candidates that define a term of the query or have one in their path.
+    pub(crate) fn promising(&self) -> impl Iterator<Item = Candidate> + '_ {
+        self.from(0).take(self.promising)
+    }
+
+    /// Returns whether unread segments may have promising candidates.
+    pub(crate) fn may_promise_more(&self) -> bool {
+        self.waiting.last().is_some_and(|next| next.highest > ORDINARY)
     }
 
     pub(crate) fn len(&self) -> usize {

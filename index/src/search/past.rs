@@ -8,20 +8,18 @@ use super::compile::{Compiled, CompiledFilter, Linguist};
 use super::parsed::ParsedQuery;
 use super::pin::Pinned;
 use super::response::{SKIPPED_ITEMS, SearchRequest, SkipReason, Skipped};
-use super::unindexed::may_match;
+use super::selection::{Selected, selected};
 use crate::IndexError;
 use crate::document::RepositoryInfo;
 use crate::query::past::is_past;
 use crate::query::tree::{Filter, Node};
 use crate::query::{About, NameMatch, ParseOptions, PastRevision};
 use crate::shard::Snapshot;
-use crate::shard::manifest::RepositoryState;
 use crate::shard::past::{Allowance, MAX_SEARCH_BYTES, PastRevisions, Refusal, Wanted};
 
 /// Maximum number of repositories in which a node looks for a commit.
 const MAX_LOOKUPS: usize = 2_000;
-/// Maximum number of commits that a node searches at once. It also limits the repositories in which a node looks for
-/// a tag that is not indexed.
+/// Maximum number of commits that a node searches at once.
 const MAX_COMMITS: usize = 64;
 const PENDING: &str = "the files of this commit are still being read in these repositories; ask \
     again to continue, or raise `timeout:`";
@@ -51,8 +49,14 @@ pub(super) fn has_past_revision(node: &Node) -> bool {
     }
 }
 
-/// A repository that may have results, with its snapshot and the index of that snapshot in the search.
-type Selected<'a> = (usize, &'a Snapshot, &'a RepositoryState);
+/// The result of looking for revisions in one repository.
+#[must_use]
+enum Outcome {
+    Found(Wanted),
+    /// The repository certainly has none of the revisions.
+    Absent,
+    Failed(Refusal),
+}
 
 /// Adds the commits to the snapshots, and returns the reasons why some are missing. A cursor's snapshots are not
 /// changed, as the first page has added the commits to them.
@@ -102,20 +106,17 @@ impl Lookup<'_> {
         request: &SearchRequest,
         snapshots: &[Arc<Snapshot>],
     ) -> BTreeMap<usize, Vec<Wanted>> {
-        let mut names = names(self.query);
+        let names = names(self.query);
         let mut all: BTreeMap<usize, Vec<Wanted>> = BTreeMap::new();
         if names.is_empty() {
             return all;
         }
-        let selected = selected(self.query, request, snapshots);
-        // If any selected repository has an indexed revision with a name, the name is not looked up in the mirrors.
-        names.retain(|name| {
-            let is_indexed = |(_, snapshot, state): &Selected| {
-                state.revisions.contains_key(*name) && !snapshot.is_past(state.info.id, name)
-            };
-            (is_past(name) || selected.len() <= MAX_COMMITS) && !selected.iter().any(is_indexed)
-        });
-        if names.is_empty() {
+        // Each repository decides for itself, so that the answer does not depend on which others are on this node.
+        let lacks_name = |one: &Selected| {
+            !one.state.revisions.is_empty() && names.iter().any(|name| lacks(one, name))
+        };
+        let selected = selected(self.query, &request.visible, snapshots, lacks_name);
+        if selected.is_empty() {
             return all;
         }
         if self.past.source.get().is_some_and(|source| !source.is_enabled()) {
@@ -126,13 +127,21 @@ impl Lookup<'_> {
         }
         if selected.len() > MAX_LOOKUPS {
             let message = format!(
-                "a commit is looked for in at most {MAX_LOOKUPS} repositories; select fewer with `repo:`"
+                "a commit or tag that is not indexed is looked for in at most {MAX_LOOKUPS} \
+                 repositories; select fewer with `repo:`"
             );
             return self.refuse(message, &names);
         }
         let mut count = 0;
         for one in selected {
-            let Some(wanted) = self.resolve(one, &names) else { continue };
+            let wanted = match self.resolve(one, &names) {
+                Outcome::Found(wanted) => wanted,
+                Outcome::Absent => continue,
+                Outcome::Failed(why) => {
+                    self.gaps.refuse(&one.state.info, why);
+                    continue;
+                }
+            };
             count += wanted.commits.len();
             if count > MAX_COMMITS {
                 let message = format!(
@@ -141,7 +150,7 @@ impl Lookup<'_> {
                 );
                 return self.refuse(message, &names);
             }
-            all.entry(one.0).or_default().push(wanted);
+            all.entry(one.place).or_default().push(wanted);
         }
         if count > 0 && self.query.asks_for_changes() {
             let message = "`author:` and dates of changes apply only to indexed revisions; leave \
@@ -156,18 +165,14 @@ impl Lookup<'_> {
         BTreeMap::new()
     }
 
-    /// Looks for the names in one repository. Returns `None` if it has none of them.
-    fn resolve(
-        &mut self,
-        (_, snapshot, state): Selected,
-        names: &BTreeSet<&str>,
-    ) -> Option<Wanted> {
-        let (id, revisions) = (state.info.id, self.past.source.get()?);
-        let names: Vec<&str> =
-            names.iter().copied().filter(|name| !snapshot.is_past(id, name)).collect();
+    /// Looks for the names that a repository has not indexed in its history.
+    fn resolve(&self, one: Selected, names: &BTreeSet<&str>) -> Outcome {
+        let Selected { snapshot, state, .. } = one;
+        let id = state.info.id;
+        // An index without a source has no history besides its revisions.
+        let Some(revisions) = self.past.source.get() else { return Outcome::Absent };
         let indexed = state.revisions.iter().filter(|(name, _)| !snapshot.is_past(id, name));
         let indexed = indexed.map(|(name, revision)| (name.clone(), revision.commit.clone()));
-        let repository = Arc::clone(snapshot.infos.get(&id).filter(|_| !names.is_empty())?);
         let (now, stop) = (ParseOptions::new(&Linguist).now_seconds(), || self.allowance.is_late());
         let look_up = || {
             if stop() {
@@ -175,25 +180,27 @@ impl Lookup<'_> {
             }
             let source = revisions.open(&state.info, indexed.collect())?;
             let mut commits = BTreeMap::new();
-            for name in &names {
-                if let Some(wanted) = PastRevision::parse(name, now)
-                    && let Some(commit) = source.resolve(&wanted, &stop)?
-                {
-                    commits.insert((*name).to_owned(), commit);
+            for name in names.iter().filter(|name| lacks(&one, name)) {
+                for wanted in PastRevision::meanings(name, now) {
+                    if let Some(commit) = source.resolve(&wanted, &stop)? {
+                        commits.insert((*name).to_owned(), commit);
+                        break;
+                    }
                 }
             }
-            Ok(Wanted { repository, source, commits })
+            Ok(Wanted { repository: Arc::new(state.info.clone()), source, commits })
         };
         match look_up() {
-            Ok(wanted) => Some(wanted).filter(|wanted| !wanted.commits.is_empty()),
-            // Another node may have indexed this name. If none has, the answer reports it as not indexed.
-            Err(_) if !names.iter().any(|name| is_past(name)) => None,
-            Err(why) => {
-                self.gaps.refuse(&state.info, self.allowance.refusal(|| why));
-                None
-            }
+            Ok(wanted) if wanted.commits.is_empty() => Outcome::Absent,
+            Ok(wanted) => Outcome::Found(wanted),
+            Err(why) => Outcome::Failed(self.allowance.refusal(|| why)),
         }
     }
+}
+
+/// Returns whether a name is neither indexed in a repository, nor was added to it for an earlier page.
+fn lacks(repository: &Selected, name: &str) -> bool {
+    !repository.state.revisions.contains_key(name)
 }
 
 /// Returns the values of `rev:` that may name a commit. A plain name may be a tag that is not indexed. Most plain
@@ -208,22 +215,6 @@ fn names(query: &Compiled) -> BTreeSet<&str> {
     });
     let is_plain = |name: &str| name != "HEAD" && !name.contains(['*', '?', '{']);
     names.filter(|name| is_past(name) || has_repository && is_plain(name)).collect()
-}
-
-fn selected<'a>(
-    query: &Compiled,
-    request: &SearchRequest,
-    snapshots: &'a [Arc<Snapshot>],
-) -> Vec<Selected<'a>> {
-    let all = snapshots.iter().enumerate().flat_map(|(place, snapshot)| {
-        snapshot.manifest.repositories.values().map(move |state| (place, &**snapshot, state))
-    });
-    let is_selected = |(.., state): &Selected| {
-        request.visible.contains(&state.info.id)
-            && !state.revisions.is_empty()
-            && may_match(query, &query.expr, (&state.info, &state.texts)) != Some(false)
-    };
-    all.filter(is_selected).collect()
 }
 
 #[derive(Default)]
@@ -251,7 +242,7 @@ impl Gaps {
             ),
             Refusal::Unreadable(why) => (
                 SkipReason::ShardUnavailable,
-                format!("this commit cannot be searched in these repositories: {why}"),
+                format!("this revision cannot be searched in these repositories: {why}"),
             ),
         };
         self.add(reason, message, &repository.name);

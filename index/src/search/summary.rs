@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::facets::{most_frequent, newest};
+use super::files_left_out::{self, SELECTED_ELSEWHERE};
 use super::parts::{SearchedPart, uneven};
 use super::past::NOT_INDEXED;
 use super::response::{
@@ -123,6 +124,8 @@ pub(super) struct Together {
     unknown: Vec<(Skipped, usize)>,
     /// Alerts, each with the number of sources that raised it.
     alerts: Vec<(Alert, usize)>,
+    /// Number of submodules and files in Git LFS.
+    elsewhere: u64,
     archived: Vec<String>,
     facets: Option<AllFacets>,
     explain: Option<Explain>,
@@ -140,6 +143,7 @@ impl Default for Together {
             skipped: Vec::new(),
             unknown: Vec::new(),
             alerts: Vec::new(),
+            elsewhere: 0,
             archived: Vec::new(),
             facets: None,
             explain: None,
@@ -165,6 +169,10 @@ impl Together {
         self.summaries += 1;
         skipped.into_iter().for_each(|skipped| self.skip(skipped));
         for alert in alerts {
+            if let Some(count) = files_left_out::count_in(&alert) {
+                self.elsewhere = self.elsewhere.saturating_add(count);
+                continue;
+            }
             match self.alerts.iter_mut().find(|(known, _)| *known == alert) {
                 Some((_, times)) => *times += 1,
                 None => self.alerts.push((alert, 1)),
@@ -203,7 +211,7 @@ impl Together {
     }
 
     pub(super) fn skip(&mut self, mut skipped: Skipped) {
-        if skipped.reason == SkipReason::FileNotIndexed {
+        if skipped.reason == SkipReason::FileNotIndexed && skipped.message != SELECTED_ELSEWHERE {
             // Nodes of an earlier version also report binary files.
             let no_text = OmitReason::ALL.into_iter().filter(|reason| !reason.may_hide_text());
             let no_text: Vec<&str> = no_text.map(OmitReason::explain).collect();
@@ -232,9 +240,12 @@ impl Together {
     }
 
     pub(super) fn response(mut self, elapsed: Duration) -> SearchResponse {
-        // A revision is missing only if every source that answered lacks it.
+        // A revision is missing only if every shard was searched, and every source lacks it.
+        let lacks_shard = self.skipped.iter().any(|one| {
+            matches!(one.reason, SkipReason::ShardUnavailable | SkipReason::ShardRestoring)
+        });
         for (unknown, times) in std::mem::take(&mut self.unknown) {
-            if times >= self.summaries {
+            if times >= self.summaries && !lacks_shard {
                 unite(&mut self.skipped, unknown);
             }
         }
@@ -249,6 +260,7 @@ impl Together {
             *times >= self.summaries || alert.code != AlertCode::UnknownAttribute.as_str()
         };
         let alerts = self.alerts.into_iter().filter(is_for_all).map(|(alert, _)| alert);
+        let alerts = alerts.chain(files_left_out::alert_of(self.elsewhere));
         let alerts = alerts.chain(archived_alert(&self.archived)).collect();
         let steps = STEPS.iter().zip(self.steps);
         SearchResponse {
@@ -284,7 +296,7 @@ fn unite(all: &mut Vec<Skipped>, skipped: Skipped) {
         }
     }
     // Missing shards are counted later, so all are listed.
-    if skipped.reason != SkipReason::ShardUnavailable {
+    if !known.items.iter().all(|item| item.starts_with("shard ")) {
         known.items.truncate(SKIPPED_ITEMS);
     }
 }

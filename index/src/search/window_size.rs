@@ -45,6 +45,11 @@ impl WindowSize {
         }
     }
 
+    /// Returns the sizes for a search that shares no work.
+    pub(super) fn undivided(&self, query: &Compiled) -> Self {
+        Self::new(query, 1, self.growth)
+    }
+
     /// Returns the most bytes and the most candidates of the window that follows `start` candidates.
     pub(super) fn after(&self, start: usize) -> (u64, usize) {
         if start == 0 {

@@ -274,15 +274,9 @@ pub(crate) fn order_of(
     segments: &[SegmentCandidates],
     workers: &Workers,
 ) -> Result<Order, IndexError> {
-    let reads = query.reads_content();
     loop {
         let plain = Order::plain(segments);
-        let mut room = mode.window_size.first_bytes;
-        let fits = |candidate: Candidate| {
-            room = room.saturating_sub(cost(segments, &candidate, reads));
-            room > 0
-        };
-        if !mode.exhaustive && !plain.from(0).all(fits) {
+        if !mode.exhaustive && !fit(query, segments, plain.from(0), mode.window_size.first_bytes) {
             return Order::by_prior(query, segments, workers);
         }
         let unread: Vec<_> = segments.iter().filter(|segment| segment.read().is_none()).collect();
@@ -292,6 +286,45 @@ pub(crate) fn order_of(
         let read = |(): &mut (), segment: &SegmentCandidates| segment.read_lists(query).map(drop);
         workers.map(unread, 1, || (), read).into_iter().collect::<Result<(), IndexError>>()?;
     }
+}
+
+/// Chooses the order for a search that shares the work with others, and the share that its cursors record.
+///
+/// The best candidates may all be in one search's shards, and a divided window would then lack results that a single
+/// server ranks first. So the windows stay divided only for a common word whose promising candidates fit into the first.
+pub(crate) fn shared_order(
+    query: &Compiled,
+    (mode, share): (&mut Mode, &mut u32),
+    segments: &[SegmentCandidates],
+    workers: &Workers,
+) -> Result<Order, IndexError> {
+    let undivided = mode.window_size.undivided(query);
+    if fit(query, segments, Order::plain(segments).from(0), undivided.first_bytes) {
+        (mode.window_size, *share) = (undivided, 1);
+        return order_of(query, mode, segments, workers);
+    }
+    // `order_of` chooses this order on later pages, with either share.
+    let mut order = Order::by_prior(query, segments, workers)?;
+    while order.may_promise_more() && order.read_more(query, segments, workers)? {
+        if !fit(query, segments, order.promising(), mode.window_size.first_bytes) {
+            (mode.window_size, *share) = (undivided, 1);
+            break;
+        }
+    }
+    Ok(order)
+}
+
+fn fit(
+    query: &Compiled,
+    segments: &[SegmentCandidates],
+    mut candidates: impl Iterator<Item = Candidate>,
+    mut room: u64,
+) -> bool {
+    let reads = query.reads_content();
+    candidates.all(|candidate| {
+        room = room.saturating_sub(cost(segments, &candidate, reads));
+        room > 0
+    })
 }
 
 fn cost(segments: &[SegmentCandidates], candidate: &Candidate, reads: bool) -> u64 {

@@ -307,6 +307,18 @@ pub struct Skipped {
     pub message: String,
     /// Names of the affected items; at most ten.
     pub items: Vec<String>,
+    /// If the items are shards: their repositories that the caller may find and the query selects. Missing if they are
+    /// not known, and for searches of issues, pull requests, wikis and accounts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repositories: Option<MissingRepositories>,
+}
+
+/// Repositories that a search did not cover.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct MissingRepositories {
+    /// The first ten names.
+    pub names: Vec<String>,
+    pub count: Count,
 }
 
 /// A warning or hint about the query. The search still runs.
@@ -427,7 +439,9 @@ fn failed_shards(skipped: &[engine::Skipped]) -> u64 {
     skipped
         .iter()
         .map(|entry| match entry.reason {
-            ShardRestoring | ShardUnavailable => entry.items.len().max(1) as u64,
+            ShardRestoring | ShardUnavailable => {
+                entry.items.iter().filter_map(|item| shard_of(item)).count().max(1) as u64
+            }
             ShardTimeout | MatchLimit | RevisionNotIndexed | FileNotIndexed | IndexStale
             | RepositoryNotIndexed => 0,
         })
@@ -455,9 +469,32 @@ impl From<engine::Count> for Count {
 }
 
 /// Maximum number of items in an entry of `skipped`.
-const LISTED_ITEMS: usize = 10;
+pub const LISTED_ITEMS: usize = 10;
+
+fn shard_of(item: &str) -> Option<u32> {
+    item.strip_prefix("shard ")?.parse().ok()
+}
 
 impl Skipped {
+    /// Returns the numbers of the shards among the items.
+    pub fn shards(&self) -> impl Iterator<Item = u32> {
+        self.items.iter().filter_map(|item| shard_of(item))
+    }
+
+    /// Lists what is missing for a searcher, to whom the numbers of shards mean nothing. The text may be empty.
+    pub fn subjects(&self) -> String {
+        let Some(MissingRepositories { names, count }) = &self.repositories else {
+            let items = self.items.iter().filter(|item| shard_of(item).is_none());
+            return items.map(String::as_str).collect::<Vec<_>>().join(", ");
+        };
+        let names_text = names.join(", ");
+        match (count.value.saturating_sub(names.len() as u64), count.relation) {
+            (0, _) => names_text,
+            (more, Relation::Eq) => format!("{names_text} and {more} more"),
+            (more, Relation::Gte) => format!("{names_text} and at least {more} more"),
+        }
+    }
+
     pub fn shortened(skipped: engine::Skipped) -> Self {
         let mut shortened = Self::from(skipped);
         shortened.items.truncate(LISTED_ITEMS);
@@ -471,6 +508,7 @@ impl From<engine::Skipped> for Skipped {
             reason: skipped.reason.as_str().to_owned(),
             message: skipped.message,
             items: skipped.items,
+            repositories: None,
         }
     }
 }

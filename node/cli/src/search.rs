@@ -365,17 +365,15 @@ fn print_notices(answer: &SearchAnswer) {
 }
 
 pub fn skipped_line(skipped: &Skipped) -> String {
-    let Skipped { message, items, .. } = skipped;
-    let shards: Option<Vec<&str>> = items.iter().map(|item| item.strip_prefix("shard ")).collect();
-    let line = match shards.as_deref() {
-        Some([]) => format!("incomplete: {message}"),
-        Some(shards) => {
-            let name = if shards.len() == 1 { "shard" } else { "shards" };
-            // Only the JSON output has the full reason.
-            let reason = message.split(": ").next().unwrap_or_default();
-            format!("not searched: {name} {} ({reason})", shards.join(", "))
-        }
-        None => format!("incomplete: {message}: {}", items.join(", ")),
+    let (message, subjects) = (&skipped.message, skipped.subjects());
+    let line = if subjects.is_empty() {
+        format!("incomplete: {message}")
+    } else if skipped.repositories.is_some() && skipped.reason != SkipReason::IndexStale.as_str() {
+        // Only the JSON output has the full reason.
+        let reason = message.split(": ").next().unwrap_or_default();
+        format!("not searched: {subjects} ({reason})")
+    } else {
+        format!("incomplete: {message}: {subjects}")
     };
     printable(line.as_bytes())
 }
@@ -445,9 +443,12 @@ mod tests {
     }
 
     #[test]
-    fn shards_that_were_not_searched_are_named() {
-        let answer = answer(&["shardUnavailable"]);
-        let line = skipped_line(&answer.skipped[0]);
-        assert_eq!(line, "not searched: shards 4, 5 (node-4 does not answer)");
+    fn repositories_that_were_not_searched_are_named() {
+        let mut skipped = answer(&["shardUnavailable"]).skipped.remove(0);
+        assert_eq!(skipped_line(&skipped), "incomplete: node-4 does not answer: why");
+        let named = json!({"names": ["a/b", "a/c"], "count": {"value": 5, "relation": "eq"}});
+        skipped.repositories = serde_json::from_value(named).unwrap();
+        let line = skipped_line(&skipped);
+        assert_eq!(line, "not searched: a/b, a/c and 3 more (node-4 does not answer)");
     }
 }

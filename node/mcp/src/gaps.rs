@@ -61,9 +61,12 @@ fn is_about_files(skipped: &Skipped) -> bool {
 }
 
 fn describe(skipped: &Skipped) -> String {
-    match skipped.items.as_slice() {
-        [] => skipped.message.clone(),
-        items => format!("{}: {}", skipped.message, items.join(", ")),
+    match skipped.subjects().as_str() {
+        "" => skipped.message.clone(),
+        subjects if skipped.repositories.is_some() => {
+            format!("{}; repositories: {subjects}", skipped.message)
+        }
+        subjects => format!("{}: {subjects}", skipped.message),
     }
 }
 

@@ -164,7 +164,12 @@ impl Workspace {
 
     pub fn gap(&self, reason: &str, message: &str, item: Option<&str>) {
         let items = item.map(str::to_owned).into_iter().collect();
-        self.add_gap(Skipped { reason: reason.to_owned(), message: message.to_owned(), items });
+        self.add_gap(Skipped {
+            reason: reason.to_owned(),
+            message: message.to_owned(),
+            items,
+            repositories: None,
+        });
     }
 
     pub fn limit_reached(&self, message: &str) {

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use aeterna_access::Caller;
 use aeterna_index::query::{About, AnyLanguage, ParseOptions, parse};
-use aeterna_index::search::{Alert, Cancel, Limits, ParsedQuery, SearchRequest, SearchResponse};
+use aeterna_index::search::{
+    Alert, CONTENT_ELSEWHERE, Cancel, Limits, ParsedQuery, SearchRequest, SearchResponse,
+};
 use aeterna_node_api::search::SearchParameters;
 use aeterna_node_service::config::Config;
 use aeterna_node_service::telemetry::request::{current, for_request};
@@ -252,6 +254,10 @@ pub fn search(
                 restrict(&mut response);
             }
             state.manager.count_search(&caller.tenant);
+            // Most installations have some submodule, so the hint would come with nearly every answer.
+            if response.counts.documents.value > 0 || request.cursor.is_some() {
+                response.alerts.retain(|alert| alert.code != CONTENT_ELSEWHERE);
+            }
             response.alerts.extend(timeout_alert(request));
             response.alerts.extend(saved::default_alert(state, caller, request));
             let steps: Vec<_> =

@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 use aeterna_access::Caller;
 use aeterna_index::RepositoryId;
 use aeterna_index::query::ErrorCode;
-use aeterna_index::search::{Intent, Progress, Ranked};
+use aeterna_index::search::{Intent, Progress, Ranked, SearchResponse};
 use aeterna_node_api::question::{QUESTION_PREFIX, RELATED_FAILED, RELATED_INCOMPLETE, SearchMode};
 use aeterna_node_api::search::{
-    Count, Relation, SearchAnswer, SearchNotice, SearchResult, Skipped, Span,
+    Count, LISTED_ITEMS, Relation, SearchAnswer, SearchNotice, SearchResult, Skipped, Span,
 };
 use axum::http::StatusCode;
 use serde::Deserialize;
@@ -23,6 +23,7 @@ use uuid::Uuid;
 use super::advice::advise;
 use super::answer::Collected;
 use crate::execute::{of_one_kind, search};
+use crate::missing::name_repositories;
 use crate::request::parsed::ParsedRequest;
 use crate::request::problem::Problem;
 use crate::sink::Sink;
@@ -66,8 +67,8 @@ struct Search<'a> {
 
 impl Search<'_> {
     fn exact(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
-        let response = search(self.state, self.caller, self.request, sink)?;
-        let mut answer = SearchAnswer::new(response, self.shards());
+        let response = search(self.state, self.caller, self.request, sink);
+        let mut answer = self.described(self.request, response)?;
         advise(self.state, self.caller, self.request, &mut answer);
         Ok(answer)
     }
@@ -79,14 +80,13 @@ impl Search<'_> {
         let largest = usize::try_from(self.state.config.max_page_size).unwrap_or(usize::MAX);
         request.limits.documents = request.limits.documents.min(largest);
         let mut found = Collected::default();
-        let response =
-            search(self.state, self.caller, &request, &mut found).map_err(|problem| {
-                let mut problem = explain_older_node(&request, problem);
-                let body = problem.body_mut();
-                remove_prefix(prefix, &mut body.position, &mut body.rewrite);
-                problem
-            })?;
-        let mut answer = SearchAnswer::new(response, self.shards());
+        let response = search(self.state, self.caller, &request, &mut found).map_err(|problem| {
+            let mut problem = explain_older_node(&request, problem);
+            let body = problem.body_mut();
+            remove_prefix(prefix, &mut body.position, &mut body.rewrite);
+            problem
+        });
+        let mut answer = self.described(&request, response)?;
         for alert in &mut answer.alerts {
             remove_prefix(prefix, &mut alert.position, &mut alert.rewrite);
         }
@@ -97,6 +97,22 @@ impl Search<'_> {
         answer.related = found.take();
         self.count_usage(&answer.related, &[]);
         Ok(answer)
+    }
+
+    /// Converts a response. It names the missing repositories, also in the refusal of an incomplete answer.
+    fn described(
+        &self,
+        request: &ParsedRequest,
+        response: Result<SearchResponse, Problem>,
+    ) -> Result<SearchAnswer, Problem> {
+        let response = response.map_err(|mut problem| {
+            name_repositories(self.state, self.caller, request, &mut problem.body_mut().skipped);
+            problem
+        })?;
+        let mut skipped: Vec<_> = response.skipped.iter().cloned().map(Skipped::from).collect();
+        name_repositories(self.state, self.caller, request, &mut skipped);
+        skipped.iter_mut().for_each(|one| one.items.truncate(LISTED_ITEMS));
+        Ok(SearchAnswer { skipped, ..SearchAnswer::new(response, self.shards()) })
     }
 
     fn exact_then_related(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
@@ -301,6 +317,7 @@ mod tests {
             reason: reason.to_owned(),
             message: format!("{reason} of {item}"),
             items: vec![item.to_owned()],
+            repositories: None,
         };
         let reported = [gap("shardUnavailable", "shard 1")];
         assert!(incomplete(reported.to_vec(), &reported).is_none());

@@ -14,6 +14,7 @@ use tokio::sync::Semaphore;
 
 use crate::execute::MAX_WAITING;
 use crate::first_pages::FirstPages;
+use crate::missing::RepositoryLists;
 use crate::saved::DefaultSets;
 
 pub struct ServerState {
@@ -35,6 +36,7 @@ pub struct ServerState {
     /// One permit for each repository operation that may be forwarded from or to this node.
     pub forwards: Arc<Semaphore>,
     pub default_sets: DefaultSets,
+    pub(crate) repository_lists: RepositoryLists,
     pub stop: Stop,
     pub started: Instant,
 }
@@ -77,6 +79,7 @@ impl ServerState {
             parts,
             forwards,
             default_sets: DefaultSets::new(tokio::runtime::Handle::current()),
+            repository_lists: RepositoryLists::new(tokio::runtime::Handle::current()),
             stop,
             started,
         }

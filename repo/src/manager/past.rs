@@ -12,7 +12,7 @@ use gix::hash::ObjectId;
 use super::inner::Inner;
 use super::revisions::{Indexed, Revisions};
 use crate::ManagerError;
-use crate::git::{GitError, Mirror, MirrorSource, ObjectDb, Trees, node};
+use crate::git::{GitError, MAX_LISTED_TAGS, Mirror, MirrorSource, ObjectDb, Trees, node};
 use crate::repository::Revision;
 
 const NO_MIRROR: &str = "the node that searched them has no git mirror yet; try again";
@@ -49,6 +49,44 @@ struct Commits {
     objects: ObjectDb,
 }
 
+impl Commits {
+    /// Fails if a revision that was not found may exist nevertheless.
+    fn check_absent(
+        &self,
+        revisions: &Revisions,
+        wanted: &PastRevision,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<(), String> {
+        let name = wanted.start.split(['~', '^']).next().unwrap_or_default();
+        if name.len() < wanted.start.len() {
+            match revisions.resolve(Some(name)) {
+                Ok(_) if wanted.start.contains('^') => return Ok(()),
+                Ok(start) => {
+                    // The first parents end before the ancestor: at the first commit, or where the mirror ends.
+                    let mut reader = self.objects.reader();
+                    let mut trees = Trees::new(&mut reader, usize::MAX, stop);
+                    return last_before(&mut trees, start.commit, i64::MIN).map(drop);
+                }
+                Err(ManagerError::RevisionNotIndexed { .. }) => {}
+                Err(error) => return Err(explain(error)),
+            }
+        }
+        if !wanted.starts_at_name() {
+            return Ok(());
+        }
+        let refs = self.mirror.refs().map_err(explain)?.refs;
+        let tags = refs.keys().filter(|name| name.starts_with(b"refs/tags/")).count();
+        let tag = format!("refs/tags/{name}");
+        if tags >= MAX_LISTED_TAGS && !refs.keys().any(|known| *known == tag) {
+            return Err(format!(
+                "the server knows only {MAX_LISTED_TAGS} of their tags; use the commit id, or \
+                 index the tag"
+            ));
+        }
+        Ok(())
+    }
+}
+
 impl CommitSource for Commits {
     fn resolve(
         &self,
@@ -69,7 +107,9 @@ impl CommitSource for Commits {
         };
         let start = match revisions.resolve(Some(&wanted.start)) {
             Ok(start) => start.commit,
-            Err(ManagerError::RevisionNotIndexed { .. }) => return Ok(None),
+            Err(ManagerError::RevisionNotIndexed { .. }) => {
+                return self.check_absent(&revisions, wanted, stop).map(|()| None);
+            }
             Err(error) => return Err(explain(error)),
         };
         let Some(second) = wanted.before else { return Ok(Some(start.to_string())) };

@@ -62,10 +62,10 @@ impl<'a> Recorder<'a> {
 /// can be true of an incomplete response, too.
 fn is_cacheable(response: &SearchResponse) -> bool {
     let is_cacheable = |skipped: &Skipped| match skipped.reason {
+        SkipReason::FileNotIndexed | SkipReason::RepositoryNotIndexed => true,
+        // A fetch may bring a tag without changing the index.
         SkipReason::RevisionNotIndexed
-        | SkipReason::FileNotIndexed
-        | SkipReason::RepositoryNotIndexed => true,
-        SkipReason::ShardRestoring
+        | SkipReason::ShardRestoring
         | SkipReason::ShardUnavailable
         | SkipReason::ShardTimeout
         | SkipReason::MatchLimit

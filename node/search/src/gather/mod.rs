@@ -13,6 +13,7 @@ mod plan;
 mod remote;
 mod shards;
 
+use std::collections::HashSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -167,6 +168,9 @@ pub fn search(
     for skipped in plan.skipped.iter().cloned().chain(unserved_warnings(&away)) {
         gather.miss(skipped);
     }
+    if let Some(skipped) = unaccounted(cluster, &mut plan) {
+        gather.miss(skipped);
+    }
     let gathered = gather.finish(started.elapsed());
     let mut response = gathered.response;
     if request.require_complete && !response.complete {
@@ -178,6 +182,21 @@ pub fn search(
     plan.united = gathered.united;
     response.next = gathered.more.then(|| next(plan, gathered.cursors, gathered.repeats));
     Ok(response)
+}
+
+/// Reports the shards that were neither assigned to a node nor reported as missing. An answer is complete only if every
+/// shard is accounted for, whatever the plan and its replacements did.
+fn unaccounted(cluster: &Cluster, plan: &mut Plan) -> Option<Skipped> {
+    let assigned = plan.assignments.iter().flat_map(|assignment| assignment.shards.keys());
+    let known: HashSet<u32> = assigned.chain(&plan.missing).copied().collect();
+    let all = 0..cluster.manager().index().count();
+    let others: Vec<u32> = all.filter(|shard| !known.contains(shard)).collect();
+    plan.missing.extend(&others);
+    (!others.is_empty()).then(|| Skipped {
+        reason: SkipReason::ShardUnavailable,
+        message: "no node was asked for a part of the index; search again".to_owned(),
+        items: shard_names(others.into_iter()),
+    })
 }
 
 /// Refuses a search early if it needs a node that has just reported overload.

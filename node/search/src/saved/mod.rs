@@ -7,4 +7,4 @@ mod queries;
 
 pub use self::defaults::DefaultSets;
 pub use self::policies::policy_warnings;
-pub use self::queries::{default_alert, resolve, with_sets};
+pub use self::queries::{default_alert, resolve, searched_query, with_sets};

@@ -170,26 +170,37 @@ pub fn default_alert(
     })
 }
 
-/// Runs a search with its sets resolved, or in the caller's default set. Blocks.
-pub fn with_sets(
+/// Returns the query with its sets resolved, or in the caller's default set; `None` if no set applies. Blocks.
+pub fn searched_query(
     state: &ServerState,
     caller: &Caller,
     request: &ParsedRequest,
-    search: impl FnOnce(&ParsedRequest) -> Result<SearchResponse, Problem>,
-) -> Result<SearchResponse, Problem> {
+) -> Result<Option<ParsedQuery>, Problem> {
     let typed = request.parsed();
     let default = default_for(state, caller, request);
     let default = default.as_ref().and_then(|default| {
         choose(SavedKind::Set, caller, &default.full_name, &default.items).ok()
     });
     if default.is_none() && typed.named_sets().is_empty() {
-        return search(request);
+        return Ok(None);
     }
-    let original = typed.query()?;
-    let query = match default {
+    typed.query()?;
+    Ok(Some(match default {
         Some(set) => checked(restrict(typed.text(), &stored_filter(set)?))?,
         None => state.default_sets.runtime.block_on(without_sets(state, caller, &typed))?,
-    };
+    }))
+}
+
+/// Runs a search for the [`searched_query`]. Blocks.
+pub fn with_sets(
+    state: &ServerState,
+    caller: &Caller,
+    request: &ParsedRequest,
+    search: impl FnOnce(&ParsedRequest) -> Result<SearchResponse, Problem>,
+) -> Result<SearchResponse, Problem> {
+    let Some(query) = searched_query(state, caller, request)? else { return search(request) };
+    let typed = request.parsed();
+    let original = typed.query()?;
     if !typed.text().starts_with(GLOBAL_PREFIX) {
         state.metrics.usage(&caller.tenant, "set_search");
     }
