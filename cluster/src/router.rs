@@ -3,7 +3,7 @@
 //! Members of the Raft group get the map from their log. All others pull it from any node whose gossip shows a newer
 //! version. An older map never replaces a newer one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub struct Target {
     pub name: NodeName,
     /// gRPC address, `host:port`. Empty for this node until gossip shows its address.
     pub address: String,
-    /// Whether the node is probably down, but its heartbeat has not timed out yet.
+    /// Whether the node is probably down or does not answer calls, but its heartbeat has not timed out yet.
     pub suspected: bool,
 }
 
@@ -83,6 +83,8 @@ pub struct Router {
     /// Held while pulling, so that concurrent refreshes share one pull.
     pulling: tokio::sync::Mutex<()>,
     planned: Mutex<Option<CachedPlan>>,
+    /// Nodes that do not answer this node's calls. Locked after `planned`.
+    unresponsive: Mutex<BTreeSet<NodeName>>,
     map_checked_at: Mutex<Instant>,
 }
 
@@ -101,9 +103,18 @@ impl Router {
         peers: Arc<dyn PeerApi>,
     ) -> Arc<Self> {
         let map = watch::Sender::new(Arc::new(ShardMap::new(cluster, shards)));
-        let (pulling, planned) = Default::default();
+        let (pulling, planned, unresponsive) = Default::default();
         let map_checked_at = Mutex::new(Instant::now());
-        Arc::new(Self { me, map, membership, peers, pulling, planned, map_checked_at })
+        Arc::new(Self {
+            me,
+            map,
+            membership,
+            peers,
+            pulling,
+            planned,
+            unresponsive,
+            map_checked_at,
+        })
     }
 
     pub fn me(&self) -> &NodeName {
@@ -168,6 +179,24 @@ impl Router {
         (targets, entry.epoch)
     }
 
+    /// Records whether a node fails to answer calls. Such a node is suspected, which gossip takes seconds to do.
+    pub fn set_unresponsive(&self, node: &NodeName, is_unresponsive: bool) {
+        let mut planned = self.planned.lock();
+        let mut unresponsive = self.unresponsive.lock();
+        let has_changed = match is_unresponsive {
+            true => unresponsive.insert(node.clone()),
+            false => unresponsive.remove(node),
+        };
+        if has_changed {
+            *planned = None;
+        }
+    }
+
+    /// Returns whether a node is suspected or down.
+    pub fn is_suspected(&self, node: &NodeName) -> bool {
+        self.target(node, &self.membership.peers()).map_or(true, |target| target.suspected)
+    }
+
     /// Returns the newest map version that any reachable node reports in its gossip.
     pub fn newest_gossiped_version(&self) -> u64 {
         let view = self.membership.peers();
@@ -227,7 +256,7 @@ impl Router {
             Some(peer) if is_me || !peer.gone() => Ok(Target {
                 name: name.clone(),
                 address: peer.grpc.clone(),
-                suspected: peer.suspected && !is_me,
+                suspected: !is_me && (peer.suspected || self.unresponsive.lock().contains(name)),
             }),
             None if is_me => {
                 let address = String::new();
@@ -273,12 +302,15 @@ impl Router {
         }
     }
 
-    /// Returns the other nodes, those with the newest maps first.
+    /// Returns the other nodes, those with the newest maps first, and unresponsive ones last.
     fn sources(&self) -> Vec<RaftNode> {
         let view = self.membership.peers();
         let others = view.iter().filter(|(name, peer)| **name != self.me && !peer.gone());
         let mut others: Vec<_> = others.collect();
-        others.sort_by_key(|(_, peer)| (std::cmp::Reverse(peer.map_version), peer.suspected));
+        let unresponsive = self.unresponsive.lock();
+        others.sort_by_key(|(name, peer)| {
+            (unresponsive.contains(*name), std::cmp::Reverse(peer.map_version), peer.suspected)
+        });
         let node = |(name, peer): (&NodeName, &crate::supervisor::view::PeerView)| RaftNode {
             name: name.clone(),
             address: peer.grpc.clone(),

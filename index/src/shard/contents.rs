@@ -81,6 +81,13 @@ impl Shard {
         )
     }
 
+    /// The time at which a revision of the repository was last indexed, in milliseconds since 1970.
+    pub fn indexed_at(&self, id: RepositoryId) -> Option<u64> {
+        let snapshot = self.snapshot();
+        let state = snapshot.manifest.repositories.get(&id)?;
+        state.revisions.values().map(|revision| revision.indexed_at).max()
+    }
+
     /// The part number of a repository; `None` if it is not indexed, or not split into parts.
     pub fn part(&self, id: RepositoryId) -> Option<Part> {
         self.snapshot().infos.get(&id)?.part

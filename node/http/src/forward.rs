@@ -1,5 +1,5 @@
 //! Forwards repository operations to the owner of the repository's shard, as the original HTTP
-//! request. A request is forwarded only once.
+//! request. A request is forwarded only once. [`super::reads`] forwards requests that a replica can answer too.
 
 use std::io;
 use std::sync::Arc;
@@ -21,9 +21,9 @@ use aeterna_proto as proto;
 use aeterna_repo::ManagerError;
 use axum::Router;
 use axum::body::{Body, Bytes, to_bytes};
-use axum::extract::{FromRequest, MatchedPath, RawPathParams, Request, State};
+use axum::extract::{FromRequest, RawPathParams, Request, State};
 use axum::http::response::Parts;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header, request};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures_util::{Stream, StreamExt, stream};
@@ -41,10 +41,10 @@ const PART_BYTES: usize = 256 << 10;
 const HELD_BYTES: usize = 1 << 20;
 /// Number of body parts that are buffered for the client.
 const PARTS_AHEAD: usize = 16;
-const FORWARD_TIMEOUT: Duration = Duration::from_secs(30);
+pub const FORWARD_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a request waits for a new owner to open its shard.
-const SHARD_OPEN_TIMEOUT: Duration = Duration::from_secs(3);
-const OPENING_PAUSE: Duration = Duration::from_millis(50);
+pub const SHARD_OPEN_TIMEOUT: Duration = Duration::from_secs(3);
+pub const OPENING_PAUSE: Duration = Duration::from_millis(50);
 /// Headers that belong to one connection (RFC 9110, 7.6.1), or that each node sets itself.
 const HOP_HEADERS: [HeaderName; 6] = [
     header::CONNECTION,
@@ -87,10 +87,7 @@ pub async fn add_at_owner(
         request.extensions_mut().insert(NewId(id));
         return next.run(request).await;
     }
-    match forward(&state, &by.caller, (id, place), request, Some(id)).await {
-        Ok(response) => response,
-        Err((problem, _)) => problem.into_response(),
-    }
+    forward(&state, &by.caller, (id, place), request, Some(id)).await.into_response()
 }
 
 /// Forwards a request about a repository to the owner of its shard.
@@ -105,90 +102,63 @@ pub async fn to_owner(
     if request.extensions().get::<Forwarded>().is_some() {
         return next.run(request).await;
     }
-    let what = parameters.iter().find(|(name, _)| *name == "id").map(|(_, value)| value);
-    let what = what.unwrap_or_default();
-    let repository = match by.repository(&state, what).await {
-        Ok(repository) => repository,
+    let id = match named_repository(&state, &by, &parameters).await {
+        Ok(id) => id,
         Err(problem) => return problem.into_response(),
     };
+    match cluster.location_of(id) {
+        Location::Here => next.run(request).await,
+        place => forward(&state, &by.caller, (id, place), request, None).await.into_response(),
+    }
+}
+
+/// Finds the repository that the request's path names, and checks the route's permission on it.
+pub async fn named_repository(
+    state: &Arc<ServerState>,
+    by: &Authorized,
+    parameters: &RawPathParams,
+) -> Result<RepositoryId, Problem> {
+    let what = parameters.iter().find(|(name, _)| *name == "id").map(|(_, value)| value);
+    let what = what.unwrap_or_default();
+    let repository = by.repository(state, what).await?;
     // Only the first part of a split repository is public; clients cannot address the other parts.
     if repository.is_further_part() {
         // Respond as for an unknown id.
-        let what = what.chars().take(200).collect();
-        return Problem::from(ManagerError::NotFound { what }).into_response();
+        return Err(ManagerError::NotFound { what: what.chars().take(200).collect() }.into());
     }
-    match cluster.location_of(repository.id) {
-        Location::Here => next.run(request).await,
-        place => match forward(&state, &by.caller, (repository.id, place), request, None).await {
-            Err((problem, request)) if is_answered_by_the_catalog(&request) => {
-                tracing::debug!(detail = problem.detail(), "answered from the catalog");
-                next.run(request).await
-            }
-            Err((problem, _)) => problem.into_response(),
-            Ok(response) => response,
-        },
-    }
+    Ok(repository.id)
 }
 
-/// Returns whether the request can be answered from the catalog, without the shard's owner. Only job progress is then
-/// missing.
-fn is_answered_by_the_catalog(request: &Request) -> bool {
-    let route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
-    request.method() == Method::GET && route == Some("/api/v1/repos/{id}")
-}
-
-/// Forwards a request to the owner of a repository's shard. `new` is set if the request adds the repository. On
-/// failure, the request is returned with the error.
+/// Forwards a request to the owner of a repository's shard. `new` is set if the request adds the repository.
 pub async fn forward(
     state: &ServerState,
     caller: &Caller,
     (id, place): (RepositoryId, Location),
     request: Request,
     new: Option<RepositoryId>,
-) -> Result<Response, (Problem, Request)> {
-    let Some(cluster) = &state.cluster else { return Err((Problem::internal(), request)) };
-    // If the catalog can answer as well, do not wait for the owner.
-    let retry_for =
-        if is_answered_by_the_catalog(&request) { Duration::ZERO } else { SHARD_OPEN_TIMEOUT };
+) -> Result<Response, Problem> {
+    let cluster = state.cluster.as_ref().ok_or_else(Problem::internal)?;
     // The permit bounds the memory that forwarded requests use.
-    let Ok(_permit) = state.forwards.try_acquire() else {
-        return Err((too_many(state, cluster), request));
-    };
-    let (mut parts, body) = request.into_parts();
-    for (name, value) in traces::outgoing_headers() {
-        if let (Ok(name), Ok(value)) =
-            (HeaderName::from_bytes(name.as_bytes()), HeaderValue::from_str(&value))
-        {
-            parts.headers.insert(name, value);
-        }
-    }
-    let body = Request::from_parts(parts.clone(), body);
+    let _permit = state.forwards.try_acquire().map_err(|_| too_many(state, cluster))?;
+    let (parts, body) = request.into_parts();
+    let mut message = message_of(caller, &parts);
+    message.repository_id = new.map(|id| id.to_string()).unwrap_or_default();
     // `from_request` enforces the configured body limits.
-    let body = match Bytes::from_request(body, state).await {
+    message.body = match Bytes::from_request(Request::from_parts(parts, body), state).await {
         Ok(body) => body,
         Err(rejection) => return Ok(rejection.into_response()),
     };
-    let by = Bytes::from(encode_caller(caller));
     let started = Instant::now();
     let (mut place, mut tries) = (place, 0);
     while let Location::There { node, address, shard } = place {
-        let message = proto::ForwardRequest {
-            request_id: current().request,
-            shard: Some(shard),
-            method: parts.method.as_str().to_owned(),
-            uri: parts.uri.path_and_query().map_or("/", |uri| uri.as_str()).to_owned(),
-            headers: headers_of(&parts.headers),
-            body: body.clone(),
-            repository_id: new.map(|id| id.to_string()).unwrap_or_default(),
-            caller: by.clone(),
-        };
+        let message = proto::ForwardRequest { shard: Some(shard), ..message.clone() };
         match call(state, cluster, (&node, &address), message, started).await {
             Ok(answer) => return Ok(answer),
             // Retrying is safe, because the node rejected the request: its shard map has another version, or it has not
             // opened the shard yet.
             Err(status)
                 if status.code() == Code::FailedPrecondition
-                    && (tries == 0 || started.elapsed() < retry_for) =>
+                    && (tries == 0 || started.elapsed() < SHARD_OPEN_TIMEOUT) =>
             {
                 if tries > 0 {
                     tokio::time::sleep(OPENING_PAUSE).await;
@@ -202,21 +172,43 @@ pub async fn forward(
             }
             Err(status) => {
                 cluster.metrics().forward_failed();
-                let problem = unavailable(&node, shard.shard, &status);
-                return Err((problem, Request::from_parts(parts, Body::from(body))));
+                return Err(unavailable(&node, shard.shard, status.message()));
             }
         }
     }
-    let problem = match place {
-        Location::Nowhere(reason) => Problem::shard_unavailable(reason),
-        Location::Here | Location::There { .. } => Problem::shard_unavailable(
-            "the repository's shard is moving to another node; try again in a moment".to_owned(),
-        ),
-    };
-    Err((problem, Request::from_parts(parts, Body::from(body))))
+    Err(not_served(place))
 }
 
-async fn call(
+pub fn not_served(place: Location) -> Problem {
+    Problem::shard_unavailable(match place {
+        Location::Nowhere(reason) => reason,
+        Location::Here | Location::There { .. } => {
+            "the repository's shard is moving to another node; try again in a moment".to_owned()
+        }
+    })
+}
+
+/// Encodes a request, without its shard and its body.
+pub fn message_of(caller: &Caller, parts: &request::Parts) -> proto::ForwardRequest {
+    let mut headers = parts.headers.clone();
+    for (name, value) in traces::outgoing_headers() {
+        if let (Ok(name), Ok(value)) =
+            (HeaderName::from_bytes(name.as_bytes()), HeaderValue::from_str(&value))
+        {
+            headers.insert(name, value);
+        }
+    }
+    proto::ForwardRequest {
+        request_id: current().request,
+        method: parts.method.as_str().to_owned(),
+        uri: parts.uri.path_and_query().map_or("/", |uri| uri.as_str()).to_owned(),
+        headers: headers_of(&headers),
+        caller: encode_caller(caller).into(),
+        ..Default::default()
+    }
+}
+
+pub async fn call(
     state: &ServerState,
     cluster: &Arc<Cluster>,
     (node, address): (&NodeName, &str),
@@ -313,15 +305,14 @@ async fn pass_on(
     }
 }
 
-fn too_many(state: &ServerState, cluster: &Cluster) -> Problem {
+pub fn too_many(state: &ServerState, cluster: &Cluster) -> Problem {
     cluster.metrics().forward_shed();
     Problem::too_many_forwards(cluster.name().as_str(), state.config.concurrent_forwards)
 }
 
-fn unavailable(node: &NodeName, shard: u32, status: &Status) -> Problem {
+pub fn unavailable(node: &NodeName, shard: u32, why: &str) -> Problem {
     Problem::shard_unavailable(format!(
-        "{node}, which owns the repository's shard {shard}, does not answer ({}); if it stays unreachable, another node takes over: try again in a moment",
-        status.message()
+        "{node}, which has the repository's shard {shard}, does not answer ({why}); if it stays unreachable, another node takes over: try again in a moment"
     ))
 }
 
@@ -348,7 +339,7 @@ fn put_headers(from: &[proto::Header], into: &mut HeaderMap) {
 }
 
 /// Handles a forwarded request. Fails with [`Code::FailedPrecondition`] unless this node owns the
-/// shard under the request's epoch.
+/// shard under the request's epoch, or has a copy of it and the request is a read.
 pub async fn answer(
     state: &ServerState,
     cluster: &Cluster,
@@ -358,7 +349,6 @@ pub async fn answer(
     let shard = message
         .shard
         .ok_or_else(|| Status::invalid_argument("the forwarded request names no shard"))?;
-    cluster.check_owned(shard)?;
     let repository = match message.repository_id.as_str() {
         "" => None,
         id => Some(RepositoryId(
@@ -367,6 +357,10 @@ pub async fn answer(
     };
     let method = Method::from_bytes(message.method.as_bytes())
         .map_err(|_| Status::invalid_argument("invalid HTTP method"))?;
+    match method.is_safe() {
+        true => cluster.check_readable(shard)?,
+        false => cluster.check_owned(shard)?,
+    }
     let mut request = Request::builder()
         .method(method)
         .uri(message.uri)

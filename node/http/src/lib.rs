@@ -8,7 +8,7 @@
 //! 2. The layers of [`layered`] give the request an id, a span and limits, and apply the [`guard`].
 //! 3. The layer of [`api`] identifies the caller, and checks the permission that the route needs.
 //! 4. In a cluster, a repository operation is forwarded to the owner of its shard, where [`grpc::NodeService`] receives
-//!    it.
+//!    it. A read goes to a replica if the owner does not answer.
 //! 5. The handler returns a type of `aeterna_node_api`, or an error that becomes a problem document.
 //!
 //! # Example
@@ -60,6 +60,7 @@ pub mod operations;
 mod overflow;
 mod parts;
 mod policies;
+mod reads;
 mod repos;
 mod requests;
 mod saved;
@@ -88,6 +89,7 @@ use utoipa_axum::routes;
 
 use self::forward::{add_at_owner, to_owner};
 use self::guard::Guard;
+use self::reads::to_holder;
 
 /// The state of this crate's handlers. Each handler extracts only the fields that it uses.
 #[derive(Clone, FromRef)]
@@ -118,13 +120,10 @@ fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
     let adding = OpenApiRouter::new()
         .routes(routes!(repos::add))
         .route_layer(from_fn_with_state(Arc::clone(state), add_at_owner));
-    // The owner of the repository's shard handles these routes.
-    let owned = OpenApiRouter::new()
-        .routes(routes!(repos::show, repos::change, repos::remove))
-        .routes(routes!(repos::sync))
-        .routes(routes!(repos::reindex))
-        .routes(routes!(archives::archive))
-        .routes(routes!(archives::restore))
+    // Any node that holds the repository's shard can answer these routes. They change nothing, so several nodes may run
+    // the same request.
+    let reads = OpenApiRouter::new()
+        .routes(routes!(repos::show))
         .routes(routes!(repos::not_indexed))
         .routes(routes!(files::file))
         .routes(routes!(files::tree))
@@ -133,6 +132,14 @@ fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
         .routes(routes!(commits::commit))
         .routes(routes!(commits::commits))
         .routes(routes!(commits::diff))
+        .route_layer(from_fn_with_state(Arc::clone(state), to_holder));
+    // Only the owner of the repository's shard handles these routes.
+    let owned = OpenApiRouter::new()
+        .routes(routes!(repos::change, repos::remove))
+        .routes(routes!(repos::sync))
+        .routes(routes!(repos::reindex))
+        .routes(routes!(archives::archive))
+        .routes(routes!(archives::restore))
         .routes(routes!(scip::remove))
         .route_layer(from_fn_with_state(Arc::clone(state), to_owner));
     let uploading = OpenApiRouter::new()
@@ -141,6 +148,7 @@ fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
         .route_layer(DefaultBodyLimit::max(MAX_UPLOAD_BYTES));
     OpenApiRouter::with_openapi(openapi::document())
         .merge(adding)
+        .merge(reads)
         .merge(owned)
         .merge(uploading)
         .merge(alerts::routes())

@@ -1,4 +1,4 @@
-//! Operations on repositories that are indexed in parts: each part is handled by its owner.
+//! Operations on repositories that are indexed in parts: each part is handled by a node that has its shard.
 
 use std::sync::Arc;
 
@@ -10,12 +10,15 @@ use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::Location;
 use aeterna_repo::ManagerError;
+use axum::Json;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::http::{Method, StatusCode};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
+use futures_util::FutureExt;
 
 use super::forward::{MAX_FORWARDED, forward};
+use super::reads::read;
 
 /// Removes all parts of a repository but the first, which must be removed last.
 ///
@@ -27,7 +30,7 @@ pub async fn remove_further(
     repository: &CheckedRepository,
 ) -> Result<(), Problem> {
     for part in repository.parts.iter().filter(|part| part.id != repository.id) {
-        let Some(answer) = ask(state, caller, part.id, Method::DELETE, "").await? else {
+        let Some(answer) = remove_at_owner(state, caller, part.id).await? else {
             match state.manager.for_caller(caller).remove(part.id).await {
                 Err(ManagerError::NotFound { .. }) | Ok(()) => continue,
                 Err(error) => return Err(error.into()),
@@ -41,8 +44,8 @@ pub async fn remove_further(
     Ok(())
 }
 
-/// Returns the unindexed files after a cursor from all parts of a repository except the first part. Fails if the owner
-/// of a part is unreachable.
+/// Returns the unindexed files after a cursor from all parts of a repository except the first part. Fails if no holder
+/// of a part answers.
 #[expect(clippy::disallowed_methods, reason = "the check of a repository covers its parts")]
 pub async fn not_indexed_further(
     state: &Arc<ServerState>,
@@ -54,13 +57,18 @@ pub async fn not_indexed_further(
     for part in repository.parts.iter().filter(|part| part.id != repository.id) {
         let cursor = cursor.map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
         let what = format!("/not-indexed?limit={limit}{cursor}");
-        let Some(answer) = ask(state, caller, part.id, Method::GET, &what).await? else {
+        let (request, _) = request_for(part.id, Method::GET, &what)?.into_parts();
+        let (id, operations) = (part.id, state.manager.for_caller(caller));
+        let here = || {
             let after = after.map(<[u8]>::to_vec);
-            let files =
-                state.manager.for_caller(caller).not_indexed(part.id, after, limit + 1).await?;
-            lists.push(NotIndexedList::of(files, limit));
-            continue;
+            let listed = async move {
+                let files = operations.not_indexed(id, after, limit + 1).await;
+                let list = files.map(|files| Json(NotIndexedList::of(files, limit)));
+                list.map_err(Problem::from).into_response()
+            };
+            listed.boxed()
         };
+        let answer = read(state, caller, (id, &request), &here).await?;
         if answer.status() != StatusCode::OK {
             return Err(refused(part.shard, answer.status()));
         }
@@ -71,29 +79,28 @@ pub async fn not_indexed_further(
     Ok(lists)
 }
 
-/// Calls the owner of a part; returns `None` if this node is the owner.
-async fn ask(
+/// Asks the owner of a part to remove it; returns `None` if this node is the owner.
+async fn remove_at_owner(
     state: &Arc<ServerState>,
     caller: &Arc<Caller>,
     id: RepositoryId,
-    method: Method,
-    what: &str,
 ) -> Result<Option<Response>, Problem> {
     let Some(cluster) = &state.cluster else { return Ok(None) };
     let place = match cluster.location_of(id) {
         Location::Here => return Ok(None),
         place => place,
     };
+    let request = request_for(id, Method::DELETE, "")?;
+    forward(state, caller, (id, place), request, None).await.map(Some)
+}
+
+fn request_for(id: RepositoryId, method: Method, what: &str) -> Result<Request, Problem> {
     let request = Request::builder().method(method).uri(format!("/api/v1/repos/{id}{what}"));
-    let request = request.body(Body::empty()).map_err(|_| Problem::internal())?;
-    match forward(state, caller, (id, place), request, None).await {
-        Ok(answer) => Ok(Some(answer)),
-        Err((problem, _)) => Err(problem),
-    }
+    request.body(Body::empty()).map_err(|_| Problem::internal())
 }
 
 fn refused(shard: u32, status: StatusCode) -> Problem {
     Problem::shard_unavailable(format!(
-        "the owner of shard {shard}, which has a part of the repository, answers with status {status}; try again in a moment"
+        "the node with shard {shard}, which has a part of the repository, answers with status {status}; try again in a moment"
     ))
 }

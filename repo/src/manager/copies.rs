@@ -1,23 +1,100 @@
 //! Compares copies of shards with the catalog, to determine which of their repositories are visible and which are
-//! outdated.
+//! outdated, and updates a copy that is behind before it is read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_index::RepositoryId;
+use aeterna_index::search::Visible;
+use aeterna_index::{IndexError, RepositoryId};
+use aeterna_repo_boxed::boxed;
 
 use super::inner::Inner;
-use super::reconcile;
+use super::{RepoManager, reconcile};
 use crate::ManagerError;
 use crate::catalog::{CatalogError, Changes, PageFilter, Record};
 use crate::shards::{ShardHandle, Shards};
 
+/// Maximum interval of comparisons while the catalog changes.
 const MAX_COMPARE_INTERVAL: Duration = Duration::from_secs(1);
+/// While nothing changes, the interval doubles up to this multiple.
+const IDLE_FACTOR: u32 = 16;
+/// How long a read waits for copies to catch up.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+const TAKEOVER_PAUSE: Duration = Duration::from_millis(10);
 
+#[boxed]
+impl RepoManager {
+    /// Updates the copies among these shards that are stale, or in which a visible repository is outdated. Returns the
+    /// names and ids of the visible repositories that are still outdated after at most two seconds, sorted by name.
+    pub async fn update_copies(
+        &self,
+        shards: &[u32],
+        visible: &Visible,
+    ) -> Vec<(String, RepositoryId)> {
+        update(&self.inner, shards, visible).await
+    }
+}
+
+impl Inner {
+    /// Fails unless the repository's shard is searched on this node, as its owner or as a copy.
+    pub(crate) fn check_readable(&self, id: RepositoryId) -> Result<(), ManagerError> {
+        let shard = self.index.number_of(id);
+        // In this order, a copy that becomes an owned shard passes one of the checks.
+        let is_searched = |cluster: &Arc<Shards>| {
+            cluster.searched_copy(shard).is_some() || cluster.searches(shard).is_some()
+        };
+        match self.cluster.as_ref().is_none_or(is_searched) {
+            true => Ok(()),
+            false => Err(IndexError::NotHeld { shard }.into()),
+        }
+    }
+}
+
+/// Fails if this node has the repository in a copy that is behind the catalog, and cannot update it.
+pub(super) async fn check_current(
+    inner: &Arc<Inner>,
+    id: RepositoryId,
+) -> Result<(), ManagerError> {
+    let shard = inner.index.number_of(id);
+    let cluster = inner.cluster.as_ref().filter(|cluster| cluster.searched_copy(shard).is_some());
+    let Some(cluster) = cluster else { return Ok(()) };
+    compare_with_catalog(inner, cluster).await?;
+    let repository = Visible::Only(Arc::new(HashSet::from([id])));
+    match update(inner, &[shard], &repository).await.is_empty() {
+        true => Ok(()),
+        false => Err(IndexError::NotHeld { shard }.into()),
+    }
+}
+
+async fn update(
+    inner: &Arc<Inner>,
+    shards: &[u32],
+    visible: &Visible,
+) -> Vec<(String, RepositoryId)> {
+    let until = tokio::time::Instant::now() + CATCH_UP_TIMEOUT;
+    loop {
+        let outdated = inner.visibility.outdated(shards, visible);
+        let Some(cluster) = &inner.cluster else { return outdated };
+        let has_outdated: BTreeSet<u32> =
+            outdated.iter().map(|(_, id)| inner.index.number_of(*id)).collect();
+        let is_behind = |shard: &u32| {
+            let copy = cluster.searched_copy(*shard);
+            copy.is_some_and(|copy| copy.is_stale || has_outdated.contains(shard))
+        };
+        let behind: Vec<u32> = shards.iter().copied().filter(is_behind).collect();
+        if behind.is_empty() || tokio::time::Instant::now() >= until {
+            return outdated;
+        }
+        tokio::time::sleep(TAKEOVER_PAUSE).await;
+    }
+}
+
+/// Compares in the background. Reads do not depend on this, as each compares first; it keeps their comparisons short,
+/// and the state recent for an outage of the catalog.
 pub(crate) async fn run(inner: Arc<Inner>) {
     let Some(cluster) = inner.cluster.clone() else { return };
-    let mut is_logged = false;
+    let (mut is_logged, mut factor, mut known) = (false, 1, BTreeMap::new());
     while !inner.stopping() {
         if cluster.all_held().iter().any(|held| held.is_replica()) {
             let looked = compare_with_catalog(&inner, &cluster).await;
@@ -25,8 +102,10 @@ pub(crate) async fn run(inner: Arc<Inner>) {
                 tracing::warn!(%error, "cannot compare replicas with the catalog");
             }
             is_logged = looked.is_err();
+            let before = std::mem::replace(&mut known, inner.compared.lock().await.shards.clone());
+            factor = if before == known { IDLE_FACTOR.min(2 * factor) } else { 1 };
         }
-        inner.shutdown.sleep(cluster.config.follow_every.min(MAX_COMPARE_INTERVAL)).await;
+        inner.shutdown.sleep(cluster.config.follow_every.min(MAX_COMPARE_INTERVAL) * factor).await;
     }
 }
 

@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use super::browse::ReadRequest;
 use super::validation::{check_globs, check_name, shortened};
-use super::{Added, FileContent, ListFilter, NotIndexed, RepoManager, TreeEntry, blocking};
+use super::{Added, FileContent, ListFilter, NotIndexed, RepoManager, TreeEntry, blocking, copies};
 use crate::ManagerError;
 use crate::catalog::{ForgeDescription, InsertOutcome, JobKind, NewRepository, Record};
 use crate::git::{Blame, FileLog, LineOrigins, PathLog, RemoteUrl};
@@ -264,7 +264,8 @@ impl<'a> Operations<'a> {
         record.filter(exists).ok_or_else(|| ManagerError::NotFound { what: id.to_string() })
     }
 
-    /// Prepares reading `path` at a revision. Waits for the mirror if it is being restored.
+    /// Prepares reading `path` at a revision. Waits for the mirror if it is being restored. The revisions come from
+    /// the catalog, so a copy that is behind allows the same commits as the owner.
     pub(super) async fn prepare_read(
         &self,
         id: RepositoryId,
@@ -272,7 +273,7 @@ impl<'a> Operations<'a> {
         path: &[u8],
     ) -> Result<ReadRequest, ManagerError> {
         let inner = &self.manager.inner;
-        inner.check_owned(id)?;
+        inner.check_readable(id)?;
         let repository = self.existing(id).await?.repository;
         let reading = ReadRequest::new(inner, repository, revision, path)?;
         inner.wait_for_mirror(reading.repository()).await?;
@@ -383,6 +384,7 @@ impl<'a> Operations<'a> {
         limit: usize,
     ) -> Result<Vec<NotIndexed>, ManagerError> {
         self.existing(id).await?;
+        copies::check_current(&self.manager.inner, id).await?;
         let index = self.manager.inner.index.clone();
         blocking::run("not-indexed", move || {
             let files = index.shard_of(id)?.omitted(id, after.as_deref(), limit)?;
@@ -405,6 +407,7 @@ impl<'a> Operations<'a> {
         limit: usize,
     ) -> Result<Vec<OmittedChange>, ManagerError> {
         self.existing(id).await?;
+        copies::check_current(&self.manager.inner, id).await?;
         let index = self.manager.inner.index.clone();
         blocking::run("not-indexed", move || {
             Ok(index.shard_of(id)?.omitted_changes(id, after.as_deref(), limit)?)

@@ -12,7 +12,7 @@ use super::backlog::MirrorWork;
 use super::blocking;
 use super::inner::Inner;
 use crate::ManagerError;
-use crate::catalog::{Catalog, JobKind, PageFilter, Record};
+use crate::catalog::{Catalog, JobKind, PageFilter, Record, millis};
 use crate::git;
 use crate::leftovers::{self, ManagedFolder};
 use crate::repository::{EventKind, Repository, State};
@@ -220,16 +220,33 @@ fn difference(inner: &Inner, repository: &Repository) -> Result<Option<Differenc
     })
 }
 
-pub(crate) fn note_outdated(inner: &Inner, record: &Record) -> Result<(), ManagerError> {
-    inner.visibility.note_unindexed(record);
-    let is_other = !record.removed && difference(inner, &record.repository)?.is_some();
-    inner.visibility.set_outdated(&record.repository, is_other);
-    Ok(())
+/// Returns whether the index lacks what the catalog records as indexed.
+///
+/// An index that differs may also be ahead, because a job changes and uploads it before it records the result. That
+/// job has not ended then, and the index was changed after the catalog's last record.
+fn is_behind(inner: &Inner, repository: &Repository) -> Result<bool, ManagerError> {
+    let shard = inner.index.shard_of(repository.id)?;
+    Ok(match difference(inner, repository)? {
+        None => false,
+        Some(Difference::Missing) => true,
+        Some(Difference::Other) => {
+            let indexed = shard.indexed_at(repository.id).and_then(|at| i64::try_from(at).ok());
+            repository.state == State::Ready || indexed <= repository.indexed_at.map(millis)
+        }
+    })
 }
 
-/// Clears a repository's outdated flag if the index matches the catalog.
+pub(crate) fn note_outdated(inner: &Inner, record: &Record) -> Result<(), ManagerError> {
+    inner.visibility.note_unindexed(record);
+    let is_outdated = !record.removed && is_behind(inner, &record.repository)?;
+    inner.visibility.set_outdated(&record.repository, is_outdated);
+    // A copy that was updated between the two lines above has found no flag to clear.
+    if is_outdated { check_outdated(inner, record) } else { Ok(()) }
+}
+
+/// Clears a repository's outdated flag unless the index is behind the catalog.
 pub(crate) fn check_outdated(inner: &Inner, record: &Record) -> Result<(), ManagerError> {
-    if record.removed || difference(inner, &record.repository)?.is_none() {
+    if record.removed || !is_behind(inner, &record.repository)? {
         inner.visibility.set_outdated(&record.repository, false);
     }
     Ok(())
@@ -251,7 +268,7 @@ async fn repository(inner: &Inner, catalog: &Catalog, record: &Record) -> Result
     let is_idle = matches!(repository.state, State::Requested | State::Pending | State::Rejected);
     if inner.cluster.is_some() {
         // Searches report the repository as outdated until its next job is done.
-        inner.visibility.set_outdated(repository, !is_idle && difference.is_some());
+        inner.visibility.set_outdated(repository, !is_idle && is_behind(inner, repository)?);
     }
     match repository.state {
         _ if is_idle => return Ok(()),

@@ -31,8 +31,8 @@ impl Inner {
             Some(_) if !pending => Readiness::Ready,
             _ => Readiness::Pending,
         };
-        // Only the shard's owner tracks pending work. Other nodes report the work as done.
-        let shard = self.index.shard_of(id).ok().filter(|_| self.owns_repository(id));
+        // Only the shard's holders know of pending work. Other nodes report the work as done.
+        let shard = self.index.shard_of(id).ok().filter(|_| self.check_readable(id).is_ok());
         let pending = |look: fn(&Shard, RepositoryId) -> bool| {
             shard.as_ref().is_some_and(|shard| look(shard, id))
         };

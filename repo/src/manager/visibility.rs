@@ -28,8 +28,8 @@ pub(crate) struct Visibility {
     is_cluster: bool,
     visible: RwLock<ByTenant>,
     unindexed: Mutex<Unindexed>,
-    /// Names of repositories whose index is behind the catalog, because the shard's previous owner
-    /// died before its last upload.
+    /// Names of repositories whose index is behind the catalog: in a copy that lacks an upload, or because the shard's
+    /// previous owner died before its last upload.
     outdated: Mutex<HashMap<RepositoryId, String>>,
 }
 
@@ -213,17 +213,23 @@ impl Visibility {
         self.outdated.lock().contains_key(&id)
     }
 
-    pub(crate) fn outdated_names(&self, shards: &[u32], visible: &Visible) -> Vec<String> {
+    /// Returns the names and ids of the outdated repositories in these shards, sorted by name.
+    pub(crate) fn outdated(
+        &self,
+        shards: &[u32],
+        visible: &Visible,
+    ) -> Vec<(String, RepositoryId)> {
         let outdated = self.outdated.lock();
         let is_requested =
             |id: &RepositoryId| shards.contains(&self.index.number_of(*id)) && visible.contains(id);
-        let mut names: Vec<String> = outdated
-            .iter()
-            .filter(|(id, _)| is_requested(id))
-            .map(|(_, name)| name.clone())
-            .collect();
-        names.sort_unstable();
-        names
+        let requested = outdated.iter().filter(|(id, _)| is_requested(id));
+        let mut requested: Vec<_> = requested.map(|(id, name)| (name.clone(), *id)).collect();
+        requested.sort_unstable();
+        requested
+    }
+
+    pub(crate) fn outdated_names(&self, shards: &[u32], visible: &Visible) -> Vec<String> {
+        self.outdated(shards, visible).into_iter().map(|(name, _)| name).collect()
     }
 
     pub(crate) fn retain_in_shard(

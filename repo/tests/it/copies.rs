@@ -260,7 +260,7 @@ async fn a_removed_repository_is_not_found_in_a_copy() {
     let Owner { manager: a, repositories, found: before } = shared.owner("a").await;
     let mut config = shared.config("b");
     if let Some(cluster) = &mut config.cluster {
-        // Keeps the copies from being updated. The catalog is still read every second.
+        // Keeps the copies from being updated. They are still compared with the catalog.
         cluster.follow_every = Duration::from_secs(3600);
     }
     let b = RepoManager::open(config).await.unwrap();

@@ -10,7 +10,7 @@ use aeterna_index::query::ErrorCode;
 use aeterna_index::search::{SearchError, is_cursor_of};
 use tokio::time::timeout;
 
-use super::part::MessageStream;
+use super::part::{KEEPALIVE_INTERVAL, MessageStream};
 use super::plan::{self, Assignment};
 use super::shards::unserved_warnings;
 use super::{
@@ -22,6 +22,8 @@ const MAX_TRIES: usize = 4;
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which the search checks again whether a node is slow.
 const SLOW_CHECK_INTERVAL: Duration = Duration::from_millis(25);
+/// Minimum time between two attempts to replace a suspected node.
+const REPLACE_PAUSE: Duration = Duration::from_millis(250);
 
 /// A call to a node for its part of the search.
 pub struct Call {
@@ -29,8 +31,25 @@ pub struct Call {
     parts: Option<MessageStream>,
     /// The time from which the node counts as slow; `None` if the call will not be hedged.
     slow_at: Option<Instant>,
+    /// `None` for this node, and if hedging is disabled.
+    silence: Option<Silence>,
     /// Hedged calls to other nodes for the same shards.
     hedges: Vec<Hedge>,
+}
+
+/// The time for which a node has sent nothing.
+struct Silence {
+    since: Instant,
+    /// Length of a silence after which the node is probed.
+    probe_after: Duration,
+    check_at: Instant,
+}
+
+impl Silence {
+    fn begin(probe_after: Duration) -> Self {
+        let since = Instant::now();
+        Self { since, probe_after, check_at: since + probe_after }
+    }
 }
 
 struct Hedge {
@@ -46,7 +65,7 @@ enum Next {
     Own(Option<Message>),
     /// A message of the hedged call with this index; `None` if the connection was lost.
     Hedge(usize, Option<Message>),
-    /// A timeout: the node is slow, or the search has reached its deadline.
+    /// A timeout: the node is slow or silent, or the search has reached its deadline.
     Late,
 }
 
@@ -56,11 +75,18 @@ impl Call {
     }
 
     /// Asks a paused node for more results.
-    pub fn resume(&self) {
+    pub fn resume(&mut self) {
+        self.restart_silence();
         if let Some(parts) = &self.parts {
             // A full channel means that the node was already asked. A closed channel is noticed at
             // the next receive.
             let _ = parts.more.try_send(());
+        }
+    }
+
+    fn restart_silence(&mut self) {
+        if let Some(silence) = &mut self.silence {
+            *silence = Silence::begin(silence.probe_after);
         }
     }
 
@@ -91,10 +117,14 @@ impl Call {
 impl Gathering<'_> {
     pub(super) fn start_call(&mut self, place: usize) {
         let parts = self.open_stream(&self.plan.assignments[place]);
+        self.add_call(place, parts, self.slow_after);
+    }
+
+    fn add_call(&mut self, place: usize, parts: MessageStream, slow_after: Option<Duration>) {
         let is_here = self.plan.assignments[place].node == *self.cluster.name();
-        let slow_after = self.slow_after.filter(|_| !is_here);
-        let slow_at = slow_after.map(|after| Instant::now() + after);
-        self.calls.push(Call { parts: Some(parts), slow_at, hedges: Vec::new() });
+        let slow_at = slow_after.filter(|_| !is_here).map(|after| Instant::now() + after);
+        let silence = self.cluster.hedging().probe_after().filter(|_| !is_here).map(Silence::begin);
+        self.calls.push(Call { parts: Some(parts), slow_at, silence, hedges: Vec::new() });
     }
 
     fn open_stream(&self, assignment: &Assignment) -> MessageStream {
@@ -125,7 +155,8 @@ impl Gathering<'_> {
         let next = match parts.parts.try_recv() {
             Ok(part) => Next::Own(Some(part)),
             Err(_) => {
-                let until = call.slow_at.map_or(self.until, |at| at.min(self.until));
+                let check_at = call.silence.as_ref().map(|silence| silence.check_at);
+                let until = call.slow_at.into_iter().chain(check_at).fold(self.until, Ord::min);
                 let left = until.saturating_duration_since(Instant::now());
                 let next = async { timeout(left, call.next()).await.unwrap_or(Next::Late) };
                 self.runtime.block_on(next)
@@ -136,12 +167,16 @@ impl Gathering<'_> {
         }
         let broke_off = || Message::Failed(PartFailure::Broken("it broke off".to_owned()));
         match next {
-            Next::Own(part) => self.handle(source, part.unwrap_or_else(broke_off)),
+            Next::Own(part) => {
+                self.calls[source].restart_silence();
+                self.handle(source, part.unwrap_or_else(broke_off))
+            }
             Next::Hedge(number, part) => {
                 self.handle_hedged(source, number, part.unwrap_or_else(broke_off))
             }
             Next::Late if Instant::now() < self.until => {
-                self.hedge(source);
+                self.hedge_if_slow(source);
+                self.hedge_if_suspected(source);
                 Ok(())
             }
             Next::Late => self.handle(source, Message::Failed(PartFailure::Silent)),
@@ -319,24 +354,60 @@ impl Gathering<'_> {
     }
 
     /// Starts hedged calls if this node is slow and most others are not.
-    fn hedge(&mut self, source: usize) {
+    fn hedge_if_slow(&mut self, source: usize) {
+        if self.calls[source].slow_at.is_none_or(|at| at > Instant::now()) {
+            return;
+        }
         let responded = self.calls.iter().filter(|call| call.has_responded()).count();
         if self.calls[source].has_responded() || responded * 2 < self.calls.len() {
             self.calls[source].slow_at = Some(Instant::now() + SLOW_CHECK_INTERVAL);
             return;
         }
         self.calls[source].slow_at = None;
+        let Some(assignments) = self.hedges_for(source) else { return };
+        match self.cluster.hedging().take(assignments.len()) {
+            true => self.start_hedges(source, assignments),
+            false => self.cluster.metrics().hedged("refused"),
+        }
+    }
+
+    /// Probes a silent node, and starts hedged calls once it is suspected. Its own call stays open, as it may be the
+    /// only node that can answer.
+    fn hedge_if_suspected(&mut self, source: usize) {
+        let (call, now) = (&mut self.calls[source], Instant::now());
+        let has_responded = call.has_responded();
+        let Some(silence) = call.silence.as_mut().filter(|silence| silence.check_at <= now) else {
+            return;
+        };
+        let node = &self.plan.assignments[source].node;
+        {
+            let _runtime = self.runtime.enter();
+            self.cluster.probe(node);
+        }
+        // Replacing a node that has sent results repeats its work, so it must also have missed its keepalives.
+        let is_lost = self.cluster.router().is_suspected(node)
+            && (!has_responded || silence.since.elapsed() >= 2 * KEEPALIVE_INTERVAL);
+        silence.check_at = now + if is_lost { REPLACE_PAUSE } else { SLOW_CHECK_INTERVAL };
+        if is_lost && let Some(assignments) = self.hedges_for(source) {
+            self.start_hedges(source, assignments);
+        }
+    }
+
+    /// Returns calls that would replace a node, unless some run already or a shard has no other responsive holder.
+    fn hedges_for(&self, source: usize) -> Option<Vec<Assignment>> {
         let assignment = &self.plan.assignments[source];
+        if !self.calls[source].hedges.is_empty() || assignment.shards.is_empty() {
+            return None;
+        }
         let shards: Vec<u32> = assignment.shards.keys().copied().collect();
         let (assignments, left) = plan::replacements(self.cluster, assignment, &shards);
-        if !left.is_empty() || assignments.is_empty() {
-            return;
-        }
-        if !self.cluster.hedging().take(assignments.len()) {
-            self.cluster.metrics().hedged("refused");
-            return;
-        }
-        tracing::debug!(node = %assignment.node, "the node is slow; sending hedged calls for its shards");
+        let is_suspected = |other: &Assignment| self.cluster.router().is_suspected(&other.node);
+        (left.is_empty() && !assignments.iter().any(is_suspected)).then_some(assignments)
+    }
+
+    fn start_hedges(&mut self, source: usize, assignments: Vec<Assignment>) {
+        let node = &self.plan.assignments[source].node;
+        tracing::debug!(%node, "the node is slow; sending hedged calls for its shards");
         let hedges = assignments.into_iter().map(|assignment| {
             let parts = self.open_stream(&assignment);
             Hedge { assignment, parts, received: Vec::new(), has_responded: false }
@@ -357,6 +428,10 @@ impl Gathering<'_> {
         number: usize,
         part: Message,
     ) -> Result<(), GatherError> {
+        if self.lacks_history(&part) {
+            self.cancel_hedges(source, "failed");
+            return Ok(());
+        }
         let call = &mut self.calls[source];
         let hedge = &mut call.hedges[number];
         match &part {
@@ -389,7 +464,7 @@ impl Gathering<'_> {
         self.plan.assignments[source].shards.clear();
         for Hedge { assignment, parts, received, .. } in hedges {
             let source = self.add(assignment);
-            self.calls.push(Call { parts: Some(parts), slow_at: None, hedges: Vec::new() });
+            self.add_call(source, parts, None);
             for part in received {
                 self.handle(source, part)?;
             }

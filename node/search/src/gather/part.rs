@@ -33,7 +33,7 @@ const PART_BYTES: usize = 256 << 10;
 /// Minimum time between two progress messages.
 const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 /// Keepalives are only sent while there is nothing else to send.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(250);
+pub const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A running part of another node's search, which occupies a slot.
 #[derive(Debug)]
@@ -120,9 +120,8 @@ pub fn start(
             || tracing::debug_span!("search of shards", shards = wanted.len()).entered();
         let _searching = traces::is_on().then(searching);
         let started = Instant::now();
-        let about = request.parsed().about();
         let (LocalShards { serving, away, stale: skipped }, visible) =
-            searchable_shards((&manager, &access), &map, &wanted, (&caller, about));
+            searchable_shards((&manager, &access), &map, &wanted, (&caller, &request.parsed()));
         request.shards = Some(serving);
         request.visible = visible;
         request.unindexed = manager.unindexed();

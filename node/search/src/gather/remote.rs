@@ -222,6 +222,11 @@ fn failed(status: Status) -> PartFailure {
     }
     match status.code() {
         Code::DeadlineExceeded | Code::Cancelled => PartFailure::Silent,
+        // Only errors of the transport have a source. Their wording does not help the client.
+        _ if std::error::Error::source(&status).is_some() => {
+            tracing::debug!(%status, "a call to another node failed");
+            PartFailure::Broken("the connection failed".to_owned())
+        }
         _ => PartFailure::Broken(status.message().to_owned()),
     }
 }

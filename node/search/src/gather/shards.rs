@@ -1,12 +1,13 @@
 //! Determines which of the requested shards a node can search.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::Caller;
 use aeterna_cluster::name::ShardId;
 use aeterna_cluster::shard_map::ShardMap;
-use aeterna_index::query::About;
-use aeterna_index::search::{SkipReason, Skipped, Visible};
+use aeterna_index::RepositoryId;
+use aeterna_index::search::{ParsedQuery, SkipReason, Skipped, Visible};
 use aeterna_node_service::access::Access;
 use aeterna_repo::RepoManager;
 use tokio::runtime::Handle;
@@ -54,23 +55,40 @@ pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Skipped> {
 /// repositories is complete only for shards that are open both times, so a shard that was opened or
 /// closed in between is not searched.
 ///
-/// Copies of shards are first compared with the catalog, so that they contain or report everything
-/// that was indexed before the search. If the catalog does not answer, the copies are reported as
-/// possibly outdated.
+/// Copies of shards are first compared with the catalog and updated if they are behind, so that they contain or report
+/// everything that was indexed before the search. If the catalog does not answer, the copies are reported as possibly
+/// outdated.
 pub fn searchable_shards(
     (manager, access): (&RepoManager, &Access),
     map: &ShardMap,
     wanted: &ShardEpochs,
-    (caller, about): (&Caller, About),
+    (caller, query): (&Caller, &ParsedQuery),
 ) -> (LocalShards, Visible) {
     let before = classify(manager, map, wanted, true);
-    let has_copies = before.serving.iter().any(|shard| manager.searched_copy(*shard).is_some());
-    let are_compared = !has_copies || compare_copies(manager);
-    let visible = access.visible(caller, about);
+    let is_copy = |shard: u32| manager.searched_copy(shard).is_some();
+    let are_compared = !before.serving.iter().copied().any(is_copy) || compare_copies(manager);
+    let mut visible = access.visible(caller, query.about());
+    let mut outdated = Handle::current().block_on(manager.update_copies(&before.serving, &visible));
     let serving = before.serving.iter().filter_map(|shard| Some((*shard, *wanted.get(shard)?)));
     let mut local = classify(manager, map, &serving.collect(), are_compared);
     local.away.extend(before.away);
-    local.stale.extend(outdated(manager, &local.serving, &visible));
+    let shard_of = |(_, id): &(String, RepositoryId)| manager.index().number_of(*id);
+    outdated.retain(|one| local.serving.contains(&shard_of(one)));
+    let (in_copies, lost): (Vec<_>, Vec<_>) =
+        outdated.into_iter().partition(|one| is_copy(shard_of(one)));
+    // The commits that such a copy reaches may have been removed by a forced push.
+    if !in_copies.is_empty()
+        && (query.history_kind().is_some() || query.names_past_revision())
+        && let Visible::Only(ids) = &mut visible
+    {
+        let ids = Arc::make_mut(ids);
+        in_copies.iter().for_each(|(_, id)| _ = ids.remove(id));
+    }
+    local.stale.extend(warning(in_copies, "have changes that the replica of their shard lacks"));
+    local.stale.extend(warning(
+        lost,
+        "are older than they were before a node was lost, and are being indexed again",
+    ));
     (local, visible)
 }
 
@@ -96,16 +114,11 @@ const CATALOG_TIMEOUT: Duration = Duration::from_millis(500);
 /// Maximum number of outdated repositories that a warning names.
 const LISTED: usize = 10;
 
-/// Returns a warning about repositories whose newest index was lost with a node.
-fn outdated(manager: &RepoManager, serving: &[u32], visible: &Visible) -> Option<Skipped> {
-    let mut items = manager.outdated_of(serving, visible);
-    let message = format!(
-        "{} repositories are older than they were before a node was lost, and are being indexed again",
-        items.len()
-    );
-    items.truncate(LISTED);
-    let reason = SkipReason::IndexStale;
-    (!items.is_empty()).then_some(Skipped { reason, message, items })
+/// Returns a warning about outdated repositories.
+fn warning(outdated: Vec<(String, RepositoryId)>, why: &str) -> Option<Skipped> {
+    let message = format!("{} repositories {why}", outdated.len());
+    let items: Vec<String> = outdated.into_iter().take(LISTED).map(|(name, _)| name).collect();
+    (!items.is_empty()).then_some(Skipped { reason: SkipReason::IndexStale, message, items })
 }
 
 /// Checks each requested shard against the newer of the caller's shard map and this node's. A shard

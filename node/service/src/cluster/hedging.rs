@@ -3,7 +3,8 @@
 //!
 //! A node is slow if it has sent no result for longer than nodes usually take, while most other
 //! nodes of the same search have answered. The second condition excludes expensive searches, which
-//! are slow on every node. Hedged calls are limited to a share of all calls.
+//! are slow on every node. Hedged calls are limited to a share of all calls, except those
+//! that replace a suspected node: they add no load, as that node does no work.
 
 use std::time::Duration;
 
@@ -56,6 +57,11 @@ impl Hedging {
             known.recent[oldest] = elapsed;
             known.oldest = (oldest + 1) % RECENT;
         }
+    }
+
+    /// Returns how long a node may send nothing before it is probed; `None` if hedging is disabled.
+    pub fn probe_after(&self) -> Option<Duration> {
+        (self.share > 0.0).then_some(self.least)
     }
 
     /// Returns how long a node may take before it counts as slow; `None` if hedging is disabled.

@@ -411,6 +411,27 @@ impl Cluster {
         if self.manager.holds(shard.shard) == Some(shard.epoch) {
             return Ok(());
         }
+        Err(self.refusal(shard))
+    }
+
+    /// Refuses a read of a shard of which this node has no copy, and which it does not own under the newest epoch.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::check_owned`].
+    pub fn check_readable(&self, shard: proto::ShardAt) -> Result<(), Status> {
+        let known = self.map().shard(ShardId(shard.shard)).map_or(0, |shard| shard.epoch.0);
+        let is_newest = |epoch: u64| epoch >= known.max(shard.epoch);
+        // In this order, a copy that becomes an owned shard passes one of the checks.
+        if self.manager.searched_copy(shard.shard).is_some()
+            || self.manager.searches(shard.shard).is_some_and(is_newest)
+        {
+            return Ok(());
+        }
+        Err(self.refusal(shard))
+    }
+
+    fn refusal(&self, shard: proto::ShardAt) -> Status {
         let mut status = Status::failed_precondition(format!(
             "{} does not serve shard {} under epoch {}",
             self.name, shard.shard, shard.epoch
@@ -418,7 +439,7 @@ impl Cluster {
         if let Ok(version) = self.map().version().to_string().parse() {
             status.metadata_mut().insert(MAP_VERSION, version);
         }
-        Err(status)
+        status
     }
 }
 

@@ -1,7 +1,14 @@
-//! Detects nodes that gossip but do not answer calls, for example after a certificate has expired.
-//! Searches miss the shards of such nodes, and no other check would explain why.
+//! Detects nodes that do not answer calls.
+//!
+//! A node may gossip but refuse calls, for example after a certificate has expired. Searches miss its shards, and no
+//! other check would explain why, so all nodes are called regularly.
+//!
+//! A paused node accepts connections and says nothing, and gossip takes seconds to suspect it. So a request that waits
+//! for a node probes it: a node that is only working on the request answers the probe at once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::RaftNode;
@@ -18,14 +25,22 @@ const AT_ONCE: usize = 32;
 const DEADLINE: Duration = Duration::from_secs(3);
 /// Consecutive failures before a node is reported.
 const FAILURES: u32 = 2;
+/// A node that has not answered a probe in this time is unresponsive.
+const UNRESPONSIVE_AFTER: Duration = Duration::from_millis(250);
+/// Minimum time between two probes of a node.
+const PROBE_PAUSE: Duration = Duration::from_millis(200);
 
-/// Number of consecutive failures and the last reason, by node.
 #[derive(Debug, Default)]
-pub struct Unreachable(Mutex<BTreeMap<NodeName, (u32, String)>>);
+pub struct Unreachable {
+    /// Number of consecutive failures and the last reason, by node.
+    failed: Mutex<BTreeMap<NodeName, (u32, String)>>,
+    /// Nodes for which a task of [`Cluster::probe`] runs.
+    probed: Mutex<BTreeSet<NodeName>>,
+}
 
 impl Unreachable {
     fn note(&self, node: NodeName, failure: Option<String>) {
-        let mut failed = self.0.lock();
+        let mut failed = self.failed.lock();
         match failure {
             None => _ = failed.remove(&node),
             Some(why) => {
@@ -44,7 +59,7 @@ impl Cluster {
             tokio::time::sleep(CALL_EVERY).await;
             let peers = self.peers();
             let is_present = |name: &NodeName| peers.get(name).is_some_and(|peer| peer.alive());
-            self.unreachable.0.lock().retain(|name, _| is_present(name));
+            self.unreachable.failed.lock().retain(|name, _| is_present(name));
             let others = || {
                 let alive = peers.iter().filter(|(name, peer)| **name != self.name && peer.alive());
                 alive.map(|(name, peer)| RaftNode {
@@ -59,9 +74,8 @@ impl Cluster {
             }
             last = round.last().map(|node| node.name.clone());
             let calls = round.into_iter().map(async |node| {
-                // Requesting a map newer than `u64::MAX` tests the connection without transferring a map.
-                let called = self.peers.pull_map(&node, u64::MAX, DEADLINE).await;
-                (node.name, called.err().map(|error| error.detail))
+                let failure = self.ping(&node).await.err();
+                (node.name, failure)
             });
             for (name, failure) in join_all(calls).await {
                 self.unreachable.note(name, failure);
@@ -69,9 +83,50 @@ impl Cluster {
         }
     }
 
+    async fn ping(&self, node: &RaftNode) -> Result<(), String> {
+        // Requesting a map newer than `u64::MAX` tests the connection without transferring a map.
+        self.peers.pull_map(node, u64::MAX, DEADLINE).await.map(drop).map_err(|error| error.detail)
+    }
+
+    /// Checks in the background whether another node answers calls. If it does not, the router suspects it until it
+    /// answers again or is down. Must be called inside the runtime.
+    pub fn probe(self: &Arc<Self>, node: &NodeName) {
+        if *node == self.name || !self.unreachable.probed.lock().insert(node.clone()) {
+            return;
+        }
+        let (cluster, node) = (Arc::clone(self), node.clone());
+        tokio::spawn(async move {
+            cluster.probe_until_answered(&node).await;
+            cluster.router.set_unresponsive(&node, false);
+            tokio::time::sleep(PROBE_PAUSE).await;
+            cluster.unreachable.probed.lock().remove(&node);
+        });
+    }
+
+    async fn probe_until_answered(&self, name: &NodeName) {
+        // A restarted node may have another address.
+        let address =
+            || Some(self.peers().get(name).filter(|peer| !peer.gone())?.facts.grpc.clone());
+        while let Some(address) = address() {
+            let node = RaftNode { name: name.clone(), address };
+            let mut ping = pin!(self.ping(&node));
+            let answer = match tokio::time::timeout(UNRESPONSIVE_AFTER, &mut ping).await {
+                Ok(answer) => answer,
+                Err(_) => {
+                    self.router.set_unresponsive(name, true);
+                    ping.await
+                }
+            };
+            let Err(why) = answer else { return };
+            tracing::debug!(node = %name, why, "a node does not answer a probe");
+            self.router.set_unresponsive(name, true);
+            tokio::time::sleep(PROBE_PAUSE).await;
+        }
+    }
+
     pub(super) fn unreachable(&self) -> Vec<(NodeName, String)> {
         let peers = self.peers();
-        let failed = self.unreachable.0.lock();
+        let failed = self.unreachable.failed.lock();
         let reported = failed.iter().filter(|(name, (failures, _))| {
             let is_present =
                 peers.get(*name).is_some_and(|peer| peer.alive() && !peer.facts.draining);
