@@ -10,7 +10,7 @@ use super::pace::Pace;
 use super::response::{Alert, SkipReason, Skipped};
 use crate::IndexError;
 use crate::bits::Bits;
-use crate::document::OmitReason;
+use crate::document::{OmitReason, RepositoryId};
 use crate::query::About;
 use crate::query::tree::{Filter, Matcher, Scope};
 use crate::segment::has_binary_name;
@@ -99,8 +99,8 @@ impl Finder<'_, '_> {
         }
     }
 
-    /// Counts the documents without a known last change that might otherwise match. Repositories whose changes are
-    /// still being read are reported as a whole.
+    /// Counts the documents that might match, and whose last change is in a commit that was not read. Repositories
+    /// whose changes are still being read are reported as a whole.
     fn unknown_changes(
         &self,
         allowed: &Bits,
@@ -108,14 +108,16 @@ impl Finder<'_, '_> {
         paths: &[Bits],
         pace: &Pace,
     ) -> Result<u64, IndexError> {
-        let changes = self.snapshot.changes(self.loaded, &self.view)?;
+        let has_gaps = |id: &&RepositoryId| {
+            let is_partial = self.snapshot.histories.get(id).is_some_and(|one| !one.is_complete());
+            is_partial && !self.snapshot.history_pending(**id)
+        };
         let mut unknown = Bits::none(self.documents());
-        for id in &self.loaded.segment.meta.repositories {
-            if !self.snapshot.history_pending(*id) {
-                let documents = self.view.documents_in(*id);
-                let documents = documents.filter(|one| changes[*one as usize].is_none());
-                documents.for_each(|one| unknown.insert(one));
-            }
+        for id in self.loaded.segment.meta.repositories.iter().filter(has_gaps) {
+            let changes = self.snapshot.changes(self.loaded, &self.view)?;
+            let documents = self.view.documents_in(*id);
+            let documents = documents.filter(|one| changes[*one as usize].is_none());
+            documents.for_each(|one| unknown.insert(one));
         }
         unknown.and(allowed);
         if unknown.is_empty() {

@@ -103,6 +103,27 @@ fn files_are_found_by_their_last_change() {
 }
 
 #[test]
+fn a_history_with_gaps_makes_an_answer_incomplete_if_a_file_without_a_change_may_match() {
+    let folder = tempfile::tempdir().unwrap();
+    let (set, source) = (open(folder.path()), Memory::default());
+    let repository = prepared(&set, &source);
+    let changes = vec![change("ada.rs", source.put(b"needle a"), MARCH, 0)];
+    let shallow = HistoryUpdate { complete: false, ..history("c0ffee", changes) };
+    set.shard_of(repository.id).unwrap().set_history(repository.id, &shallow).unwrap();
+    for (query, unknown) in [
+        ("needle author:ada", Some("2: ")),
+        ("needle updated:2026 -file:bob", Some("1: ")),
+        ("needle author:ada file:ada", None),
+        ("needle file:ada", None),
+    ] {
+        let response = all(&set, query);
+        assert_eq!(paths(&response), ["ada.rs"], "{query}");
+        assert_eq!(response.complete, unknown.is_none(), "{query}: {:?}", response.skipped);
+        assert_eq!(response.skipped.first().map(|gap| &gap.items[0][..3]), unknown, "{query}");
+    }
+}
+
+#[test]
 fn merges_and_new_commits_keep_last_changes() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
