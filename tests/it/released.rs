@@ -66,6 +66,22 @@ impl Release {
             assert_eq!(answer(&reply), *expected, "{}: {query}: {}", self.name, reply.text());
         }
     }
+
+    /// Compares the fields of `routes.json`, if the release has that file.
+    #[track_caller]
+    fn compare_routes(&self, get: impl Fn(&str) -> Reply) {
+        let Some(routes) = self.text("routes.json") else { return };
+        let routes: BTreeMap<String, BTreeMap<String, Value>> =
+            serde_json::from_str(&routes).unwrap();
+        for (target, fields) in routes {
+            let reply = get(&target);
+            let answer = reply.json();
+            for (pointer, expected) in fields {
+                let found = answer.pointer(&pointer);
+                assert_eq!(found, Some(&expected), "{}: {target}: {}", self.name, reply.text());
+            }
+        }
+    }
 }
 
 /// Returns the parts of an answer that `expected.json` contains.
@@ -108,19 +124,24 @@ fn servers_open_the_data_of_released_versions() {
         options.environment.push(file);
         let server = Server::start_in(&data, &options);
         let ann = release.text("token-of-ann").unwrap();
-        release.compare(|target| signed("GET", target, &ann).send(server.address));
+        let get = |target: &str| signed("GET", target, &ann).send(server.address);
+        release.compare(get);
+        release.compare_routes(get);
 
         let cli = |arguments: &[&str]| {
             let ran = run(server.command(arguments).env("AETERNA_TOKEN", &administrator));
             assert_eq!(ran.code, 0, "{}: {ran:?}", release.name);
             ran.stdout
         };
-        assert_eq!(cli(&["audit", "verify"]).trim(), release.text("audit").unwrap());
+        let audit = release.text("audit").unwrap();
+        assert_eq!(cli(&["audit", "verify"]).trim(), audit);
         assert!(cli(&["credential", "list"]).contains("git.example.com"));
         // New audit records continue the existing hash chain.
         cli(&["token", "create", "for a test"]);
         let verified = cli(&["audit", "verify"]);
-        assert!(verified.starts_with("records 1 to 6 are intact"), "{verified}");
+        let records: u32 = audit.split(' ').nth(3).unwrap().parse().unwrap();
+        let intact = format!("records 1 to {} are intact", records + 1);
+        assert!(verified.starts_with(&intact), "{verified}");
     }
 }
 
