@@ -315,7 +315,7 @@ pub async fn approve(
                 .await
             {
                 Ok(answer) => return Ok(answer),
-                Err((problem, _)) => {
+                Err(problem) => {
                     let detail = problem.detail();
                     tracing::warn!(detail, "cannot add an approved repository yet; will retry");
                 }
