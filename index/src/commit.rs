@@ -5,7 +5,8 @@
 //! | message | [`CommitKey`], a space, author time, author, committer | the message |
 //! | file | [`CommitKey`], `/`, the file's path | a line with the sizes of the hunks, the changed lines, the former path |
 //!
-//! Segments sort documents by path. So the documents of a commit are adjacent, and its message comes first.
+//! Segments sort documents by path. So the documents of a commit are adjacent, and its message comes first. The record of
+//! a message has the flag [`CURRENT`], and the commit's depth as its attributes; that of a file has its [`FileStatus`].
 
 use std::ops::Range;
 
@@ -19,6 +20,11 @@ use crate::segment::tables::flag;
 
 /// Commit times are clamped to this second of the year 2096.
 pub(crate) const LATEST: u32 = 4_000_000_000;
+/// Flag of the message of a commit that was read by the rules of this version. Earlier versions stored no depth, no
+/// changes of merges, and no large changes of lock files.
+pub(crate) const CURRENT: u8 = 0x80;
+/// Subjects are cut to this length.
+pub(crate) const SUBJECT_BYTES: usize = 512;
 const TIME_DIGITS: usize = 6;
 const KEY_BYTES: usize = TIME_DIGITS + 8;
 /// Keys are written in base 64, whose digits are the 64 ASCII characters starting at this one. All sort after `/`.
@@ -49,6 +55,14 @@ impl CommitKey {
         let age = digits.fold(0, |age, digit| age << 6 | u64::from(digit));
         u64::from(LATEST).saturating_sub(age) as u32
     }
+}
+
+/// Returns the subject of a commit message: its first paragraph as one line, like `%s` in `git log`.
+pub fn commit_subject(message: &str) -> String {
+    let lines = message.split('\n').map(str::trim_ascii_end).skip_while(|line| line.is_empty());
+    let mut subject = lines.take_while(|line| !line.is_empty()).collect::<Vec<_>>().join(" ");
+    subject.truncate(subject.floor_char_boundary(SUBJECT_BYTES));
+    subject
 }
 
 /// A commit to be indexed.
@@ -169,6 +183,11 @@ impl FileDiff {
         self.content.as_ref().map_or(0, Vec::len)
     }
 
+    /// Returns the reason why the change has no lines.
+    pub fn omission(&self) -> Option<OmitReason> {
+        self.content.as_ref().err().copied()
+    }
+
     /// Returns whether the file is vendored or generated.
     pub fn is_derived(&self) -> bool {
         self.flags != 0
@@ -183,8 +202,12 @@ pub(crate) struct CommitDocument<'a> {
 }
 
 impl NewCommit {
-    pub(crate) fn documents(&self) -> impl Iterator<Item = CommitDocument<'_>> {
-        let key = CommitKey::new(self.id.as_bytes(), self.committed).0;
+    pub(crate) fn key(&self) -> CommitKey {
+        CommitKey::new(self.id.as_bytes(), self.committed)
+    }
+
+    pub(crate) fn documents(&self, depth: u8) -> impl Iterator<Item = CommitDocument<'_>> {
+        let key = self.key().0;
         let plain = StoredFacts {
             language: None,
             flags: 0,
@@ -201,8 +224,8 @@ impl NewCommit {
             people = format!("{people}\n{}", person(&self.committer));
         }
         let path = [&key[..], people.as_bytes()].concat();
-        let message =
-            CommitDocument { path, id: self.id, text: self.message.as_bytes(), facts: plain };
+        let facts = StoredFacts { flags: CURRENT, attributes: depth, ..plain };
+        let message = CommitDocument { path, id: self.id, text: self.message.as_bytes(), facts };
         let files = self.files.iter().map(move |file| {
             let text = file.content.as_deref().unwrap_or_default();
             let facts = StoredFacts {

@@ -86,6 +86,7 @@ pub mod error;
 mod fourgram;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
+mod mailmap;
 mod options;
 mod parallel;
 pub mod plan;
@@ -113,13 +114,14 @@ pub mod symbols {
 }
 
 pub use allocator::{configure_allocator, release_memory};
-pub use commit::{CommitKey, FileDiff, FileStatus, NewCommit};
+pub use commit::{CommitKey, FileDiff, FileStatus, NewCommit, commit_subject};
 pub use document::{
     ContentId, ContentReader, ContentSource, FileEntry, FileKind, ForgeTexts, OmitReason, Part,
     PathAttributes, ReadError, RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange,
     RevisionName,
 };
 pub use error::IndexError;
+pub use mailmap::Mailmap;
 pub use options::{NoProgress, ProgressSink, ShardOptions, yield_to_searches};
 pub use shard::{
     Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, Exported, ExportedFile, History,

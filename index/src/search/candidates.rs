@@ -344,7 +344,7 @@ impl Finder<'_, '_> {
     fn paths(&mut self, atom: &Atom, allowed: &Bits, pace: &Pace) -> Result<Bits, IndexError> {
         let mut found = Bits::none(self.documents());
         if atom.field.is_some_and(Field::is_person) {
-            return Ok(self.view.commits().by_person(atom, pace));
+            return Ok(self.snapshot.by_person(&self.view, atom, pace));
         }
         if !atom.in_path {
             return Ok(self.query.commits_by_id(atom, &self.view).unwrap_or(found));
@@ -365,6 +365,7 @@ impl Finder<'_, '_> {
                 }
             }
         }
+        self.query.add_former_paths((atom, &self.view), allowed, &mut found, pace)?;
         Ok(self.query.of_files(&self.view, found))
     }
 

@@ -54,11 +54,12 @@ impl Collector {
             *self.languages.entry(language).or_default() += 1;
         }
         let segment = &running.segments[verified.segment as usize];
+        let mailmaps = segment.snapshot.mailmaps();
         if running.query.history.is_some() {
             let commits = segment.view.commits();
             if let Some(commit) = commits.of(verified.document) {
-                let author = &commits.people[commit.author as usize];
-                self.count_change(i64::from(commit.seconds), Some(author));
+                let author = mailmaps.apply(repository, &commits.people[commit.author as usize]);
+                self.count_change(i64::from(commit.seconds), Some(&author));
             }
             return Ok(());
         }
@@ -66,7 +67,8 @@ impl Collector {
         if let Some(change) = changes[verified.document as usize] {
             let history = segment.snapshot.histories.get(&repository);
             let author = history.and_then(|history| history.authors().get(change.author as usize));
-            self.count_change(change.seconds, author.map(|author| &**author));
+            let author = author.map(|author| mailmaps.apply(repository, author));
+            self.count_change(change.seconds, author.as_deref());
         }
         Ok(())
     }
@@ -124,7 +126,10 @@ impl Collector {
 fn compare(running: Running, a: &Verified, b: &Verified) -> Ordering {
     let place = |verified: &Verified| {
         let segment = &running.segments[verified.segment as usize];
-        segment.view.path(verified.document)
+        (
+            running.query.place_in_second(&segment.view, verified.document),
+            segment.view.path(verified.document),
+        )
     };
     let content = |verified: &Verified| {
         let view = &running.segments[verified.segment as usize].view;
@@ -142,7 +147,7 @@ fn compare(running: Running, a: &Verified, b: &Verified) -> Ordering {
                 key(a).cmp(&key(b))
             }
         })
-        .then_with(|| place(a).cmp(place(b)))
+        .then_with(|| place(a).cmp(&place(b)))
         .then_with(|| content(a).cmp(&content(b)))
         .then_with(|| (a.segment, a.document).cmp(&(b.segment, b.document)))
 }

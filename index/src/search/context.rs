@@ -104,7 +104,7 @@ impl Planned {
         let budget = Budget::start(&request.limits, query.options.timeout, request.cancel.clone());
         past.evict();
         let mut pinned = pin(open, count, request, query.history.is_some(), past)?;
-        let without_commits = add_commits(past, &query, request, &mut pinned)?;
+        let without_commits = add_commits(past, &query, request, &mut pinned);
         let has_failed_lookups = !without_commits.is_empty();
         let mode = Mode::of(&query, request, &pinned);
         steps.end("plan");

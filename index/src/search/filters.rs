@@ -106,11 +106,11 @@ impl Finder<'_, '_> {
 
     /// Returns the documents whose last author's name or address contains `part`, ignoring case.
     fn by_author(&self, part: &str) -> Result<Bits, IndexError> {
-        let part = fold(part);
+        let (part, mailmaps) = (fold(part), self.snapshot.mailmaps());
         let is_wanted = |id: &RepositoryId| {
             let history: &Arc<History> = self.snapshot.histories.get(id)?;
-            let authors = history.authors().iter();
-            Some((*id, authors.map(|author| fold(author).contains(&part)).collect()))
+            let authors = history.authors().iter().map(|author| mailmaps.apply(*id, author));
+            Some((*id, authors.map(|author| fold(&author).contains(&part)).collect()))
         };
         let repositories = &self.loaded.segment.meta.repositories;
         let wanted: HashMap<RepositoryId, Vec<bool>> =

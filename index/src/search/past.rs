@@ -9,13 +9,12 @@ use super::parsed::ParsedQuery;
 use super::pin::Pinned;
 use super::response::{SKIPPED_ITEMS, SearchRequest, SkipReason, Skipped};
 use super::selection::{Selected, selected};
-use crate::IndexError;
 use crate::document::RepositoryInfo;
 use crate::query::past::is_past;
 use crate::query::tree::{Filter, Node};
 use crate::query::{About, NameMatch, ParseOptions, PastRevision};
 use crate::shard::Snapshot;
-use crate::shard::past::{Allowance, MAX_SEARCH_BYTES, PastRevisions, Refusal, Wanted};
+use crate::shard::past::{Allowance, MAX_SEARCH_BYTES, Needs, PastRevisions, Refusal, Wanted};
 
 /// Maximum number of repositories in which a node looks for a commit.
 const MAX_LOOKUPS: usize = 2_000;
@@ -23,6 +22,8 @@ const MAX_LOOKUPS: usize = 2_000;
 const MAX_COMMITS: usize = 64;
 const PENDING: &str = "the files of this commit are still being read in these repositories; ask \
     again to continue, or raise `timeout:`";
+const LONG_HISTORY: &str = "the time ran out while the ancestors of this commit were listed in \
+    these repositories; raise `timeout:`";
 
 /// The message for a revision name that no repository has. Nodes of earlier versions use it for commits too.
 pub(super) const NOT_INDEXED: &str =
@@ -65,7 +66,7 @@ pub(super) fn add_commits(
     query: &Compiled,
     request: &SearchRequest,
     pinned: &mut Pinned,
-) -> Result<Vec<Skipped>, IndexError> {
+) -> Vec<Skipped> {
     let time = query.options.timeout.unwrap_or(request.limits.deadline);
     // A quarter of the time is left for searching.
     let until = Instant::now() + time.min(request.limits.deadline) / 4 * 3;
@@ -73,6 +74,11 @@ pub(super) fn add_commits(
     let mut lookup = Lookup { past, query, allowance: &allowance, gaps: Gaps::default() };
     let wanted = lookup.commits(request, &pinned.snapshots);
     let mut gaps = lookup.gaps;
+    let needs = match query.history {
+        Some(_) => Needs::Ancestors,
+        None if query.asks_for_definitions() => Needs::Definitions,
+        None => Needs::Files,
+    };
     for (place, wanted) in wanted {
         if request.cursor.is_some() {
             let message = "the first page lacked this commit of these repositories; search again";
@@ -82,14 +88,13 @@ pub(super) fn add_commits(
             continue;
         }
         let shard = pinned.shards[place].number();
-        let with_symbols = query.asks_for_definitions();
-        let refuse = &mut |repository: &RepositoryInfo, why| gaps.refuse(repository, why);
+        let refuse = &mut |repository: &RepositoryInfo, why| gaps.refuse(query, repository, why);
         let base = (shard, &*pinned.snapshots[place]);
-        let snapshot = past.extend(base, &wanted, (&allowance, with_symbols), refuse)?;
+        let snapshot = past.extend(base, &wanted, (&allowance, needs), refuse);
         pinned.cursor.shards[place] = (shard, snapshot.state());
         pinned.snapshots[place] = snapshot;
     }
-    Ok(gaps.0)
+    gaps.0
 }
 
 struct Lookup<'a> {
@@ -138,7 +143,7 @@ impl Lookup<'_> {
                 Outcome::Found(wanted) => wanted,
                 Outcome::Absent => continue,
                 Outcome::Failed(why) => {
-                    self.gaps.refuse(&one.state.info, why);
+                    self.gaps.refuse(self.query, &one.state.info, why);
                     continue;
                 }
             };
@@ -208,7 +213,7 @@ fn lacks(repository: &Selected, name: &str) -> bool {
 fn names(query: &Compiled) -> BTreeSet<&str> {
     let has_repository =
         query.filters.iter().any(|one| matches!(one, CompiledFilter::Repository(_)));
-    let is_of_code = query.about == About::Code && query.history.is_none();
+    let is_of_code = query.about == About::Code;
     let names = query.filters.iter().filter_map(|filter| match filter {
         CompiledFilter::Revision(_, name) if is_of_code => Some(name.as_str()),
         _ => None,
@@ -229,8 +234,11 @@ impl Gaps {
         }
     }
 
-    fn refuse(&mut self, repository: &RepositoryInfo, why: Refusal) {
+    fn refuse(&mut self, query: &Compiled, repository: &RepositoryInfo, why: Refusal) {
         let (reason, message) = match why {
+            Refusal::Late if query.history.is_some() => {
+                (SkipReason::ShardTimeout, LONG_HISTORY.to_owned())
+            }
             Refusal::Late => (SkipReason::ShardTimeout, PENDING.to_owned()),
             Refusal::TooLarge => (
                 SkipReason::MatchLimit,

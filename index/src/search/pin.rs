@@ -6,8 +6,10 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::compile::history_kind;
 use super::cursor::Cursor;
+use super::parsed::ParsedQuery;
 use super::response::{SearchError, SearchRequest, SkipReason, Skipped};
 use super::window_size::Growth;
+use crate::query::tree::{Filter, Node};
 use crate::shard::past::PastRevisions;
 use crate::shard::{Shard, Snapshot};
 
@@ -92,8 +94,9 @@ fn at_cursor(
         let shard = shards.iter().find(|shard| shard.number() == *number)?;
         let snapshot = match is_of_history {
             true => shard.commit_view_in(*state),
-            false => shard.snapshot_in(*state).or_else(|| past.snapshot_in(*number, *state)),
+            false => shard.snapshot_in(*state),
         };
+        let snapshot = snapshot.or_else(|| past.snapshot_in(*number, *state));
         Some((Arc::clone(shard), snapshot?))
     });
     let found: Option<Vec<_>> = found.collect();
@@ -103,9 +106,33 @@ fn at_cursor(
 
 /// Returns a hash of the settings that the results depend on.
 fn hash(request: &SearchRequest, is_of_history: bool, count: u32, growth: Growth) -> u64 {
-    let history = if is_of_history { "\0history" } else { "" };
+    // Nodes compare this hash, so one of an earlier release is not asked for a query that it would misread.
+    let history = match is_of_history {
+        true if needs_ancestry(&request.query) => "\0history\0ancestry",
+        true => "\0history",
+        false => "",
+    };
     let growth = if growth == Growth::Quarter { "\0quarter" } else { "" };
     xxh3_64(format!("{}\0{}\0{count}{history}{growth}", request.query, request.facets).as_bytes())
+}
+
+/// Returns whether a query names a past commit, or excludes what may be a tag that is not indexed. Earlier releases
+/// treat such a revision as empty.
+fn needs_ancestry(query: &str) -> bool {
+    fn needs(node: &Node, is_negated: bool) -> bool {
+        match node {
+            Node::And(children) | Node::Or(children) => {
+                children.iter().any(|child| needs(child, is_negated))
+            }
+            Node::Not(child) => needs(child, !is_negated),
+            Node::Filter(Filter::Revision(_)) => is_negated,
+            Node::All | Node::Nothing | Node::Pattern(_) | Node::Filter(_) => false,
+        }
+    }
+    let parsed = ParsedQuery::new(query);
+    parsed.names_past_revision()
+        || parsed.names_repositories()
+            && parsed.query().is_ok_and(|query| needs(&query.root, false))
 }
 
 /// Returns how the windows of a cursor's search grow, or `None` if the cursor is of another request.

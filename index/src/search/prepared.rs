@@ -99,7 +99,8 @@ impl PreparedQuery {
                 let atom = &self.compiled.atoms[*number];
                 atom.field.is_some_and(Field::is_person)
                     || atom.symbol.is_some()
-                    || atom.in_content && has_all(&atom.plan.expr, contents)
+                    // The former path of a renamed file is in the content of its change.
+                    || (atom.in_content || atom.in_path && self.history().is_some()) && has_all(&atom.plan.expr, contents)
                     || atom.in_path && has_all(&atom.plan.expr, paths)
             }
             Expr::All | Expr::Nothing | Expr::Not(_) | Expr::Filter(_) => true,

@@ -111,11 +111,12 @@ impl<'a> Running<'a> {
         let document = view.documents.get(verified.document);
         let id = self.repository_of(verified);
         let info = self.info(id);
+        let place = self.query.place_in_second(view, verified.document);
         DocumentKey {
             score: verified.score,
             name: info.map_or_else(String::new, |info| info.name.clone()),
             repository: info.map_or(id, |info| info.whole()),
-            path: view.path(verified.document).to_vec(),
+            path: [place.as_slice(), view.path(verified.document)].concat(),
             content: view.content_id(document.blob).ok(),
             attributes: document.attributes,
         }

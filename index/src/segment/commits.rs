@@ -4,10 +4,10 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::ops::Range;
 
-use super::View;
+use super::{LastUnit, View};
 use crate::IndexError;
 use crate::bits::Bits;
-use crate::commit::{CommitKey, People};
+use crate::commit::{CURRENT, CommitKey, FileStatus, People, StoredDiff};
 use crate::document::ContentId;
 
 pub(crate) struct Commit {
@@ -24,6 +24,41 @@ impl Commit {
     /// Returns the commit's object id, which is the content id of its message.
     pub(crate) fn id(&self, view: &View) -> Result<ContentId, IndexError> {
         view.content_id(view.documents.get(self.documents.start).blob)
+    }
+
+    /// Returns whether the commit was read by the rules of this version.
+    pub(crate) fn is_current(&self, view: &View) -> bool {
+        view.documents.get(self.documents.start).flags & CURRENT != 0
+    }
+
+    /// Returns the commit's depth, which orders the commits of one second: it is greater than that of their parents.
+    pub(crate) fn depth(&self, view: &View) -> u8 {
+        view.documents.get(self.documents.start).attributes
+    }
+}
+
+/// The document of a renamed file, and the file's path before.
+pub(crate) type FormerPath = (u32, Box<[u8]>);
+
+impl<'a> View<'a> {
+    /// Returns the former paths of all renamed files. The first call reads their contents.
+    pub(crate) fn former_paths(&self) -> Result<&'a [FormerPath], IndexError> {
+        if let Some(known) = self.segment.former_paths.get() {
+            return Ok(known);
+        }
+        let files = self.commits().files.iter().map(|number| (number, self.documents.get(number)));
+        let renamed = files.filter(|(_, one)| one.attributes == FileStatus::Renamed as u8);
+        let mut renamed: Vec<(u32, u32)> =
+            renamed.map(|(number, one)| (one.blob, number)).collect();
+        renamed.sort_unstable();
+        let (mut paths, mut unit, mut content) = (Vec::new(), LastUnit::default(), Vec::new());
+        for (blob, document) in renamed {
+            content.clear();
+            self.read_next_blob(blob, &mut unit, &mut content)?;
+            // An omitted change has no content.
+            paths.extend(StoredDiff::read(&content).map(|diff| (document, diff.old_path.into())));
+        }
+        Ok(self.segment.former_paths.get_or_init(|| paths))
     }
 }
 
@@ -74,6 +109,11 @@ impl Commits {
 
     pub(crate) fn of(&self, document: u32) -> Option<&Commit> {
         self.rows.get(self.row_of(document))
+    }
+
+    /// Returns the commits of a repository's range of documents.
+    pub(crate) fn within(&self, documents: Range<u32>) -> &[Commit] {
+        &self.rows[self.row_of(documents.start)..self.row_of(documents.end)]
     }
 
     /// Returns all documents of the commits for which `keep` returns true.

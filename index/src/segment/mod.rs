@@ -10,6 +10,7 @@ mod dictionary;
 pub(crate) mod file;
 mod fours;
 pub(crate) mod grams;
+mod mailmaps;
 pub(crate) mod postings;
 pub(crate) mod read_symbols;
 pub(crate) mod recompress;
@@ -32,7 +33,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 pub(crate) use self::binary_names::has_binary_name;
 use self::build::KnownEncoding;
-use self::commits::Commits;
+use self::commits::{Commits, FormerPath};
 use self::compression::decompress;
 use self::file::SectionFile;
 use self::postings::ListReader;
@@ -80,6 +81,8 @@ pub(crate) struct Segment {
     sketch: OnceLock<Sketch>,
     tickets: OnceLock<Tickets>,
     commits: OnceLock<Commits>,
+    former_paths: OnceLock<Vec<FormerPath>>,
+    mailmaps: OnceLock<Vec<mailmaps::MailmapFile>>,
     zstd: OnceLock<ZstdDecompressor>,
     /// Blobs with documents of several repositories.
     shared: OnceLock<Vec<u32>>,
@@ -113,6 +116,8 @@ impl Segment {
             sketch: OnceLock::new(),
             tickets: OnceLock::new(),
             commits: OnceLock::new(),
+            former_paths: OnceLock::new(),
+            mailmaps: OnceLock::new(),
             zstd: OnceLock::new(),
             shared: OnceLock::new(),
             outdated: OnceLock::new(),

@@ -26,6 +26,8 @@ pub(crate) enum Gap {
     /// Commits up to this time are still to be read.
     Unread(i64),
     Cut(HistoryCut),
+    /// An earlier version read some of the commits, and left out changes that this version indexes.
+    Outdated,
 }
 
 #[derive(Default)]
@@ -76,20 +78,28 @@ impl CommitViews {
         let gap = |(id, state): (&RepositoryId, &RepositoryState)| {
             Some((*id, gap(state, commits.manifest.repositories.get(id))?))
         };
+        let outdated = code.manifest.repositories.keys().filter(|id| is_outdated(commits, id));
+        let outdated = outdated.map(|id| (*id, Gap::Outdated));
         Snapshot {
+            mailmaps: code.mailmaps().clone().into(),
             past: Default::default(),
             manifest: Manifest { stamp: stamp(code, commits), ..code.manifest.clone() },
             segments,
             infos: code.infos.clone(),
             parts: code.parts.clone(),
             histories: BTreeMap::new(),
-            gaps: code.manifest.repositories.iter().filter_map(gap).collect(),
+            gaps: code.manifest.repositories.iter().filter_map(gap).chain(outdated).collect(),
         }
     }
 }
 
 fn stamp(code: &Snapshot, commits: &Snapshot) -> u64 {
     code.state() ^ commits.state().rotate_left(1)
+}
+
+fn is_outdated(commits: &Snapshot, id: &RepositoryId) -> bool {
+    let coverage = commits.manifest.repositories.get(id).and_then(|state| state.coverage);
+    coverage.is_some_and(|coverage| !coverage.is_current)
 }
 
 fn gap(code: &RepositoryState, stored: Option<&RepositoryState>) -> Option<Gap> {
@@ -131,7 +141,7 @@ impl Shard {
         let (code, commits) = (self.snapshot(), self.commit_shard().snapshot());
         let is_pending = |(id, state): &(&RepositoryId, &RepositoryState)| {
             let gap = gap(state, commits.manifest.repositories.get(id));
-            matches!(gap, Some(Gap::Behind | Gap::Unread(_)))
+            matches!(gap, Some(Gap::Behind | Gap::Unread(_))) || is_outdated(&commits, id)
         };
         let pending = code.manifest.repositories.iter().filter(is_pending);
         pending.filter_map(|(id, _)| code.infos.get(id).cloned()).collect()
@@ -140,6 +150,8 @@ impl Shard {
     /// Returns the current snapshot for a search of the history.
     pub(crate) fn commit_view(&self) -> Arc<Snapshot> {
         let Some(index) = &self.commits else { return self.snapshot() };
+        // Reporting a damaged `.mailmap` marks its repository as damaged in the next snapshot, which searches show.
+        self.snapshot().read_mailmaps(|error| self.report(error));
         let mut recent = index.views.recent.lock();
         let (code, commits) = (self.snapshot(), index.shard.snapshot());
         let stamp = stamp(&code, &commits);

@@ -12,10 +12,12 @@ use std::sync::Arc;
 use roaring::RoaringBitmap;
 use serde::{Deserialize, Serialize};
 
+use super::commit_order::depths;
 use super::commit_views::CommitViews;
 use super::gate::UntilClosed;
 use super::live::Live;
 use super::manifest::{RepositoryState, RevisionState, sync_folder};
+use super::past::{Allowance, Refusal, Wanted};
 use super::sharing::Sharing;
 use super::snapshot::Loaded;
 use super::{Maintenance, Shard, Snapshot, now_ms};
@@ -78,6 +80,9 @@ pub struct Coverage {
     pub unread: Option<i64>,
     /// Where the history ends, if older commits exist.
     pub cut: Option<HistoryCut>,
+    /// Whether all indexed commits were read by the rules of this version. The others must be read again.
+    #[serde(default)]
+    pub is_current: bool,
 }
 
 /// A commit in the graph of a [`CommitUpdate`].
@@ -100,7 +105,7 @@ pub struct CommitUpdate {
     pub graph: Vec<CommitNode>,
     /// Whether each revision keeps its indexed commits in addition to those in `graph`.
     pub keep: bool,
-    /// Commits of the graph that are not indexed yet.
+    /// Commits of the graph that are not indexed yet, or that replace those of an earlier version.
     pub commits: Vec<NewCommit>,
     /// Maximum number of commits that applied when the graph was listed.
     pub limit: u64,
@@ -122,8 +127,15 @@ pub struct OmittedChange {
     pub reason: OmitReason,
 }
 
-/// Maps each commit to its segment's number and its documents in that segment.
-type Places = HashMap<CommitKey, (u64, Range<u32>)>;
+/// A stored commit.
+pub(super) struct Place {
+    segment: u64,
+    documents: Range<u32>,
+    pub(super) depth: u8,
+    pub(super) is_current: bool,
+}
+
+pub(super) type Places = HashMap<CommitKey, Place>;
 
 /// The indexed commits of a repository at one moment.
 pub struct StoredCommits {
@@ -133,14 +145,14 @@ pub struct StoredCommits {
 }
 
 impl StoredCommits {
-    /// Returns whether any revision has the commit.
+    /// Returns whether any revision has the commit, and it need not be read again.
     pub fn has(&self, key: &CommitKey) -> bool {
-        self.places.contains_key(key)
+        self.places.get(key).is_some_and(|place| place.is_current)
     }
 
     /// Returns whether this revision has the commit.
     pub fn holds(&self, revision: &str, key: &CommitKey) -> bool {
-        let holds = |(segment, documents): &(u64, Range<u32>)| {
+        let holds = |Place { segment, documents, .. }: &Place| {
             let set = self.snapshot.segment(*segment)?.live.of(self.id)?.get(revision)?;
             Some(set.contains(documents.start))
         };
@@ -291,7 +303,11 @@ impl Shard {
     }
 
     fn build_commits(&self, update: &CommitUpdate) -> Result<Vec<Built>, IndexError> {
-        let mut all: Vec<_> = update.commits.iter().flat_map(NewCommit::documents).collect();
+        let stored = stored_places(&self.snapshot(), update.repository.id);
+        let depths = depths(update, &stored.inspect_err(|error| self.report(error))?);
+        let depth = |commit: &NewCommit| depths.get(&commit.key()).copied().unwrap_or(0);
+        let mut all: Vec<_> =
+            update.commits.iter().flat_map(|one| one.documents(depth(one))).collect();
         // The changes of one file share lines, so as neighbours they compress well and have few distinct trigrams.
         all.sort_by(|a, b| file_path(&a.path).cmp(&file_path(&b.path)));
         let texts = Texts((0..).zip(&all).map(|(at, one)| (one.id, (at, one.text))).collect());
@@ -362,6 +378,26 @@ impl Shard {
     }
 }
 
+/// Returns the documents of the indexed commits that each wanted commit reaches, by segment and name.
+pub(super) fn reached_documents<'a>(
+    snapshot: &Snapshot,
+    wanted: &'a Wanted,
+    allowance: &Allowance,
+) -> Result<BTreeMap<(u64, &'a str), RoaringBitmap>, Refusal> {
+    let places = stored_places(snapshot, wanted.repository.id);
+    let places = places.map_err(|error| allowance.failure(&error))?;
+    let mut sets: BTreeMap<_, RoaringBitmap> = BTreeMap::new();
+    let Some(oldest) = places.keys().map(CommitKey::seconds).min() else { return Ok(sets) };
+    for (name, commit) in &wanted.commits {
+        let keys = wanted.source.ancestors(commit, oldest, &|| allowance.is_late());
+        let keys = keys.map_err(|why| allowance.refusal(|| why))?;
+        for Place { segment, documents, .. } in keys.iter().filter_map(|key| places.get(key)) {
+            sets.entry((*segment, name.as_str())).or_default().insert_range(documents.clone());
+        }
+    }
+    Ok(sets)
+}
+
 fn stored_places(snapshot: &Snapshot, id: RepositoryId) -> Result<Places, IndexError> {
     let mut places = Places::new();
     for loaded in snapshot.segments.iter().filter(|loaded| loaded.live.of(id).is_some()) {
@@ -378,11 +414,12 @@ fn add_places(
     is_alive: impl Fn(u32) -> bool,
 ) -> Result<(), IndexError> {
     let view = segment.view()?;
-    let (commits, documents) = (view.commits(), view.documents_in(id));
-    for commit in &commits.rows[commits.row_of(documents.start)..commits.row_of(documents.end)] {
+    for commit in view.commits().within(view.documents_in(id)) {
         let message = commit.documents.start;
         if let Some(key) = CommitKey::of_path(view.path(message)).filter(|_| is_alive(message)) {
-            places.insert(key, (number, commit.documents.clone()));
+            let (depth, is_current) = (commit.depth(&view), commit.is_current(&view));
+            let documents = commit.documents.clone();
+            places.insert(key, Place { segment: number, documents, depth, is_current });
         }
     }
     Ok(())
@@ -408,7 +445,7 @@ fn live_sets(snapshot: &Snapshot, update: &CommitUpdate, places: &Places) -> BTr
         while let Some(node) = next.pop().map(|node| node as usize) {
             if is_seen.get_mut(node).is_some_and(|is_seen| !std::mem::replace(is_seen, true)) {
                 next.extend(&update.graph[node].parents);
-                if let Some((segment, documents)) = of_nodes[node] {
+                if let Some(Place { segment, documents, .. }) = of_nodes[node] {
                     sets.entry(*segment).or_default().insert_range(documents.clone());
                 }
             }
@@ -435,7 +472,7 @@ fn coverage_of(
         (*segment, sets.fold(RoaringBitmap::new(), |all, set| all | set))
     };
     let alive: HashMap<u64, RoaringBitmap> = lives.iter().map(alive).collect();
-    let is_alive = |(segment, documents): &&(u64, Range<u32>)| {
+    let is_alive = |Place { segment, documents, .. }: &&Place| {
         alive.get(segment).is_some_and(|set| set.contains(documents.start))
     };
     let unread = update.graph.iter().map(|node| node.key).filter(|key| !places.contains_key(key));
@@ -446,6 +483,7 @@ fn coverage_of(
         limit: update.limit,
         unread: unread.max(kept.unread),
         cut: update.cut.or(kept.cut),
+        is_current: places.values().filter(is_alive).all(|place| place.is_current),
     }
 }
 

@@ -5,6 +5,7 @@
 //! last commit, and no file stays behind.
 
 mod apply;
+mod commit_order;
 mod commit_views;
 mod commits;
 mod contents;

@@ -2,7 +2,8 @@
 //!
 //! Such a revision shares its unchanged files with the indexed ones. The others go into temporary segments, which are
 //! cached for the repository and reused for its other commits. Their files are unlinked as soon as they are mapped, so
-//! they are never uploaded and do not outlive the process.
+//! they are never uploaded and do not outlive the process. In the history, such a revision holds the indexed commits
+//! that it reaches.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
@@ -17,11 +18,11 @@ use roaring::RoaringBitmap;
 use uuid::Uuid;
 
 use super::apply::Changes;
+use super::commits::reached_documents;
 use super::live::Live;
 use super::manifest::{RevisionState, SegmentEntry};
 use super::snapshot::{Loaded, Snapshot};
 use super::{now_ms, shard_number};
-use crate::IndexError;
 use crate::document::{
     ContentSource, FileEntry, RepositoryId, RepositoryInfo, RevisionChange, RevisionName,
 };
@@ -35,6 +36,7 @@ use crate::segment::read_symbols::{KnownSymbols, SymbolReader};
 use crate::segment::source::Source;
 use crate::segment::symbols::SymbolFile;
 use crate::segment::tables::Layout;
+use crate::{CommitKey, IndexError};
 
 /// Maximum content of the temporary segments of one search.
 pub(crate) const MAX_SEARCH_BYTES: u64 = 1 << 30;
@@ -83,6 +85,19 @@ pub trait CommitSource {
     /// When the commit cannot be read.
     fn list(&self, commit: &str, stop: &dyn Fn() -> bool) -> Result<Vec<FileEntry>, String>;
 
+    /// Lists a commit and its ancestors. The walk ends at commits that are older than `since`, in seconds since 1970.
+    ///
+    /// # Errors
+    /// When the history cannot be read. The default implementation always fails.
+    fn ancestors(
+        &self,
+        _commit: &str,
+        _since: u32,
+        _stop: &dyn Fn() -> bool,
+    ) -> Result<Vec<CommitKey>, String> {
+        Err("the ancestors of commits are not known".to_owned())
+    }
+
     /// Returns the source of the files' contents.
     fn contents(&self) -> Box<dyn ContentSource + '_>;
 }
@@ -93,6 +108,15 @@ pub(crate) struct Wanted {
     pub(crate) source: Box<dyn CommitSource>,
     /// Commits by their names in the query.
     pub(crate) commits: BTreeMap<RevisionName, String>,
+}
+
+/// The data that a search needs of a past revision.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Needs {
+    Files,
+    /// The files with their symbols.
+    Definitions,
+    Ancestors,
 }
 
 /// Reason why the commits of a repository were not added.
@@ -134,7 +158,7 @@ impl Allowance {
         }
     }
 
-    fn failure(&self, error: &IndexError) -> Refusal {
+    pub(super) fn failure(&self, error: &IndexError) -> Refusal {
         self.refusal(|| {
             tracing::error!(%error, "cannot index a commit for a search");
             "its files cannot be indexed; the server's log has the cause".to_owned()
@@ -164,7 +188,7 @@ struct Temporary {
 struct Key {
     shard: u32,
     base: u64,
-    with_symbols: bool,
+    needs: Needs,
     commits: Vec<(RepositoryId, BTreeMap<RevisionName, String>)>,
 }
 
@@ -266,32 +290,39 @@ impl PastRevisions {
         &self,
         (shard, base): (u32, &Snapshot),
         wanted: &[Wanted],
-        (allowance, with_symbols): (&Allowance, bool),
+        (allowance, needs): (&Allowance, Needs),
         refuse: &mut dyn FnMut(&RepositoryInfo, Refusal),
-    ) -> Result<Arc<Snapshot>, IndexError> {
+    ) -> Arc<Snapshot> {
         let commits = wanted.iter().map(|one| (one.repository.id, one.commits.clone())).collect();
-        let mut key = Key { shard, base: base.state(), with_symbols, commits };
+        let mut key = Key { shard, base: base.state(), needs, commits };
         if let Some(known) = self.cache.lock().reuse(&key) {
-            return Ok(known);
+            return known;
         }
-        // This reads no file, because it reuses the open files of `base`.
-        let (mut snapshot, _) = Snapshot::open(&self.folder, base.manifest.clone(), Some(base))?;
+        let mut snapshot = base.clone();
         snapshot.manifest.stamp = Uuid::new_v4().as_u64_pair().0;
         for one in wanted {
-            if let Err(refusal) = self.add(&mut snapshot, one, allowance, with_symbols) {
-                key.commits.retain(|(id, _)| *id != one.repository.id);
-                refuse(&one.repository, refusal);
+            let added = match needs {
+                Needs::Files => self.add_files(&mut snapshot, one, allowance, false),
+                Needs::Definitions => self.add_files(&mut snapshot, one, allowance, true),
+                Needs::Ancestors => add_ancestors(&mut snapshot, one, allowance),
+            };
+            match added {
+                Ok(()) => add_names(&mut snapshot, one),
+                Err(refusal) => {
+                    key.commits.retain(|(id, _)| *id != one.repository.id);
+                    refuse(&one.repository, refusal);
+                }
             }
             snapshot.segments.retain(|one| one.entry.id < FIRST_ID || !one.alive.is_empty());
         }
         let snapshot = Arc::new(snapshot);
         self.cache.lock().keep(key, Arc::clone(&snapshot));
-        Ok(snapshot)
+        snapshot
     }
 
-    /// Adds the commits of one repository. After a failure, the snapshot may have new segments, but they have no live
+    /// Adds the files of one repository. After a failure, the snapshot may have new segments, but they have no live
     /// documents.
-    fn add(
+    fn add_files(
         &self,
         snapshot: &mut Snapshot,
         wanted: &Wanted,
@@ -338,13 +369,6 @@ impl PastRevisions {
                 loaded.symbols = Some(symbols);
             }
         }
-        if let Some(state) = snapshot.manifest.repositories.get_mut(&id) {
-            for (name, commit) in &wanted.commits {
-                let revision = RevisionState { commit: commit.clone(), indexed_at: now_ms() };
-                state.revisions.insert(name.clone(), revision);
-            }
-        }
-        snapshot.past.insert(id, wanted.commits.keys().cloned().collect());
         Ok(())
     }
 
@@ -420,6 +444,30 @@ impl PastRevisions {
         let symbols = Arc::new(opened?);
         Ok(Arc::clone(of.symbols.get_or_init(|| symbols)))
     }
+}
+
+fn add_ancestors(
+    snapshot: &mut Snapshot,
+    wanted: &Wanted,
+    allowance: &Allowance,
+) -> Result<(), Refusal> {
+    for ((segment, name), set) in reached_documents(snapshot, wanted, allowance)? {
+        if let Some(loaded) = snapshot.segments.iter_mut().find(|one| one.entry.id == segment) {
+            Arc::make_mut(&mut loaded.live).set(wanted.repository.id, name, set);
+        }
+    }
+    Ok(())
+}
+
+fn add_names(snapshot: &mut Snapshot, wanted: &Wanted) {
+    let id = wanted.repository.id;
+    if let Some(state) = snapshot.manifest.repositories.get_mut(&id) {
+        for (name, commit) in &wanted.commits {
+            let revision = RevisionState { commit: commit.clone(), indexed_at: now_ms() };
+            state.revisions.insert(name.clone(), revision);
+        }
+    }
+    snapshot.past.insert(id, wanted.commits.keys().cloned().collect());
 }
 
 /// Lists the files of the wanted commits. For a part of a repository, it lists only that part's files.

@@ -14,6 +14,7 @@ use super::own_contents;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
+use crate::mailmap::Mailmaps;
 use crate::segment::symbols::SymbolFile;
 use crate::segment::{Segment, View};
 
@@ -33,6 +34,7 @@ pub(crate) struct Loaded {
 }
 
 /// A consistent state of a shard.
+#[derive(Clone)]
 pub struct Snapshot {
     pub(crate) manifest: Manifest,
     pub(crate) segments: Vec<Loaded>,
@@ -44,6 +46,7 @@ pub struct Snapshot {
     pub(crate) gaps: Vec<(RepositoryId, Gap)>,
     /// Revisions that were added for a search, and are not indexed.
     pub(super) past: BTreeMap<RepositoryId, Vec<RevisionName>>,
+    pub(super) mailmaps: OnceLock<Mailmaps>,
 }
 
 pub(crate) struct Broken {
@@ -93,8 +96,8 @@ impl Snapshot {
             .collect();
         let is_part = |(_, info): &(&RepositoryId, &Arc<RepositoryInfo>)| info.part.is_some();
         let parts = infos.iter().filter(is_part).map(|(id, _)| *id).collect();
-        let (gaps, past) = Default::default();
-        Ok((Self { manifest, segments, infos, parts, histories, gaps, past }, broken))
+        let (gaps, past, mailmaps) = Default::default();
+        Ok((Self { manifest, segments, infos, parts, histories, gaps, past, mailmaps }, broken))
     }
 
     /// Number of the commit.
@@ -137,6 +140,38 @@ impl Snapshot {
         let repositories = &loaded.segment.meta.repositories;
         let changes = history::of_documents(view, repositories, &self.histories)?;
         Ok(loaded.changes.get_or_init(|| changes))
+    }
+
+    /// Returns the `.mailmap` of each repository's default branch. Names are stored as commits have them, and mapped
+    /// during a search, so a changed file applies as soon as it is indexed.
+    pub(crate) fn mailmaps(&self) -> &Mailmaps {
+        self.read_mailmaps(|error| tracing::error!(%error, "cannot read a .mailmap"))
+    }
+
+    /// Like [`Self::mailmaps`]. A damaged segment must not fail the searches of other segments, so it is only reported.
+    pub(super) fn read_mailmaps(&self, report: impl Fn(&IndexError)) -> &Mailmaps {
+        self.mailmaps.get_or_init(|| {
+            let mut all = Mailmaps::default();
+            for loaded in self.segments.iter().filter(|loaded| !loaded.is_unchecked) {
+                let files = loaded.segment.mailmaps().inspect_err(&report);
+                for (id, document, mailmap) in files.unwrap_or_default() {
+                    let live =
+                        self.main_revision(*id).and_then(|name| loaded.live.of(*id)?.get(name));
+                    if live.is_some_and(|live| live.contains(*document)) {
+                        all.0.insert(*id, Arc::clone(mailmap));
+                    }
+                }
+            }
+            all
+        })
+    }
+
+    /// Returns the default branch, or the first indexed revision if that branch is not indexed.
+    fn main_revision(&self, id: RepositoryId) -> Option<&RevisionName> {
+        let state = self.manifest.repositories.get(&id)?;
+        let default = state.info.default_branch.as_ref();
+        let default = default.filter(|name| state.revisions.contains_key(*name));
+        default.or_else(|| state.revisions.keys().find(|name| !self.is_past(id, name)))
     }
 
     pub(crate) fn is_past(&self, id: RepositoryId, revision: &str) -> bool {

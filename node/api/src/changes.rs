@@ -19,7 +19,7 @@ pub struct Change {
     pub committer: String,
     /// Git's committer date. Results are sorted by this time, newest first.
     pub committed_at: String,
-    /// The first line of the commit message.
+    /// The first paragraph of the commit message, as one line.
     pub subject: String,
     /// What happened to the file, for `diff`: `added`, `deleted`, `modified` or `renamed`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

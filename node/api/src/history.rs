@@ -18,7 +18,7 @@ pub struct Commit {
     pub author: String,
     /// Git's committer date, which a rebase or an amendment updates.
     pub committed_at: String,
-    /// The first line of the commit message.
+    /// The first paragraph of the commit message, as one line.
     pub summary: String,
     /// The file in this commit; only in the history of a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -112,6 +112,12 @@ impl Advisor<'_> {
                 ConditionOn::Repository | ConditionOn::Organisation => {
                     format!("type:repo {}", without_revision(written))
                 }
+                // The history also has the files that were deleted.
+                ConditionOn::Language | ConditionOn::Path
+                    if self.request.parsed().history_kind().is_some() =>
+                {
+                    format!("type:diff {written}")
+                }
                 ConditionOn::Revision | ConditionOn::Language | ConditionOn::Path => {
                     written.to_owned()
                 }

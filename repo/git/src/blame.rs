@@ -2,7 +2,7 @@
 //!
 //! Unlike gix's blame, which either completes or fails, this returns a partial result at the deadline.
 
-use std::collections::{BinaryHeap, HashMap};
+use std::collections::{BinaryHeap, HashMap, HashSet};
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::Instant;
@@ -14,6 +14,7 @@ use gix::hash::ObjectId;
 use super::GitError;
 use super::commit::CommitSummary;
 use super::file_log::{Version, Versions};
+use super::ignored_commits::Lines;
 use super::line_diff::hunks;
 use super::tree::Trees;
 
@@ -79,13 +80,15 @@ pub fn blame(
     commit: ObjectId,
     until: Instant,
 ) -> Result<Blame, GitError> {
-    line_origins(trees, path, commit, until).map(Blame::from)
+    line_origins(trees, path, commit, &HashSet::new(), until).map(Blame::from)
 }
 
+/// A line that an `ignored` commit changed gets the origin of the line that it resembles, if there is one.
 pub fn line_origins(
     trees: &mut Trees<'_, '_>,
     path: &[u8],
     commit: ObjectId,
+    ignored: &HashSet<ObjectId>,
     until: Instant,
 ) -> Result<LineOrigins, GitError> {
     let mut versions = Versions::new(trees, true);
@@ -109,28 +112,27 @@ pub fn line_origins(
         // Skip a version that was queued twice and has already been compared.
         let Some(mut lines) = open.remove(&version.position()) else { continue };
         let (parents, are_all_there) = versions.parents(&version)?;
-        let same = parents.iter().position(|parent| parent.object == version.object);
         let previous = parents.iter().find(|parent| parent.object.is_some()).map(Version::position);
-        for (at, parent) in parents.into_iter().enumerate() {
-            let taken = match same {
-                Some(same) if same == at => std::mem::take(&mut lines),
-                Some(_) => Vec::new(),
-                None => {
-                    let both = (&parent, &version);
-                    match texts.unchanged(versions.trees, both, &mut lines, until)? {
-                        Some(taken) => taken,
-                        None => {
-                            // The comparison failed, so these lines stay unattributed.
-                            lines.clear();
-                            break;
-                        }
-                    }
+        let mut taken = vec![Vec::new(); parents.len()];
+        if let Some(same) = parents.iter().position(|parent| parent.object == version.object) {
+            taken[same] = std::mem::take(&mut lines);
+        }
+        // All parents get their unchanged lines before any gets similar ones.
+        for with_similar in [false].into_iter().chain(ignored.contains(&version.id).then_some(true))
+        {
+            for (parent, taken) in parents.iter().zip(&mut taken) {
+                let both = (parent, &version);
+                match texts.inherited(versions.trees, both, &mut lines, with_similar, until)? {
+                    Some(inherited) => taken.extend(inherited),
+                    // The comparison failed, so these lines stay unattributed.
+                    None => lines.clear(),
                 }
-            };
-            if !taken.is_empty() {
-                open.entry(parent.position()).or_default().extend(taken);
-                queue.push(parent);
             }
+        }
+        for (parent, taken) in parents.into_iter().zip(taken).filter(|(_, taken)| !taken.is_empty())
+        {
+            open.entry(parent.position()).or_default().extend(taken);
+            queue.push(parent);
         }
         if are_all_there && !lines.is_empty() {
             for line in lines {
@@ -182,16 +184,18 @@ impl Texts {
         Ok(Some(text))
     }
 
-    /// Removes the lines that are unchanged from a parent, and returns them with their line numbers in the parent.
-    /// Returns `None` if a text cannot be read or the deadline has passed.
-    fn unchanged(
+    /// Removes the lines that are unchanged from a parent, or optionally similar, and returns them with their line
+    /// numbers in the parent. Returns `None` if a text cannot be read or the deadline has passed.
+    fn inherited(
         &mut self,
         trees: &mut Trees<'_, '_>,
         (parent, version): (&Version, &Version),
         lines: &mut Vec<Line>,
+        with_similar: bool,
         until: Instant,
     ) -> Result<Option<Vec<Line>>, GitError> {
-        let (Some(before), Some(after)) = (parent.object, version.object) else {
+        let (Some(before), Some(after), false) = (parent.object, version.object, lines.is_empty())
+        else {
             return Ok(Some(Vec::new()));
         };
         let (Some(before), Some(after)) = (self.read(trees, before)?, self.read(trees, after)?)
@@ -203,6 +207,8 @@ impl Texts {
         };
         let mut taken = Vec::new();
         let last = line_count(&before).saturating_sub(1);
+        let similar = with_similar.then(|| (Lines::new(&before), Lines::new(&after)));
+        let mut is_late = false;
         lines.retain_mut(|line| {
             // `next - 1` is the last hunk that begins at or before the line.
             let next = hunks.partition_point(|hunk| hunk.after.start <= line.here);
@@ -211,7 +217,12 @@ impl Texts {
                     let level = hunk.before.start + (line.here - hunk.after.start);
                     let end = hunk.before.end.saturating_sub(1).max(hunk.before.start);
                     line.replaced.get_or_insert(level.min(end).min(last));
-                    return true;
+                    let Some((before, after)) = &similar else { return true };
+                    is_late = is_late || Instant::now() >= until;
+                    match (!is_late).then(|| after.source_of(line.here, hunk, before)).flatten() {
+                        Some(source) => source,
+                        None => return true,
+                    }
                 }
                 Some(hunk) => hunk.before.end + (line.here - hunk.after.end),
                 None => line.here,
@@ -219,6 +230,6 @@ impl Texts {
             taken.push(Line { number: line.number, here, replaced: None });
             false
         });
-        Ok(Some(taken))
+        Ok((!is_late).then_some(taken))
     }
 }

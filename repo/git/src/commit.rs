@@ -1,5 +1,6 @@
 //! Parses the author, times, parents and message of a commit.
 
+use aeterna_index::commit_subject;
 use aeterna_index::encoding::decode_in;
 use gix::hash::ObjectId;
 use gix::objs::{CommitRef, Kind};
@@ -72,12 +73,15 @@ pub fn details(trees: &mut Trees<'_, '_>, id: ObjectId) -> Result<Option<CommitD
 }
 
 pub(super) fn summary_of(id: ObjectId, commit: &CommitRef<'_>, bytes: &[u8]) -> CommitSummary {
-    let first = commit.message.split(|byte| *byte == b'\n').find(|line| !line.is_empty());
+    // Decoding the whole message would slow down walks of the history.
+    let start = commit.message.len() - commit.message.trim_ascii_start().len();
+    let end = memchr::memmem::find(&commit.message[start..], b"\n\n");
+    let first = &commit.message[..end.map_or(commit.message.len(), |end| start + end)];
     CommitSummary {
         id: id.to_string(),
         author: author_of(commit, bytes),
         seconds: seconds_of(commit),
-        summary: text_of(first.unwrap_or_default(), commit, bytes),
+        summary: commit_subject(&text_of(first, commit, bytes)),
     }
 }
 

@@ -11,6 +11,7 @@ use super::changes::{Change, changed_files};
 use super::commit::details;
 use super::line_diff::hunks;
 use super::patch::{COMPARISON_DEADLINE, Patch, text};
+use super::remerge::{Changes, Text, resolution};
 use super::renames::find_renames;
 use super::tree::Trees;
 
@@ -18,8 +19,22 @@ use super::tree::Trees;
 const FILE_BYTES: usize = 512 << 10;
 const DERIVED_FILE_BYTES: usize = 32 << 10;
 const COMMIT_BYTES: usize = 16 << 20;
+/// Endings of the paths of lock files. People search them for the versions of dependencies, so only the limits of
+/// whole files and commits apply.
+const LOCK_FILES: [&str; 10] = [
+    ".lock",
+    ".lockfile",
+    "-lock.json",
+    ".lock.json",
+    "-lock.yaml",
+    ".lock.hcl",
+    "npm-shrinkwrap.json",
+    "go.sum",
+    "Package.resolved",
+    "Manifest.toml",
+];
 
-/// Returns the commit and its size. A merge has no changed files, as in `git log`.
+/// Returns the commit and its size. The changes of a merge are those that were made while it was resolved.
 pub fn read_commit(
     trees: &mut Trees<'_, '_>,
     id: ObjectId,
@@ -27,23 +42,34 @@ pub fn read_commit(
     let unreadable =
         || GitError::Object { id: id.to_string(), detail: "it is missing or damaged".to_owned() };
     let commit = details(trees, id)?.ok_or_else(unreadable)?;
-    let parent = commit.parents.first().map(|parent| ObjectId::from_hex(parent.as_bytes()));
-    let (mut files, mut bytes) = (Vec::new(), commit.message.len());
-    if commit.parents.len() < 2 {
-        let parent = parent.transpose().map_err(|_| unreadable())?;
-        let old = parent.map(|parent| trees.tree_of(&parent)).transpose()?;
-        let new = trees.tree_of(&id)?;
-        let (mut changes, has_all) = changed_files(trees, old, new)?;
-        find_renames(trees, &mut changes)?;
-        for change in &changes {
-            let file = file_diff(trees, change, bytes < COMMIT_BYTES)?;
-            bytes += file.bytes() + change.path().len();
-            files.push(file);
+    let parents = commit.parents.iter().map(|parent| ObjectId::from_hex(parent.as_bytes()));
+    let parents: Vec<ObjectId> = parents.collect::<Result<_, _>>().map_err(|_| unreadable())?;
+    let tree = trees.tree_of(&id)?;
+    let mut changes = match parents.as_slice() {
+        [] | [_] => {
+            let old = parents.first().map(|parent| trees.tree_of(parent)).transpose()?;
+            let (files, is_complete) = changed_files(trees, old, tree)?;
+            Changes { files, is_complete, ..Changes::default() }
         }
-        // A change with an empty path is a placeholder for the files that are not listed.
-        files.extend(
-            (!has_all).then(|| FileDiff::omitted(b"", FileStatus::Modified, OmitReason::Missing)),
-        );
+        [first, others @ ..] => resolution(trees, tree, (*first, others))?,
+    };
+    find_renames(trees, &mut changes.files)?;
+    let (mut files, mut bytes) = (Vec::new(), commit.message.len());
+    for change in &changes.files {
+        let merged = change.old.as_ref().and_then(|old| changes.merged.remove(&old.path));
+        let file = file_diff(trees, (change, merged), bytes < COMMIT_BYTES)?;
+        bytes += file.bytes() + change.path().len();
+        // A change without lines does not store its former path, which must still be found.
+        if let (Some(old), Some(_), Some(reason)) =
+            (&change.old, change.similarity, file.omission())
+        {
+            files.push(FileDiff::omitted(&old.path, FileStatus::Deleted, reason));
+        }
+        files.push(file);
+    }
+    // A change with an empty path is a placeholder for the files that are not listed.
+    if !changes.is_complete {
+        files.push(FileDiff::omitted(b"", FileStatus::Modified, OmitReason::Missing));
     }
     let commit = NewCommit {
         id: ContentId::from_bytes(id.as_bytes()).ok_or_else(unreadable)?,
@@ -57,9 +83,10 @@ pub fn read_commit(
     Ok((commit, bytes))
 }
 
+/// `merged` replaces the old text.
 fn file_diff(
     trees: &mut Trees<'_, '_>,
-    change: &Change,
+    (change, merged): (&Change, Option<Text>),
     has_room: bool,
 ) -> Result<FileDiff, GitError> {
     let (old, new, path) = (change.old.as_ref(), change.new.as_ref(), change.path());
@@ -70,13 +97,14 @@ fn file_diff(
         _ => (FileStatus::Modified, &[][..]),
     };
     let omitted = |reason| Ok(FileDiff::omitted(path, status, reason));
-    if old.map(|side| side.id) == new.map(|side| side.id) {
+    if merged.is_none() && old.map(|side| side.id) == new.map(|side| side.id) {
         return Ok(FileDiff::new((old_path, path), status, ("", ""), &[]));
     }
     if !has_room {
         return omitted(OmitReason::TooLarge);
     }
-    let (old, new) = match (text(trees, old)?, text(trees, new)?) {
+    let old = merged.map_or_else(|| text(trees, old), Ok)?;
+    let (old, new) = match (old, text(trees, new)?) {
         (Ok(old), Ok(new)) => (old, new),
         (Err(Patch::Binary), _) | (_, Err(Patch::Binary)) => return omitted(OmitReason::Binary),
         (Err(Patch::TooLarge), _) | (_, Err(Patch::TooLarge)) => {
@@ -91,7 +119,8 @@ fn file_diff(
     };
     let hunks: Vec<_> = hunks.into_iter().map(|hunk| (hunk.before, hunk.after)).collect();
     let mut file = FileDiff::new((old_path, path), status, (&old, &new), &hunks);
-    if file.bytes() > if file.is_derived() { DERIVED_FILE_BYTES } else { FILE_BYTES } {
+    let limit = if file.is_derived() { DERIVED_FILE_BYTES } else { FILE_BYTES };
+    if file.bytes() > limit && !LOCK_FILES.iter().any(|end| path.ends_with(end.as_bytes())) {
         file.omit_lines();
     }
     Ok(file)

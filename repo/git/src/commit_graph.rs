@@ -49,9 +49,8 @@ impl CommitGraph {
                 if lacks_parent {
                     graph.cut.get_or_insert(HistoryCut::Missing(commit.seconds));
                 }
-                // Keep a merge even if a parent is missing: it connects its other parents, and its changes are not
-                // indexed.
-                if !lacks_parent || parents.len() > 1 {
+                // Keep a merge even if a parent is missing: it connects its other parents.
+                if !lacks_parent || parents.iter().any(|parent| !missing.contains(parent)) {
                     read.remove(&id);
                     graph.push(id, commit);
                 }
@@ -122,6 +121,24 @@ impl CommitGraph {
 
 fn key(id: &ObjectId, commit: &Node) -> CommitKey {
     CommitKey::new(id.as_bytes(), commit.seconds)
+}
+
+/// Lists a commit and its ancestors, down to commits that are older than `since` or missing from the mirror.
+pub fn ancestor_keys(
+    trees: &mut Trees<'_, '_>,
+    tip: ObjectId,
+    since: u32,
+) -> Result<Vec<CommitKey>, GitError> {
+    let (mut keys, mut next, mut seen) = (Vec::new(), vec![tip], HashSet::from([tip]));
+    while let Some(id) = next.pop() {
+        // Keys count earlier times as 0.
+        if let Some(commit) = node(trees, id)?.filter(|one| one.seconds.max(0) >= i64::from(since))
+        {
+            keys.push(key(&id, &commit));
+            next.extend(commit.parents.iter().filter(|parent| seen.insert(**parent)));
+        }
+    }
+    Ok(keys)
 }
 
 /// Whether a commit is among roughly the newest thousand ancestors of a tip.

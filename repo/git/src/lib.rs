@@ -40,6 +40,7 @@ mod fetch;
 mod file_log;
 mod history;
 mod http;
+mod ignored_commits;
 mod import;
 mod line_diff;
 mod local;
@@ -51,6 +52,7 @@ mod packs;
 mod patch;
 mod progress;
 mod refs;
+mod remerge;
 mod remote;
 mod renames;
 mod selection;
@@ -87,11 +89,12 @@ pub use self::{
     changes::{Side, changed_files},
     commit::{details, node},
     commit_diffs::read_commit,
-    commit_graph::{CommitGraph, is_recent_ancestor},
+    commit_graph::{CommitGraph, ancestor_keys, is_recent_ancestor},
     commit_log::commit_log,
     fetch::{check, has_changed, remove_folder},
     file_log::{parse_cursor, path_log},
     history::new_changes,
+    ignored_commits::ignored_commits,
     mirror::{sync_folder, write_durably},
     objects::object_id,
     patch::patch,

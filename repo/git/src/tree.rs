@@ -114,6 +114,23 @@ impl<'r, 'a> Trees<'r, 'a> {
         }
     }
 
+    /// Returns the id and the content of a commit's regular file; `None` if there is none, or it is larger than `limit`.
+    #[doc(hidden)]
+    pub fn file(
+        &mut self,
+        commit: &oid,
+        path: &str,
+        limit: u64,
+    ) -> Result<Option<(ObjectId, &[u8])>, GitError> {
+        let root = self.tree_of(commit)?;
+        let Some((EntryKind::Blob | EntryKind::BlobExecutable, id)) =
+            self.lookup(&root, path.as_bytes())?
+        else {
+            return Ok(None);
+        };
+        Ok(self.content(&id, limit)?.map(|content| (id, content)))
+    }
+
     /// Returns the size of an object; `None` if it is missing or damaged.
     #[doc(hidden)]
     pub fn size(&mut self, id: &oid) -> Option<u64> {

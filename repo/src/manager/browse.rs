@@ -14,8 +14,8 @@ use super::validation::{check_path, shortened};
 use crate::ManagerError;
 use crate::config::GitConfig;
 use crate::git::{
-    GitError, LineOrigins, MAX_BLAMED_BYTES, Mirror, PathLog, Trees, line_origins, parse_cursor,
-    path_log,
+    GitError, LineOrigins, MAX_BLAMED_BYTES, Mirror, PathLog, Trees, ignored_commits, line_origins,
+    parse_cursor, path_log,
 };
 use crate::repository::{Repository, State};
 
@@ -167,18 +167,27 @@ impl ReadRequest {
                 }
             };
             let until = Instant::now() + HISTORY_DEADLINE;
-            Ok(path_log(trees, (&self.path, follows_renames), from, limit, until)?)
+            let mut log = path_log(trees, (&self.path, follows_renames), from, limit, until)?;
+            revisions
+                .apply_mailmap(trees, log.commits.iter_mut().map(|one| &mut one.commit.author))?;
+            Ok(log)
         })
     }
 
     pub(crate) fn blame(&self) -> Result<LineOrigins, ManagerError> {
-        self.with_trees(HISTORY_CACHE_BYTES, |trees, _, at| {
+        self.with_trees(HISTORY_CACHE_BYTES, |trees, revisions, at| {
             let (_, id) = self.file_entry(trees, &at)?;
             if let Some(size) = trees.size(&id).filter(|size| *size > MAX_BLAMED_BYTES) {
                 return Err(self.too_large(size, MAX_BLAMED_BYTES));
             }
             let until = Instant::now() + HISTORY_DEADLINE;
-            Ok(line_origins(trees, &self.path, at.commit, until)?)
+            let lists: Vec<ObjectId> =
+                revisions.main_commit().into_iter().chain([at.commit]).collect();
+            let ignored = ignored_commits(trees, &lists)?;
+            let mut blame = line_origins(trees, &self.path, at.commit, &ignored, until)?;
+            revisions
+                .apply_mailmap(trees, blame.origins.iter_mut().map(|one| &mut one.commit.author))?;
+            Ok(blame)
         })
     }
 

@@ -92,7 +92,7 @@ pub(crate) fn read(inner: &Arc<Inner>, _: &Handle) {
             continue;
         };
         match (Step { inner, id, limit, longest }).run() {
-            Ok(coverage) => unfinished.extend(coverage.and_then(|one| one.unread).map(|_| id)),
+            Ok(coverage) => unfinished.extend(coverage.filter(|one| !is_read(one)).map(|_| id)),
             Err(error) => handle_failure(inner, Some(id), &error),
         }
     }
@@ -151,7 +151,7 @@ impl Step<'_> {
         let known = shard.coverage(id).filter(|(_, coverage)| coverage.limit == limit);
         let is_done = |(read, coverage): &(Tips, Coverage)| {
             // A shallow history is never done, because the missing commits may have arrived.
-            *read == tips && coverage.unread.is_none() && !is_shallow(coverage)
+            *read == tips && is_read(coverage) && !is_shallow(coverage)
         };
         if known.as_ref().map_or(tips.is_empty() && shard.coverage(id).is_none(), is_done) {
             return Ok(None);
@@ -190,7 +190,7 @@ impl Step<'_> {
         };
         let unread = graph.unread(|key| stored.has(key));
         let is_same = |(read, coverage): &(Tips, Coverage)| {
-            *read == tips && coverage.unread.is_none() && coverage.cut == graph.cut
+            *read == tips && is_read(coverage) && coverage.cut == graph.cut
         };
         if unread.is_empty() && known.as_ref().is_some_and(is_same) {
             return Ok(None);
@@ -236,7 +236,8 @@ impl Step<'_> {
         (read, coverage): &(Tips, Coverage),
         tips: &Tips,
     ) -> Result<Option<CommitGraph>, GitError> {
-        if read == tips || is_shallow(coverage) {
+        // A commit that is read again must be replaced in all revisions at once.
+        if read == tips || is_shallow(coverage) || !coverage.is_current {
             return Ok(None);
         }
         // The commit index may exceed its limit by 10% before the oldest commits are dropped.
@@ -253,6 +254,10 @@ impl Step<'_> {
         }
         Ok(Some(graph))
     }
+}
+
+fn is_read(coverage: &Coverage) -> bool {
+    coverage.unread.is_none() && coverage.is_current
 }
 
 fn is_shallow(coverage: &Coverage) -> bool {

@@ -69,9 +69,13 @@ impl Operations<'_> {
     ) -> Result<CommitDetails, ManagerError> {
         let reading = self.prepare_read(id, revision, b"").await?;
         blocking::run("commit", move || {
-            reading.with_trees(1, |trees, _, at| {
+            reading.with_trees(1, |trees, revisions, at| {
                 let found = details(trees, at.commit)?;
-                found.ok_or_else(|| unreadable(&at.commit.to_string(), "it is missing or damaged"))
+                let mut found = found.ok_or_else(|| {
+                    unreadable(&at.commit.to_string(), "it is missing or damaged")
+                })?;
+                revisions.apply_mailmap(trees, [&mut found.about.author, &mut found.committer])?;
+                Ok(found)
             })
         })
         .await
@@ -89,7 +93,10 @@ impl Operations<'_> {
                 let ends = (at.commit, base_of(&wanted, revisions)?);
                 let until = Instant::now() + LOG_DEADLINE;
                 let log = commit_log(trees, ends, (wanted.offset, wanted.limit), until)?;
-                log.ok_or(ManagerError::TooManyCommits)
+                let mut log = log.ok_or(ManagerError::TooManyCommits)?;
+                revisions
+                    .apply_mailmap(trees, log.commits.iter_mut().map(|one| &mut one.author))?;
+                Ok(log)
             })
         })
         .await

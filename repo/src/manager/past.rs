@@ -5,14 +5,16 @@ use std::sync::{Arc, Weak};
 
 use aeterna_index::query::PastRevision;
 use aeterna_index::{
-    CommitSource, ContentSource, FileEntry, RepositoryInfo, RevisionName, RevisionSource,
+    CommitKey, CommitSource, ContentSource, FileEntry, RepositoryInfo, RevisionName, RevisionSource,
 };
 use gix::hash::ObjectId;
 
 use super::inner::Inner;
 use super::revisions::{Indexed, Revisions};
 use crate::ManagerError;
-use crate::git::{GitError, MAX_LISTED_TAGS, Mirror, MirrorSource, ObjectDb, Trees, node};
+use crate::git::{
+    GitError, MAX_LISTED_TAGS, Mirror, MirrorSource, ObjectDb, Trees, ancestor_keys, node,
+};
 use crate::repository::Revision;
 
 const NO_MIRROR: &str = "the node that searched them has no git mirror yet; try again";
@@ -123,6 +125,18 @@ impl CommitSource for Commits {
         let mut reader = self.objects.reader();
         let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, stop);
         Ok(trees.list(&commit).map_err(explain)?.files)
+    }
+
+    fn ancestors(
+        &self,
+        commit: &str,
+        since: u32,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Vec<CommitKey>, String> {
+        let commit = ObjectId::from_hex(commit.as_bytes()).map_err(|error| error.to_string())?;
+        let mut reader = self.objects.reader();
+        ancestor_keys(&mut Trees::new(&mut reader, usize::MAX, stop), commit, since)
+            .map_err(explain)
     }
 
     fn contents(&self) -> Box<dyn ContentSource + '_> {

@@ -8,14 +8,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::{
-    CommitKey, CommitNode, CommitUpdate, ContentId, FileEntry, ForgeTexts, NoProgress,
-    RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange, Scratch,
+    CommitKey, CommitNode, CommitUpdate, ContentId, FileEntry, FileKind, ForgeTexts, Mailmap,
+    NoProgress, PathAttributes, RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange,
+    Scratch,
 };
 use aeterna_repo_boxed::boxed;
 use gix::hash::ObjectId;
 
 use super::RepoManager;
 use super::inner::Inner;
+use super::revisions::main_commit;
 use crate::ManagerError;
 use crate::catalog::alerts::NewAlertEvent;
 use crate::catalog::pushes::Push;
@@ -89,6 +91,7 @@ impl RepoManager {
             repository: RepositoryInfo { part: None, ..record.info() },
             texts: record.texts(),
             push: push.clone(),
+            main: main_commit((&record.repository).into()),
             range: Err(UNREADABLE),
             cut: None,
         };
@@ -145,6 +148,8 @@ pub struct PushReader {
     repository: RepositoryInfo,
     texts: ForgeTexts,
     push: Push,
+    /// The commit whose `.mailmap` applies.
+    main: Option<ObjectId>,
     /// The commits before and after the push, or the reason why they are unknown.
     range: Result<(Option<ObjectId>, ObjectId), &'static str>,
     cut: Option<&'static str>,
@@ -202,6 +207,20 @@ impl PushReader {
         Ok(scratch)
     }
 
+    fn mailmap(&self) -> Result<Option<FileEntry>, GitError> {
+        let Some(commit) = self.main else { return Ok(None) };
+        let content = self.with_trees(|trees| {
+            let file = trees.file(&commit, Mailmap::PATH, Mailmap::MAX_BYTES)?;
+            Ok(file.and_then(|(id, _)| ContentId::from_bytes(id.as_bytes())))
+        })?;
+        Ok(content.flatten().map(|content| FileEntry {
+            path: Mailmap::PATH.into(),
+            content,
+            kind: FileKind::File,
+            attributes: PathAttributes::default(),
+        }))
+    }
+
     /// Indexes the commits that the push added. Also returns a message for users if some were left out.
     pub fn index_commits(&self) -> Result<(Scratch, Option<String>), ManagerError> {
         let (mut commits, mut has_all) = (Vec::new(), false);
@@ -246,7 +265,7 @@ impl PushReader {
             limit: MAX_COMMITS as u64,
             cut: None,
         };
-        let scratch = self.index_files(&[])?;
+        let scratch = self.index_files(self.mailmap()?.as_slice())?;
         scratch.shard().apply_commits(&update)?;
         Ok((scratch, cut))
     }

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_index::RepositoryId;
+use aeterna_index::{Mailmap, RepositoryId};
 use gix::bstr::BString;
 use gix::hash::{ObjectId, Prefix};
 use gix::objs::Kind;
@@ -103,6 +103,25 @@ impl Revisions<'_> {
         Ok(Resolved { name: shortened(wanted), commit })
     }
 
+    /// Returns the commit of the default branch, or of the first revision if that branch is not indexed.
+    pub(super) fn main_commit(&self) -> Option<ObjectId> {
+        main_commit(self.repository).filter(|commit| self.objects.has(commit))
+    }
+
+    /// Replaces people by their canonical names and addresses, from the `.mailmap` of the default branch.
+    pub(super) fn apply_mailmap<'p>(
+        &self,
+        trees: &mut Trees<'_, '_>,
+        people: impl IntoIterator<Item = &'p mut String>,
+    ) -> Result<(), GitError> {
+        let Some(commit) = self.main_commit() else { return Ok(()) };
+        if let Some((_, text)) = trees.file(&commit, Mailmap::PATH, Mailmap::MAX_BYTES)? {
+            let mailmap = Mailmap::parse(text);
+            people.into_iter().for_each(|person| *person = mailmap.apply(person).into_owned());
+        }
+        Ok(())
+    }
+
     pub(super) fn readable(&self, commits: Vec<ObjectId>) -> Result<Vec<ObjectId>, ManagerError> {
         let tips = self.repository.revisions.iter().map(commit_of);
         let tips: Vec<ObjectId> = tips.collect::<Result<_, _>>()?;
@@ -168,6 +187,10 @@ impl Revisions<'_> {
         let mut reader = self.objects.reader_with_cache(COMMIT_CACHE_BYTES);
         read(&mut Trees::new(&mut reader, usize::MAX, &|| false))
     }
+}
+
+pub(super) fn main_commit(repository: Indexed<'_>) -> Option<ObjectId> {
+    commit_of(indexed(repository, "HEAD").or(repository.revisions.first())?).ok()
 }
 
 /// Finds an indexed revision by its name or commit id.

@@ -1,6 +1,7 @@
 //! Reports which parts of the history a search could not cover.
 
 use crate::commit::file_path;
+use crate::query::HistoryKind;
 use crate::query::dates::day;
 use crate::query::tree::Filter;
 use crate::search::candidates::SegmentCandidates;
@@ -15,12 +16,14 @@ const READING: &str =
 const LIMITED: &str =
     "these repositories have more commits than are indexed (`history.max_commits`); add `after:`";
 const MISSING: &str = "the server lacks older commits of these repositories, as in a shallow clone";
+const OUTDATED: &str = "the history of these repositories is being read again, as this version also \
+    indexes the changes of merges and lock files; ask again later";
 const OMITTED: &str = "some changes that may match are not indexed, as they are too large or cannot be \
     read; `repo not-indexed --history` lists them, and `-is:generated` or `path:` may exclude them";
 
 pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
     let Running { query, request, snapshots, segments, .. } = running;
-    let mut lists = [READING, LIMITED, MISSING].map(|message| Skipped {
+    let mut lists = [READING, LIMITED, MISSING, OUTDATED].map(|message| Skipped {
         reason: SkipReason::IndexStale,
         message: message.to_owned(),
         items: Vec::new(),
@@ -34,6 +37,8 @@ pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
                 Gap::Unread(until) => (0, Some(until)),
                 Gap::Cut(HistoryCut::Limit(until)) => (1, Some(until)),
                 Gap::Cut(HistoryCut::Missing(until)) => (2, Some(until)),
+                Gap::Outdated if depends_on_changes(query) => (3, None),
+                Gap::Outdated => continue,
             };
             let items = &mut lists[list].items;
             if items.len() < SKIPPED_ITEMS
@@ -54,6 +59,19 @@ pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
         items: omitted.take(SKIPPED_ITEMS).collect(),
     };
     lists.into_iter().chain([omitted]).filter(|skipped| !skipped.items.is_empty()).collect()
+}
+
+/// Returns whether the results depend on the changed files of commits.
+fn depends_on_changes(query: &Compiled) -> bool {
+    let is_of_files = |filter: &CompiledFilter| {
+        matches!(
+            filter,
+            CompiledFilter::Other(Filter::Language(_) | Filter::Generated | Filter::Vendored)
+        )
+    };
+    query.history == Some(HistoryKind::Diff)
+        || query.atoms.iter().any(|atom| atom.in_path)
+        || query.filters.iter().any(is_of_files)
 }
 
 /// Returns a time before which no commit satisfies the expression.

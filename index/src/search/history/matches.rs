@@ -2,7 +2,7 @@
 
 use crate::bits::Bits;
 use crate::commit::{LATEST, StoredDiff};
-use crate::document::ContentId;
+use crate::document::{ContentId, RepositoryId};
 use crate::query::past::is_commit_id;
 use crate::query::tree::Matcher;
 use crate::query::{Field, HistoryKind};
@@ -12,6 +12,7 @@ use crate::search::pace::Pace;
 use crate::search::verify::{AtomMatches, Interrupted, Scan, Verified, Verifier};
 use crate::segment::View;
 use crate::segment::commits::{Commit, Commits};
+use crate::shard::Snapshot;
 use crate::{IndexError, commit};
 
 impl Compiled {
@@ -19,6 +20,33 @@ impl Compiled {
     pub(crate) fn path_of<'a>(&self, view: &View<'a>, document: u32) -> Option<&'a [u8]> {
         let path = view.path(document);
         if self.history.is_some() { commit::file_path(path) } else { Some(path) }
+    }
+
+    /// Returns a byte that sorts a commit before its parents of the same second; `None` for searches of code.
+    pub(crate) fn place_in_second(&self, view: &View, document: u32) -> Option<u8> {
+        self.history?;
+        view.commits().of(document).map(|commit| u8::MAX - commit.depth(view))
+    }
+
+    /// Adds the changes that moved a file away from a path that an atom matches. A negated atom of `type:diff` tests only
+    /// the new path, so that `-path:vendor` keeps a file that has left this folder.
+    pub(crate) fn add_former_paths(
+        &self,
+        (atom, view): (&Atom, &View),
+        allowed: &Bits,
+        found: &mut Bits,
+        pace: &Pace,
+    ) -> Result<(), IndexError> {
+        if self.history.is_some_and(|kind| atom.positive || kind == HistoryKind::Commit) {
+            for (document, path) in view.former_paths()? {
+                if allowed.contains(*document)
+                    && matches!(atom.finds.is_match(path, pace), Ok(true))
+                {
+                    found.insert(*document);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// For `type:commit`, expands a set of files to the commits that changed them. Otherwise returns the set unchanged.
@@ -54,14 +82,30 @@ impl Commits {
             HistoryKind::Commit => &self.messages,
         }
     }
+}
 
+impl Snapshot {
     /// Returns the documents whose author or committer an atom matches. The set is exact unless a limit is reached.
-    pub(crate) fn by_person(&self, atom: &Atom, pace: &Pace) -> Bits {
-        let is_match =
-            |person: &str| matches!(atom.finds.is_match(person.as_bytes(), pace), Ok(true));
-        let matched: Vec<bool> = self.people.iter().map(|person| is_match(person)).collect();
+    pub(crate) fn by_person(&self, view: &View, atom: &Atom, pace: &Pace) -> Bits {
+        let (commits, mailmaps) = (view.commits(), self.mailmaps());
         let is_author = atom.field == Some(Field::Author);
-        self.documents(|one| matched[if is_author { one.author } else { one.committer } as usize])
+        let mut found = Bits::none(view.documents.len());
+        // Each repository has its own mailmap, so a result is valid only for the repository that is stored with it.
+        let mut matched: Vec<Option<(RepositoryId, bool)>> = vec![None; commits.people.len()];
+        for id in &view.segment.meta.repositories {
+            for commit in commits.within(view.documents_in(*id)) {
+                let number = if is_author { commit.author } else { commit.committer } as usize;
+                if matched[number].is_none_or(|(of, _)| of != *id) {
+                    let person = mailmaps.apply(*id, &commits.people[number]);
+                    let is_match = matches!(atom.finds.is_match(person.as_bytes(), pace), Ok(true));
+                    matched[number] = Some((*id, is_match));
+                }
+                if matched[number] == Some((*id, true)) {
+                    found.insert_range(commit.documents.start, commit.documents.end);
+                }
+            }
+        }
+        found
     }
 }
 

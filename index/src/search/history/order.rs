@@ -69,14 +69,16 @@ impl NewestFirst {
             last = Some(seconds);
             let candidates = &segments[segment as usize];
             let row = self.rows(segments, segment)[place];
-            let documents = candidates.view.commits().rows[row as usize].documents.clone();
+            let commit = &candidates.view.commits().rows[row as usize];
+            let (documents, depth) = (commit.documents.clone(), commit.depth(&candidates.view));
             let repository = candidates.view.documents.get(documents.start).repository;
             let id = candidates.loaded.segment.meta.repositories[repository as usize];
             let name = candidates.snapshot.infos.get(&id).map(|info| &info.name);
             let is_candidate =
                 |one: &u32| candidates.read().is_some_and(|read| read.may.contains(*one));
             found.extend(documents.filter(is_candidate).map(|document| {
-                let key = (Reverse(seconds), name, id, candidates.view.path(document));
+                let key =
+                    (Reverse(seconds), name, id, Reverse(depth), candidates.view.path(document));
                 (key, Candidate { segment, document })
             }));
             self.queue(segments, segment, place + 1);

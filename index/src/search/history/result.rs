@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::commit::{FileStatus, People, Run, file_path};
+use crate::commit::{FileStatus, People, Run, SUBJECT_BYTES, commit_subject, file_path};
 use crate::search::response::{Match, MatchKind};
 use crate::search::running::Running;
 use crate::search::verify::{Hit, Interrupted, Verified, Verifier};
@@ -11,7 +11,8 @@ use crate::search::verify::{Hit, Interrupted, Verified, Verifier};
 const SHORT_HUNK: usize = 12;
 /// Number of lines that are returned for a change without matching lines.
 const FIRST_LINES: usize = 12;
-const SUBJECT_BYTES: u32 = 512;
+/// Bytes of a message that are read for its subject, which lacks blank lines and trailing spaces.
+const MESSAGE_BYTES: u32 = 2 * SUBJECT_BYTES as u32;
 
 /// The commit details and changed lines that belong to a [`Match`] of `type:diff` or `type:commit`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,7 +26,7 @@ pub struct FoundChange {
     pub committer: String,
     /// Committer time, in seconds since 1970.
     pub committed: i64,
-    /// The first line of the message.
+    /// The first paragraph of the message, as one line.
     pub subject: String,
     /// Kind of change; `None` if the result is a commit.
     pub status: Option<FileStatus>,
@@ -85,15 +86,17 @@ impl Running<'_> {
         let (view, first) = (&segment.view, commit.documents.start);
         let message = segment.blob_of(first);
         let start =
-            verifier.text(verified.segment, &message, 0..SUBJECT_BYTES.min(message.length))?;
+            verifier.text(verified.segment, &message, 0..MESSAGE_BYTES.min(message.length))?;
         let start = String::from_utf8_lossy(&start);
-        let person = |number: u32| view.commits().people[number as usize].to_string();
+        let (id, mailmaps) = (self.repository_of(verified), segment.snapshot.mailmaps());
+        let person =
+            |number: u32| mailmaps.apply(id, &view.commits().people[number as usize]).into_owned();
         let mut change = FoundChange {
             author: person(commit.author),
             authored: People::of_path(view.path(first)).map_or(0, |people| people.authored),
             committer: person(commit.committer),
             committed: i64::from(commit.seconds),
-            subject: start.lines().find(|line| !line.is_empty()).unwrap_or_default().to_owned(),
+            subject: commit_subject(&start),
             ..FoundChange::default()
         };
         if verified.document != first {
@@ -101,6 +104,11 @@ impl Running<'_> {
             result.ranges_cut =
                 self.request.chunks && (verified.hits.len() as u64) < verified.count;
         }
+        // Only indexed revisions are listed, not the commits that the query names.
+        let revisions = segment.loaded.live.of(id).into_iter().flatten();
+        let past = revisions
+            .filter(|(name, live)| segment.snapshot.is_past(id, name) && live.contains(first));
+        result.branches.drain(..past.count().min(result.branches.len()));
         result.commit = commit.id(view)?.to_string();
         result.path = file_path(&result.path).unwrap_or_default().to_vec();
         (result.content, result.score) = (None, commit.seconds as f32);
