@@ -14,7 +14,9 @@ use aeterna_node_search::request::access::{Authorized, Forwarded};
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::encode_caller;
-use aeterna_node_service::cluster::{Cluster, Location, REFRESH_TIMEOUT, map_version_of};
+use aeterna_node_service::cluster::{
+    Cluster, Location, REFRESH_TIMEOUT, map_version_of, reason_of,
+};
 use aeterna_node_service::telemetry::request::current;
 use aeterna_node_service::telemetry::traces;
 use aeterna_proto as proto;
@@ -172,7 +174,7 @@ pub async fn forward(
             }
             Err(status) => {
                 cluster.metrics().forward_failed();
-                return Err(unavailable(&node, shard.shard, status.message()));
+                return Err(unavailable(&node, shard.shard, &status));
             }
         }
     }
@@ -310,7 +312,8 @@ pub fn too_many(state: &ServerState, cluster: &Cluster) -> Problem {
     Problem::too_many_forwards(cluster.name().as_str(), state.config.concurrent_forwards)
 }
 
-pub fn unavailable(node: &NodeName, shard: u32, why: &str) -> Problem {
+pub fn unavailable(node: &NodeName, shard: u32, status: &Status) -> Problem {
+    let why = reason_of(status);
     Problem::shard_unavailable(format!(
         "{node}, which has the repository's shard {shard}, does not answer ({why}); if it stays unreachable, another node takes over: try again in a moment"
     ))

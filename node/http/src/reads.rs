@@ -287,7 +287,7 @@ impl Holders<'_> {
         };
         if status.code() != Code::FailedPrecondition {
             cluster.metrics().forward_failed();
-            return Outcome::Failed(unavailable(node, shard.shard, status.message()));
+            return Outcome::Failed(unavailable(node, shard.shard, &status));
         }
         let newer = map_version_of(&status);
         if newer > cluster.map().version()

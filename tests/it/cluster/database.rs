@@ -12,7 +12,7 @@ use crate::harness::{Cluster, Database, POSTGRES, Request, TcpProxy, free_addres
 const BOUND: Duration = Duration::from_secs(28);
 
 /// Creates a database and an interruptible connection to it.
-fn database() -> (Database, TcpProxy, String) {
+pub fn database() -> (Database, TcpProxy, String) {
     let [.., server, _] = server(POSTGRES);
     let (database, proxy) = (Database::new(), TcpProxy::to(server.parse().unwrap()));
     let setting = format!("database_url={}", database.behind(&proxy));

@@ -6,6 +6,7 @@ mod forges;
 mod forwards;
 mod operations;
 mod recovery;
+mod replicas;
 mod restored;
 mod returns;
 mod secured;

@@ -6,8 +6,7 @@ use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use aeterna_index::query::ErrorCode;
-use aeterna_index::search::{SearchError, is_cursor_of};
+use aeterna_index::search::SearchError;
 use tokio::time::timeout;
 
 use super::part::{KEEPALIVE_INTERVAL, MessageStream};
@@ -183,7 +182,10 @@ impl Gathering<'_> {
         }
     }
 
-    fn handle(&mut self, source: usize, part: Message) -> Result<(), GatherError> {
+    fn handle(&mut self, source: usize, mut part: Message) -> Result<(), GatherError> {
+        if let Message::Paused(ending) | Message::End(ending) = &mut part {
+            self.report_unsearched_tags(source, &mut ending.summary);
+        }
         if matches!(part, Message::Ranked(_) | Message::Paused(_) | Message::End(_)) {
             self.calls[source].slow_at = None;
             self.cancel_hedges(source, "lost");
@@ -208,27 +210,6 @@ impl Gathering<'_> {
             Message::Failed(failed) => return self.failed(source, failed),
         }
         Ok(())
-    }
-
-    /// Returns whether a message shows that its node cannot search the history. An older node either refuses a valid
-    /// history query, or runs it as a code search.
-    fn lacks_history(&self, part: &Message) -> bool {
-        let is_of_history = || self.request.parsed().history_kind().is_some();
-        match part {
-            Message::Begin(begin) => {
-                let shards = self.cluster.manager().index().count();
-                is_of_history() && !is_cursor_of(&begin.pinned, self.request, shards)
-            }
-            Message::Failed(PartFailure::Refused(GatherError::Refused(refusal))) => {
-                let codes = [
-                    ErrorCode::NotSupportedHere,
-                    ErrorCode::UnknownQualifier,
-                    ErrorCode::InvalidValue,
-                ];
-                codes.iter().any(|code| code.as_str() == refusal.body.code) && is_of_history()
-            }
-            _ => false,
-        }
     }
 
     /// Ends a call whose part is complete.

@@ -7,6 +7,7 @@
 
 mod calls;
 mod cursor;
+mod earlier;
 mod error;
 mod part;
 mod plan;
@@ -146,8 +147,8 @@ pub fn search(
         away: Vec::new(),
         reported_map_version: 0,
         progress: None,
-        // History searches are not hedged: copies of shards have no history, so their answers
-        // would be incomplete.
+        // A slow owner is not replaced in these searches: a replica may be of an earlier release, or may still have to
+        // download a mirror, and its incomplete answer would win.
         slow_after: cluster
             .hedging()
             .bound()

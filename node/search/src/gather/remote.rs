@@ -12,7 +12,7 @@ use aeterna_index::search::{Ending, Place, Progress, RankKey, Ranked, SearchRequ
 use aeterna_node_api::json;
 use aeterna_node_api::problem::Refusal;
 use aeterna_node_service::access::encode_caller;
-use aeterna_node_service::cluster::Cluster;
+use aeterna_node_service::cluster::{Cluster, reason_of};
 use aeterna_node_service::telemetry::request::current;
 use aeterna_node_service::telemetry::traces;
 use aeterna_proto::{self as proto, search_part};
@@ -222,12 +222,7 @@ fn failed(status: Status) -> PartFailure {
     }
     match status.code() {
         Code::DeadlineExceeded | Code::Cancelled => PartFailure::Silent,
-        // Only errors of the transport have a source. Their wording does not help the client.
-        _ if std::error::Error::source(&status).is_some() => {
-            tracing::debug!(%status, "a call to another node failed");
-            PartFailure::Broken("the connection failed".to_owned())
-        }
-        _ => PartFailure::Broken(status.message().to_owned()),
+        _ => PartFailure::Broken(reason_of(&status).to_owned()),
     }
 }
 

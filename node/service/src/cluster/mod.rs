@@ -431,6 +431,11 @@ impl Cluster {
         Err(self.refusal(shard))
     }
 
+    /// Returns the program version that a node gossips.
+    pub fn version_of(&self, node: &NodeName) -> Option<String> {
+        Some(self.peers().get(node)?.facts.version.clone())
+    }
+
     fn refusal(&self, shard: proto::ShardAt) -> Status {
         let mut status = Status::failed_precondition(format!(
             "{} does not serve shard {} under epoch {}",
@@ -447,4 +452,14 @@ impl Cluster {
 pub fn map_version_of(status: &Status) -> u64 {
     let version = status.metadata().get(MAP_VERSION).and_then(|value| value.to_str().ok());
     version.and_then(|version| version.parse().ok()).unwrap_or(0)
+}
+
+/// Returns why a call to another node failed, in words for clients. Details of the transport are only logged.
+pub fn reason_of(status: &Status) -> &str {
+    // Only errors of the transport have a source.
+    if std::error::Error::source(status).is_none() {
+        return status.message();
+    }
+    tracing::debug!(%status, "a call to another node failed");
+    "the connection failed"
 }

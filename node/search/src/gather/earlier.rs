@@ -1,0 +1,86 @@
+//! Detects what nodes of earlier releases leave out of their answers without saying so.
+
+use aeterna_cluster::name::ShardId;
+use aeterna_index::query::ErrorCode;
+use aeterna_index::search::{ParsedQuery, SkipReason, Skipped, Summary, is_cursor_of};
+
+use super::plan::shard_names;
+use super::{GatherError, Gathering, Message, PartFailure};
+
+/// The version of all releases whose replicas have no git mirrors.
+const WITHOUT_MIRRORS: &str = "0.1.0";
+
+impl Gathering<'_> {
+    /// Returns whether a message shows that its node cannot search the history. An older node either refuses a valid
+    /// history query, or runs it as a code search.
+    pub(super) fn lacks_history(&self, part: &Message) -> bool {
+        let is_of_history = || self.request.parsed().history_kind().is_some();
+        match part {
+            Message::Begin(begin) => {
+                let shards = self.cluster.manager().index().count();
+                is_of_history() && !is_cursor_of(&begin.pinned, self.request, shards)
+            }
+            Message::Failed(PartFailure::Refused(GatherError::Refused(refusal))) => {
+                let codes = [
+                    ErrorCode::NotSupportedHere,
+                    ErrorCode::UnknownQualifier,
+                    ErrorCode::InvalidValue,
+                ];
+                codes.iter().any(|code| code.as_str() == refusal.body.code) && is_of_history()
+            }
+            _ => false,
+        }
+    }
+
+    /// Marks the answer of a replica without mirrors as incomplete if it could not look for a tag. Such a node reports
+    /// only that it lacks the name, and that report is dropped if another node has the name.
+    pub(super) fn report_unsearched_tags(&self, source: usize, summary: &mut Summary) {
+        if !may_lack_tag(&self.request.parsed(), &summary.skipped) {
+            return;
+        }
+        let assignment = &self.plan.assignments[source];
+        let (node, map) = (&assignment.node, self.cluster.map());
+        if self.cluster.version_of(node).as_deref() != Some(WITHOUT_MIRRORS) {
+            return;
+        }
+        let owner = |shard: u32| map.shard(ShardId(shard))?.owner.as_ref();
+        let copies = assignment.shards.keys().copied().filter(|shard| owner(*shard) != Some(node));
+        let items = shard_names(copies);
+        if !items.is_empty() {
+            let message = format!(
+                "{node} runs an earlier release, whose replicas cannot search tags that are not indexed"
+            );
+            summary.complete = false;
+            summary.skipped.push(Skipped { reason: SkipReason::ShardUnavailable, message, items });
+        }
+    }
+}
+
+/// Returns whether a node has not found a name that it would have looked for in its mirrors. A node reports the
+/// failed lookup of a commit id, an ancestor or a date itself.
+fn may_lack_tag(query: &ParsedQuery, skipped: &[Skipped]) -> bool {
+    let unknown = skipped.iter().filter(|one| one.reason == SkipReason::RevisionNotIndexed);
+    unknown.flat_map(|one| &one.items).any(|name| !name.contains(['*', '?', '{']))
+        && query.names_repositories()
+        && query.history_kind().is_none()
+        && !query.names_past_revision()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_plain_name_in_selected_repositories_may_be_a_tag() {
+        let lacks = |query: &str, reason, item: &str| {
+            let skipped = Skipped { reason, message: String::new(), items: vec![item.to_owned()] };
+            may_lack_tag(&ParsedQuery::new(query), &[skipped])
+        };
+        let unknown = SkipReason::RevisionNotIndexed;
+        assert!(lacks("needle repo:shop rev:v1", unknown, "v1"));
+        assert!(!lacks("needle repo:shop rev:v1", SkipReason::IndexStale, "shop"));
+        assert!(!lacks("needle rev:v1", unknown, "v1"));
+        assert!(!lacks("needle repo:shop rev:v*", unknown, "v*"));
+        assert!(!lacks("needle repo:shop rev:main~1", unknown, "main~1"));
+    }
+}
