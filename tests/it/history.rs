@@ -1,6 +1,9 @@
 //! Tests that compare searches of the history with `git log`.
 
 mod generated;
+mod merged;
+mod people;
+mod reports;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -294,7 +297,7 @@ fn searches_of_the_history_equal_git_log() {
     }
     git.git(&["reset", "-q", "--hard", "HEAD~12"]);
     git.git(&["branch", "-q", "-m", "side", "moved"]);
-    git.write("yarn.lock", "a generated line\n".repeat(4_000).as_bytes());
+    git.write("api.pb.go", "a generated line\n".repeat(4_000).as_bytes());
     let last = git.commit("Start again");
     sync(&server);
     assert_eq!(found(&answer(&server.search("type:diff password", ""))), [""; 0]);
@@ -304,11 +307,11 @@ fn searches_of_the_history_equal_git_log() {
     let short = answer(&server.search("type:diff generated", ""));
     assert_eq!(
         short["skipped"][0]["items"],
-        json!([format!("owner/made@{}:yarn.lock", &last[..12])])
+        json!([format!("owner/made@{}:api.pb.go", &last[..12])])
     );
     assert_eq!(found(&all(&server, "type:diff generated -is:generated")), [""; 0]);
     let listed = server.cli(&["repo", "not-indexed", "owner/made", "--history"]).stdout;
-    assert!(listed.starts_with(&format!("{last}\tyarn.lock\t")), "{listed}");
+    assert!(listed.starts_with(&format!("{last}\tapi.pb.go\t")), "{listed}");
     assert_eq!(listed.lines().count(), 1, "{listed}");
     assert!(!server.paths("rev:main~1 alpha").is_empty());
     server.kill();

@@ -127,6 +127,13 @@ fn servers_open_the_data_of_released_versions() {
         let get = |target: &str| signed("GET", target, &ann).send(server.address);
         release.compare(get);
         release.compare_routes(get);
+        if release.text("routes.json").is_some() {
+            // The stored commits are read again, and replaced.
+            let diffs = || get("/api/v1/search?q=type:diff+repo:market/total+path:A.java").json();
+            crate::concurrency::wait_until(|| diffs()["complete"] == true);
+            assert_eq!(diffs()["results"].as_array().unwrap().len(), 1, "{}", diffs());
+            release.compare_routes(get);
+        }
 
         let cli = |arguments: &[&str]| {
             let ran = run(server.command(arguments).env("AETERNA_TOKEN", &administrator));

@@ -299,6 +299,8 @@ fn comparisons(
     let (mut diffs, mut messages) = (Agreement::default(), Agreement::default());
     for (Sample { repository, changed, mentioned, .. }, expected) in samples.iter().zip(expected) {
         let query = |start, word| format!("repo:{} {start}\"{word}\"", repository.name);
+        // `git log -G` skips merges.
+        diffs.ignored = repository.merges()?;
         for (word, expected) in changed.iter().zip(expected) {
             diffs.check(client, (&query("type:diff content:", word), "commit"), expected)?;
         }
@@ -339,6 +341,8 @@ fn pushes(
 /// Counts of the answers that were compared with git's.
 #[derive(Default)]
 struct Agreement {
+    /// Results that git cannot have.
+    ignored: BTreeSet<String>,
     queries: usize,
     equal: usize,
     /// Number of results from git.
@@ -359,6 +363,7 @@ impl Agreement {
         let answer = client.get("/api/v1/search", &[("q", &query), ("chunks", "false")])?.json()?;
         let results = answer["results"].as_array().context("an answer without results")?;
         let found = results.iter().filter_map(|result| result[field].as_str());
+        let found = found.filter(|one| !self.ignored.contains(*one));
         let found: BTreeSet<String> = found.map(str::to_owned).collect();
         let missing: Vec<&String> = expected.difference(&found).collect();
         let extra: Vec<&String> = found.difference(expected).collect();
@@ -381,7 +386,7 @@ impl Agreement {
 
 impl fmt::Display for Agreement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { queries, equal, expected, missing, extra } = self;
+        let Self { queries, equal, expected, missing, extra, .. } = self;
         write!(
             f,
             "{equal} of {queries} answers equal; of {expected} results, {missing} missing and {extra} extra"

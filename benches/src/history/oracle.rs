@@ -151,6 +151,10 @@ impl Repository {
         words.iter().map(of_word).collect()
     }
 
+    pub(super) fn merges(&self) -> Result<BTreeSet<String>> {
+        self.lines(&["rev-list", "--merges", "HEAD"])
+    }
+
     /// Returns the commits that `git log --grep` finds.
     pub(super) fn mentioning(&self, word: &str) -> Result<BTreeSet<String>> {
         self.lines(&["log", "--format=%H", "--fixed-strings", "--grep", word, "HEAD"])
