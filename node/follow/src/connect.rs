@@ -181,7 +181,9 @@ impl Forges {
             }
             left = failed;
             if !left.is_empty()
-                && !self.wait_unless_stopped(super::scan::RETRIES.0, &Notify::new()).await
+                && !self
+                    .wait_unless_stopped(tokio::time::sleep(super::scan::RETRIES.0), &Notify::new())
+                    .await
             {
                 return;
             }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use aeterna_index::RepositoryId;
 use aeterna_node_api::connections::ConnectionFilter;
 use aeterna_node_service::cluster::{Location, local_repository_id};
-use aeterna_repo::catalog::PendingRepository;
+use aeterna_repo::catalog::{PendingRepository, Work};
 use aeterna_repo::collection::{ISSUES, collection};
 use aeterna_repo::{DOCUMENTS, ForgeFacts, ISSUE_BRANCHES, ManagerError, NewUrl, Operations};
 
@@ -29,7 +29,8 @@ impl Forges {
                     }
                 }
             }
-            if !self.wait_unless_stopped(POLL_INTERVAL, &self.changed).await {
+            let pending = self.manager.catalog().wait_for(Work::ForgeChanges, POLL_INTERVAL);
+            if !self.wait_unless_stopped(pending, &self.changed).await {
                 return;
             }
         }

@@ -213,7 +213,8 @@ impl Forges {
         while catalog.request_polls_for_unlisted().await?.contains(&id) {
             self.asked.notify_one();
             let left = LISTING_TIMEOUT.saturating_sub(started.elapsed());
-            if left.is_zero() || !self.wait_unless_stopped(pause.min(left), &Notify::new()).await {
+            let paused = tokio::time::sleep(pause.min(left));
+            if left.is_zero() || !self.wait_unless_stopped(paused, &Notify::new()).await {
                 break;
             }
             pause *= 2;
@@ -234,12 +235,12 @@ impl Forges {
         }
     }
 
-    /// Waits for a time or until woken. Returns false if the node stops.
-    async fn wait_unless_stopped(&self, wait: Duration, woken: &Notify) -> bool {
+    /// Waits for `end` or until woken. Returns false if the node stops.
+    async fn wait_unless_stopped(&self, end: impl Future<Output = ()>, woken: &Notify) -> bool {
         tokio::select! {
             () = self.stop.cancelled() => false,
             () = woken.notified() => true,
-            () = tokio::time::sleep(wait) => true,
+            () = end => true,
         }
     }
 }

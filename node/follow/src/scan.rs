@@ -12,7 +12,7 @@ use aeterna_forge::{
 };
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{
-    Connection, ForgeProblem, ForgeRepository, Restrictions, TrackedRepository,
+    Connection, ForgeProblem, ForgeRepository, Restrictions, TrackedRepository, Work,
 };
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -140,9 +140,10 @@ impl Forges {
                     }
                 }
             }
+            let due = self.manager.catalog().wait_for(Work::Scans, POLL_INTERVAL);
             tokio::select! {
                 Some(()) = looking.next(), if !looking.is_empty() => {}
-                is_running = self.wait_unless_stopped(POLL_INTERVAL, &self.asked) => {
+                is_running = self.wait_unless_stopped(due, &self.asked) => {
                     if !is_running {
                         return;
                     }

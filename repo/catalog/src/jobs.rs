@@ -10,7 +10,6 @@ use uuid::Uuid;
 
 use super::fair_order::{FairOrder, JobSource};
 use super::rows::unreadable;
-use super::text::placeholders;
 use super::{Catalog, CatalogError, in_transaction, now, on, request_job};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -91,6 +90,14 @@ fn job(row: JobRow) -> Result<Job, CatalogError> {
     })
 }
 
+/// Returns the SQL that restricts the repositories `r` to shards, or `None` if it would match nothing. It is safe to
+/// insert, as it contains only numbers.
+fn shard_condition(shards: Option<&[u32]>) -> Option<String> {
+    let Some(shards) = shards else { return Some(String::new()) };
+    let numbers: Vec<String> = shards.iter().map(u32::to_string).collect();
+    (!numbers.is_empty()).then(|| format!("AND r.shard IN ({})", numbers.join(", ")))
+}
+
 #[boxed]
 impl Catalog {
     /// Requests a job and resets its attempts. If a job exists, the stronger kind wins: remove, then reindex, then
@@ -112,23 +119,15 @@ impl Catalog {
         &self,
         shards: Option<&[u32]>,
     ) -> Result<Vec<(JobSource, Job)>, CatalogError> {
-        let of_shards = match shards {
-            Some([]) => return Ok(Vec::new()),
-            Some(shards) => format!("AND r.shard IN ({})", placeholders(shards.len())),
-            None => String::new(),
-        };
+        let Some(of_shards) = shard_condition(shards) else { return Ok(Vec::new()) };
         let sql = format!(
             "SELECT j.repository_id, j.kind, j.request, j.attempts, j.next_attempt_at, \
              COALESCE(r.tenant, ''), COALESCE(r.url, '') FROM codesearch_jobs j \
              LEFT JOIN codesearch_repositories r ON r.id = j.repository_id \
              WHERE j.next_attempt_at IS NOT NULL {of_shards} ORDER BY j.next_attempt_at, j.repository_id",
         );
-        let rows: Result<Vec<PlannedRow>, _> = on!(self, pool => {
-            // Safe: the statement contains numbered placeholders and no text from users.
-            let query = sqlx::query_as(AssertSqlSafe(sql));
-            let shards = shards.unwrap_or_default().iter();
-            shards.fold(query, |query, shard| query.bind(i64::from(*shard))).fetch_all(pool).await
-        });
+        let rows: Result<Vec<PlannedRow>, _> =
+            on!(self, pool => sqlx::query_as(AssertSqlSafe(sql)).fetch_all(pool).await);
         let rows = rows.map_err(CatalogError::database("listing jobs"))?;
         rows.into_iter().map(|PlannedRow(source, row)| Ok((source, job(row)?))).collect()
     }
@@ -193,21 +192,31 @@ impl Catalog {
         &self,
         before: i64,
     ) -> Result<Vec<QuietRepository>, CatalogError> {
+        let shard = self.fence.map(|fence| [fence.shard]);
+        self.quiet_repositories_in(shard.as_ref().map(|shard| &shard[..]), before).await
+    }
+
+    /// Like [`Catalog::quiet_repositories`], for the given shards, or for all shards.
+    #[doc(hidden)]
+    pub async fn quiet_repositories_in(
+        &self,
+        shards: Option<&[u32]>,
+        before: i64,
+    ) -> Result<Vec<QuietRepository>, CatalogError> {
+        let Some(of_shards) = shard_condition(shards) else { return Ok(Vec::new()) };
         let now = now();
         let after = now.saturating_add(now.saturating_sub(before));
-        let rows: Result<Vec<(Uuid, String, i64)>, _> = on!(self, pool => sqlx::query_as(
+        let sql = format!(
             "SELECT r.id, r.url, r.updated_at FROM codesearch_repositories r \
              LEFT JOIN codesearch_jobs j ON j.repository_id = r.id \
              WHERE r.removed_at IS NULL AND r.part = 0 AND r.state IN ('ready', 'error') \
-             AND (r.updated_at < $1 OR r.updated_at > $3) AND j.next_attempt_at IS NULL AND ($2 < 0 OR r.shard = $2) \
+             AND (r.updated_at < $1 OR r.updated_at > $2) AND j.next_attempt_at IS NULL {of_shards} \
              AND (r.state = 'error' OR NOT EXISTS (SELECT 1 FROM codesearch_connected c \
                WHERE c.repository_id = r.id AND c.wanted AND c.pushed <> ''))",
-        )
-        .bind(before)
-        .bind(self.fence.map_or(-1, |fence| i64::from(fence.shard)))
-        .bind(after)
-        .fetch_all(pool)
-        .await);
+        );
+        let rows: Result<Vec<(Uuid, String, i64)>, _> = on!(self, pool => {
+            sqlx::query_as(AssertSqlSafe(sql)).bind(before).bind(after).fetch_all(pool).await
+        });
         let rows = rows.map_err(CatalogError::database("listing quiet repositories"))?;
         let quiet = rows.into_iter().map(|(id, url, at)| {
             let since = Duration::from_millis(u64::try_from(now - at).unwrap_or(0));

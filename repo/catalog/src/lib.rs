@@ -38,6 +38,7 @@
 //! ```
 
 mod accounts;
+mod activity;
 pub mod alerts;
 mod archives;
 mod audit;
@@ -100,6 +101,7 @@ use time::OffsetDateTime;
 pub use aeterna_repo_model::stage::ArchivePhase;
 
 pub use accounts::AccountSource;
+pub use activity::{Activity, Work};
 pub use archives::{Archive, ArchiveStatus};
 pub use audit::{AuditPage, UnreadableRecord};
 pub use connected_status::ConnectedStatus;
@@ -127,6 +129,7 @@ pub use stages::Transition;
 pub use tokens::TokenFilter;
 pub use usage::{IdleRepository, RepositoryUsage, UsageCounts};
 
+use self::activity::RecentActivity;
 use self::postgres::Connections;
 use self::read_replicas::ReadReplicas;
 
@@ -312,6 +315,7 @@ enum Pool {
 pub struct Catalog {
     pool: Pool,
     read_replicas: Option<Arc<ReadReplicas>>,
+    recent_activity: Arc<RecentActivity>,
     max_events: u32,
     /// Shard and epoch that every change is checked against.
     fence: Option<Fence>,
@@ -347,7 +351,8 @@ impl Catalog {
                 return Err(CatalogError::UnknownDatabase { scheme });
             }
         };
-        let catalog = Self { pool, read_replicas, max_events, fence: None };
+        let recent_activity = Arc::default();
+        let catalog = Self { pool, read_replicas, recent_activity, max_events, fence: None };
         catalog.separate_local_urls().await?;
         catalog.adopt_legacy_restrictions().await?;
         Ok(catalog)

@@ -24,7 +24,10 @@ use sqlx::postgres::{
     PgArguments, PgConnectOptions, PgConnection, PgPool, PgPoolOptions, PgQueryResult, PgRow,
     PgStatement, PgTypeInfo, Postgres,
 };
-use sqlx::{ConnectOptions, Connection, Either, Error, Execute, Executor, SqlStr, Transaction};
+use sqlx::query::QueryAs;
+use sqlx::{
+    ConnectOptions, Connection, Either, Error, Execute, Executor, FromRow, SqlStr, Transaction,
+};
 use tokio::runtime::Handle;
 use tokio::time::{sleep, timeout};
 
@@ -249,6 +252,13 @@ impl Connections {
         Ok(Lease { connection, session, health: ConnectionHealth::default() })
     }
 
+    /// Takes an idle connection that keeps its session, without a check that it works and accepts changes.
+    pub(super) fn lease_unchecked(&self) -> Option<Lease> {
+        let connection =
+            (self.session == Session::Connection).then(|| self.pool.try_acquire())??;
+        Some(Lease { connection, session: self.session, health: ConnectionHealth::default() })
+    }
+
     /// Acquires a writable connection. Tries twice, because during a failover the address may still lead to the former
     /// primary.
     pub(super) async fn lease_for_changes(&self) -> Result<Lease, Error> {
@@ -275,6 +285,22 @@ impl Connections {
 }
 
 impl Lease {
+    /// Returns the row of a short query. Closes the connection if there is no row in the time of a ping.
+    pub(super) async fn fetch_or_close<T>(
+        &mut self,
+        query: QueryAs<'_, Postgres, T, PgArguments>,
+    ) -> Option<T>
+    where
+        T: for<'r> FromRow<'r, PgRow> + Send + Unpin,
+    {
+        let answer = timeout(PING_TIMEOUT, query.fetch_optional(&mut *self.connection)).await;
+        let row = answer.ok().and_then(Result::ok).flatten();
+        if row.is_none() {
+            self.health.end();
+        }
+        row
+    }
+
     pub(super) async fn begin(&mut self) -> Result<LeasedTransaction<'_>, Error> {
         let begun = with_timeout(Connection::begin_with(&mut *self.connection, BEGIN)).await;
         let transaction = self.health.note(begun)?;

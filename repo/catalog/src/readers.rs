@@ -41,6 +41,37 @@ pub struct ReadersVersion {
     newest: Uuid,
 }
 
+/// Expands to the query for [`Counts`]. `$1` is the current time.
+macro_rules! readers_counts {
+    () => {
+        concat!(
+            "SELECT COUNT(CASE WHEN o.by_forge OR o.restricts THEN 1 END) AS connections, \
+             CAST(COALESCE(SUM(o.readers_version), 0) AS BIGINT) AS version_sum, \
+             COUNT(CASE WHEN (o.by_forge OR o.restricts) AND ", is_outdated!(), " THEN 1 END) AS outdated, \
+             (SELECT COUNT(*) FROM codesearch_restrictions) AS restrictions FROM codesearch_connections o"
+        )
+    };
+}
+pub(super) use readers_counts;
+
+type Counts = (i64, i64, i64, i64);
+
+impl ReadersVersion {
+    /// Returns `None` while no forge provides readers.
+    pub(super) fn new(counts: Counts, newest: Option<Uuid>) -> Option<Self> {
+        let (connections, version_sum, outdated, restrictions) = counts;
+        let newest = newest.unwrap_or_default();
+        // `version_sum` can be positive without restrictions, because indexed issues also increment it.
+        (connections != 0 || version_sum != 0 || restrictions != 0).then_some(Self {
+            outdated,
+            connections,
+            version_sum,
+            restrictions,
+            newest,
+        })
+    }
+}
+
 /// Caches parsed sets of login names by their JSON text. Most repositories of an organisation have the same readers and
 /// share one set.
 #[derive(Default)]
@@ -135,18 +166,10 @@ impl<'a> TrustedReaders<'a> {
 impl Catalog {
     /// Returns the version of [`Catalog::readers`], or `None` while no forge provides readers.
     pub async fn readers_version(&self) -> Result<Option<ReadersVersion>, CatalogError> {
-        let row: Result<(i64, i64, i64, i64), _> = on!(self, pool => sqlx::query_as(concat!(
-            "SELECT COUNT(CASE WHEN o.by_forge OR o.restricts THEN 1 END), \
-             CAST(COALESCE(SUM(o.readers_version), 0) AS BIGINT), \
-             COUNT(CASE WHEN (o.by_forge OR o.restricts) AND ", is_outdated!(), " THEN 1 END), \
-             (SELECT COUNT(*) FROM codesearch_restrictions) FROM codesearch_connections o"
-        ))
-        .bind(now())
-        .fetch_one(pool)
-        .await);
-        let (connections, version_sum, outdated, restrictions) = row.map_err(failed())?;
-        // `version_sum` can be positive without restrictions, because indexed issues also increment it.
-        if connections == 0 && version_sum == 0 && restrictions == 0 {
+        let counts: Result<Counts, _> =
+            on!(self, pool => sqlx::query_as(readers_counts!()).bind(now()).fetch_one(pool).await);
+        let counts = counts.map_err(failed())?;
+        if ReadersVersion::new(counts, None).is_none() {
             return Ok(None);
         }
         let newest: Result<Option<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
@@ -154,8 +177,7 @@ impl Catalog {
         )
         .fetch_optional(pool)
         .await);
-        let newest = newest.map_err(failed())?.map_or(Uuid::nil(), |(id,)| id);
-        Ok(Some(ReadersVersion { outdated, connections, version_sum, restrictions, newest }))
+        Ok(ReadersVersion::new(counts, newest.map_err(failed())?.map(|(id,)| id)))
     }
 
     pub async fn readers(&self) -> Result<Readers, CatalogError> {

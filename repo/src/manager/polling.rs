@@ -47,16 +47,16 @@ async fn poll_due(
 ) -> Result<(), ManagerError> {
     let before = now().saturating_sub(i64::try_from(shortest.as_millis()).unwrap_or(i64::MAX));
     let (mut known, mut due) = (HashMap::new(), Vec::new());
-    for catalog in inner.catalogs() {
-        for quiet in catalog.quiet_repositories(before).await? {
-            // Polling a local folder costs almost nothing.
-            let longest = host_in(&quiet.url).map_or(shortest, |_| longest);
-            let interval = (quiet.since / QUIET_TIME_DIVISOR).clamp(shortest, longest);
-            let last = asked.remove(&quiet.id).or_else(|| staggered_last_poll(quiet.id, interval));
-            known.extend(last.map(|last| (quiet.id, last)));
-            if last.is_none_or(|last| last.elapsed() >= interval) {
-                due.push(quiet);
-            }
+    let shards: Option<Vec<u32>> =
+        inner.catalogs().iter().map(|catalog| Some(catalog.fence()?.shard)).collect();
+    for quiet in inner.catalog.quiet_repositories_in(shards.as_deref(), before).await? {
+        // Polling a local folder costs almost nothing.
+        let longest = host_in(&quiet.url).map_or(shortest, |_| longest);
+        let interval = (quiet.since / QUIET_TIME_DIVISOR).clamp(shortest, longest);
+        let last = asked.remove(&quiet.id).or_else(|| staggered_last_poll(quiet.id, interval));
+        known.extend(last.map(|last| (quiet.id, last)));
+        if last.is_none_or(|last| last.elapsed() >= interval) {
+            due.push(quiet);
         }
     }
     *asked = known;

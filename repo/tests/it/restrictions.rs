@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use aeterna_index::RepositoryId;
-use aeterna_repo::catalog::{Catalog, Connection, ForgeRepository, NewConnection};
+use aeterna_repo::catalog::{Catalog, Connection, ForgeRepository, NewConnection, Work};
 
 use crate::catalog::{Databases, inserted, new};
 use crate::releases::run;
@@ -290,5 +290,41 @@ async fn permissions_expire_unless_the_forge_confirms_them() {
         let until = time::OffsetDateTime::now_utc();
         catalog.renew_connection(acme.id, until).await.unwrap();
         assert_eq!(readers(&catalog, app).await, names(&["ann"]));
+    }
+}
+
+#[tokio::test]
+async fn one_statement_tells_of_new_permissions_and_of_work_on_forges() {
+    let databases = Databases::new().await;
+    for catalog in databases.open().await {
+        let activity = async || {
+            let activity = catalog.activity().await.unwrap();
+            assert_eq!(activity.readers_version(), catalog.readers_version().await.unwrap());
+            assert_eq!(activity.policy_version(), catalog.newest_policy_version().await.unwrap());
+            activity
+        };
+        let idle = activity().await;
+        for work in
+            [Work::Deliveries, Work::Pushes, Work::EventChecks, Work::Scans, Work::ForgeChanges]
+        {
+            assert!(!idle.has(work) && !catalog.may_have(work).await, "{work:?}");
+        }
+
+        forge(&catalog, "open", false).await;
+        let connected = activity().await;
+        assert!(connected.has(Work::Scans) && !connected.has(Work::ForgeChanges));
+
+        inserted(&catalog, &new("a/app", APP)).await;
+        let acme = forge(&catalog, "acme", true).await;
+        catalog.record_connected(acme.id, &[private(r#"["ann"]"#)], true).await.unwrap();
+        let documents = [("all".to_owned(), String::new())].into();
+        catalog.replace_policies(0, &documents, "ann", "").await.unwrap();
+        let changed = activity().await;
+        assert!(changed.readers_version().is_some() && catalog.may_have(Work::ForgeChanges).await);
+        assert_eq!(changed.policy_version(), 1);
+
+        // The task's own query reports the failure.
+        catalog.close().await;
+        assert!(catalog.activity().await.is_err() && catalog.may_have(Work::Pushes).await);
     }
 }

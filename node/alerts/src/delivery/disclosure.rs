@@ -23,8 +23,10 @@ const UNCHECKED: &str = "Matches are withheld: the server cannot check now wheth
 /// Whether each commit can be read. Commits that could not be checked are missing.
 type Readability = BTreeMap<String, bool>;
 
-pub(super) fn is_unchecked(event: &AlertEvent) -> bool {
-    event.withheld.as_deref() == Some(UNCHECKED)
+pub(super) struct DisclosedEvent {
+    pub(super) event: AlertEvent,
+    /// False if matches are withheld only because their commit could not be checked.
+    pub(super) is_checked: bool,
 }
 
 impl Alerts {
@@ -34,6 +36,13 @@ impl Alerts {
         &self,
         events: Vec<stored::AlertEvent>,
     ) -> Result<Vec<AlertEvent>, ManagerError> {
+        Ok(self.check(events).await?.into_iter().map(|one| one.event).collect())
+    }
+
+    pub(super) async fn check(
+        &self,
+        events: Vec<stored::AlertEvent>,
+    ) -> Result<Vec<DisclosedEvent>, ManagerError> {
         let known = self.readability(&events).await?;
         let disclose = |mut event: stored::AlertEvent| {
             let known = event.repository.and_then(|id| known.get(&id));
@@ -43,7 +52,8 @@ impl Alerts {
             content.remove_matches(|commit| is_readable(commit) == Some(false));
             let reason = if is_unchecked { UNCHECKED } else { GONE };
             let withheld = content.lacks_matches().then(|| reason.to_owned());
-            AlertEvent::new(event, withheld, &self.server)
+            let is_checked = !is_unchecked || withheld.is_none();
+            DisclosedEvent { event: AlertEvent::new(event, withheld, &self.server), is_checked }
         };
         Ok(events.into_iter().map(disclose).collect())
     }

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_node_service::access::Permission;
-use aeterna_repo::catalog::CatalogError;
 use aeterna_repo::catalog::alerts::{Alert, AlertEvent, Channel, DeliveryOutcome, DueDelivery};
+use aeterna_repo::catalog::{CatalogError, Work};
 use time::OffsetDateTime;
 use tokio::task::{Id, JoinSet};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::channels::{self, ChannelSecrets, EMAIL, SLACK, TEAMS, WEBHOOK};
-use super::{Alerts, Message, SEND_TIMEOUT, SendError, chat, disclosure, mail, webhook};
+use super::{Alerts, Message, SEND_TIMEOUT, SendError, chat, mail, webhook};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(400);
 /// How long a node reserves a delivery. If the node records no outcome in this time, the delivery
@@ -45,7 +45,8 @@ pub async fn run(alerts: &Arc<Alerts>, stop: &CancellationToken) {
         }
         is_failing = started.is_err();
         let mut ended = tokio::select! {
-            () = sleep(POLL_INTERVAL) => None,
+            () = stop.cancelled() => None,
+            () = alerts.manager.catalog().wait_for(Work::Deliveries, POLL_INTERVAL) => None,
             () = alerts.due.notified() => None,
             Some(ended) = running.tasks.join_next_with_id() => Some(ended),
         };
@@ -138,12 +139,12 @@ async fn attempt(
         }
     }
     let page = format!("{}/alerts/{}", alerts.server, alert.id);
-    let disclosed = alerts.disclose(vec![event]).await;
+    let disclosed = alerts.check(vec![event]).await;
     let mut disclosed =
         disclosed.map_err(|error| internal("cannot check the event's commits", &error))?;
     // The last attempt sends the message without the unchecked matches, so that it is not lost.
     let is_last = due.attempts as usize >= PAUSES.len();
-    let event = disclosed.pop().filter(|event| is_last || !disclosure::is_unchecked(event));
+    let event = disclosed.pop().filter(|one| is_last || one.is_checked).map(|one| one.event);
     let event = event.ok_or_else(|| {
         let error = "cannot check now whether the event's commits can still be read";
         SendError::Temporary(error.to_owned())

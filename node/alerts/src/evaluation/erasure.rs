@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use aeterna_index::RepositoryId;
 use aeterna_repo::RepoManager;
+use aeterna_repo::catalog::Work;
 use futures_util::{StreamExt, stream};
 use tokio::sync::Notify;
 
@@ -32,7 +33,7 @@ pub(super) async fn run(manager: &RepoManager, changed: &Notify) {
         }
         tokio::select! {
             () = changed.notified() => {}
-            () = tokio::time::sleep(POLL_INTERVAL) => {}
+            () = manager.catalog().wait_for(Work::EventChecks, POLL_INTERVAL) => {}
         }
     }
 }

@@ -16,7 +16,7 @@ use aeterna_index::RepositoryId;
 use aeterna_index::search::SearchError;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::PermissionsUnavailable;
-use aeterna_repo::catalog::{CatalogError, Fence};
+use aeterna_repo::catalog::{CatalogError, Fence, Work};
 use aeterna_repo::collection::is_of_documents;
 use aeterna_repo::{ManagerError, State};
 use time::OffsetDateTime;
@@ -81,7 +81,7 @@ async fn evaluate_pushes(state: Arc<ServerState>, changed: &Notify) {
                 changed.notify_one();
             }
             () = state.manager.pushed() => changed.notify_one(),
-            () = tokio::time::sleep(POLL_INTERVAL) => {}
+            () = scheduler.wait(&state) => {}
         }
     }
 }
@@ -99,6 +99,21 @@ struct Scheduler {
 }
 
 impl Scheduler {
+    /// Waits until `refill` may have something to do.
+    async fn wait(&self, state: &ServerState) {
+        loop {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            let is_new = |fence: &Option<Fence>| !self.caught_up.contains(fence);
+            if self.is_failing
+                || state.metrics.evaluation.pending.get() > 0
+                || state.manager.fences().iter().any(is_new)
+                || state.manager.catalog().may_have(Work::Pushes).await
+            {
+                return;
+            }
+        }
+    }
+
     async fn refill(&mut self, state: &ServerState) {
         let caught_up = self.catch_up(state).await.map_err(ManagerError::from);
         let listed = state.manager.repositories_with_pushes().await;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::policy::{PolicyError, PolicyEvaluator};
-use aeterna_repo::catalog::{Catalog, CatalogError, PolicyVersion};
+use aeterna_repo::catalog::{Activity, Catalog, CatalogError, PolicyVersion};
 use parking_lot::{Mutex, RwLock};
 
 use super::documents::may_be_incomplete;
@@ -114,10 +114,19 @@ impl Policies {
     }
 
     pub(super) async fn refresh(&self, catalog: &Catalog) -> Result<(), LoadError> {
+        let stored = match self.source {
+            PolicySource::Catalog => catalog.newest_policy_version().await?,
+            PolicySource::Path(_) => 0,
+        };
+        self.refresh_to(catalog, stored).await
+    }
+
+    /// `stored` is the catalog's newest version, which was just read.
+    async fn refresh_to(&self, catalog: &Catalog, stored: u64) -> Result<(), LoadError> {
         let _alone = self.refreshing.lock().await;
         let mut wanted = None;
         if let Some(version) = self.version() {
-            if catalog.newest_policy_version().await? > version {
+            if stored > version {
                 let newest = catalog.policy_versions(None, 1).await?.pop();
                 wanted = newest.filter(|one| self.has_settled(one)).map(|one| one.version);
             }
@@ -225,6 +234,18 @@ fn files(path: &Path) -> Result<BTreeMap<String, String>, LoadError> {
     Ok(documents)
 }
 
+impl Control {
+    /// Reloads the policies and the forges' permissions. A failure of one does not keep the other outdated.
+    async fn refresh(&self, catalog: &Catalog) -> Result<(), LoadError> {
+        let activity = catalog.activity().await;
+        // Policies in files need no catalog.
+        let stored = activity.as_ref().map_or(0, Activity::policy_version);
+        let policies = self.policies.refresh_to(catalog, stored).await;
+        let readers = self.readers.refresh_to(catalog, activity?.readers_version()).await;
+        policies.and(readers.map_err(LoadError::from))
+    }
+}
+
 impl Access {
     /// Regularly reloads the policies and the forges' permissions. Invalid policies are only
     /// logged.
@@ -233,13 +254,7 @@ impl Access {
         let mut last_error = String::new();
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
-            let refreshed = match control.policies.refresh(self.manager.catalog()).await {
-                Ok(()) => {
-                    control.readers.refresh(self.manager.catalog()).await.map_err(LoadError::from)
-                }
-                failed => failed,
-            };
-            match refreshed {
+            match control.refresh(self.manager.catalog()).await {
                 Ok(()) => last_error.clear(),
                 Err(error) => {
                     let error = error.to_string();

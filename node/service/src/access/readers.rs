@@ -50,7 +50,15 @@ impl ForgeReaders {
     /// Reloads the permissions if their version has changed. After an error, the old permissions
     /// remain.
     pub async fn refresh(&self, catalog: &Catalog) -> Result<(), CatalogError> {
-        let version = catalog.readers_version().await?;
+        self.refresh_to(catalog, catalog.readers_version().await?).await
+    }
+
+    /// Like [`Self::refresh`], with a version that was just read.
+    pub(super) async fn refresh_to(
+        &self,
+        catalog: &Catalog,
+        version: Option<ReadersVersion>,
+    ) -> Result<(), CatalogError> {
         self.reload_unless(catalog, || self.loaded.read().version == version).await
     }
 
