@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use aeterna_proto::node_client::NodeClient as GeneratedClient;
+use aeterna_proto::uploads_client::UploadsClient;
 use parking_lot::{Mutex, RwLock};
 use thiserror::Error;
 use tonic::transport::Channel;
@@ -25,7 +26,7 @@ use uuid::Uuid;
 
 pub use channel::PeerChannel;
 pub use guard::{Caller, Guard, Guarded, Refusal};
-pub use server::serve;
+pub use server::{serve, serve_with_uploads};
 pub use service::ControlService;
 pub use tls::PeerTls;
 
@@ -163,6 +164,15 @@ impl Peers {
             .max_encoding_message_size(MAX_CONTROL_BYTES))
     }
 
+    /// Returns a client that asks for a node's newest uploads. It connects on first use.
+    pub fn uploads(
+        &self,
+        name: &NodeName,
+        address: &str,
+    ) -> Result<UploadsClient<PeerChannel>, PeersError> {
+        Ok(UploadsClient::new(self.signed_channel(name, address, ChannelKind::Control)?))
+    }
+
     pub fn set_addresses(&self, addresses: BTreeMap<NodeName, String>) {
         let mut known = self.addresses.write();
         if *known != addresses {
@@ -180,10 +190,19 @@ impl Peers {
         address: &str,
         purpose: ChannelKind,
     ) -> Result<NodeClient, PeersError> {
+        Ok(GeneratedClient::new(self.signed_channel(name, address, purpose)?))
+    }
+
+    fn signed_channel(
+        &self,
+        name: &NodeName,
+        address: &str,
+        purpose: ChannelKind,
+    ) -> Result<PeerChannel, PeersError> {
         let channel = self.channel(address, purpose)?;
         let to = channel::header(name.as_str())?;
         let stamp = CallSigner { caller: Arc::clone(&self.identity), to };
-        Ok(GeneratedClient::new(PeerChannel::new(channel, stamp)))
+        Ok(PeerChannel::new(channel, stamp))
     }
 
     fn channel(&self, address: &str, purpose: ChannelKind) -> Result<Channel, PeersError> {

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use aeterna_proto::node_server::{Node, NodeServer};
+use aeterna_proto::uploads_server::{self, Uploads, UploadsServer};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
@@ -63,14 +64,39 @@ pub fn serve<C: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     connections: impl Stream<Item = io::Result<C>> + Send + 'static,
     ended: CancellationToken,
 ) -> BoxFuture<(), tonic::transport::Error> {
+    run(handler_of(node), guard, boxed(connections), ended)
+}
+
+/// Like [`serve`], and passes the calls of that service to `uploads`.
+pub fn serve_with_uploads<C: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
+    (node, uploads): (impl Node, impl Uploads),
+    guard: &Arc<Guard>,
+    connections: impl Stream<Item = io::Result<C>> + Send + 'static,
+    ended: CancellationToken,
+) -> BoxFuture<(), tonic::transport::Error> {
+    let (Handler(node), uploads) = (handler_of(node), UploadsServer::new(uploads));
+    let route = move |request: Request<Body>| -> Answer {
+        match request.uri().path().split('/').nth(1) == Some(uploads_server::SERVICE_NAME) {
+            true => uploads.clone().call(request),
+            false => node(request),
+        }
+    };
+    run(Handler(Arc::new(route)), guard, boxed(connections), ended)
+}
+
+fn handler_of(node: impl Node) -> Handler {
     let service = NodeServer::new(node)
         .max_decoding_message_size(MAX_DATA_BYTES)
         .max_encoding_message_size(MAX_DATA_BYTES);
-    // The generated service is always ready.
-    let handler = Handler(Arc::new(move |request| service.clone().call(request)));
+    // Generated services are always ready.
+    Handler(Arc::new(move |request| service.clone().call(request)))
+}
+
+fn boxed<C: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
+    connections: impl Stream<Item = io::Result<C>> + Send + 'static,
+) -> Incoming {
     let boxed = |connection: C| -> Box<dyn Connection> { Box::new(connection) };
-    let incoming = connections.map(move |connection| connection.map(boxed));
-    run(handler, guard, Box::pin(incoming), ended)
+    Box::pin(connections.map(move |connection| connection.map(boxed)))
 }
 
 #[inline(never)]

@@ -44,6 +44,13 @@ impl CommitViews {
         self.recent.lock().retain(|(used, _)| used.elapsed() < PAST_AGE);
     }
 
+    /// Takes over the snapshots of the shard that this one replaces.
+    pub(super) fn remember(&self, before: &Self) {
+        let earlier = before.recent.lock().clone();
+        *self.recent.lock() = earlier;
+        self.expire();
+    }
+
     pub(super) fn forget_tips(&self, id: RepositoryId) {
         self.tips.lock().remove(&id);
     }

@@ -1,7 +1,7 @@
 //! The index of a shard's commits: a second shard, in a folder of the first.
 //!
-//! Its live sets have the commits that each revision reaches. It is not exported, since it can be rebuilt from the
-//! mirrors, and its updates do not affect searches of code. All documents of a commit are in one segment.
+//! Its live sets have the commits that each revision reaches. It has its own manifest, so its updates do not affect
+//! searches of code. All documents of a commit are in one segment.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
@@ -34,7 +34,6 @@ use crate::segment::build::{Builder, Built, NewDocument};
 use crate::segment::source::Source;
 use crate::segment::tables::Layout;
 
-const FOLDER: &str = "commits";
 /// Segments with this much content are not merged. So the result of a merge always fits into one segment.
 pub(super) const MERGE_LIMIT: u64 = 32 << 20;
 
@@ -47,7 +46,7 @@ impl CommitIndex {
     pub(super) fn open(of: &Path, number: u32, options: &ShardOptions) -> Result<Self, IndexError> {
         let (threads, nice) = (options.threads, options.nice);
         let options = ShardOptions { threads, nice, ..ShardOptions::default() };
-        let folder = of.join(FOLDER);
+        let folder = of.join(Shard::COMMITS_FOLDER);
         let mut shard = Shard::open_folder(&folder, number, options.clone(), None)?;
         let has_other_layout = |loaded: &Loaded| loaded.segment.meta.layout != Layout::History;
         if shard.snapshot().segments.iter().any(has_other_layout) {

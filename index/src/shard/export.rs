@@ -29,6 +29,9 @@ pub struct ExportedFile {
 }
 
 impl Shard {
+    /// Name of the folder, inside a shard's folder, with the index of its commits.
+    pub const COMMITS_FOLDER: &str = "commits";
+
     /// Links the files of the latest commit into a folder. The folder is created if it does not exist, must be empty,
     /// and must be on the shard's file system. Links take no space until the shard removes its files, and no time for
     /// copying. A folder with exactly these files opens as a shard in that state. The caller removes the folder.
@@ -49,6 +52,19 @@ impl Shard {
             self.report(error);
         }
         exported
+    }
+
+    /// Like [`Shard::export`], for the index of commits, which is linked into [`Shard::COMMITS_FOLDER`] inside `into`.
+    ///
+    /// # Errors
+    /// As [`Shard::export`].
+    pub fn export_commits(&self, into: &Path) -> Result<Exported, IndexError> {
+        self.commit_shard().export(&into.join(Self::COMMITS_FOLDER))
+    }
+
+    /// Like [`Shard::generation`], for the index of commits.
+    pub fn commits_generation(&self) -> u64 {
+        self.commit_shard().generation()
     }
 
     fn link_all(&self, manifest: &Manifest, into: &Path) -> Result<Exported, IndexError> {

@@ -293,6 +293,9 @@ impl Shard {
         *past = earlier;
         drop(past);
         self.keep_past(before.snapshot());
+        if let (Some(commits), Some(before)) = (&self.commits, &before.commits) {
+            commits.views.remember(&before.views);
+        }
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use aeterna_index::RepositoryId;
 use parking_lot::{Condvar, Mutex};
+use tokio::sync::Notify;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MirrorWork {
@@ -21,6 +22,8 @@ pub(crate) struct Backlog {
     pub(crate) history: WorkQueue<()>,
     /// Repositories whose commit index may be behind the indexed revisions.
     pub(crate) commits: WorkQueue<()>,
+    /// Notifies all waiters after each step that reads commits.
+    pub(crate) commits_read: Notify,
     /// Holds no items; only wakes the thread that merges segments of commits.
     pub(crate) commit_merges: WorkQueue<()>,
     /// Always empty outside of a cluster.

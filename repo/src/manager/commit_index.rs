@@ -29,6 +29,8 @@ const LONG_STEP: Duration = Duration::from_secs(20);
 const STEP_BYTES: usize = 32 << 20;
 /// With more new commits than this, all commits are listed again.
 const MAX_PUSHED: usize = 5_000;
+/// How long a job waits for the pushed commits to be read. Later ones are uploaded after the code.
+const PUSH_WAIT: Duration = Duration::from_secs(1);
 
 type Tips = BTreeMap<String, String>;
 
@@ -62,10 +64,36 @@ impl RepoManager {
 }
 
 fn pending(inner: &Inner) -> Vec<RepositoryId> {
-    let shards = inner.owned_shards().into_iter();
-    let shards = shards.filter(|_| matches!(inner.max_commits.get(), Some(1..)));
-    let infos = shards.flat_map(|shard| shard.commits_pending());
-    infos.filter(|info| has_history(info)).map(|info| info.id).collect()
+    inner.owned_shards().iter().flat_map(|shard| pending_in(inner, shard)).collect()
+}
+
+/// Returns the repositories of a shard with commits that are still to be read.
+pub(super) fn pending_in(inner: &Inner, shard: &Shard) -> Vec<RepositoryId> {
+    if !matches!(inner.max_commits.get(), Some(1..)) {
+        return Vec::new();
+    }
+    shard.commits_pending().iter().filter(|info| has_history(info)).map(|info| info.id).collect()
+}
+
+/// Schedules the reading of a repository's new commits. In a cluster, waits up to [`PUSH_WAIT`] for the first step, so
+/// that one upload has both the code and the history of a push.
+pub(super) async fn read_pushed(inner: &Inner, id: RepositoryId) {
+    inner.schedule_commits(id);
+    let is_on = inner.cluster.is_some() && matches!(inner.max_commits.get(), Some(1..));
+    let Some(shard) = inner.index.shard_of(id).ok().filter(|_| is_on) else { return };
+    let tips = shard.revisions(id).filter(|tips| !tips.is_empty());
+    let Some(tips) = tips.filter(|_| shard.repository(id).as_ref().is_some_and(has_history)) else {
+        return;
+    };
+    let until = tokio::time::Instant::now() + PUSH_WAIT;
+    loop {
+        let step = inner.backlog.commits_read.notified();
+        if shard.coverage(id).is_some_and(|(read, _)| read == tips)
+            || tokio::time::timeout_at(until, step).await.is_err()
+        {
+            return;
+        }
+    }
 }
 
 /// If a repository is split into parts, its first part holds the whole history.
@@ -95,6 +123,7 @@ pub(crate) fn read(inner: &Arc<Inner>, _: &Handle) {
             Ok(coverage) => unfinished.extend(coverage.filter(|one| !is_read(one)).map(|_| id)),
             Err(error) => handle_failure(inner, Some(id), &error),
         }
+        inner.backlog.commits_read.notify_waiters();
     }
 }
 

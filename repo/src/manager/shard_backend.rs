@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use aeterna_index::IndexError;
 
 use super::inner::Inner;
-use super::{blocking, content_check, copies, reconcile};
+use super::{blocking, commit_index, content_check, copies, reconcile};
 use crate::ManagerError;
 use crate::catalog::{CatalogError, Fence};
 use crate::shards::{Exchange, ShardBackend, ShardHandle, ShardPaths, ShardStatus};
@@ -53,6 +53,16 @@ impl ShardBackend for Inner {
         self.index.shard(shard).map(|shard| shard.generation())
     }
 
+    fn commits_generation(&self, shard: u32) -> u64 {
+        self.index.shard(shard).map_or(0, |shard| shard.commits_generation())
+    }
+
+    fn is_reading_commits(&self, shard: u32) -> bool {
+        self.index
+            .shard(shard)
+            .is_some_and(|shard| !commit_index::pending_in(self, &shard).is_empty())
+    }
+
     async fn open(&self, shard: u32) -> Result<(), ManagerError> {
         let index = self.index.clone();
         blocking::run("open-shard", move || Ok(index.open_shard(shard).map(drop)?)).await
@@ -65,7 +75,12 @@ impl ShardBackend for Inner {
 
     async fn export(&self, shard: u32, into: PathBuf) -> Result<u64, ManagerError> {
         let open = self.index.shard(shard).ok_or(IndexError::NotHeld { shard })?;
-        blocking::run("export", move || Ok(open.export(&into)?.generation)).await
+        blocking::run("export", move || {
+            let generation = open.export(&into)?.generation;
+            open.export_commits(&into)?;
+            Ok(generation)
+        })
+        .await
     }
 
     async fn close(&self, shard: u32) -> Result<(), ManagerError> {

@@ -1,6 +1,7 @@
 //! Takes over and releases shards as the shard map requires.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use aeterna_index::search::Visible;
 use aeterna_repo_boxed::boxed;
@@ -10,8 +11,11 @@ use tracing::field::Empty;
 use super::counters::RestoredMirrors;
 use super::{RepoManager, copies};
 use crate::cold_storage::ColdProgress;
-use crate::shards::{self, Activated, SearchedCopy, ShardStatus, Shards};
+use crate::shards::{self, Activated, NewestUpload, SearchedCopy, ShardStatus, Shards};
 use crate::{ManagerError, spans};
+
+/// Longest interval at which the owners of copies are asked for their newest uploads.
+const MAX_ASK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[boxed]
 impl RepoManager {
@@ -72,6 +76,31 @@ impl RepoManager {
     /// Returns the copy of a shard that searches may use, even while this node takes the shard over.
     pub fn searched_copy(&self, shard: u32) -> Option<SearchedCopy> {
         self.inner.cluster.as_ref()?.searched_copy(shard)
+    }
+
+    /// Lists the shards of which this node has copies.
+    pub fn copied_shards(&self) -> Vec<u32> {
+        let held = self.inner.cluster.iter().flat_map(|cluster| cluster.all_held());
+        held.filter(|held| held.is_replica()).map(|held| held.shard).collect()
+    }
+
+    /// Returns the newest upload of a shard that this node owns, for [`Self::note_upload`] on a node with a copy.
+    pub fn newest_upload(&self, shard: u32) -> Option<NewestUpload> {
+        self.inner.cluster.as_ref()?.newest_upload(shard)
+    }
+
+    /// Records an owner's answer to a request that was sent at `asked_at`. The copy fetches the upload if it lacks it. It
+    /// does not poll cold storage while answers arrive every [`Self::ask_owners_every`].
+    pub fn note_upload(&self, upload: NewestUpload, asked_at: Instant) {
+        if let Some(cluster) = &self.inner.cluster {
+            cluster.note_upload(upload, asked_at.into());
+        }
+    }
+
+    /// Returns the interval at which to ask the owners of copies for their newest uploads.
+    pub fn ask_owners_every(&self) -> Duration {
+        let every = self.inner.cluster.as_ref().map(|cluster| cluster.config.follow_every);
+        every.map_or(MAX_ASK_INTERVAL, |every| every.min(MAX_ASK_INTERVAL))
     }
 
     /// Compares copies with the catalog immediately, so that [`Self::outdated`] is up to date.

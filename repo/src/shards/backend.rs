@@ -34,6 +34,16 @@ pub trait ShardBackend: Send + Sync + 'static {
     /// Returns the generation of a shard's index, or `None` while it is closed.
     fn generation(&self, shard: u32) -> Option<u64>;
 
+    /// Returns the generation of a shard's index of commits; 0 if it has none or is closed.
+    fn commits_generation(&self, _shard: u32) -> u64 {
+        0
+    }
+
+    /// Returns whether commits of a shard's repositories are still to be read.
+    fn is_reading_commits(&self, _shard: u32) -> bool {
+        false
+    }
+
     /// Opens a shard from its folder, unless it is open.
     fn open(&self, shard: u32) -> impl Future<Output = Result<(), ManagerError>> + Send;
 
@@ -46,7 +56,7 @@ pub trait ShardBackend: Send + Sync + 'static {
     ) -> impl Future<Output = Result<(), ManagerError>> + Send;
 
     /// Exports the files of an open shard's last index commit to the folder `into`, and returns that commit's
-    /// generation.
+    /// generation. The index of commits is exported with it.
     fn export(
         &self,
         shard: u32,

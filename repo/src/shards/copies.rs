@@ -11,111 +11,31 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tracing::Instrument;
 use tracing::field::Empty;
 
 use super::backend::{ShardBackend, ShardEvent};
+use super::copy_state::{CopyState, Polled};
 use super::folder::{PreparedFolder, ShardPaths, is_manifest};
 use super::mistakes::{Mistake, is_made};
 use super::registry::{ShardHandle, ShardSource, ShardState, Shards};
-use crate::cold_storage::{
-    ColdError, ColdFile, ColdManifest, ColdProgress, Position, empty_folder,
-};
-use crate::config::ClusterShards;
+use crate::cold_storage::{ColdError, ColdFile, ColdManifest, ColdProgress, empty_folder};
 use crate::{ManagerError, blocking, spans};
 
-/// An idle shard's polling interval grows to at most this multiple of `follow_every`.
-const IDLE_FACTOR: u32 = 5;
-/// The polling interval is the time since the last change, divided by this number.
-const IDLE_TIME_DIVISOR: u32 = 10;
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct CopyStatus {
-    /// Position of the owner's upload that the copy matches; `None` if nothing was uploaded yet.
-    pub position: Option<Position>,
-    /// Milliseconds since the copy was last known to have everything that was uploaded.
-    pub behind_ms: u64,
-}
-
-#[derive(Clone, Debug)]
-pub(crate) struct CopyState {
-    content: Option<ColdManifest>,
-    /// Position of the last manifest seen, which may be a fence.
-    seen: Option<Position>,
-    /// Time at which the copy was last known to be up to date.
-    current_at: Instant,
-    polled_at: Instant,
-    /// Time of the last listing, and the owner's epoch at that time.
-    listed: (Instant, u64),
-    changed_at: Instant,
-    failing: bool,
-    /// Whether the folder may hold commits newer than `content`, because this node owned the shard and is waiting to
-    /// take it over again.
-    may_be_ahead: bool,
-}
-
-impl CopyState {
-    fn new(seen: Option<Position>, content: Option<ColdManifest>, listed: (Instant, u64)) -> Self {
-        let (at, failing, may_be_ahead) = (listed.0, false, false);
-        Self {
-            content,
-            seen,
-            current_at: at,
-            polled_at: at,
-            listed,
-            changed_at: at,
-            failing,
-            may_be_ahead,
-        }
-    }
-
-    /// Returns whether it is time to poll. The interval grows with the time since the last upload.
-    pub(crate) fn is_due(&self, config: &ClusterShards) -> bool {
-        let every = config.follow_every;
-        // The next poll must come before the copy counts as stale.
-        let longest = (every * IDLE_FACTOR).min(config.stale_after / 2).max(every);
-        self.polled_at.elapsed()
-            >= (self.changed_at.elapsed() / IDLE_TIME_DIVISOR).clamp(every, longest)
-    }
-
-    /// Whether to list the manifests instead of requesting the next one. Only a listing finds the manifests of a new
-    /// owner.
-    fn should_list(&self, epoch: u64, config: &ClusterShards) -> bool {
-        self.listed.1 != epoch || self.listed.0.elapsed() >= config.list_every
-    }
-
-    /// Returns the manifest that the folder matches, or `None` if the folder may have later commits.
-    fn equals(&self) -> Option<&ColdManifest> {
-        self.content.as_ref().filter(|_| !self.may_be_ahead)
-    }
-
-    pub(crate) fn behind(&self) -> Duration {
-        self.current_at.elapsed()
-    }
-
-    pub(crate) fn following(&self) -> CopyStatus {
-        CopyStatus {
-            position: self.content.as_ref().map(|content| content.position),
-            behind_ms: u64::try_from(self.behind().as_millis()).unwrap_or(u64::MAX),
-        }
-    }
-}
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub async fn follow<W: ShardBackend>(backend: Arc<W>, shards: Arc<Shards>) {
     let mut polls = JoinSet::new();
     let mut running = HashSet::new();
     while !backend.is_stopping() {
-        for held in shards.all_held().into_iter().filter(|held| held.is_replica()) {
+        for held in due(&shards) {
             if running.len() >= shards.config.follows.max(1) {
                 break;
             }
-            let is_due = held.with_copy_state(|copy| copy.is_due(&shards.config)) == Some(true);
-            if is_due && running.insert(held.shard) {
+            if running.insert(held.shard) {
                 let (backend, shards, shard) = (backend.clone(), shards.clone(), held.shard);
                 let span = tracing::info_span!(parent: None, "follow", shard, trace_id = Empty);
                 let following = async move {
@@ -140,6 +60,41 @@ pub async fn follow<W: ShardBackend>(backend: Arc<W>, shards: Arc<Shards>) {
         }
     }
     polls.shutdown().await;
+}
+
+/// Returns the copies to poll, the most urgent first.
+fn due(shards: &Shards) -> Vec<Arc<ShardHandle>> {
+    let mut due = shards.all_held();
+    due.retain(|held| {
+        held.is_replica() && held.with_copy_state(|copy| copy.is_due(&shards.config)) == Some(true)
+    });
+    due.sort_by_cached_key(|held| held.with_copy_state(CopyState::urgency));
+    due
+}
+
+/// Has a copy polled at once. Returns whether the shard then has every upload from before the call, or false after
+/// [`CATCH_UP_TIMEOUT`]. Concurrent callers share a poll, which continues if they stop waiting.
+pub(crate) async fn catch_up(shards: &Shards, shard: u32) -> bool {
+    let asked = Instant::now();
+    if let Some(held) = shards.held(shard) {
+        held.change_copy_state(|copy| copy.is_wanted = true);
+        shards.follow.notify_one();
+    }
+    loop {
+        let followed = shards.followed.notified();
+        let Some(held) = shards.held(shard) else { return false };
+        // In this order, a copy that becomes an owned shard passes one of the checks.
+        let copy = held.with_copy_state(|copy| copy.is_current_since(asked));
+        if held.is_searched() {
+            return true;
+        }
+        if let Some(is_current) = copy.unwrap_or(Some(false)) {
+            return is_current;
+        }
+        if tokio::time::timeout_at(asked + CATCH_UP_TIMEOUT, followed).await.is_err() {
+            return false;
+        }
+    }
 }
 
 /// Makes a copy of a shard, and returns how many bytes were fetched. The caller must hold the
@@ -172,8 +127,12 @@ pub(crate) async fn copy(
     };
     backend.show_copy(held).await?;
     backend.notice(held, ShardEvent::IsCurrent);
-    let copied = CopyState::new(seen, content, (asked, held.epoch));
-    held.set_copy_state(Some(CopyState { may_be_ahead, ..copied }));
+    held.set_copy_state(Some(CopyState::new(Polled {
+        content,
+        seen,
+        listed_at: asked,
+        may_be_ahead,
+    })));
     Ok(bytes)
 }
 
@@ -221,59 +180,67 @@ async fn follow_one(backend: &impl ShardBackend, shards: &Shards, held: &Arc<Sha
     // The shard is being taken over or released.
     let Ok(_guard) = lock.try_lock() else { return };
     let is_it = shards.held(held.shard).is_some_and(|now| Arc::ptr_eq(&now, held));
-    let Some(copied) = held.copy_state().filter(|_| is_it && held.is_replica()) else { return };
-    let polled_at = Instant::now();
+    if !is_it || !held.is_replica() {
+        return;
+    }
+    let begin = |copy: &mut CopyState| {
+        copy.is_wanted = false;
+        copy.clone()
+    };
+    let Some(copied) = held.change_copy_state(begin) else { return };
+    let began = Instant::now();
     let result = tokio::select! {
         biased;
         () = held.stop.notified() => return,
-        result = fetch_newer(backend, shards, held, &copied, polled_at) => result,
+        result = fetch_newer(backend, shards, held, &copied, began) => result,
     };
-    let copied = match result {
-        Ok(copied) => copied,
-        Err(error) => {
-            spans::failed(&tracing::Span::current(), &error);
-            if !copied.failing {
-                tracing::warn!(shard = held.shard, %error, "a replica cannot follow its owner");
-            }
-            if is_made(Mistake::FailedLookCounts) {
-                backend.notice(held, ShardEvent::IsCurrent);
-            }
-            CopyState { polled_at, failing: true, ..copied }
+    if let Err(error) = &result {
+        spans::failed(&tracing::Span::current(), error);
+        if !copied.failing {
+            tracing::warn!(shard = held.shard, %error, "a replica cannot follow its owner");
         }
-    };
-    held.set_copy_state(Some(copied));
+        if is_made(Mistake::FailedLookCounts) {
+            backend.notice(held, ShardEvent::IsCurrent);
+        }
+    }
+    held.change_copy_state(|copy| copy.note_poll(began, result.ok()));
+    shards.followed.notify_waiters();
 }
 
 async fn fetch_newer(
     backend: &impl ShardBackend,
     shards: &Shards,
     held: &Arc<ShardHandle>,
-    before: &CopyState,
-    polled_at: Instant,
-) -> Result<CopyState, ManagerError> {
-    let cold = &shards.config.cold;
-    let should_list = before.should_list(held.epoch, &shards.config);
-    // Uploads of another owner are found only by listing.
-    let asked = before.seen.filter(|_| !should_list);
-    let due = asked.map_or(u64::MAX, |seen| seen.epoch);
-    backend.notice(held, ShardEvent::Asks { due });
-    let (seen, found) = match asked {
-        Some(seen) => cold.following(held.shard, seen).await?,
-        None => cold.newest_above(held.shard, before.seen).await?,
+    copy: &CopyState,
+    began: Instant,
+) -> Result<Polled, ManagerError> {
+    let (cold, before) = (&shards.config.cold, &copy.polled);
+    let after = copy.follows(held.epoch, &shards.config);
+    backend.notice(held, ShardEvent::Asks { due: after.map_or(u64::MAX, |seen| seen.epoch) });
+    let followed = match after {
+        Some(seen) => Some(cold.following(held.shard, seen).await?),
+        None => None,
     };
-    let listed = if should_list { (polled_at, held.epoch) } else { before.listed };
-    let changed_at = if seen.is_some() { polled_at } else { before.changed_at };
-    let seen = seen.or(before.seen);
-    let now = CopyState { seen, listed, changed_at, ..CopyState::new(seen, None, (polled_at, 0)) };
+    // The reported upload may be of another epoch, or follow a manifest that is lost.
+    let followed = followed.filter(|(seen, _)| seen.or(before.seen) >= copy.reported());
+    let ((seen, found), listed_at) = match followed {
+        Some(followed) => (followed, before.listed_at),
+        None => (cold.newest_above(held.shard, before.seen).await?, began),
+    };
+    let now = Polled {
+        content: None,
+        seen: seen.or(before.seen),
+        listed_at,
+        may_be_ahead: before.may_be_ahead,
+    };
     let Some(content) = found else {
         backend.notice(held, ShardEvent::IsCurrent);
-        let (content, may_be_ahead) = (before.content.clone(), before.may_be_ahead);
-        return Ok(CopyState { content, may_be_ahead, ..now });
+        return Ok(Polled { content: before.content.clone(), ..now });
     };
     // A takeover re-uploads the same content under a new epoch, which needs no update.
     if before.content.as_ref().is_some_and(|known| known.origin == content.origin) {
         backend.notice(held, ShardEvent::IsCurrent);
-        return Ok(CopyState { content: Some(content), may_be_ahead: before.may_be_ahead, ..now });
+        return Ok(Polled { content: Some(content), ..now });
     }
     let quiet = Arc::new(|_, _| {});
     let prepared = install(backend, shards, held, (before.equals(), &content), quiet).await?;
@@ -285,19 +252,19 @@ async fn fetch_newer(
     backend.show_newer(held).await?;
     backend.notice(held, ShardEvent::IsCurrent);
     tracing::debug!(shard = held.shard, at = %content.position, "a copy was brought up to date");
-    Ok(CopyState { content: Some(content), ..now })
+    Ok(Polled { content: Some(content), may_be_ahead: false, ..now })
 }
 
 /// Updates an open copy to `content` while this node takes over the shard. The copy stays open. The caller must hold
 /// the shard's lock.
-pub(crate) async fn catch_up(
+pub(crate) async fn promote(
     backend: &impl ShardBackend,
     shards: &Shards,
     held: &Arc<ShardHandle>,
     content: Option<ColdManifest>,
     progress: ColdProgress,
 ) -> Result<PreparedFolder, ManagerError> {
-    let copied = held.copy_state();
+    let copied = held.copy_state().map(|copy| copy.polled);
     if copied.as_ref().is_some_and(|copied| copied.may_be_ahead)
         && is_folder_current(backend, shards, held.shard, content.as_ref()).await?
     {
@@ -376,6 +343,9 @@ fn link(
         return Ok(false);
     }
     let to = places.restoring.join(name);
+    if let Some(folder) = to.parent().filter(|folder| *folder != places.restoring) {
+        fs::create_dir_all(folder).map_err(ColdError::io("cannot create", folder))?;
+    }
     fs::hard_link(&from, &to).map_err(ColdError::io("cannot link", from))?;
     Ok(true)
 }

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use aeterna_index::MANIFEST_FILE;
+use aeterna_index::{MANIFEST_FILE, Shard};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -29,6 +29,9 @@ struct Origin {
     cluster: Uuid,
     /// The last upload that the folder matched; the folder may have changed since. `None` if the shard started empty.
     uploaded: Option<Position>,
+    /// Whether that includes the upload's index of commits, which earlier releases do not restore.
+    #[serde(default)]
+    with_commits: bool,
 }
 
 pub(crate) struct PreparedFolder {
@@ -81,7 +84,8 @@ impl ShardPaths {
         cluster: Uuid,
         content: Option<&ColdManifest>,
     ) -> Result<(), ManagerError> {
-        let origin = Origin { cluster, uploaded: content.map(|content| content.origin) };
+        let uploaded = content.map(|content| content.origin);
+        let origin = Origin { cluster, uploaded, with_commits: true };
         let text = serde_json::to_vec(&origin)
             .map_err(|error| ManagerError::Internal(error.to_string()))?;
         Ok(write_durably(&self.origin, &text)?)
@@ -103,7 +107,9 @@ impl ShardPaths {
         if fs::metadata(self.folder.join(MANIFEST_FILE)).is_err() {
             return false;
         }
-        if origin.uploaded == content.map(|content| content.origin) {
+        let has_commits =
+            origin.with_commits || content.and_then(ColdManifest::commits_manifest).is_none();
+        if has_commits && origin.uploaded == content.map(|content| content.origin) {
             return true;
         }
         // The node may have crashed between an upload and writing the origin.
@@ -117,6 +123,9 @@ impl ShardPaths {
     fn is_same(&self, content: &ColdManifest) -> bool {
         let stored = content.files.as_ref().and_then(|files| files.get(MANIFEST_FILE));
         stored.is_some_and(|stored| stored.is_at(&self.folder.join(MANIFEST_FILE)))
+            && content
+                .commits_manifest()
+                .is_none_or(|(path, file)| file.is_at(&self.folder.join(path)))
     }
 
     /// Replaces the folder by the restored one while the shard is open. Running searches continue
@@ -196,6 +205,31 @@ pub(crate) async fn prepare(
         Ok(prepared)
     })
     .await
+}
+
+/// Compares an open shard's index of commits with the upload that its folder is based on. Returns the generation that
+/// the upload has of it; 0 if they differ. Then the index may have been rebuilt and use names again, so `content` keeps
+/// only those of its files that the folder has unchanged.
+pub(crate) async fn compare_commits(
+    backend: &impl ShardBackend,
+    shard: u32,
+    content: &mut ColdManifest,
+) -> Result<u64, ManagerError> {
+    let Some((path, manifest)) = content.commits_manifest() else { return Ok(0) };
+    let (generation, folder) = (backend.commits_generation(shard), backend.places(shard).folder);
+    let (path, manifest, stored) = (folder.join(path), manifest.clone(), content.clone());
+    let usable = blocking::run("compare-commits", move || {
+        let is_usable = |path: &str| {
+            let file = stored.files.as_ref().and_then(|files| files.get(path));
+            !Path::new(path).starts_with(Shard::COMMITS_FOLDER)
+                || file.is_some_and(|file| file.is_at(&folder.join(path)))
+        };
+        Ok((!manifest.is_at(&path)).then(|| stored.only(is_usable)))
+    })
+    .await?;
+    let Some(usable) = usable else { return Ok(generation) };
+    *content = usable;
+    Ok(0)
 }
 
 /// Makes restored files durable, and records their origin.

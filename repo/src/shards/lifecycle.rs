@@ -117,7 +117,7 @@ async fn take_over(
     });
     let content = cold_fence.content.take();
     let prepared = match held.copy_state() {
-        Some(_) => copies::catch_up(backend, shards, held, content, progress).await?,
+        Some(_) => copies::promote(backend, shards, held, content, progress).await?,
         None => {
             let content = (shard, content);
             folder::prepare(backend, &config.cold, config.cluster, content, progress).await?
@@ -129,6 +129,10 @@ async fn take_over(
     let uploaded = prepared.content.as_ref().map(|content| content.generation);
     held.set_uploaded(uploaded.filter(|_| prepared.lost.is_empty()));
     cold_fence.content = prepared.content.clone();
+    if let Some(content) = &mut cold_fence.content {
+        let commits = folder::compare_commits(backend, shard, content).await?;
+        held.set_stored(content.position, commits);
+    }
     cold_fence.keep_parts_in(backend.places(shard).uploading);
     held.set_unsynced(prepared.content.clone().filter(|_| !prepared.is_durable));
     *held.fence.lock().await = Some(cold_fence);
@@ -196,6 +200,7 @@ fn serve(backend: &impl ShardBackend, shards: &Shards, held: &ShardHandle) {
     held.set_state(ShardState::Serving);
     backend.serves(held);
     shards.upload.notify_one();
+    shards.followed.notify_waiters();
 }
 
 /// Stops writes to a shard and uploads its remaining changes, so that another node can take it over. Searches continue
@@ -223,7 +228,7 @@ pub async fn hand_over(
     if uploaded.is_err() && held.is_searched() {
         serve(backend, shards, &held);
     }
-    uploaded.map(drop)
+    uploaded
 }
 
 /// Releases a shard: stops its writers, uploads remaining changes if `upload` is set, and closes it. A failed upload is

@@ -6,6 +6,7 @@
 
 mod backend;
 mod copies;
+mod copy_state;
 mod folder;
 mod lifecycle;
 pub mod mistakes;
@@ -13,7 +14,9 @@ mod registry;
 mod uploads;
 
 pub use self::backend::{Exchange, ShardBackend, ShardEvent};
-pub use self::copies::{CopyStatus, follow};
+pub(crate) use self::copies::catch_up;
+pub use self::copies::follow;
+pub use self::copy_state::{CopyStatus, NewestUpload};
 pub use self::folder::ShardPaths;
 pub(crate) use self::folder::remove_leftovers;
 pub use self::lifecycle::{activate, hand_over, release, replicate};
@@ -21,6 +24,7 @@ pub use self::registry::{
     Activated, SearchedCopy, ShardHandle, ShardSource, ShardState, ShardStatus, Shards,
 };
 pub use self::uploads::upload;
+pub(crate) use self::uploads::upload_now;
 
 #[doc(hidden)]
 pub use crate::compat::shards::*;

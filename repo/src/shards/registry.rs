@@ -11,10 +11,10 @@ use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
 // Tokio's clock, which the simulation controls.
 use tokio::time::Instant;
 
-use super::copies::{CopyState, CopyStatus};
+use super::copy_state::{CopyState, CopyStatus, NewestUpload};
 use crate::ManagerError;
 use crate::catalog::CatalogError;
-use crate::cold_storage::{ColdError, ColdManifest, ShardFence};
+use crate::cold_storage::{ColdError, ColdManifest, Position, ShardFence};
 use crate::config::ClusterShards;
 
 const NEVER_UPLOADED: u64 = u64::MAX;
@@ -110,18 +110,33 @@ pub struct ShardHandle {
     pub epoch: u64,
     state: Mutex<ShardState>,
     uploaded: AtomicU64,
+    stored: Mutex<Option<StoredUpload>>,
     /// Time at which the index was first seen to be ahead of the last upload.
     ahead_since: Mutex<Option<Instant>>,
     unsynced: Mutex<Option<ColdManifest>>,
     failing: Mutex<Option<UploadFailure>>,
     /// Fence for uploads, which is locked during each upload.
     pub(crate) fence: AsyncMutex<Option<ShardFence>>,
+    /// Held by the task of [`upload_now`](super::upload_now), so that a shard has at most one.
+    pub(crate) urgent: Arc<AsyncMutex<()>>,
     ended: watch::Sender<bool>,
+    /// Time of the last garbage collection.
     collected: Mutex<Instant>,
+    has_garbage: AtomicBool,
     /// State of a copy, kept while this node becomes the owner.
     copied: Mutex<Option<CopyState>>,
     /// Cancels a running poll.
     pub(crate) stop: Notify,
+}
+
+/// The upload that an owned shard's folder is based on.
+#[derive(Clone, Copy)]
+struct StoredUpload {
+    position: Position,
+    /// Generation of its index of commits.
+    commits: u64,
+    /// Time of the upload, or of the takeover.
+    at: Instant,
 }
 
 struct UploadFailure {
@@ -137,11 +152,14 @@ impl ShardHandle {
             epoch,
             state: Mutex::new(ShardState::Restoring { done: 0, total: 0 }),
             uploaded: AtomicU64::new(NEVER_UPLOADED),
+            stored: Mutex::default(),
             ahead_since: Mutex::default(),
             unsynced: Mutex::default(),
             failing: Mutex::default(),
             fence: AsyncMutex::default(),
+            urgent: Arc::default(),
             ended: watch::Sender::new(false),
+            has_garbage: AtomicBool::new(false),
             collected: Mutex::new(Instant::now()),
             copied: Mutex::default(),
             stop: Notify::new(),
@@ -166,6 +184,13 @@ impl ShardHandle {
 
     pub(crate) fn with_copy_state<T>(&self, look: impl FnOnce(&CopyState) -> T) -> Option<T> {
         self.copied.lock().as_ref().map(look)
+    }
+
+    pub(crate) fn change_copy_state<T>(
+        &self,
+        change: impl FnOnce(&mut CopyState) -> T,
+    ) -> Option<T> {
+        self.copied.lock().as_mut().map(change)
     }
 
     pub(crate) fn set_copy_state(&self, copied: Option<CopyState>) {
@@ -199,6 +224,19 @@ impl ShardHandle {
     pub(crate) fn uploaded(&self) -> Option<u64> {
         Some(self.uploaded.load(Ordering::Acquire))
             .filter(|generation| *generation != NEVER_UPLOADED)
+    }
+
+    /// Records the position of the newest upload, and the generation of its index of commits.
+    pub(crate) fn set_stored(&self, position: Position, commits: u64) {
+        *self.stored.lock() = Some(StoredUpload { position, commits, at: Instant::now() });
+    }
+
+    pub(crate) fn uploaded_commits(&self) -> u64 {
+        self.stored.lock().map_or(0, |stored| stored.commits)
+    }
+
+    pub(crate) fn has_uploaded_within(&self, time: Duration) -> bool {
+        self.stored.lock().is_some_and(|stored| stored.at.elapsed() < time)
     }
 
     pub(crate) fn set_ahead(&self, is_ahead: bool) {
@@ -253,15 +291,18 @@ impl ShardHandle {
         let _ = self.ended.subscribe().wait_for(|ended| *ended).await;
     }
 
-    /// Returns whether `every` has passed since the last garbage collection, and if so restarts the
-    /// interval.
-    pub(crate) fn begin_collection_if_due(&self, every: Duration) -> bool {
-        let mut collected = self.collected.lock();
-        let is_due = collected.elapsed() >= every;
-        if is_due {
-            *collected = Instant::now();
-        }
-        is_due
+    pub(crate) fn note_garbage(&self) {
+        self.has_garbage.store(true, Ordering::Release);
+    }
+
+    /// Returns whether the last garbage collection is `every` ago, and was followed by an upload.
+    pub(crate) fn is_collection_due(&self, every: Duration) -> bool {
+        self.has_garbage.load(Ordering::Acquire) && self.collected.lock().elapsed() >= every
+    }
+
+    pub(crate) fn begin_collection(&self) {
+        self.has_garbage.store(false, Ordering::Release);
+        *self.collected.lock() = Instant::now();
     }
 
     pub(crate) fn upload_error(&self) -> Option<String> {
@@ -277,6 +318,8 @@ pub struct Shards {
     shard_locks: Mutex<HashMap<u32, Arc<AsyncMutex<()>>>>,
     pub upload: Notify,
     pub(crate) follow: Notify,
+    /// Notifies all waiters when a copy was polled, or became an owned shard.
+    pub(crate) followed: Notify,
     /// Earliest time of the next catalog query after an outage.
     catalog_retry_at: Mutex<Option<Instant>>,
 }
@@ -284,8 +327,17 @@ pub struct Shards {
 impl Shards {
     pub fn new(config: ClusterShards) -> Self {
         let (held, shard_locks, is_claim_checked) = Default::default();
-        let (upload, follow, catalog_retry_at) = Default::default();
-        Self { config, held, is_claim_checked, shard_locks, upload, follow, catalog_retry_at }
+        let (upload, follow, followed, catalog_retry_at) = Default::default();
+        Self {
+            config,
+            held,
+            is_claim_checked,
+            shard_locks,
+            upload,
+            follow,
+            followed,
+            catalog_retry_at,
+        }
     }
 
     /// Returns the epoch under which searches may read a shard here, or `None` if they may not.
@@ -306,6 +358,22 @@ impl Shards {
         let held = self.held(shard)?;
         let behind = held.behind()?;
         Some(SearchedCopy { epoch: held.epoch, behind, is_stale: behind > self.config.stale_after })
+    }
+
+    /// Returns the newest upload of a shard that this node owns.
+    pub(crate) fn newest_upload(&self, shard: u32) -> Option<NewestUpload> {
+        let held = self.held(shard).filter(|held| held.is_searched())?;
+        let position = held.stored.lock().map(|stored| stored.position);
+        Some(NewestUpload { shard, epoch: held.epoch, position })
+    }
+
+    /// Records an owner's answer to a request that was sent at `asked_at`. An answer of a former owner is ignored.
+    pub(crate) fn note_upload(&self, upload: NewestUpload, asked_at: Instant) {
+        let held = self.held(upload.shard).filter(|held| held.epoch <= upload.epoch);
+        let Some(held) = held else { return };
+        if held.change_copy_state(|copy| copy.note_upload(upload, asked_at)) == Some(true) {
+            self.follow.notify_one();
+        }
     }
 
     /// Returns whether any shard is being uploaded, taken over or released.

@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_index::IndexError;
 use tokio::task::JoinSet;
 use tracing::Instrument;
 use tracing::field::Empty;
@@ -14,16 +15,20 @@ use tracing::field::Empty;
 use super::backend::{ShardBackend, ShardEvent};
 use super::folder::{self, remove_folder};
 use super::registry::{ShardHandle, Shards};
+use crate::cold_storage::ShardFence;
 use crate::{ManagerError, blocking, spans};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval of uploads while only the index of commits changes and more commits are to be read. Most segments of a long
+/// reading are merged soon, and are thus never uploaded.
+const READING_INTERVAL: Duration = Duration::from_secs(30);
 
 pub async fn upload<W: ShardBackend>(backend: Arc<W>, shards: Arc<Shards>) {
     let mut uploads = JoinSet::new();
     let mut running = HashSet::new();
     while !backend.is_stopping() {
         for held in shards.all_held() {
-            let is_due = is_due(&*backend, &held);
+            let is_due = is_due(&*backend, &shards, &held);
             let is_free = running.len() < shards.config.uploads.max(1);
             if is_due && is_free && running.insert(held.shard) {
                 let (backend, shards, shard) = (backend.clone(), shards.clone(), held.shard);
@@ -32,9 +37,9 @@ pub async fn upload<W: ShardBackend>(backend: Arc<W>, shards: Arc<Shards>) {
                     let result = tokio::select! {
                         biased;
                         result = upload_one(&*backend, &shards, &held) => result,
-                        () = held.ended() => Ok(false),
+                        () = held.ended() => Ok(()),
                     };
-                    handle_result(&*backend, &shards, &held, result);
+                    handle_result(&*backend, &shards, &held, &result);
                     shard
                 };
                 uploads.spawn(uploading.instrument(spans::begin_trace(span, "upload")));
@@ -58,28 +63,71 @@ pub async fn upload<W: ShardBackend>(backend: Arc<W>, shards: Arc<Shards>) {
     uploads.shutdown().await;
 }
 
+/// Uploads a shard without waiting for its turn, and returns when cold storage has all commits of its code and history
+/// from before the call. Concurrent callers share an upload, which continues if they stop waiting.
+///
+/// # Errors
+/// [`IndexError::NotHeld`] if the shard is not served here. After other errors, the upload is retried in the background.
+pub(crate) async fn upload_now<W: ShardBackend>(
+    backend: &Arc<W>,
+    shards: &Arc<Shards>,
+    shard: u32,
+) -> Result<(), ManagerError> {
+    let not_held = move || ManagerError::from(IndexError::NotHeld { shard });
+    let held = shards.held(shard).filter(|held| held.is_searched()).ok_or_else(not_held)?;
+    let turn = held.urgent.clone().lock_owned().await;
+    let (backend, shards) = (backend.clone(), shards.clone());
+    let uploading = async move {
+        let _turn = turn;
+        let upload = async {
+            let mut fence = held.fence.lock().await;
+            let fence = fence.as_mut().filter(|_| backend.generation(shard).is_some());
+            let Some(fence) = fence else { return Err(not_held()) };
+            let result = upload_changes(&*backend, &shards, &held, fence).await;
+            handle_result(&*backend, &shards, &held, &result);
+            result
+        };
+        tokio::select! {
+            biased;
+            result = upload => result,
+            () = held.ended() => Err(not_held()),
+        }
+    };
+    let uploaded = tokio::spawn(uploading.in_current_span()).await;
+    uploaded.map_err(|error| ManagerError::Internal(error.to_string()))?
+}
+
 /// Returns whether a shard is due for an upload. Also records when its index was first ahead of the last upload.
-fn is_due(backend: &impl ShardBackend, held: &ShardHandle) -> bool {
+fn is_due(backend: &impl ShardBackend, shards: &Shards, held: &ShardHandle) -> bool {
     let generation = backend.generation(held.shard);
-    let is_ahead = generation.is_some()
-        && generation != held.uploaded()
-        && !(generation == Some(0) && held.uploaded().is_none());
-    held.set_ahead(is_ahead && held.is_serving());
-    held.is_serving() && (held.is_unsynced() || is_ahead && !held.is_upload_delayed())
+    if generation.is_none() || !held.is_serving() {
+        held.set_ahead(false);
+        return false;
+    }
+    let has_code =
+        generation != held.uploaded() && !(generation == Some(0) && held.uploaded().is_none());
+    let has_commits = backend.commits_generation(held.shard) != held.uploaded_commits();
+    held.set_ahead(has_code || has_commits);
+    let commits_wait =
+        || held.has_uploaded_within(READING_INTERVAL) && backend.is_reading_commits(held.shard);
+    let has_work = has_code
+        || has_commits && !commits_wait()
+        || held.is_collection_due(shards.config.garbage_every);
+    held.is_unsynced() || has_work && !held.is_upload_delayed()
 }
 
 fn handle_result(
     backend: &impl ShardBackend,
     shards: &Shards,
     held: &ShardHandle,
-    result: Result<bool, ManagerError>,
+    result: &Result<(), ManagerError>,
 ) {
     match result {
-        Ok(_) => {}
-        Err(error) if error.is_fenced() => backend.fenced(held.shard, &error),
+        Ok(()) => {}
+        Err(error) if error.is_fenced() => backend.fenced(held.shard, error),
         Err(error) => {
             tracing::warn!(shard = held.shard, %error, "an upload failed and will be retried");
-            spans::failed(&tracing::Span::current(), &error);
+            spans::failed(&tracing::Span::current(), error);
             held.upload_failed(error.to_string(), &shards.config);
         }
     }
@@ -103,33 +151,19 @@ async fn sync(
     Ok(())
 }
 
-/// Uploads the last commit of a shard if cold storage lacks it, and returns whether it did.
+/// Uploads the last commit of a shard if cold storage lacks it, and collects garbage if that is due.
 pub(crate) async fn upload_one(
     backend: &impl ShardBackend,
     shards: &Shards,
     held: &ShardHandle,
-) -> Result<bool, ManagerError> {
+) -> Result<(), ManagerError> {
     let mut fence = held.fence.lock().await;
     let (Some(fence), Some(_)) = (fence.as_mut(), backend.generation(held.shard)) else {
-        return Ok(false);
+        return Ok(());
     };
-    sync(backend, shards, held).await?;
-    if held.uploaded() == backend.generation(held.shard) {
-        return Ok(false);
-    }
-    let places = backend.places(held.shard);
-    let into = places.exported.clone();
-    blocking::run("export", move || Ok(remove_folder(&into)?)).await?;
-    let generation = backend.export(held.shard, places.exported.clone()).await?;
-    let quiet = Arc::new(|_, _| {});
-    let uploaded = shards.config.cold.upload(fence, &places.exported, generation, quiet).await;
-    remove_folder(&places.exported)?;
-    let manifest = uploaded?;
-    backend.notice(held, ShardEvent::Uploaded(&manifest));
-    places.write_origin(shards.config.cluster, Some(&manifest))?;
-    held.set_uploaded(Some(generation));
-    tracing::debug!(shard = held.shard, at = %manifest.position, generation, "uploaded");
-    if held.begin_collection_if_due(shards.config.garbage_every) {
+    upload_changes(backend, shards, held, fence).await?;
+    if held.is_collection_due(shards.config.garbage_every) {
+        held.begin_collection();
         let grace = shards.config.garbage_grace;
         match shards.config.cold.collect_garbage(fence, grace).await {
             Ok(collected) => tracing::debug!(shard = held.shard, ?collected, "garbage collected"),
@@ -141,5 +175,37 @@ pub(crate) async fn upload_one(
             }
         }
     }
-    Ok(true)
+    Ok(())
+}
+
+async fn upload_changes(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    held: &ShardHandle,
+    fence: &mut ShardFence,
+) -> Result<(), ManagerError> {
+    sync(backend, shards, held).await?;
+    let shard = held.shard;
+    if held.uploaded() == backend.generation(shard)
+        && held.uploaded_commits() == backend.commits_generation(shard)
+    {
+        return Ok(());
+    }
+    let places = backend.places(shard);
+    let into = places.exported.clone();
+    blocking::run("export", move || Ok(remove_folder(&into)?)).await?;
+    // Read before the export, which thus has at least this generation.
+    let commits = backend.commits_generation(shard);
+    let generation = backend.export(shard, places.exported.clone()).await?;
+    let quiet = Arc::new(|_, _| {});
+    let uploaded = shards.config.cold.upload(fence, &places.exported, generation, quiet).await;
+    remove_folder(&places.exported)?;
+    let manifest = uploaded?;
+    backend.notice(held, ShardEvent::Uploaded(&manifest));
+    places.write_origin(shards.config.cluster, Some(&manifest))?;
+    held.set_stored(manifest.position, commits);
+    held.set_uploaded(Some(generation));
+    held.note_garbage();
+    tracing::debug!(shard, at = %manifest.position, generation, "uploaded");
+    Ok(())
 }

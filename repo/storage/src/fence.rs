@@ -11,7 +11,8 @@ use super::{ColdError, ColdManifest, ColdStorage};
 
 /// Maximum number of attempts to write a fence, as another writer may take its position first.
 const MAX_ATTEMPTS: u32 = 5;
-const MANIFESTS_AT_ONCE: usize = 64;
+/// A copy that is further behind than this lists the manifests instead of reading each.
+const MANIFESTS_AT_ONCE: usize = 8;
 
 /// Permission to write a shard, until another writer takes it over.
 #[derive(Clone, Debug)]
@@ -139,8 +140,8 @@ impl ColdStorage {
         Ok((positions.last().copied(), self.newest_of(shard.into(), &positions).await?))
     }
 
-    /// Reads the manifests that directly follow `after`. This needs no listing, but misses the manifests of another
-    /// owner. Returns the highest position and the newest content found.
+    /// Reads the manifests that directly follow `after`. Unless there are many, this needs no listing, but misses the
+    /// manifests of another owner. Returns the highest position and the newest content found.
     pub async fn following(
         &self,
         shard: u32,
@@ -151,7 +152,7 @@ impl ColdStorage {
             match self.read_manifest(shard.into(), at).await {
                 Ok(manifest) if manifest.files.is_some() => content = Some(manifest),
                 Ok(_) => {}
-                Err(ColdError::Missing { .. }) => break,
+                Err(ColdError::Missing { .. }) => return Ok((last, content)),
                 Err(error) if error.is_lost() => {
                     tracing::error!(shard, %error, "a manifest is lost; waiting for a newer one");
                 }
@@ -160,7 +161,8 @@ impl ColdStorage {
             last = Some(at);
             at = at.next();
         }
-        Ok((last, content))
+        let (newest, newer) = self.newest_above(shard, last).await?;
+        Ok((newest.or(last), newer.or(content)))
     }
 
     /// Skips manifests that are damaged or missing, as older content is better than none.

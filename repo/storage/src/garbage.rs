@@ -1,10 +1,11 @@
 //! Removes objects that no manifest needs any more, after a grace period, as another node may still
 //! be restoring them.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use aeterna_repo_boxed::boxed;
+use futures_util::StreamExt;
 use object_store::ObjectMeta;
 
 use super::layout::{self, ManifestScope, Position};
@@ -72,27 +73,35 @@ impl ColdStorage {
                 kept.push(at);
             }
         }
-        let named = self.named(place, &kept).await?;
-        for (key, meta) in &files {
-            let ours = layout::epoch_of_file(place, key).is_some_and(|written| written <= epoch);
-            if ours && is_old(meta, grace) && !named.contains(key) {
-                self.calls.delete(key).await?;
-                collected.files += 1;
-                collected.bytes += meta.size;
-            }
+        let is_ours =
+            |key: &str| layout::epoch_of_file(place, key).is_some_and(|written| written <= epoch);
+        let old = files.iter().filter(|(key, meta)| is_ours(key) && is_old(meta, grace));
+        let mut unnamed: BTreeMap<String, u64> =
+            old.map(|(key, meta)| (key.clone(), meta.size)).collect();
+        spare_files_of(newest, &mut unnamed);
+        self.spare_named(place, kept, &mut unnamed).await?;
+        for (key, bytes) in unnamed {
+            self.calls.delete(&key).await?;
+            collected.files += 1;
+            collected.bytes += bytes;
         }
         Ok(collected)
     }
 
-    async fn named(
+    /// Takes the files that the manifests at `kept` name out of `unnamed`. Manifests are read only while files remain.
+    async fn spare_named(
         &self,
         place: ManifestScope,
-        kept: &[Position],
-    ) -> Result<BTreeSet<String>, ColdError> {
-        let mut named = BTreeSet::new();
-        for at in kept {
-            match self.read_manifest(place, *at).await {
-                Ok(manifest) => named.extend(manifest.files().map(|(_, file)| file.key.clone())),
+        kept: Vec<Position>,
+        unnamed: &mut BTreeMap<String, u64>,
+    ) -> Result<(), ColdError> {
+        let reading = futures_util::stream::iter(kept).map(|at| self.read_manifest(place, at));
+        let mut manifests = reading.buffered(self.calls.limits.files.max(1));
+        while !unnamed.is_empty()
+            && let Some(manifest) = manifests.next().await
+        {
+            match manifest {
+                Ok(manifest) => spare_files_of(&manifest, unnamed),
                 // The files of a lost manifest are unknown. Deleting them is safe, because the manifest cannot be
                 // restored.
                 Err(error) if error.is_lost() => {
@@ -101,7 +110,13 @@ impl ColdStorage {
                 Err(error) => return Err(error),
             }
         }
-        Ok(named)
+        Ok(())
+    }
+}
+
+fn spare_files_of(manifest: &ColdManifest, unnamed: &mut BTreeMap<String, u64>) {
+    for (_, file) in manifest.files() {
+        unnamed.remove(&file.key);
     }
 }
 

@@ -7,6 +7,7 @@
 //! credentials/{number:016x}.sealed                        encrypted credentials of git remotes
 //! shards/0003/manifests/{epoch:016x}-{sequence:016x}.json content of the shard at one moment
 //! shards/0003/files/{epoch:016x}/{name}.{hash:.16}        a file, which never changes
+//! shards/0003/files/{epoch:016x}/commits.{name}.{hash:.16} a file of the index of commits
 //! mirrors/{repository id}/…                               the same for a repository's mirror
 //! archives/{repository id}/{time}/{name}.bundle           an archived repository
 //! backups/{bucket, database or drill}                     written after each backup and restore drill
@@ -16,6 +17,7 @@
 
 use std::fmt;
 
+use aeterna_index::Shard;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -125,7 +127,17 @@ pub(crate) fn files_of(place: ManifestScope, epoch: u64) -> String {
 /// same bytes.
 pub(crate) fn file(place: ManifestScope, epoch: u64, name: &str, sha256: &str) -> String {
     let hash = sha256.get(..16).unwrap_or(sha256);
-    format!("{}/{name}.{hash}", files_of(place, epoch))
+    format!("{}/{}.{hash}", files_of(place, epoch), name.replace('/', "."))
+}
+
+/// Returns the path, relative to a shard's folder, of a file of its index of commits.
+pub(crate) fn commits_path(name: &str) -> String {
+    format!("{}/{name}", Shard::COMMITS_FOLDER)
+}
+
+/// Inverts [`commits_path`]; `None` for other files.
+pub(crate) fn commits_name(path: &str) -> Option<&str> {
+    path.strip_prefix(Shard::COMMITS_FOLDER)?.strip_prefix('/')
 }
 
 /// Parses the epoch in a file's key; `None` for other objects.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use aeterna_index::MANIFEST_FILE;
 use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -42,11 +43,46 @@ pub struct ColdManifest {
     pub origin: Position,
     /// Generation of a shard's index on the node that uploaded it.
     pub generation: u64,
-    /// `None` for a fence.
+    /// Files by their paths in the folder; `None` for a fence.
     pub files: Option<BTreeMap<String, ColdFile>>,
     /// XXH3 of the files' contents, by their SHA-256. Nodes of earlier releases ignore it and do not write it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     xxh3: BTreeMap<String, String>,
+}
+
+/// A manifest as it is stored. The index of commits is listed apart from `files`, so that nodes of earlier releases,
+/// which cannot restore it, ignore it. The manifests that they write lack it, and it is then read from the mirrors again.
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    #[serde(flatten)]
+    manifest: ColdManifest,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    commits: BTreeMap<String, ColdFile>,
+}
+
+impl From<ColdManifest> for Stored {
+    fn from(mut manifest: ColdManifest) -> Self {
+        let mut commits = BTreeMap::new();
+        if let Some(files) = &mut manifest.files {
+            files.retain(|path, file| {
+                let Some(name) = layout::commits_name(path) else { return true };
+                commits.insert(name.to_owned(), file.clone());
+                false
+            });
+        }
+        Self { manifest, commits }
+    }
+}
+
+impl From<Stored> for ColdManifest {
+    fn from(Stored { mut manifest, commits }: Stored) -> Self {
+        if let Some(files) = &mut manifest.files {
+            files.extend(
+                commits.into_iter().map(|(name, file)| (layout::commits_path(&name), file)),
+            );
+        }
+        manifest
+    }
 }
 
 impl ColdManifest {
@@ -102,6 +138,11 @@ impl ColdManifest {
         Self { files: Some(files), ..self.clone() }
     }
 
+    /// Returns the manifest of the shard's index of commits, with its path in the shard's folder.
+    pub fn commits_manifest(&self) -> Option<(&String, &ColdFile)> {
+        self.files.as_ref()?.get_key_value(&layout::commits_path(MANIFEST_FILE))
+    }
+
     pub fn bytes(&self) -> u64 {
         self.files().map(|(_, file)| file.bytes).fold(0, u64::saturating_add)
     }
@@ -109,7 +150,7 @@ impl ColdManifest {
     /// Encodes two lines: a checksum, then the manifest that it covers.
     pub(crate) fn encode(&self) -> Result<Vec<u8>, ColdError> {
         let key = layout::manifest(self.place, self.position);
-        let body = serde_json::to_vec(self)
+        let body = serde_json::to_vec(&Stored::from(self.clone()))
             .map_err(|error| ColdError::Damaged { key, detail: error.to_string() })?;
         let sum = hex(digest(&SHA256, &body).as_ref());
         let mut bytes = format!("{{\"sha256\":\"{sum}\"}}\n").into_bytes();
@@ -146,8 +187,9 @@ impl ColdManifest {
         if format > FORMAT {
             return Err(ColdError::Format { key, found: format, known: FORMAT });
         }
-        let manifest: Self =
+        let stored: Stored =
             serde_json::from_slice(body).map_err(|error| damaged(error.to_string()))?;
+        let manifest = Self::from(stored);
         manifest.check(place, at).map_err(damaged)?;
         Ok(manifest)
     }
@@ -162,7 +204,7 @@ impl ColdManifest {
         for (name, file) in self.files() {
             let is_hash =
                 file.sha256.len() == 64 && file.sha256.bytes().all(|byte| byte.is_ascii_hexdigit());
-            if !layout::is_file_name(name)
+            if !layout::is_file_name(layout::commits_name(name).unwrap_or(name))
                 || !is_hash
                 || layout::epoch_of_file(place, &file.key).is_none_or(|epoch| epoch > at.epoch)
             {
@@ -203,11 +245,25 @@ mod tests {
     }
 
     #[test]
+    fn earlier_releases_see_no_file_of_the_index_of_commits() {
+        let key = layout::file(PLACE, 2, "commits/manifest", &"ab".repeat(32));
+        let manifest = sample("commits/manifest", &key);
+        let bytes = manifest.encode().unwrap();
+        assert_eq!(ColdManifest::decode(PLACE, AT, &bytes).unwrap(), manifest);
+        assert_eq!(manifest.commits_manifest().unwrap().1.key, key);
+        let body = bytes.split(|byte| *byte == b'\n').nth(1).unwrap();
+        let earlier: ColdManifest = serde_json::from_slice(body).unwrap();
+        assert_eq!(earlier, manifest.only(|_| false));
+    }
+
+    #[test]
     fn hostile_names_and_later_formats_are_refused() {
         let good = layout::file(PLACE, 2, "a", &"ab".repeat(32));
         for (name, key) in [
             ("../../etc/passwd", good.as_str()),
             ("a/b", &good),
+            ("commits/..", &good),
+            ("commits/a/b", &good),
             ("a", "cluster.json"),
             ("a", "shards/0003/files/../../x"),
             ("a", &layout::file(ManifestScope::Shard(4), 2, "a", "ab")),

@@ -5,12 +5,14 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use aeterna_index::Shard;
 use aeterna_repo_boxed::boxed;
 use futures_util::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 
 use super::calls::{FetchedPart, ranges};
 use super::checksums::Hasher;
+use super::layout::commits_name;
 use super::manifest::{ColdFile, ColdManifest};
 use super::upload::blocking;
 use super::{ColdError, ColdProgress, ColdStorage};
@@ -61,6 +63,10 @@ impl ColdStorage {
         progress: ColdProgress,
         lost: Option<&Mutex<Vec<String>>>,
     ) -> Result<(), ColdError> {
+        if manifest.files().any(|(path, _)| commits_name(path).is_some()) {
+            let folder = into.join(Shard::COMMITS_FOLDER);
+            fs::create_dir_all(&folder).map_err(ColdError::io("cannot create", folder))?;
+        }
         let total = manifest.bytes();
         progress(0, total);
         let done = AtomicU64::new(0);
@@ -171,6 +177,10 @@ pub fn sync_files(manifest: &ColdManifest, folder: &Path) -> Result<(), ColdErro
             }
             _ => {}
         }
+    }
+    let commits = folder.join(Shard::COMMITS_FOLDER);
+    if commits.exists() {
+        sync_folder(&commits)?;
     }
     sync_folder(folder)
 }

@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use aeterna_index::MANIFEST_FILE;
+use aeterna_index::{MANIFEST_FILE, Shard};
 use aeterna_repo_boxed::boxed;
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt};
@@ -220,18 +220,37 @@ fn other_content(key: &str) -> ColdError {
 }
 
 /// Splits an index's files into those already in cold storage and those to upload. A file name always has the same
-/// content, except for the shard's manifest.
+/// content, except for the manifests.
 fn compare(
     exported: &Path,
     before: Option<&ColdManifest>,
 ) -> Result<(BTreeMap<String, ColdFile>, Vec<LocalFile>), ColdError> {
     let before = before.and_then(|manifest| manifest.files.as_ref());
     let (mut stored, mut missing) = (BTreeMap::new(), Vec::new());
-    let entries = fs::read_dir(exported).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let mut entries = entries.map_err(ColdError::io("cannot list", exported))?;
+    let mut files = list(exported)?;
+    if let Some(at) = files.iter().position(|local| local.name == Shard::COMMITS_FOLDER) {
+        let commits = list(&files.remove(at).path)?.into_iter();
+        files.extend(
+            commits.map(|local| LocalFile { name: layout::commits_path(&local.name), ..local }),
+        );
+    }
+    for local in files {
+        let known = before.and_then(|files| files.get(&local.name));
+        match known.filter(|file| file.bytes == local.bytes && !local.path.ends_with(MANIFEST_FILE))
+        {
+            Some(file) => drop(stored.insert(local.name, file.clone())),
+            None => missing.push(local),
+        }
+    }
+    Ok((stored, missing))
+}
+
+fn list(folder: &Path) -> Result<Vec<LocalFile>, ColdError> {
+    let entries = fs::read_dir(folder).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let mut entries = entries.map_err(ColdError::io("cannot list", folder))?;
     // The order must not depend on the file system.
     entries.sort_by_key(fs::DirEntry::file_name);
-    for entry in entries {
+    let local = |entry: fs::DirEntry| {
         let path = entry.path();
         let name = entry.file_name().to_string_lossy().into_owned();
         if !layout::is_file_name(&name) {
@@ -239,13 +258,9 @@ fn compare(
             return Err(ColdError::Io { action: "cannot upload", path, source });
         }
         let bytes = entry.metadata().map_err(ColdError::io("cannot read", &path))?.len();
-        let known = before.and_then(|files| files.get(&name));
-        match known.filter(|file| file.bytes == bytes && name != MANIFEST_FILE) {
-            Some(file) => drop(stored.insert(name, file.clone())),
-            None => missing.push(LocalFile { name, path, bytes }),
-        }
-    }
-    Ok((stored, missing))
+        Ok(LocalFile { name, path, bytes })
+    };
+    entries.into_iter().map(local).collect()
 }
 
 fn read(path: &Path, range: Range<u64>) -> Result<Bytes, ColdError> {

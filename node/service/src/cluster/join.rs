@@ -27,6 +27,7 @@ use super::host::Host;
 use super::metrics::ClusterMetrics;
 use super::parts::place_by;
 use super::unreachable::Unreachable;
+use super::uploads::UploadsService;
 use super::{
     Calls, Cluster, GOSSIP_EVERY, GOSSIP_GRACE, Opening, RAFT_FOLDER, StartError, saved_map, start,
 };
@@ -205,11 +206,15 @@ impl Cluster {
     ) {
         // Tonic's own TCP options apply only to listeners that it creates, so they are set here.
         let incoming = TcpIncoming::from(calls.listener).with_nodelay(Some(true));
+        let services = (service, UploadsService(Arc::clone(&self.manager)));
         let served = match calls.certificates {
-            Some(certificates) => {
-                peers::serve(service, &self.guard, certificates.accept(incoming), ended)
-            }
-            None => peers::serve(service, &self.guard, incoming, ended),
+            Some(certificates) => peers::serve_with_uploads(
+                services,
+                &self.guard,
+                certificates.accept(incoming),
+                ended,
+            ),
+            None => peers::serve_with_uploads(services, &self.guard, incoming, ended),
         };
         tokio::spawn(async move {
             if let Err(error) = served.await {
@@ -246,6 +251,7 @@ impl Cluster {
                 () = cluster.log_missing_map() => {}
                 () = cluster.run_map_saver() => {}
                 () = cluster.probe_peers() => {}
+                () = cluster.ask_owners() => {}
                 () = cluster.track_backups() => {}
                 () = stop.drained.cancelled() => {}
             }

@@ -22,6 +22,7 @@ mod saved_map;
 mod start;
 mod status;
 mod unreachable;
+mod uploads;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

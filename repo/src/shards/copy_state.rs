@@ -1,0 +1,150 @@
+//! What a copy of a shard knows of its owner's uploads, and when it polls cold storage.
+//!
+//! The node regularly asks the owner for its newest upload, and the copy polls only if it lacks that upload. While the
+//! owner does not answer, or is of a release that cannot, the copy polls at intervals instead.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use tokio::time::Instant;
+
+use crate::cold_storage::{ColdManifest, Position};
+use crate::config::ClusterShards;
+
+/// An idle shard's polling interval grows to at most this multiple of `follow_every`.
+const IDLE_FACTOR: u32 = 5;
+/// The polling interval is the time since the last change, divided by this number.
+const IDLE_TIME_DIVISOR: u32 = 10;
+/// Time without an answer of the owner after which a copy polls at intervals.
+const OWNER_SILENCE: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct CopyStatus {
+    /// Position of the owner's upload that the copy matches; `None` if nothing was uploaded yet.
+    pub position: Option<Position>,
+    /// Milliseconds since the copy was last known to have everything that was uploaded.
+    pub behind_ms: u64,
+}
+
+/// The newest upload of a shard, as its owner reports it to the nodes with copies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NewestUpload {
+    pub shard: u32,
+    /// Epoch under which the owner holds the shard.
+    pub epoch: u64,
+    /// `None` if nothing was uploaded yet.
+    pub position: Option<Position>,
+}
+
+/// The result of a successful poll.
+#[derive(Clone, Debug)]
+pub(crate) struct Polled {
+    pub(super) content: Option<ColdManifest>,
+    /// Position of the last manifest seen, which may be a fence.
+    pub(super) seen: Option<Position>,
+    /// Time of the last listing.
+    pub(super) listed_at: Instant,
+    /// Whether the folder may hold commits newer than `content`, because this node owned the shard and is waiting to
+    /// take it over again.
+    pub(super) may_be_ahead: bool,
+}
+
+impl Polled {
+    /// Returns the manifest that the folder matches, or `None` if the folder may have later commits.
+    pub(super) fn equals(&self) -> Option<&ColdManifest> {
+        self.content.as_ref().filter(|_| !self.may_be_ahead)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct CopyState {
+    pub(super) polled: Polled,
+    /// Time at which the copy was last known to be up to date.
+    current_at: Instant,
+    /// Start of the last poll that has ended.
+    polled_at: Instant,
+    changed_at: Instant,
+    /// The owner's last answer: the time of the request, and the position of the newest upload.
+    reported: Option<(Instant, Option<Position>)>,
+    /// Whether to poll at once.
+    pub(super) is_wanted: bool,
+    pub(super) failing: bool,
+}
+
+impl CopyState {
+    pub(super) fn new(polled: Polled) -> Self {
+        let at = polled.listed_at;
+        let (reported, is_wanted, failing) = (None, false, false);
+        Self { polled, current_at: at, polled_at: at, changed_at: at, reported, is_wanted, failing }
+    }
+
+    /// Returns whether it is time to poll. The interval grows with the time since the last upload.
+    pub(super) fn is_due(&self, config: &ClusterShards) -> bool {
+        // The next poll must come before the copy counts as stale.
+        let (every, latest) = (config.follow_every, config.stale_after / 2);
+        let is_reported =
+            self.reported.is_some_and(|(at, _)| at.elapsed() < OWNER_SILENCE.min(latest));
+        let longest = (every * IDLE_FACTOR).min(latest).max(every);
+        let interval = (self.changed_at.elapsed() / IDLE_TIME_DIVISOR).clamp(every, longest);
+        self.is_wanted || !is_reported && self.polled_at.elapsed() >= interval
+    }
+
+    /// Orders polls: those that are waited for come first, then the longest overdue.
+    pub(super) fn urgency(&self) -> (bool, Instant) {
+        (!self.is_wanted, self.polled_at)
+    }
+
+    /// Returns the position after which to request the next manifest, or `None` if the manifests must be listed. Only a
+    /// listing finds those of a new owner, so the copy lists until it has seen one of the owner's `epoch`.
+    pub(super) fn follows(&self, epoch: u64, config: &ClusterShards) -> Option<Position> {
+        let is_recent = self.polled.listed_at.elapsed() < config.list_every;
+        self.polled.seen.filter(|seen| is_recent && seen.epoch >= epoch)
+    }
+
+    /// Returns the position of the newest upload that the owner has reported.
+    pub(super) fn reported(&self) -> Option<Position> {
+        self.reported?.1
+    }
+
+    /// Records an owner's answer. Returns whether the copy lacks the upload.
+    pub(super) fn note_upload(&mut self, upload: NewestUpload, asked_at: Instant) -> bool {
+        // The owner does not know yet that it was replaced.
+        if self.polled.seen.is_some_and(|seen| seen.epoch > upload.epoch) {
+            return false;
+        }
+        self.reported = Some((asked_at, upload.position));
+        let lacks = upload.position > self.polled.seen;
+        self.is_wanted |= lacks;
+        if !lacks {
+            self.current_at = self.current_at.max(asked_at);
+        }
+        lacks
+    }
+
+    /// Records the end of a poll that began at `began`; `polled` is `None` if it failed.
+    pub(super) fn note_poll(&mut self, began: Instant, polled: Option<Polled>) {
+        (self.polled_at, self.failing) = (began, polled.is_none());
+        let Some(polled) = polled else { return };
+        if polled.seen != self.polled.seen {
+            self.changed_at = began;
+        }
+        (self.polled, self.current_at) = (polled, self.current_at.max(began));
+    }
+
+    /// Returns whether the copy has every upload from before `time`, or `None` if no poll since then has ended.
+    pub(super) fn is_current_since(&self, time: Instant) -> Option<bool> {
+        (self.current_at.max(self.polled_at) >= time).then_some(self.current_at >= time)
+    }
+
+    pub(crate) fn behind(&self) -> Duration {
+        self.current_at.elapsed()
+    }
+
+    pub(crate) fn following(&self) -> CopyStatus {
+        CopyStatus {
+            position: self.polled.content.as_ref().map(|content| content.position),
+            behind_ms: u64::try_from(self.behind().as_millis()).unwrap_or(u64::MAX),
+        }
+    }
+}
