@@ -16,6 +16,7 @@ use gix::hash::{Kind as HashKind, ObjectId};
 
 use super::GitError;
 use super::mirror::Mirror;
+use super::repack::revisions;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 /// Maximum length of a line in a bundle's header: an id, and the name of a ref or the title of a commit.
@@ -43,9 +44,12 @@ pub struct BundleContents {
 }
 
 impl BundleContents {
+    fn tips(&self) -> Vec<ObjectId> {
+        self.refs.iter().map(|(_, id)| *id).collect()
+    }
+
     fn revisions(&self) -> String {
-        let wanted = self.refs.iter().map(|(_, id)| format!("{id}\n"));
-        wanted.chain(self.without.iter().map(|id| format!("^{id}\n"))).collect()
+        revisions(&self.tips(), &self.without)
     }
 }
 
@@ -58,7 +62,7 @@ impl Git<'_> {
         contents: &BundleContents,
         into: &Path,
     ) -> Result<bool, GitError> {
-        if !self.has_new_objects(mirror, contents)? {
+        if !self.reaches_more(mirror, (&contents.tips(), &contents.without))? {
             return Ok(false);
         }
         let made = self.write_bundle(mirror, contents, into).and_then(|()| {
@@ -123,17 +127,6 @@ impl Git<'_> {
             boundary.extend(commit.and_then(Result::ok));
         }
         Ok(boundary)
-    }
-
-    fn has_new_objects(
-        &self,
-        mirror: &Mirror,
-        contents: &BundleContents,
-    ) -> Result<bool, GitError> {
-        let mut command = self.command(mirror);
-        command.args(["rev-list", "--objects", "--no-object-names", "--max-count=1", "--stdin"]);
-        let found = self.run(command, contents.revisions().as_bytes(), mirror.path())?;
-        Ok(!found.trim_ascii().is_empty())
     }
 
     /// Adds the objects of a bundle to a mirror, and refs that keep them reachable. The mirror's

@@ -1,7 +1,7 @@
 //! Fetches remotes into bare mirrors, and reads from the mirrors.
 //!
 //! No hook, filter or configured command of a repository is ever run. The only programs that are
-//! started are `ssh` with its agent, and `git` for bundles and documents.
+//! started are `ssh` with its agent, and `git` for bundles, packs and documents.
 //!
 //! - [`fetch()`] brings the selected branches and tags of a [`RemoteUrl`] into a [`Mirror`].
 //! - [`RefSnapshot`] holds the refs of a mirror, and selects the revisions to index.
@@ -55,11 +55,13 @@ mod refs;
 mod remerge;
 mod remote;
 mod renames;
+mod repack;
 mod selection;
 mod source;
 mod ssh;
 mod ssh_agent;
 mod tree;
+mod verify;
 mod wiki_pages;
 
 pub use aeterna_repo_model::git::{GitError, RemoteUrl, SshUrl};

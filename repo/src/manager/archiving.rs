@@ -8,7 +8,7 @@ use tokio::runtime::Handle;
 
 use super::fetching::{fetch, restore_mirror};
 use super::inner::Inner;
-use super::mirrors::{MirrorBackup, copy_metadata_files, files_of, refs_with_objects};
+use super::mirrors::{MirrorBackup, copy_metadata_files, files_of, is_damaged, refs_with_objects};
 use super::{ManagerError, blocking};
 use crate::catalog::{Archive, Job, JobKind, Record};
 use crate::cold_storage::{ArchiveManifest, BUNDLE};
@@ -28,15 +28,18 @@ pub(super) async fn archive(
         return Ok(inner.catalog_of(id)?.request_job(id, JobKind::Remove).await?);
     }
     let cold = inner.archives()?;
-    restore_mirror(inner, (id, before), cancel).await?;
-    if !inner.mirror_path(id).exists() {
+    let _lock = inner.lock_mirror(id, cancel).await?;
+    restore_mirror(inner, (&record, before), cancel).await?;
+    if !inner.mirror_path(id).exists() || is_damaged(&inner.mirror_path(id)) {
         fetch(inner, &record, JobKind::Sync, cancel).await?;
     }
     let (shared, stop, runtime, into) =
         (inner.clone(), cancel.clone(), Handle::current(), cold.clone());
     let (bundle, bytes) = blocking::run("archive", move || {
         aeterna_index::yield_to_searches(shared.config.background_nice);
-        let mirrors = MirrorBackup { inner: &shared, runtime: &runtime, cold: &into, id };
+        let is_stopped = || shared.stopping() || !shared.owns_repository(id);
+        let mirrors =
+            MirrorBackup { inner: &shared, runtime: &runtime, cold: &into, id, stop: &is_stopped };
         mirrors.archive(&record, &stop)
     })
     .await?;
@@ -69,6 +72,7 @@ pub(super) async fn clear(inner: &Arc<Inner>, job: &Job) -> Result<(), ManagerEr
             shard.remove_repository(id)?;
         }
         crate::failpoint!("archive-unindexed");
+        shared.mirrors.forget(id);
         Ok(git::remove_folder(&shared.mirror_path(id))?)
     })
     .await?;

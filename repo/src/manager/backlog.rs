@@ -7,12 +7,6 @@ use aeterna_index::RepositoryId;
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MirrorWork {
-    Upload,
-    Restore,
-}
-
 /// One queue per background thread.
 #[derive(Default)]
 pub(crate) struct Backlog {
@@ -26,8 +20,6 @@ pub(crate) struct Backlog {
     pub(crate) commits_read: Notify,
     /// Holds no items; only wakes the thread that merges segments of commits.
     pub(crate) commit_merges: WorkQueue<()>,
-    /// Always empty outside of a cluster.
-    pub(crate) mirrors: WorkQueue<MirrorWork>,
 }
 
 impl Backlog {
@@ -36,14 +28,12 @@ impl Backlog {
         self.history.wake();
         self.commits.wake();
         self.commit_merges.wake();
-        self.mirrors.wake();
     }
 
     pub(crate) fn forget_shard(&self, in_shard: impl Fn(&RepositoryId) -> bool) {
         self.maintenance.pending.lock().retain(|id, _| !in_shard(id));
         self.history.pending.lock().retain(|id, _| !in_shard(id));
         self.commits.pending.lock().retain(|id, _| !in_shard(id));
-        self.mirrors.pending.lock().retain(|id, _| !in_shard(id));
     }
 }
 

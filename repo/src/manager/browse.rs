@@ -8,6 +8,7 @@ use gix::hash::ObjectId;
 use gix::objs::tree::EntryKind;
 
 use super::inner::Inner;
+use super::mirrors::MirrorQueue;
 use super::revisions::{Ancestries, Resolved, Revisions, unknown};
 use super::types::{FileContent, TreeEntry, TreeKind};
 use super::validation::{check_path, shortened};
@@ -27,6 +28,7 @@ pub(crate) struct ReadRequest {
     revision: Option<String>,
     mirror: std::path::PathBuf,
     ancestries: Arc<Ancestries>,
+    repairs: Arc<MirrorQueue>,
     is_cluster: bool,
     git: GitConfig,
     path: Vec<u8>,
@@ -51,6 +53,7 @@ impl ReadRequest {
             repository,
             revision: wanted.map(str::to_owned),
             ancestries: Arc::clone(&inner.ancestries),
+            repairs: Arc::clone(&inner.mirrors),
             is_cluster: inner.cluster.is_some(),
             git: inner.config.git.clone(),
             path,
@@ -66,6 +69,15 @@ impl ReadRequest {
     }
 
     pub(super) fn with_trees<T>(
+        &self,
+        cache_bytes: usize,
+        read: impl FnOnce(&mut Trees<'_, '_>, &Revisions<'_>, Resolved) -> Result<T, ManagerError>,
+    ) -> Result<T, ManagerError> {
+        let result = self.read_mirror(cache_bytes, read);
+        result.inspect_err(|error| self.repairs.report(self.repository.id, error))
+    }
+
+    fn read_mirror<T>(
         &self,
         cache_bytes: usize,
         read: impl FnOnce(&mut Trees<'_, '_>, &Revisions<'_>, Resolved) -> Result<T, ManagerError>,

@@ -176,6 +176,7 @@ async fn compare_shard(
             // After a takeover, the owner's state is newer than these records and must not be overwritten.
             if is_searched_copy(inner, cluster, shard) {
                 reconcile::note_outdated(inner, record)?;
+                inner.mirrors.follow(record);
             }
             // Apply removals even during a takeover: they are final, and searches still use the copy.
             if record.removed {
@@ -196,8 +197,8 @@ async fn compare_shard(
     Ok(())
 }
 
-/// Passes a shard's catalog entries to `compare`, page by page. Returns the tenant and id of each repository that was
-/// not removed.
+/// Passes a shard's catalog entries to `compare`, page by page, and lets their mirrors follow. Returns the tenant and
+/// id of each repository that was not removed.
 async fn scan_catalog(
     inner: &Inner,
     shard: u32,
@@ -206,9 +207,12 @@ async fn scan_catalog(
     let (mut present, mut pages) = (Vec::new(), inner.catalog.pages(Some(shard), PageFilter::All));
     while let Some(records) = pages.next().await? {
         compare(&records)?;
+        records.iter().for_each(|record| inner.mirrors.follow(record));
         let left = records.into_iter().filter(|record| !record.removed);
         present.extend(left.map(|Record { repository, .. }| (repository.tenant, repository.id)));
     }
+    let ids: HashSet<RepositoryId> = present.iter().map(|(_, id)| *id).collect();
+    inner.mirrors.follow_deletions(|id| !ids.contains(id) && inner.in_shard(shard)(id));
     Ok(present)
 }
 

@@ -1,4 +1,4 @@
-//! Steps of a job that bring a mirror up to date: restoring it, and fetching into it.
+//! Steps of a job that bring a mirror up to date: verifying it, restoring it, and fetching into it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,15 +9,28 @@ use tokio::runtime::Handle;
 
 use super::document_source::SCHEME;
 use super::inner::Inner;
-use super::mirrors::MirrorBackup;
+use super::mirrors::{self, MirrorBackup};
 use super::{blocking, documents};
 use crate::catalog::{Archive, JobKind, Record};
 use crate::git::{self, FetchContext, Fetched, MirrorPaths, RemoteUrl};
 use crate::{ManagerError, spans};
 
+pub(super) async fn verify_mirror(
+    inner: &Arc<Inner>,
+    id: RepositoryId,
+    cancel: &Arc<AtomicBool>,
+) -> Result<(), ManagerError> {
+    let (inner, cancel, runtime) = (inner.clone(), cancel.clone(), Handle::current());
+    blocking::run("verify-mirror", move || {
+        aeterna_index::yield_to_searches(inner.config.background_nice);
+        mirrors::verify(&inner, &runtime, id, &|| cancel.load(Ordering::Acquire))
+    })
+    .await
+}
+
 pub(super) async fn restore_mirror(
     inner: &Arc<Inner>,
-    (id, archive): (RepositoryId, Option<&Archive>),
+    (record, archive): (&Record, Option<&Archive>),
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
     if inner.cluster.is_none() && archive.is_none() {
@@ -25,11 +38,13 @@ pub(super) async fn restore_mirror(
     }
     let Ok(cold) = inner.archives() else { return Ok(()) };
     let (inner, cancel) = (inner.clone(), cancel.clone());
-    let runtime = Handle::current();
+    let (repository, runtime) = (record.repository.clone(), Handle::current());
     blocking::run("restore-mirror", move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
-        let mirrors = MirrorBackup { inner: &inner, runtime: &runtime, cold: &cold, id };
-        mirrors.restore(&cancel).map(drop)
+        let (id, stop) = (repository.id, || cancel.load(Ordering::Acquire));
+        let mirrors =
+            MirrorBackup { inner: &inner, runtime: &runtime, cold: &cold, id, stop: &stop };
+        mirrors.restore(&repository)
     })
     .await
 }
@@ -43,10 +58,14 @@ pub(super) async fn fetch(
     let id = record.repository.id;
     let (globs, url) = (record.repository.branches.clone(), record.repository.url.clone());
     let (inner, cancel, runtime) = (inner.clone(), cancel.clone(), Handle::current());
+    let is_damaged = mirrors::is_damaged(&inner.mirror_path(id));
     if let Some(address) = url.strip_prefix(SCHEME) {
         let (address, record, reading) = (address.to_owned(), record.clone(), Arc::clone(&inner));
         let (fetched, is_all) = blocking::run("read-documents", move || {
             aeterna_index::yield_to_searches(reading.config.background_nice);
+            if is_damaged {
+                git::remove_folder(&reading.mirror_path(id))?;
+            }
             documents::fetch(&reading, &runtime, &record, &address, &cancel)
         })
         .await?;
@@ -56,8 +75,8 @@ pub(super) async fn fetch(
         return Ok(fetched);
     }
     let tenant = record.repository.tenant.clone();
-    // The first attempt of a reindex reuses the mirror; retries fetch everything again.
-    let from_scratch = kind == JobKind::Reindex && record.repository.attempts > 0;
+    // The first attempt of a reindex reuses an intact mirror; retries fetch everything again.
+    let from_scratch = is_damaged || kind == JobKind::Reindex && record.repository.attempts > 0;
     let fetch = move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
         // Parsing may block, because it checks local paths on disk.

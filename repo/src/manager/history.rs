@@ -15,8 +15,8 @@ use tokio::runtime::Handle;
 
 use super::documents;
 use super::inner::Inner;
+use super::mirrors::Needs;
 use crate::ManagerError;
-use crate::catalog::JobKind;
 use crate::git::{
     File, GitError, LastChanges, LastChangesQuery, Mirror, ObjectDb, Trees, committed_at,
     last_changes, new_changes,
@@ -40,7 +40,7 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
             }
             continue;
         };
-        let reading = HistoryReader { inner, runtime, id };
+        let reading = HistoryReader { inner, id };
         match reading.run() {
             Ok(Some(summary)) => {
                 runtime.block_on(inner.event(id, EventKind::HistoryReady, &summary));
@@ -71,7 +71,6 @@ type FindChanges = fn(&mut Trees, LastChangesQuery, &dyn Fn(u64)) -> Result<Last
 
 struct HistoryReader<'a> {
     inner: &'a Inner,
-    runtime: &'a Handle,
     id: RepositoryId,
 }
 
@@ -93,10 +92,9 @@ impl HistoryReader<'_> {
             return Ok(None);
         }
         if ids(commits.values()).iter().any(|commit| reader.header(commit).is_err()) {
-            // The mirror was restored from cold storage and is older than the index. After the
-            // sync, the history is read again.
+            // The history is read again once the mirror has caught up with the index.
             if is_pending {
-                self.runtime.block_on(self.inner.request(self.id, JobKind::Sync))?;
+                self.inner.mirrors.request(self.id, Needs::default());
             }
             return Ok(None);
         }

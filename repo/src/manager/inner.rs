@@ -6,13 +6,14 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use aeterna_index::{IndexError, RepositoryId, Shard, ShardSet, Sharing};
 use tokio::sync::Notify;
 
-use super::backlog::{Backlog, MirrorWork};
+use super::backlog::Backlog;
 use super::counters::{MirrorCounters, UsageCounters};
+use super::mirrors::MirrorQueue;
 use super::pauses::Pauses;
 use super::query_cache::QueryCache;
 use super::remote_access::RemoteAccess;
@@ -29,8 +30,6 @@ use crate::config::ManagerConfig;
 use crate::repository::Repository;
 use crate::shards::Shards;
 
-const MIRROR_WAIT: Duration = Duration::from_secs(5);
-
 pub(crate) struct Inner {
     pub(crate) config: ManagerConfig,
     pub(crate) remotes: RemoteAccess,
@@ -43,6 +42,7 @@ pub(crate) struct Inner {
     pub(crate) visibility: Visibility,
     pub(crate) running: RunningJobs,
     pub(crate) backlog: Backlog,
+    pub(crate) mirrors: Arc<MirrorQueue>,
     pub(crate) watchers: Watchers<Repository>,
     pub(crate) pauses: Pauses,
     pub(crate) shutdown: Shutdown,
@@ -82,6 +82,7 @@ impl Inner {
             visibility: Visibility::new(Arc::clone(&index), cluster.is_some()),
             running: RunningJobs::default(),
             backlog: Backlog::default(),
+            mirrors: Arc::default(),
             watchers: Watchers::default(),
             pauses: Pauses::new(config.disk_full_pause),
             shutdown: Shutdown::default(),
@@ -112,6 +113,7 @@ impl Inner {
         self.running.cancel_all();
         self.scheduler.notify_one();
         self.backlog.wake_all();
+        self.mirrors.close();
         if let Some(cluster) = &self.cluster {
             cluster.upload.notify_one();
             cluster.follow.notify_one();
@@ -138,6 +140,7 @@ impl Inner {
     pub(crate) fn forget_shard(&self, shard: u32) {
         self.visibility.forget_shard(shard);
         self.backlog.forget_shard(self.in_shard(shard));
+        self.mirrors.forget_shard(self.in_shard(shard));
         self.watchers.forget_shard(self.in_shard(shard));
     }
 
@@ -216,42 +219,8 @@ impl Inner {
         }
     }
 
-    /// Schedules work on a mirror. Does nothing outside of a cluster.
-    pub(crate) fn schedule_mirror_work(&self, id: RepositoryId, work: MirrorWork) {
-        if self.cluster.is_some() {
-            self.backlog.mirrors.insert(id, work);
-            self.backlog.mirrors.wake();
-        }
-    }
-
     pub(crate) fn mirror_path(&self, id: RepositoryId) -> PathBuf {
         self.config.base_path.join(id.to_string())
-    }
-
-    /// Waits for the mirror of an indexed repository, which a shard's new owner restores after the index.
-    ///
-    /// # Errors
-    /// Fails with [`ManagerError::MirrorPending`] after [`MIRROR_WAIT`].
-    pub(crate) async fn wait_for_mirror(
-        &self,
-        repository: &Repository,
-    ) -> Result<(), ManagerError> {
-        let path = self.mirror_path(repository.id);
-        let is_pending =
-            || self.cluster.is_some() && repository.indexed_at.is_some() && !path.exists();
-        let until = tokio::time::Instant::now() + MIRROR_WAIT;
-        loop {
-            // Mirrors are restored and fetched by jobs, so the end of a job is the time to check again.
-            let ended = self.running.next_end();
-            tokio::pin!(ended);
-            ended.as_mut().enable();
-            if !is_pending() {
-                return Ok(());
-            }
-            if tokio::time::timeout_at(until, ended).await.is_err() {
-                return Err(ManagerError::MirrorPending { name: repository.name.clone() });
-            }
-        }
     }
 
     pub(crate) fn archives(&self) -> Result<Arc<ColdStorage>, ManagerError> {

@@ -7,17 +7,16 @@ use std::time::{Duration, Instant};
 use aeterna_index::{Applied, RepositoryId};
 
 use super::archiving;
-use super::backlog::MirrorWork;
 use super::blocking;
 use super::document_source::SCHEME;
-use super::fetching::{fetch, restore_mirror};
+use super::fetching::{fetch, restore_mirror, verify_mirror};
 use super::indexing::{self, Indexer};
 use super::inner::Inner;
-use super::mirrors::discard_archive;
+use super::mirrors::{self, Needs, discard_archive};
 use super::parts::IndexTarget;
 use super::reconcile;
 use crate::catalog::{
-    Archive, ArchivePhase, FetchedFacts, IndexedFacts, Job, JobKind, Record, now,
+    Archive, ArchivePhase, FetchedFacts, IndexedFacts, Job, JobKind, Record, host_in, now,
 };
 use crate::git::{self, Fetched, Mirror};
 use crate::repository::{EventKind, State};
@@ -90,7 +89,11 @@ async fn index(
         return Ok(inner.catalog_of(id)?.request_job(id, JobKind::Remove).await?);
     };
     inner.set_state(id, State::Cloning, "fetching started").await?;
-    restore_mirror(inner, (id, archive.as_ref()), cancel).await?;
+    let lock = inner.lock_mirror(id, cancel).await?;
+    if job.kind == JobKind::Reindex {
+        verify_mirror(inner, id, cancel).await?;
+    }
+    restore_mirror(inner, (&record, archive.as_ref()), cancel).await?;
     if archive.as_ref().is_some_and(|archive| archive.phase == ArchivePhase::Restoring) {
         // Index the archived contents first, as the remote may be slow or gone.
         let message = "indexing the archived contents before fetching";
@@ -118,21 +121,35 @@ async fn index(
             return Err(error);
         }
     };
+    let upload = begin_upload(inner, id)?;
     crate::failpoint!("job-fetched");
     record_fetch(inner, id, &fetched).await?;
-    index_fetched(inner, (job, &wanted), &fetched, cancel).await?;
+    index_fetched(inner, (job, &wanted), (&fetched, upload), cancel).await?;
     inner.visibility.clear_outdated(id);
     // Packs that a local source has since repacked were kept to diff against the old commits. Indexing is done, so
     // remove them.
     if let Err(error) = blocking::run("prune", move || Ok(fetched.prune()?)).await {
         tracing::warn!(repository = %id, %error, "cannot remove old packs of a mirror");
     }
-    inner.schedule_mirror_work(id, MirrorWork::Upload);
-    // In a cluster, the archive is discarded after the mirror's upload.
-    if archive.is_some() && inner.cluster.is_none() {
-        discard_archive(inner, id).await;
+    drop(lock);
+    // The mirror of a local repository has the files of its source, and documents are never overwritten.
+    let url = &record.repository.url;
+    inner.mirrors.synced(id, host_in(url).is_some() && !url.starts_with(SCHEME));
+    match (archive, &inner.cluster) {
+        (None, _) => {}
+        (Some(_), None) => discard_archive(inner, id).await,
+        // The archive is discarded after the mirror's upload.
+        (Some(_), Some(_)) => inner.mirrors.request(id, Needs::EXCHANGE),
     }
     Ok(())
+}
+
+/// In a cluster, requests the upload of a mirror that was just fetched, which then runs beside the indexing. Returns the
+/// time of the request.
+fn begin_upload(inner: &Inner, id: RepositoryId) -> Result<Option<Instant>, ManagerError> {
+    let Some(fence) = inner.catalog_of(id)?.fence() else { return Ok(None) };
+    mirrors::set_fetched(&inner.mirror_path(id), fence.epoch)?;
+    Ok(Some(inner.mirrors.request_now(id)))
 }
 
 /// Indexes the existing mirror if the repository is missing from the index, so that old contents are searchable while
@@ -162,13 +179,13 @@ async fn index_mirror(
         attempts: 0,
         next_attempt_at: None,
     };
-    index_fetched(inner, (&job, wanted), &Arc::new(fetched), cancel).await
+    index_fetched(inner, (&job, wanted), (&Arc::new(fetched), None), cancel).await
 }
 
 async fn index_fetched(
     inner: &Arc<Inner>,
     (job, wanted): (&Job, &IndexTarget),
-    fetched: &Arc<Fetched>,
+    (fetched, upload): (&Arc<Fetched>, Option<Instant>),
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
     let id = job.repository;
@@ -177,8 +194,8 @@ async fn index_fetched(
     let started = Instant::now();
     let outcome = apply(inner, (&record, wanted), fetched, job.kind, cancel).await?;
     inner.visibility.forget_unindexed(id);
-    inner.schedule_commits(id);
     inner.config.indexed.observe(started.elapsed());
+    super::commit_index::read_pushed(inner, id).await;
     crate::failpoint!("job-indexed");
     if inner.index.shard_of(id)?.symbols_pending(id) {
         inner.backlog.maintenance.insert(id, ());
@@ -191,6 +208,7 @@ async fn index_fetched(
         let message = format!("too large for one shard; indexing in {of} parts");
         inner.event(id, EventKind::Notice, &message).await;
     }
+    mirrors::wait_until_stored(inner, (id, upload), cancel).await?;
     let parts = inner.parts_of(&record, outcome.part, (job.kind, &outcome.revisions));
     let facts = IndexedFacts { revisions: outcome.revisions, document_count: outcome.documents };
     inner.catalog_of(id)?.set_indexed(id, &facts, parts.as_ref(), job.request).await?;
@@ -288,6 +306,7 @@ async fn remove(inner: &Arc<Inner>, id: RepositoryId) -> Result<(), ManagerError
         crate::failpoint!("remove-index");
         shared.index.shard_of(id)?.remove_repository(id)?;
         crate::failpoint!("remove-mirror");
+        shared.mirrors.forget(id);
         git::remove_folder(&shared.mirror_path(id))?;
         git::remove_folder(&shared.config.base_path.join(format!("tmp-{id}")))?;
         Ok(())

@@ -158,13 +158,16 @@ impl RepoManager {
             false => reconcile::reconcile(&inner).await?,
         }
         let failed = FailedTasks::default();
-        let threads = vec![
+        let mut threads = vec![
             start_thread("maintenance", &inner, &failed, maintenance::run)?,
             start_thread("history", &inner, &failed, history::run)?,
             start_thread("commits", &inner, &failed, commit_index::read)?,
             start_thread("commit-merges", &inner, &failed, commit_index::merge)?,
             start_thread("mirrors", &inner, &failed, mirrors::run)?,
         ];
+        for _ in 0..inner.cluster.as_ref().map_or(0, |_| mirrors::ASSISTANTS) {
+            threads.push(start_thread("mirrors", &inner, &failed, mirrors::assist)?);
+        }
         let tasks = vec![
             start_task("scheduler", &failed, scheduler::run(inner.clone())),
             start_task("uploads", &failed, uploads(inner.clone())),

@@ -17,7 +17,7 @@ use crate::git::{
 };
 use crate::repository::Revision;
 
-const NO_MIRROR: &str = "the node that searched them has no git mirror yet; try again";
+const NO_MIRROR: &str = "the node that searched them lacks commits in its git mirror; try again";
 const SHALLOW: &str = "the server lacks commits that old, as in a shallow clone";
 
 /// The reference is weak to avoid a cycle: the manager owns the index, which owns this value.
@@ -34,9 +34,9 @@ impl RevisionSource for Mirrors {
         indexed: BTreeMap<RevisionName, String>,
     ) -> Result<Box<dyn CommitSource>, String> {
         let inner = self.0.upgrade().ok_or_else(|| ManagerError::ShuttingDown.to_string())?;
-        let mirror = Mirror::open(&inner.mirror_path(repository.id)).map_err(explain)?;
-        let mirror = mirror.ok_or(NO_MIRROR)?;
-        let objects = mirror.objects(inner.config.git.delta_cache_bytes).map_err(explain)?;
+        let tips = indexed.values().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok());
+        let opened = inner.open_mirror((repository.id, &repository.name), &Vec::from_iter(tips));
+        let (mirror, objects) = opened.map_err(explain)?;
         let revisions = indexed.into_iter().map(|(name, commit)| Revision { name, commit });
         let (repository, revisions) = (repository.clone(), revisions.collect());
         Ok(Box::new(Commits { inner, repository, revisions, mirror, objects }))
@@ -124,7 +124,10 @@ impl CommitSource for Commits {
         let commit = ObjectId::from_hex(commit.as_bytes()).map_err(|error| error.to_string())?;
         let mut reader = self.objects.reader();
         let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, stop);
-        Ok(trees.list(&commit).map_err(explain)?.files)
+        let listed = trees.list(&commit).map_err(ManagerError::from);
+        let listed =
+            listed.inspect_err(|error| self.inner.mirrors.report(self.repository.id, error));
+        Ok(listed.map_err(explain)?.files)
     }
 
     fn ancestors(

@@ -69,10 +69,15 @@ impl RepoManager {
     /// Opens the mirror for reading a push. Blocks.
     ///
     /// # Errors
-    /// [`ManagerError::MirrorPending`] while the mirror lacks indexed commits, as on a shard's new owner.
+    /// [`ManagerError::MirrorPending`] while the mirror lacks indexed commits, as on a shard's new owner. They
+    /// are downloaded or fetched in the background.
     pub fn open_push(&self, record: &Record, push: &Push) -> Result<PushReader, ManagerError> {
         let inner = Arc::clone(&self.inner);
-        let pending = || ManagerError::MirrorPending { name: record.repository.name.clone() };
+        let pending = || {
+            let error = ManagerError::MirrorPending { name: record.repository.name.clone() };
+            self.inner.mirrors.report(push.repository, &error);
+            error
+        };
         let mirror = Mirror::open(&inner.mirror_path(push.repository))?.ok_or_else(pending)?;
         let objects = mirror.objects(inner.config.git.delta_cache_bytes)?;
         let stored =

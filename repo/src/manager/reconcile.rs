@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use aeterna_index::{IndexError, RepositoryId, Shard};
 
-use super::backlog::MirrorWork;
 use super::blocking;
 use super::inner::Inner;
+use super::mirrors::Needs;
 use crate::ManagerError;
 use crate::catalog::{Catalog, JobKind, PageFilter, Record, millis};
 use crate::git;
@@ -269,6 +269,9 @@ async fn repository(inner: &Inner, catalog: &Catalog, record: &Record) -> Result
     if inner.cluster.is_some() {
         // Searches report the repository as outdated until its next job is done.
         inner.visibility.set_outdated(repository, !is_idle && is_behind(inner, repository)?);
+        if !is_idle && repository.indexed_at.is_some() {
+            inner.mirrors.request(id, Needs::EXCHANGE);
+        }
     }
     match repository.state {
         _ if is_idle => return Ok(()),
@@ -300,11 +303,6 @@ async fn repository(inner: &Inner, catalog: &Catalog, record: &Record) -> Result
         let message = "this version finds more text in some files; they are read again";
         inner.event(id, EventKind::Recovered, message).await;
         catalog.request_job(id, JobKind::Sync).await?;
-    }
-    if inner.cluster.is_some() {
-        let is_here = inner.mirror_path(id).exists();
-        let work = if is_here { MirrorWork::Upload } else { MirrorWork::Restore };
-        inner.schedule_mirror_work(id, work);
     }
     inner.schedule_history_gaps(id);
     if inner.index.shard_of(id)?.symbols_pending(id) {

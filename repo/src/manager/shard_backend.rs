@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use aeterna_index::IndexError;
 
 use super::inner::Inner;
-use super::{blocking, commit_index, content_check, copies, reconcile};
+use super::{blocking, commit_index, content_check, copies, mirrors, reconcile};
 use crate::ManagerError;
 use crate::catalog::{CatalogError, Fence};
 use crate::shards::{Exchange, ShardBackend, ShardHandle, ShardPaths, ShardStatus};
@@ -95,6 +95,10 @@ impl ShardBackend for Inner {
 
     async fn stop_writing(&self, shard: u32) {
         self.running.stop_shard(self.in_shard(shard)).await;
+    }
+
+    async fn flush(&self, shard: u32) {
+        mirrors::flush(self, shard).await;
     }
 
     async fn reconcile(&self, fence: Fence, lost: Vec<String>) -> Result<(), ManagerError> {

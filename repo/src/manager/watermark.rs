@@ -35,7 +35,6 @@ fn check(inner: &Inner, percent: u64, folder: PathBuf) {
             tracing::info!(percent, limit, "disk space is available again: indexing resumes");
             inner.scheduler.notify_one();
             inner.backlog.maintenance.wake();
-            inner.backlog.mirrors.wake();
         }
         return;
     }

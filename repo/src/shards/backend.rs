@@ -69,6 +69,11 @@ pub trait ShardBackend: Send + Sync + 'static {
     /// Waits for running writes to a shard. The shard is no longer served, so no new writes begin.
     fn stop_writing(&self, shard: u32) -> impl Future<Output = ()> + Send;
 
+    /// Waits for the uploads of what belongs to a shard beside its index, after writes have stopped.
+    fn flush(&self, _shard: u32) -> impl Future<Output = ()> + Send {
+        async {}
+    }
+
     /// Reconciles a shard that was taken over with the catalog. `lost` are files that cold storage
     /// no longer has.
     fn reconcile(

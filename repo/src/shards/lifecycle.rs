@@ -228,7 +228,9 @@ pub async fn hand_over(
     if uploaded.is_err() && held.is_searched() {
         serve(backend, shards, &held);
     }
-    uploaded
+    uploaded?;
+    backend.flush(shard).await;
+    Ok(())
 }
 
 /// Releases a shard: stops its writers, uploads remaining changes if `upload` is set, and closes it. A failed upload is
@@ -258,11 +260,11 @@ async fn release_locked(
     let served = held.is_serving();
     held.set_state(ShardState::Releasing);
     backend.stop_writing(shard).await;
-    if upload
-        && served
-        && let Err(error) = uploads::upload_one(backend, shards, &held).await
-    {
-        tracing::warn!(shard, %error, "shard released before its last upload");
+    if upload && served {
+        match uploads::upload_one(backend, shards, &held).await {
+            Ok(()) => backend.flush(shard).await,
+            Err(error) => tracing::warn!(shard, %error, "shard released before its last upload"),
+        }
     }
     held.end();
     backend.close(shard).await?;

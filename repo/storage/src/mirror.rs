@@ -24,11 +24,31 @@ impl ColdStorage {
         self.newest_of(place, &positions).await
     }
 
-    /// Uploads files of a mirror under the epoch of its shard's owner. Files in `kept` were uploaded before.
+    /// Like [`Self::newest_mirror`], but lists only the manifests after `known`, as long as that one exists.
+    #[doc(hidden)]
+    pub async fn newest_mirror_from(
+        &self,
+        id: Uuid,
+        known: Option<Position>,
+    ) -> Result<Option<ColdManifest>, ColdError> {
+        let place = ManifestScope::Mirror(id);
+        if let Some(known) = known {
+            let mut positions = vec![known];
+            positions.extend(self.positions(place, Some(known)).await?);
+            if let Some(newest) = self.newest_of(place, &positions).await? {
+                return Ok(Some(newest));
+            }
+        }
+        self.newest_mirror(id).await
+    }
+
+    /// Uploads files of a mirror under the epoch of its shard's owner. Files in `kept` were uploaded before. `known`
+    /// is the position of an existing manifest.
     #[doc(hidden)]
     pub async fn upload_mirror(
         &self,
         (id, epoch): (Uuid, u64),
+        known: Option<Position>,
         files: Vec<LocalFile>,
         kept: BTreeMap<String, ColdFile>,
     ) -> Result<ColdManifest, ColdError> {
@@ -38,7 +58,7 @@ impl ColdStorage {
         let (sent, _) = self.upload_files(into, files, &|_| {}).await?;
         all.extend(sent);
         for _ in 0..MAX_ATTEMPTS {
-            let top = self.positions(place, None).await?.pop();
+            let top = self.positions(place, known).await?.pop().or(known);
             let at = match top.filter(|top| top.epoch >= epoch) {
                 // Safe without a fence: positions under this epoch sort below those of any later owner.
                 Some(top) if top.epoch == epoch => top.next(),

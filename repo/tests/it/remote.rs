@@ -25,7 +25,7 @@ struct Request {
 
 /// An HTTP server that answers each request with a function, and serves one request for each
 /// connection.
-struct Server {
+pub struct Server {
     address: std::net::SocketAddr,
 }
 
@@ -137,7 +137,7 @@ fn write_cgi(stream: &mut TcpStream, output: &[u8]) -> std::io::Result<()> {
     stream.write_all(body)
 }
 
-fn served(origin: &Origin) -> (Server, String) {
+pub fn served(origin: &Origin) -> (Server, String) {
     let root = origin.path().to_owned();
     let server = Server::git(root);
     let url = server.url(".git");

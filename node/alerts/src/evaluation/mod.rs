@@ -16,9 +16,8 @@ use aeterna_index::RepositoryId;
 use aeterna_index::search::SearchError;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::PermissionsUnavailable;
+use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{CatalogError, Fence, Work};
-use aeterna_repo::collection::is_of_documents;
-use aeterna_repo::{ManagerError, State};
 use time::OffsetDateTime;
 use tokio::sync::Notify;
 use tokio::task::{self, JoinError, JoinSet};
@@ -163,11 +162,7 @@ async fn evaluate_all(
     repository: RepositoryId,
 ) -> Result<(), EvaluationError> {
     while let Some(push) = state.manager.catalog().oldest_push(repository).await? {
-        let events = push::evaluate(&state, &queries, &push).await;
-        if let Err(EvaluationError::Manager(ManagerError::MirrorPending { .. })) = events {
-            fetch_again(&state, repository).await?;
-        }
-        let events = events?;
+        let events = push::evaluate(&state, &queries, &push).await?;
         state.manager.finish_push(&push, &events).await?;
         let metrics = &state.metrics.evaluation;
         metrics
@@ -176,19 +171,6 @@ async fn evaluate_all(
         metrics
             .delay
             .observe((OffsetDateTime::now_utc() - push.indexed_at).as_seconds_f64().max(0.0));
-    }
-    Ok(())
-}
-
-/// Requests a fetch for a repository whose mirror lacks indexed commits. This happens when a
-/// shard's new owner has restored an index that is newer than the mirror, and the next regular
-/// fetch may be far off.
-#[expect(clippy::disallowed_methods, reason = "the node acts for no caller")]
-async fn fetch_again(state: &ServerState, id: RepositoryId) -> Result<(), ManagerError> {
-    let Some(record) = state.manager.catalog().record(id).await? else { return Ok(()) };
-    let repository = record.repository;
-    if repository.state == State::Ready && !is_of_documents(&repository.tenant) {
-        state.manager.for_tenant(&repository.tenant).sync(id).await?;
     }
     Ok(())
 }

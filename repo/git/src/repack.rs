@@ -1,0 +1,84 @@
+//! Copies the reachable objects of a mirror into a new pack, and replaces the objects of a mirror under its readers.
+
+use std::fs;
+use std::path::Path;
+
+use gix::hash::ObjectId;
+
+use super::GitError;
+use super::bundle::Git;
+use super::fetch::remove_folder;
+use super::mirror::{Mirror, files_in, sync_folder, write_durably};
+
+impl Git<'_> {
+    /// Adds a pack to the mirror `into`, with the objects of `mirror` that `tips` reach and `without` do not.
+    pub fn copy_reachable(
+        &self,
+        mirror: &Mirror,
+        (tips, without): (&[ObjectId], &[ObjectId]),
+        into: &Mirror,
+    ) -> Result<(), GitError> {
+        // `git` writes temporary files to its objects folder, where a concurrent fetch would delete them.
+        let (source, target) = (mirror.objects_path(), into.objects_path());
+        write_durably(&target.join("info/alternates"), source.as_os_str().as_encoded_bytes())?;
+        let mut command = self.command(into);
+        command.args(["pack-objects", "-q", "--revs", "--non-empty", "--delta-base-offset"]);
+        command.arg(target.join("pack/pack"));
+        self.run(command, revisions(tips, without).as_bytes(), mirror.path()).map(drop)
+    }
+
+    /// Whether `tips` reach an object that `without` do not.
+    pub fn reaches_more(
+        &self,
+        mirror: &Mirror,
+        (tips, without): (&[ObjectId], &[ObjectId]),
+    ) -> Result<bool, GitError> {
+        let mut command = self.command(mirror);
+        command.args(["rev-list", "--objects", "--no-object-names", "--max-count=1", "--stdin"]);
+        let found = self.run(command, revisions(tips, without).as_bytes(), mirror.path())?;
+        Ok(!found.trim_ascii().is_empty())
+    }
+}
+
+/// Returns the input of git's option `--stdin`.
+pub(super) fn revisions(tips: &[ObjectId], without: &[ObjectId]) -> String {
+    let wanted = tips.iter().map(|id| format!("{id}\n"));
+    wanted.chain(without.iter().map(|id| format!("^{id}\n"))).collect()
+}
+
+impl Mirror {
+    /// Moves the packs of `from` here, runs `between`, and then removes all other objects. Readers find the objects
+    /// that both mirrors have at every moment. Nothing else may write to the mirror meanwhile.
+    #[doc(hidden)]
+    pub fn replace_objects(
+        &self,
+        from: &Mirror,
+        between: impl FnOnce() -> Result<(), GitError>,
+    ) -> Result<(), GitError> {
+        from.sync()?;
+        let folder = self.objects_path().join("pack");
+        let (mut old, new) = (self.pack_files()?, from.pack_files()?);
+        // Readers look for indexes, so a pack arrives before its index, and leaves after it.
+        for end in ["pack", "idx"] {
+            for path in new.iter().filter(|path| has_extension(path, end)) {
+                let target = folder.join(path.file_name().unwrap_or_default());
+                fs::rename(path, &target).map_err(GitError::io("cannot move", path))?;
+                old.remove(&target);
+            }
+        }
+        sync_folder(&folder)?;
+        between()?;
+        let (indexes, others): (Vec<_>, Vec<_>) =
+            old.into_iter().partition(|path| has_extension(path, "idx"));
+        for path in indexes.into_iter().chain(others) {
+            fs::remove_file(&path).map_err(GitError::io("cannot remove", path))?;
+        }
+        let is_loose = |path: &Path| path.file_name().is_some_and(|name| name.len() == 2);
+        let folders = files_in(&self.objects_path())?;
+        folders.iter().filter(|path| is_loose(path)).try_for_each(|path| remove_folder(path))
+    }
+}
+
+fn has_extension(path: &Path, wanted: &str) -> bool {
+    path.extension().is_some_and(|extension| extension == wanted)
+}

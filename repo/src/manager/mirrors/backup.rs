@@ -1,0 +1,154 @@
+//! What uploads, downloads and archives of a mirror share.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use aeterna_index::RepositoryId;
+use gix::bstr::BString;
+use gix::hash::ObjectId;
+use tokio::runtime::Handle;
+
+use super::marks::Stored;
+use crate::ManagerError;
+use crate::cold_storage::{ColdError, ColdFile, ColdManifest, ColdStorage, LocalFile};
+use crate::git::{self, Git, GitError, Mirror};
+use crate::manager::inner::Inner;
+use crate::repository::Repository;
+
+const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// A mirror's files other than objects. `shallow` exists only in shallow mirrors.
+pub(super) const METADATA_FILES: [&str; 4] = ["packed-refs", "HEAD", "config", "shallow"];
+
+pub(super) type Files = BTreeMap<String, ColdFile>;
+
+#[derive(Clone, Copy)]
+pub(crate) struct MirrorBackup<'a> {
+    pub(crate) inner: &'a Inner,
+    pub(crate) runtime: &'a Handle,
+    pub(crate) cold: &'a ColdStorage,
+    pub(crate) id: RepositoryId,
+    pub(crate) stop: &'a (dyn Fn() -> bool + Sync),
+}
+
+impl MirrorBackup<'_> {
+    pub(crate) fn with_git<T>(
+        &self,
+        work: impl FnOnce(&Git<'_>) -> Result<T, GitError>,
+    ) -> Result<T, GitError> {
+        let config = &self.inner.config.git;
+        work(&Git { program: &config.git_program, timeout: config.bundle_timeout, stop: self.stop })
+    }
+
+    /// Blocks on a call to cold storage. Fails with [`GitError::Cancelled`] if the work is cancelled first.
+    pub(crate) fn wait<T>(
+        &self,
+        work: impl Future<Output = Result<T, ColdError>>,
+    ) -> Result<T, ManagerError> {
+        self.runtime.block_on(async {
+            tokio::pin!(work);
+            loop {
+                tokio::select! {
+                    done = &mut work => return Ok(done?),
+                    () = tokio::time::sleep(CANCEL_CHECK_INTERVAL) => {
+                        if (self.stop)() {
+                            return Err(GitError::Cancelled.into());
+                        }
+                    }
+                }
+            }
+        })
+    }
+
+    /// Returns a folder for temporary files, which the next start removes if it is left over.
+    pub(crate) fn temporary_folder(&self, what: &str) -> PathBuf {
+        self.inner.config.base_path.join(format!("tmp-{}.{what}", self.id))
+    }
+
+    /// Returns the mirror's newest manifest. The further parts of a split repository share that of the first part.
+    pub(super) fn newest(
+        &self,
+        repository: &Repository,
+    ) -> Result<Option<ColdManifest>, ManagerError> {
+        let (queue, id) = (&self.inner.mirrors, whole(repository).0);
+        let newest = self.wait(self.cold.newest_mirror_from(id, queue.notes(self.id).position))?;
+        queue.note(self.id, |notes| notes.position = newest.as_ref().map(|one| one.position));
+        Ok(newest)
+    }
+}
+
+pub(super) fn whole(repository: &Repository) -> RepositoryId {
+    repository.part.map_or(repository.id, |part| part.whole)
+}
+
+/// Lists bundles in the order in which they build on each other.
+pub(super) fn bundles(files: &Files) -> impl Iterator<Item = (&String, &ColdFile)> {
+    files.iter().filter(|(name, _)| name.ends_with(".bundle"))
+}
+
+impl Stored {
+    pub(super) fn of(manifest: &ColdManifest) -> Self {
+        let bundles = manifest.files.iter().flat_map(bundles).map(|(_, file)| file.sha256.clone());
+        Self { position: manifest.position, bundles: bundles.collect() }
+    }
+}
+
+pub(crate) fn copy_metadata_files(mirror: &Mirror, folder: &Path) -> Result<(), GitError> {
+    fs::create_dir_all(folder).map_err(GitError::io("cannot create", folder))?;
+    for name in METADATA_FILES {
+        match fs::copy(mirror.path().join(name), folder.join(name)) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+            copied => drop(copied.map_err(GitError::io("cannot copy", mirror.path()))?),
+        }
+    }
+    Ok(())
+}
+
+/// Returns the refs whose objects are in the mirror. For unselected refs, only the names were fetched.
+pub(crate) fn refs_with_objects(mirror: &Mirror) -> Result<Vec<(BString, ObjectId)>, ManagerError> {
+    let refs = mirror.refs()?;
+    let objects = mirror.objects(1)?;
+    let mut reader = objects.reader();
+    let mut found: Vec<(BString, ObjectId)> = Vec::with_capacity(refs.refs.len() + 2);
+    for (name, id) in &refs.refs {
+        if reader.header(id).is_ok() {
+            found.push((name.clone(), *id));
+        }
+    }
+    if let Some(head) = refs.head.filter(|head| reader.header(head).is_ok()) {
+        found.push((BString::from(git::HEAD_REF), head));
+        // A clone of the bundle checks out HEAD's branch, so the bundle must contain that too.
+        let exists = |branch: &BString| found.iter().any(|(name, _)| name == branch);
+        if refs.head_branch.as_ref().is_none_or(exists) {
+            found.push((BString::from("HEAD"), head));
+        }
+    }
+    Ok(found)
+}
+
+pub(crate) fn files_of(folder: &Path) -> Result<Vec<LocalFile>, ManagerError> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(folder).map_err(GitError::io("cannot list", folder))? {
+        let entry = entry.map_err(GitError::io("cannot list", folder))?;
+        let path = entry.path();
+        let bytes = entry.metadata().map_err(GitError::io("cannot read", &path))?.len();
+        files.push(LocalFile {
+            name: entry.file_name().to_string_lossy().into_owned(),
+            path,
+            bytes,
+        });
+    }
+    Ok(files)
+}
+
+/// Removes the archive of a repository that is searchable again. The next sync retries a failure.
+pub(crate) async fn discard_archive(inner: &Inner, id: RepositoryId) {
+    let discarded = async {
+        inner.archives()?.remove_archives(id.0, "").await?;
+        Ok::<(), ManagerError>(inner.catalog_of(id)?.forget_archive(id).await?)
+    };
+    if let Err(error) = discarded.await {
+        tracing::warn!(repository = %id, %error, "cannot remove the archive of a restored repository");
+    }
+}

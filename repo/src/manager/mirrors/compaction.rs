@@ -1,0 +1,115 @@
+//! Drops the objects that forced pushes and deleted branches leave in a mirror.
+//!
+//! After each sync, the objects that only the former tips reach are measured. When their sum is a large share of the
+//! mirror, the reachable objects are packed anew.
+
+use std::path::Path;
+
+use gix::hash::ObjectId;
+
+use super::marks::{self, Unreachable};
+use super::pass::Pass;
+use super::queue::{Needs, Outcome};
+use super::refs_with_objects;
+use crate::ManagerError;
+use crate::git::{Git, Mirror, remove_folder};
+use crate::repository::Repository;
+
+const MIN_UNREACHABLE_BYTES: u64 = 1 << 20;
+/// A mirror is compacted when one of this many bytes is unreachable.
+const UNREACHABLE_SHARE: u64 = 4;
+
+pub(super) fn run(pass: &Pass<'_>, repository: &Repository) -> Result<Outcome, ManagerError> {
+    let (inner, id) = (pass.inner, repository.id);
+    let Some(mirror) = Mirror::open(&inner.mirror_path(id))? else { return Ok(Outcome::Done) };
+    let (config, stop) = (&inner.config.git, || pass.is_interrupted());
+    let git = Git { program: &config.git_program, timeout: config.bundle_timeout, stop: &stop };
+    let folder = inner.config.base_path.join(format!("tmp-{id}.compacted"));
+    let compaction = Compaction { pass, repository, mirror: &mirror, git, folder: &folder };
+    let outcome = compaction.run();
+    remove_folder(&folder)?;
+    outcome
+}
+
+struct Compaction<'a> {
+    pass: &'a Pass<'a>,
+    repository: &'a Repository,
+    mirror: &'a Mirror,
+    git: Git<'a>,
+    folder: &'a Path,
+}
+
+impl Compaction<'_> {
+    fn run(&self) -> Result<Outcome, ManagerError> {
+        let (inner, id) = (self.pass.inner, self.repository.id);
+        let tips = self.tips(self.repository)?;
+        let bytes = self.unreachable_bytes(&tips)?;
+        self.record(&tips, bytes)?;
+        if bytes < MIN_UNREACHABLE_BYTES.max(self.mirror.size() / UNREACHABLE_SHARE) {
+            return Ok(Outcome::Done);
+        }
+        if self.has_queued_push()? {
+            return Ok(Outcome::Deferred);
+        }
+        let compacted = self.copy(&tips, &[])?;
+        let Some(_lock) = inner.mirrors.try_lock(id) else { return Ok(Outcome::Deferred) };
+        let record = self.pass.runtime.block_on(inner.catalog.record(id))?;
+        let Some(record) = record else { return Ok(Outcome::Done) };
+        // Jobs may have run meanwhile. Their pushes need the commits that they overwrote.
+        let now = self.tips(&record.repository)?;
+        if now != tips {
+            if self.has_queued_push()? {
+                return Ok(Outcome::Deferred);
+            }
+            self.git.copy_reachable(self.mirror, (&now, &tips), &compacted)?;
+        }
+        self.mirror.replace_objects(&compacted, || Ok(()))?;
+        self.record(&now, 0)?;
+        tracing::info!(repository = %id, bytes, "dropped unreachable objects of a mirror");
+        if inner.cluster.is_some() {
+            inner.mirrors.note(id, |notes| notes.needs_full_bundle = true);
+            inner.mirrors.request(id, Needs::EXCHANGE);
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Alerts compare a push with the commit that it replaced.
+    fn has_queued_push(&self) -> Result<bool, ManagerError> {
+        let oldest = self.pass.inner.catalog.oldest_push(self.repository.id);
+        Ok(self.pass.runtime.block_on(oldest)?.is_some())
+    }
+
+    fn tips(&self, repository: &Repository) -> Result<Vec<ObjectId>, ManagerError> {
+        let (mut tips, objects) =
+            (self.pass.inner.indexed_commits(repository), self.mirror.objects(1)?);
+        tips.retain(|commit| objects.has(commit));
+        tips.extend(refs_with_objects(self.mirror)?.into_iter().map(|(_, id)| id));
+        tips.sort_unstable();
+        tips.dedup();
+        Ok(tips)
+    }
+
+    fn unreachable_bytes(&self, tips: &[ObjectId]) -> Result<u64, ManagerError> {
+        let Some(before) = marks::unreachable(self.mirror.path()) else { return Ok(0) };
+        let objects = self.mirror.objects(1)?;
+        let former = before.tips.iter().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok());
+        let former: Vec<_> =
+            former.filter(|id| tips.binary_search(id).is_err() && objects.has(id)).collect();
+        if former.is_empty() || !self.git.reaches_more(self.mirror, (&former, tips))? {
+            return Ok(before.bytes);
+        }
+        Ok(before.bytes.saturating_add(self.copy(&former, tips)?.size()))
+    }
+
+    fn copy(&self, tips: &[ObjectId], without: &[ObjectId]) -> Result<Mirror, ManagerError> {
+        remove_folder(self.folder)?;
+        let copy = Mirror::create(self.folder, self.mirror.hash())?;
+        self.git.copy_reachable(self.mirror, (tips, without), &copy)?;
+        Ok(copy)
+    }
+
+    fn record(&self, tips: &[ObjectId], bytes: u64) -> Result<(), ManagerError> {
+        let tips = tips.iter().map(ObjectId::to_string).collect();
+        Ok(marks::set_unreachable(self.mirror.path(), &Unreachable { tips, bytes })?)
+    }
+}

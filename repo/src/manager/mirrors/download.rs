@@ -1,0 +1,190 @@
+//! Brings a mirror to the state that cold storage or an archive has, while it is read.
+
+use std::fs;
+use std::path::Path;
+use std::time::Instant;
+
+use super::MirrorBackup;
+use super::backup::{Files, METADATA_FILES, bundles, whole};
+use super::marks::{self, Stored};
+use crate::ManagerError;
+use crate::catalog::ArchivePhase;
+use crate::cold_storage::ColdManifest;
+use crate::git::{self, GitError, Mirror, RefSnapshot, remove_folder, write_durably};
+use crate::manager::importer::cursor_path;
+use crate::repository::{EventKind, Repository};
+
+impl MirrorBackup<'_> {
+    /// Downloads a mirror that is missing, damaged or lacks indexed commits, so that a job fetches only the rest and can
+    /// do without the remote. The caller must hold the mirror's lock.
+    pub(crate) fn restore(&self, repository: &Repository) -> Result<(), ManagerError> {
+        let (inner, home) = (self.inner, self.inner.mirror_path(self.id));
+        let is_complete = !marks::is_damaged(&home)
+            && inner.open_complete(self.id, &inner.indexed_commits(repository))?.is_some();
+        if is_complete || !inner.has_git() {
+            return Ok(());
+        }
+        let newest = inner.cluster.as_ref().map_or(Ok(None), |_| self.newest(repository));
+        match newest.and_then(|newest| self.download(repository, newest.as_ref())) {
+            // A fetch does without cold storage.
+            Err(ManagerError::Cold(error)) if home.exists() && !error.is_disk_full() => {
+                tracing::warn!(repository = %self.id, %error, "cannot download a mirror");
+                Ok(())
+            }
+            downloaded => downloaded.map(drop),
+        }
+    }
+
+    /// Downloads `newest`, or the repository's archive. Returns whether it did. The caller must hold the mirror's lock.
+    pub(super) fn download(
+        &self,
+        repository: &Repository,
+        newest: Option<&ColdManifest>,
+    ) -> Result<bool, ManagerError> {
+        let Some((files, stored)) = self.source(repository, newest)? else { return Ok(false) };
+        let position = stored.as_ref().map(|stored| stored.position);
+        if position.is_some() && position == self.inner.mirrors.notes(self.id).lost {
+            return Ok(false);
+        }
+        let (folder, new) = (self.temporary_folder("download"), self.temporary_folder("restored"));
+        let remove = || [&folder, &new].into_iter().try_for_each(|path| remove_folder(path));
+        remove()?;
+        let downloaded = self.download_files((&files, stored.as_ref()), &folder, &new);
+        remove()?;
+        let reason = match downloaded {
+            Err(ManagerError::Cold(error)) if error.is_lost() => error.to_string(),
+            Err(ManagerError::Git(error @ GitError::Bundle { .. })) => error.to_string(),
+            downloaded => return downloaded.map(|()| true),
+        };
+        self.inner.mirrors.note(self.id, |notes| notes.lost = position);
+        self.event(EventKind::Damaged, &format!("its mirror cannot be restored: {reason}"));
+        Ok(false)
+    }
+
+    fn source(
+        &self,
+        repository: &Repository,
+        newest: Option<&ColdManifest>,
+    ) -> Result<Option<(Files, Option<Stored>)>, ManagerError> {
+        let id = whole(repository);
+        let archive = self.runtime.block_on(self.inner.catalog.archive(id))?;
+        // In other phases, the archive may be incomplete or about to be deleted.
+        let is_archived = archive.as_ref().is_some_and(|archive| {
+            matches!(archive.phase, ArchivePhase::Archived | ArchivePhase::Restoring)
+        });
+        if let Some(newest) = newest.filter(|_| !is_archived) {
+            return Ok(newest.files.clone().map(|files| (files, Some(Stored::of(newest)))));
+        }
+        // An archive is never newer than an intact mirror of the owner. Replicas wait for the owner's upload.
+        let home = self.inner.mirror_path(self.id);
+        let is_needed =
+            self.inner.owns_repository(self.id) && (!home.exists() || marks::is_damaged(&home));
+        let bundle = archive.and_then(|archive| archive.bundle).filter(|_| is_needed);
+        let Some(bundle) = bundle else { return Ok(None) };
+        match self.wait(self.cold.read_archive(&bundle)) {
+            Err(ManagerError::Cold(error)) if error.is_lost() => {
+                tracing::error!(repository = %id, %error, "the archive of a repository is lost");
+                Ok(None)
+            }
+            archived => Ok(Some((archived?.files, None))),
+        }
+    }
+
+    fn download_files(
+        &self,
+        (files, stored): (&Files, Option<&Stored>),
+        folder: &Path,
+        new: &Path,
+    ) -> Result<(), ManagerError> {
+        let (home, started) = (self.inner.mirror_path(self.id), Instant::now());
+        fs::create_dir_all(folder).map_err(GitError::io("cannot create", folder))?;
+        for name in METADATA_FILES {
+            if let Some(file) = files.get(name) {
+                self.wait(self.cold.restore_mirror_file(file, &folder.join(name)))?;
+            }
+        }
+        let (new, refs) = Mirror::create_like(new, folder)?;
+        let existing = Mirror::open(&home).ok().flatten().filter(|old| old.hash() == new.hash());
+        let present = marks::stored(&home).filter(|present| {
+            let is_prefix = |stored: &Stored| stored.bundles.starts_with(&present.bundles);
+            stored.is_some_and(is_prefix) && !marks::is_damaged(&home)
+        });
+        if let (Some(mirror), Some(present)) = (&existing, present) {
+            mirror.remove_leftovers()?;
+            match self.add_bundles(mirror, (files, present.bundles.len()), folder) {
+                // The mirror lacks objects that the new bundles build on.
+                Err(ManagerError::Git(GitError::Bundle { .. })) => {}
+                added => {
+                    added?;
+                    mirror.sync()?;
+                    adopt_refs(mirror, &new, &refs)?;
+                    return Ok(marks::set_downloaded(&home, stored)?);
+                }
+            }
+        }
+        self.add_bundles(&new, (files, 0), folder)?;
+        if let Some(mirror) = &existing {
+            mirror.replace_objects(&new, || adopt_refs(mirror, &new, &refs))?;
+            marks::set_downloaded(&home, stored)?;
+        } else {
+            new.write_refs(&refs)?;
+            marks::set_downloaded(new.path(), stored)?;
+            new.sync()?;
+            remove_folder(&home)?;
+            fs::rename(new.path(), &home).map_err(GitError::io("cannot move into place", &home))?;
+            git::sync_folder(&self.inner.config.base_path)?;
+        }
+        let seconds = started.elapsed().as_secs_f64();
+        let bytes: u64 = files.values().map(|file| file.bytes).sum();
+        self.inner.mirrors_restored.restored(bytes);
+        let message =
+            format!("its mirror was restored from cold storage: {bytes} bytes in {seconds:.1} s");
+        self.event(EventKind::Restored, &message);
+        Ok(())
+    }
+
+    /// Adds the objects of all bundles but the first `present`.
+    fn add_bundles(
+        &self,
+        mirror: &Mirror,
+        (files, present): (&Files, usize),
+        folder: &Path,
+    ) -> Result<(), ManagerError> {
+        for (name, file) in bundles(files).skip(present) {
+            let bundle = folder.join(name);
+            self.wait(self.cold.restore_mirror_file(file, &bundle))?;
+            let index = Path::new(name).with_extension("idx");
+            let added = match files.get(&*index.to_string_lossy()) {
+                Some(file) => {
+                    let index = folder.join(index);
+                    self.wait(self.cold.restore_mirror_file(file, &index))?;
+                    git::install_pack(&bundle, &index, mirror)
+                }
+                None => self.with_git(|git| git.unbundle(mirror, &bundle)),
+            };
+            marks::remove_file(&bundle)?;
+            added?;
+        }
+        Ok(())
+    }
+
+    /// Only the owner records events.
+    fn event(&self, kind: EventKind, message: &str) {
+        match self.inner.owns_repository(self.id) {
+            true => self.runtime.block_on(self.inner.event(self.id, kind, message)),
+            false => tracing::info!(repository = %self.id, "{message}"),
+        }
+    }
+}
+
+/// Gives a mirror the refs and the shallow commits of the downloaded one.
+fn adopt_refs(mirror: &Mirror, downloaded: &Mirror, refs: &RefSnapshot) -> Result<(), GitError> {
+    // The cursor of documents belongs to the former refs. Without it, all documents are read again.
+    marks::remove_file(&cursor_path(mirror))?;
+    let (from, to) = (downloaded.path().join("shallow"), mirror.path().join("shallow"));
+    match from.exists() {
+        true => write_durably(&to, &fs::read(&from).map_err(GitError::io("cannot read", from))?)?,
+        false => marks::remove_file(&to)?,
+    }
+    mirror.write_refs(refs)
+}

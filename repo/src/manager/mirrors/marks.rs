@@ -1,0 +1,92 @@
+//! Small files in a mirror that record where its content came from, and whether it is damaged.
+
+use std::fs;
+use std::io::ErrorKind::NotFound;
+use std::path::Path;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::cold_storage::Position;
+use crate::git::GitError;
+
+/// Epoch of the last fetch from the remote. A download removes it.
+const FETCHED: &str = "fetched";
+const STORED: &str = "stored";
+const DAMAGED: &str = "damaged";
+const UNREACHABLE: &str = "unreachable";
+
+/// The state in cold storage that the mirror last uploaded or downloaded.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Stored {
+    pub(super) position: Position,
+    /// Checksums of the bundles, in order.
+    pub(super) bundles: Vec<String>,
+}
+
+/// Size of the objects that forced pushes and deleted branches have left, up to these tips.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Unreachable {
+    pub(super) tips: Vec<String>,
+    pub(super) bytes: u64,
+}
+
+/// Files are not synced: a torn one counts as missing, which costs at most a download.
+fn read<T: DeserializeOwned>(home: &Path, name: &str) -> Option<T> {
+    serde_json::from_slice(&fs::read(home.join(name)).ok()?).ok()
+}
+
+fn write(home: &Path, name: &str, value: &impl Serialize) -> Result<(), GitError> {
+    let (path, new) = (home.join(name), home.join(format!("{name}.new")));
+    let text = serde_json::to_vec(value).map_err(std::io::Error::from);
+    let written = text.and_then(|text| fs::write(&new, text));
+    written.and_then(|()| fs::rename(&new, &path)).map_err(GitError::io("cannot write", path))
+}
+
+pub(super) fn remove_file(path: &Path) -> Result<(), GitError> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() == NotFound => Ok(()),
+        removed => removed.map_err(GitError::io("cannot remove", path)),
+    }
+}
+
+pub(super) fn fetched(home: &Path) -> Option<u64> {
+    read(home, FETCHED)
+}
+
+pub(crate) fn set_fetched(home: &Path, epoch: u64) -> Result<(), GitError> {
+    if fetched(home) == Some(epoch) { Ok(()) } else { write(home, FETCHED, &epoch) }
+}
+
+pub(super) fn stored(home: &Path) -> Option<Stored> {
+    read(home, STORED)
+}
+
+pub(super) fn set_stored(home: &Path, stored: &Stored) -> Result<(), GitError> {
+    write(home, STORED, stored)
+}
+
+pub(super) fn unreachable(home: &Path) -> Option<Unreachable> {
+    read(home, UNREACHABLE)
+}
+
+pub(super) fn set_unreachable(home: &Path, unreachable: &Unreachable) -> Result<(), GitError> {
+    write(home, UNREACHABLE, unreachable)
+}
+
+pub(crate) fn is_damaged(home: &Path) -> bool {
+    home.join(DAMAGED).exists()
+}
+
+pub(super) fn set_damaged(home: &Path, reason: &str) -> Result<(), GitError> {
+    write(home, DAMAGED, &reason)
+}
+
+/// Records that the mirror now has the content of cold storage, or of an archive if `stored` is `None`.
+pub(super) fn set_downloaded(home: &Path, stored: Option<&Stored>) -> Result<(), GitError> {
+    [FETCHED, DAMAGED].iter().try_for_each(|name| remove_file(&home.join(name)))?;
+    match stored {
+        Some(stored) => set_stored(home, stored),
+        None => remove_file(&home.join(STORED)),
+    }
+}

@@ -1,0 +1,215 @@
+//! One pass over a repository's mirror: verification, download, fetch request, compaction and upload, as needed.
+
+use std::time::{Duration, Instant};
+
+use aeterna_index::RepositoryId;
+use tokio::runtime::Handle;
+
+use super::queue::{Outcome, Turn};
+use super::{MirrorBackup, Role, compaction, marks, recorded_commits, role};
+use crate::ManagerError;
+use crate::catalog::JobKind;
+use crate::git::{GitError, Mirror, remove_folder};
+use crate::manager::inner::Inner;
+use crate::repository::{EventKind, Repository, State};
+
+/// After a verification, failed reads start no other for this long, and for [`VERIFY_PAUSE_FACTOR`] times its duration.
+const MIN_VERIFY_PAUSE: Duration = Duration::from_secs(60);
+const VERIFY_PAUSE_FACTOR: u32 = 100;
+
+pub(super) struct Pass<'a> {
+    pub(super) inner: &'a Inner,
+    pub(super) runtime: &'a Handle,
+    pub(super) turn: &'a Turn<'a>,
+    pub(super) role: Role,
+}
+
+impl Pass<'_> {
+    pub(super) fn run(&self) -> Result<Outcome, ManagerError> {
+        let (inner, id) = (self.inner, self.turn.id);
+        if self.role == Role::Leaving && !self.turn.needs.exchange {
+            return Ok(Outcome::Deferred);
+        }
+        let Some(repository) = self.repository()? else {
+            inner.mirrors.note(id, |notes| *notes = Default::default());
+            return Ok(Outcome::Done);
+        };
+        let home = inner.mirror_path(id);
+        if self.turn.needs.verify && self.role != Role::Leaving && !marks::is_damaged(&home) {
+            verify(inner, self.runtime, id, &|| self.is_interrupted())?;
+        }
+        let stop = || self.is_cancelled();
+        let cold = inner.cluster.as_ref().filter(|_| inner.has_git());
+        let cold = cold.map(|cluster| &*cluster.config.cold);
+        let backup =
+            cold.map(|cold| MirrorBackup { inner, runtime: self.runtime, cold, id, stop: &stop });
+        let mut outcome = Outcome::Done;
+        let mut is_complete = self.is_complete(&repository)?;
+        if let Some(backup) = &backup
+            && (self.turn.needs.exchange || !is_complete)
+        {
+            outcome = self.exchange(backup, &repository, &mut is_complete)?;
+        }
+        if !is_complete {
+            self.request_fetch(&repository)?;
+            return Ok(Outcome::Behind);
+        }
+        if outcome != Outcome::Done {
+            return Ok(outcome);
+        }
+        inner.mirrors.note(id, |notes| {
+            notes.complete_at = notes.complete_at.max(repository.indexed_at);
+            notes.has_requested_fetch = false;
+        });
+        if self.role != Role::Owner {
+            // Only the owner removes garbage.
+            inner.mirrors.note(id, |notes| notes.collect_at = None);
+            return Ok(Outcome::Done);
+        }
+        if let Some(backup) = &backup {
+            backup.collect_garbage_if_due()?;
+        }
+        match self.turn.needs.compact && inner.has_git() {
+            true => compaction::run(self, &repository),
+            false => Ok(Outcome::Done),
+        }
+    }
+
+    fn is_cancelled(&self) -> bool {
+        self.inner.stopping()
+            || self.turn.is_cancelled()
+            || role(self.inner, self.turn.id).is_none()
+    }
+
+    /// Stops all work but an upload, which a node that gives up the shard waits for.
+    pub(super) fn is_interrupted(&self) -> bool {
+        self.is_cancelled() || role(self.inner, self.turn.id) == Some(Role::Leaving)
+    }
+
+    /// Returns the repository unless it is removed or archived. A replica then removes its mirror, as the owner's job
+    /// does on the owner.
+    fn repository(&self) -> Result<Option<Repository>, ManagerError> {
+        let (catalog, id) = (&self.inner.catalog, self.turn.id);
+        let record = self.runtime.block_on(catalog.record(id))?;
+        let repository = record.filter(|record| !record.removed).map(|record| record.repository);
+        let repository = repository.filter(|repository| repository.state != State::Archived);
+        // An emptied catalog knows no repository.
+        if repository.is_none()
+            && self.role == Role::Replica
+            && self.runtime.block_on(catalog.has_cluster())?
+            && let Some(_lock) = self.inner.mirrors.try_lock(id)
+        {
+            remove_folder(&self.inner.mirror_path(id))?;
+        }
+        Ok(repository)
+    }
+
+    /// Whether the mirror is intact and has the indexed commits.
+    fn is_complete(&self, repository: &Repository) -> Result<bool, GitError> {
+        let commits = match self.role {
+            Role::Owner | Role::Leaving => self.inner.indexed_commits(repository),
+            // A copy of the index may still name commits that cold storage has dropped.
+            Role::Replica | Role::Successor => recorded_commits(repository),
+        };
+        Ok(!marks::is_damaged(&self.inner.mirror_path(repository.id))
+            && self.inner.open_complete(repository.id, &commits)?.is_some())
+    }
+
+    fn exchange(
+        &self,
+        backup: &MirrorBackup<'_>,
+        repository: &Repository,
+        is_complete: &mut bool,
+    ) -> Result<Outcome, ManagerError> {
+        let (inner, id) = (self.inner, repository.id);
+        let home = inner.mirror_path(id);
+        let is_owner = matches!(self.role, Role::Owner | Role::Leaving);
+        let held = inner.cluster.as_ref().and_then(|all| all.held(inner.index.number_of(id)));
+        let epoch = held.ok_or(GitError::Cancelled)?.epoch;
+        // After a fetch by this owner, cold storage has nothing newer, even if a forced push has dropped commits.
+        let is_fetched =
+            || is_owner && marks::fetched(&home) == Some(epoch) && !marks::is_damaged(&home);
+        let newest = backup.newest(repository)?;
+        let is_older = |is_complete: bool| {
+            let stored = marks::stored(&home).map(|stored| stored.position);
+            let fetched = marks::fetched(&home);
+            match newest.as_ref().map(|newest| newest.position) {
+                _ if is_fetched() => false,
+                _ if marks::is_damaged(&home) => true,
+                newest if !is_complete => newest.is_none() || newest != stored,
+                None => false,
+                // An earlier release has written the mirror, and may not have uploaded it.
+                Some(_) if stored.is_none() && fetched.is_none() => !is_owner,
+                Some(newest) => {
+                    Some(newest) > stored && fetched.is_none_or(|epoch| newest.epoch > epoch)
+                }
+            }
+        };
+        if is_older(*is_complete) {
+            let lock = inner.mirrors.try_lock(id).filter(|_| self.role != Role::Leaving);
+            let Some(_lock) = lock else { return Ok(Outcome::Deferred) };
+            // A job may have fetched before the lock was taken.
+            let stop = || self.is_interrupted();
+            let downloading = MirrorBackup { stop: &stop, ..*backup };
+            if !is_fetched() && downloading.download(repository, newest.as_ref())? {
+                *is_complete = self.is_complete(repository)?;
+                if is_owner {
+                    inner.schedule_history_gaps(id);
+                    inner.schedule_commits(id);
+                }
+            }
+        }
+        if is_owner && !repository.is_further_part() && (*is_complete || is_fetched()) {
+            let uploaded = backup.upload(repository, epoch, newest.as_ref());
+            if let (Err(ManagerError::Git(GitError::Bundle { .. })), 0) =
+                (&uploaded, self.turn.failures)
+            {
+                inner.mirrors.suspect(id);
+            }
+            uploaded?;
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Requests one fetch for an incomplete mirror. If it fails, the job is retried like any other.
+    fn request_fetch(&self, repository: &Repository) -> Result<(), ManagerError> {
+        let (inner, id) = (self.inner, repository.id);
+        if self.role == Role::Owner
+            && repository.indexed_at.is_some()
+            && repository.next_attempt_at.is_none()
+            && !inner.mirrors.notes(id).has_requested_fetch
+        {
+            let message = "its mirror is damaged or lacks indexed commits; it is fetched again";
+            self.runtime.block_on(inner.event(id, EventKind::Recovered, message));
+            self.runtime.block_on(inner.request(id, JobKind::Sync))?;
+            inner.mirrors.note(id, |notes| notes.has_requested_fetch = true);
+        }
+        Ok(())
+    }
+}
+
+/// Reads a whole mirror, and marks it if it is damaged. A marked mirror is read until it has been replaced. Blocks.
+pub(crate) fn verify(
+    inner: &Inner,
+    runtime: &Handle,
+    id: RepositoryId,
+    stop: &dyn Fn() -> bool,
+) -> Result<(), ManagerError> {
+    let (home, began) = (inner.mirror_path(id), Instant::now());
+    let damage = match Mirror::open(&home) {
+        Ok(Some(mirror)) => mirror.find_damage(stop)?,
+        Ok(None) => None,
+        Err(GitError::Mirror { detail, .. }) => Some(detail),
+        Err(error) => return Err(error.into()),
+    };
+    let pause = MIN_VERIFY_PAUSE.max(began.elapsed() * VERIFY_PAUSE_FACTOR);
+    inner.mirrors.note(id, |notes| notes.verify_after = Some(Instant::now() + pause));
+    let Some(damage) = damage else { return Ok(()) };
+    marks::set_damaged(&home, &damage)?;
+    tracing::warn!(repository = %id, damage, "a mirror is damaged, and will be replaced");
+    if inner.owns_repository(id) {
+        let message = format!("its mirror is damaged, and will be replaced: {damage}");
+        runtime.block_on(inner.event(id, EventKind::Damaged, &message));
+    }
+    Ok(())
+}

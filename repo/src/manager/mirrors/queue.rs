@@ -1,0 +1,397 @@
+//! Requested and running passes, at most one of each per repository, and the locks of mirrors.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use aeterna_index::RepositoryId;
+use parking_lot::{Condvar, Mutex};
+use time::OffsetDateTime;
+
+use crate::ManagerError;
+use crate::catalog::Record;
+use crate::cold_storage::Position;
+use crate::git::GitError;
+use crate::repository::State;
+
+/// Passes that nobody waits for leave the other threads free.
+const MAX_BACKGROUND_PASSES: usize = 2;
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(250);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
+/// After this many passes, a mirror that is behind waits for the next read or push.
+const MAX_PASSES_BEHIND: u32 = 10;
+/// After an unsuccessful pass, reads request no other for this long.
+const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Interval at which waiting threads check conditions that send no signal.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Steps of a pass. Every pass also checks that the mirror has the indexed commits.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Needs {
+    /// Compare the mirror with cold storage, and download or upload the difference.
+    pub(super) exchange: bool,
+    pub(super) verify: bool,
+    pub(super) compact: bool,
+}
+
+impl Needs {
+    pub(crate) const EXCHANGE: Self = Self { exchange: true, verify: false, compact: false };
+    pub(super) const VERIFY: Self = Self { exchange: false, verify: true, compact: false };
+
+    fn add(&mut self, other: Self) {
+        self.exchange |= other.exchange;
+        self.verify |= other.verify;
+        self.compact |= other.compact;
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Done,
+    /// The mirror still lacks indexed commits.
+    Behind,
+    /// Other work, or a change of the node's role, was in the way.
+    Deferred,
+    Failed,
+    /// Cold storage or the catalog has failed, so other passes would fail too.
+    Unavailable,
+}
+
+/// What this node has learned about a mirror since it got the shard.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Notes {
+    /// Time of the last indexing for which the mirror is known to be complete.
+    pub(super) complete_at: Option<OffsetDateTime>,
+    /// Newest known manifest. Listings begin there.
+    pub(super) position: Option<Position>,
+    /// A manifest whose files cannot be restored.
+    pub(super) lost: Option<Position>,
+    /// Whether the next upload must be a full bundle.
+    pub(super) needs_full_bundle: bool,
+    pub(super) has_requested_fetch: bool,
+    pub(super) verify_after: Option<Instant>,
+    pub(super) uploaded_at: Option<Instant>,
+    /// Time of the next garbage collection in cold storage.
+    pub(super) collect_at: Option<Instant>,
+}
+
+/// Position in the queue. Urgent passes come first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Slot {
+    is_background: bool,
+    due: Instant,
+}
+
+#[derive(Clone, Copy)]
+struct Ended {
+    began: Instant,
+    at: Instant,
+    outcome: Outcome,
+}
+
+#[derive(Default)]
+struct Entry {
+    needs: Needs,
+    slot: Option<Slot>,
+    running: Option<(Needs, Arc<AtomicBool>)>,
+    last: Option<Ended>,
+    failures: u32,
+    /// Time of the last indexing that a replica has seen in the catalog.
+    followed: Option<OffsetDateTime>,
+    notes: Notes,
+}
+
+impl Entry {
+    fn is_exchanging(&self) -> bool {
+        self.needs.exchange || self.running.as_ref().is_some_and(|(needs, _)| needs.exchange)
+    }
+}
+
+#[derive(Default)]
+struct Entries {
+    all: HashMap<RepositoryId, Entry>,
+    queue: BTreeSet<(Slot, RepositoryId)>,
+    locked: HashSet<RepositoryId>,
+    background_passes: usize,
+    is_closed: bool,
+}
+
+impl Entries {
+    fn schedule(&mut self, id: RepositoryId, needs: Needs, slot: Slot) {
+        let entry = self.all.entry(id).or_default();
+        entry.needs.add(needs);
+        if entry.slot.is_none_or(|before| slot < before) {
+            if let Some(before) = entry.slot.replace(slot) {
+                self.queue.remove(&(before, id));
+            }
+            self.queue.insert((slot, id));
+        }
+    }
+
+    /// Cancels a running pass, which then removes the entry.
+    fn forget(&mut self, id: RepositoryId) {
+        let Some(entry) = self.all.remove(&id) else { return };
+        if let Some(slot) = entry.slot {
+            self.queue.remove(&(slot, id));
+        }
+        if let Some((_, cancel)) = entry.running {
+            cancel.store(true, Ordering::Release);
+            let running = Some((Needs::default(), cancel));
+            self.all.insert(id, Entry { running, ..Entry::default() });
+        }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct MirrorQueue {
+    entries: Mutex<Entries>,
+    changed: Condvar,
+    pub(super) has_git: OnceLock<bool>,
+}
+
+impl MirrorQueue {
+    fn change<T>(&self, change: impl FnOnce(&mut Entries) -> T) -> T {
+        let result = change(&mut self.entries.lock());
+        self.changed.notify_all();
+        result
+    }
+
+    pub(crate) fn request(&self, id: RepositoryId, needs: Needs) {
+        let slot = Slot { is_background: true, due: Instant::now() };
+        self.change(|entries| entries.schedule(id, needs, slot));
+    }
+
+    /// Requests an exchange that the caller waits for. Returns the argument for [`Self::wait`].
+    pub(crate) fn request_now(&self, id: RepositoryId) -> Instant {
+        let slot = Slot { is_background: false, due: Instant::now() };
+        self.change(|entries| entries.schedule(id, Needs::EXCHANGE, slot));
+        slot.due
+    }
+
+    /// Like [`Self::request_now`], unless a pass has just ended without success.
+    pub(super) fn request_for_read(&self, id: RepositoryId) -> Option<Instant> {
+        let last = self.entries.lock().all.get(&id).and_then(|entry| entry.last);
+        let has_failed = |last: Ended| {
+            !matches!(last.outcome, Outcome::Done | Outcome::Deferred)
+                && last.at.elapsed() < READ_RETRY_DELAY
+        };
+        (!last.is_some_and(has_failed)).then(|| self.request_now(id))
+    }
+
+    /// Requests the work that follows a successful sync.
+    pub(crate) fn synced(&self, id: RepositoryId, compact: bool) {
+        if compact || self.notes(id).has_requested_fetch {
+            self.request(id, Needs { compact, ..Needs::default() });
+        }
+    }
+
+    /// Starts a repair if a read has failed because of the mirror.
+    pub(crate) fn report(&self, id: RepositoryId, error: &ManagerError) {
+        match error {
+            ManagerError::MirrorPending { .. } => drop(self.request_for_read(id)),
+            ManagerError::Git(GitError::Object { .. } | GitError::Mirror { .. }) => {
+                self.suspect(id);
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn suspect(&self, id: RepositoryId) {
+        if self.notes(id).verify_after.is_none_or(|after| after <= Instant::now()) {
+            self.request(id, Needs::VERIFY);
+        }
+    }
+
+    /// Requests a pass if a replica's repository was indexed, archived or removed since the last call.
+    pub(crate) fn follow(&self, Record { repository, removed, .. }: &Record) {
+        let is_kept = !removed && repository.state != State::Archived;
+        let (id, indexed_at) = (repository.id, repository.indexed_at.filter(|_| is_kept));
+        let mut entries = self.entries.lock();
+        if entries.all.get(&id).and_then(|entry| entry.followed) != indexed_at {
+            let entry = entries.all.entry(id).or_default();
+            (entry.followed, entry.failures) = (indexed_at, 0);
+            drop(entries);
+            self.request(id, Needs::EXCHANGE);
+        }
+    }
+
+    /// Requests a pass for each followed repository that `is_deleted` accepts.
+    pub(crate) fn follow_deletions(&self, is_deleted: impl Fn(&RepositoryId) -> bool) {
+        let mut entries = self.entries.lock();
+        let followed = entries.all.iter_mut().filter(|(id, _)| is_deleted(id));
+        let ids: Vec<_> =
+            followed.filter_map(|(id, entry)| entry.followed.take().map(|_| *id)).collect();
+        drop(entries);
+        ids.into_iter().for_each(|id| self.request(id, Needs::EXCHANGE));
+    }
+
+    pub(super) fn notes(&self, id: RepositoryId) -> Notes {
+        self.entries.lock().all.get(&id).map(|entry| entry.notes).unwrap_or_default()
+    }
+
+    pub(super) fn note(&self, id: RepositoryId, change: impl FnOnce(&mut Notes)) {
+        change(&mut self.entries.lock().all.entry(id).or_default().notes);
+    }
+
+    /// Returns whether an exchange is requested or running, and whether the last pass has failed.
+    pub(super) fn status(&self, id: RepositoryId) -> (bool, bool) {
+        let entries = self.entries.lock();
+        let Some(entry) = entries.all.get(&id) else { return (false, false) };
+        let outcome = entry.last.map(|last| last.outcome);
+        (entry.is_exchanging(), matches!(outcome, Some(Outcome::Failed | Outcome::Unavailable)))
+    }
+
+    pub(super) fn exchanging(&self, wanted: impl Fn(&RepositoryId) -> bool) -> Vec<RepositoryId> {
+        let entries = self.entries.lock();
+        let found = entries.all.iter().filter(|(id, entry)| entry.is_exchanging() && wanted(id));
+        found.map(|(id, _)| *id).collect()
+    }
+
+    /// Waits for the end of a pass that began at `asked` or later. Returns `None` if `stop` came first.
+    pub(super) fn wait(
+        &self,
+        (id, asked): (RepositoryId, Instant),
+        stop: impl Fn() -> bool,
+    ) -> Option<Outcome> {
+        let mut entries = self.entries.lock();
+        loop {
+            if let Some(last) = entries.all.get(&id)?.last.filter(|last| last.began >= asked) {
+                return Some(last.outcome);
+            }
+            if entries.is_closed || stop() {
+                return None;
+            }
+            self.changed.wait_for(&mut entries, CHECK_INTERVAL);
+        }
+    }
+
+    /// Takes the first pass that is due and that `ready` accepts, given its urgency. If there is none, waits for a
+    /// change, at most for `timeout`.
+    pub(super) fn take<T>(
+        &self,
+        ready: impl Fn(RepositoryId, bool) -> Option<T>,
+        mut timeout: Duration,
+    ) -> Option<(Turn<'_>, T)> {
+        let mut guard = self.entries.lock();
+        let (entries, now, mut found) = (&mut *guard, Instant::now(), None);
+        for &(slot, id) in &entries.queue {
+            if slot.is_background && entries.background_passes >= MAX_BACKGROUND_PASSES {
+                break;
+            }
+            if slot.due > now {
+                timeout = timeout.min(slot.due - now);
+                break;
+            }
+            if entries.all.get(&id).is_some_and(|entry| entry.running.is_none()) {
+                found = ready(id, !slot.is_background).map(|value| (slot, id, value));
+                if found.is_some() {
+                    break;
+                }
+                timeout = timeout.min(CHECK_INTERVAL);
+            }
+        }
+        let Some((slot, id, value)) = found else {
+            if !entries.is_closed {
+                self.changed.wait_for(&mut guard, timeout);
+            }
+            return None;
+        };
+        entries.queue.remove(&(slot, id));
+        entries.background_passes += usize::from(slot.is_background);
+        let entry = entries.all.entry(id).or_default();
+        let (needs, cancel) = (std::mem::take(&mut entry.needs), Arc::<AtomicBool>::default());
+        (entry.slot, entry.running) = (None, Some((needs, cancel.clone())));
+        let (failures, outcome) = (entry.failures, Outcome::Failed);
+        Some((Turn { queue: self, id, needs, failures, outcome, cancel, slot, began: now }, value))
+    }
+
+    /// Cancels the passes of a shard.
+    pub(crate) fn forget_shard(&self, in_shard: impl Fn(&RepositoryId) -> bool) {
+        self.change(|entries| {
+            let ids: Vec<_> = entries.all.keys().copied().filter(|id| in_shard(id)).collect();
+            ids.into_iter().for_each(|id| entries.forget(id));
+        });
+    }
+
+    /// Cancels a repository's pass and waits for its end, so that its mirror can be removed. Blocks.
+    pub(crate) fn forget(&self, id: RepositoryId) {
+        let mut entries = self.entries.lock();
+        entries.forget(id);
+        while entries.all.contains_key(&id) {
+            self.changed.wait_for(&mut entries, CHECK_INTERVAL);
+            entries.forget(id);
+        }
+    }
+
+    pub(crate) fn close(&self) {
+        self.change(|entries| entries.is_closed = true);
+    }
+
+    /// Takes the lock that every writer of a mirror holds, unless it is taken. Readers and uploads need none.
+    pub(crate) fn try_lock(self: &Arc<Self>, id: RepositoryId) -> Option<MirrorLock> {
+        let is_free = self.entries.lock().locked.insert(id);
+        is_free.then(|| MirrorLock { queue: self.clone(), id })
+    }
+}
+
+pub(crate) struct MirrorLock {
+    queue: Arc<MirrorQueue>,
+    id: RepositoryId,
+}
+
+impl Drop for MirrorLock {
+    fn drop(&mut self) {
+        self.queue.entries.lock().locked.remove(&self.id);
+    }
+}
+
+/// A running pass. Dropping it records its outcome, and schedules a retry if one is needed.
+pub(super) struct Turn<'q> {
+    queue: &'q MirrorQueue,
+    pub(super) id: RepositoryId,
+    pub(super) needs: Needs,
+    /// Number of unsuccessful passes directly before this one.
+    pub(super) failures: u32,
+    pub(super) outcome: Outcome,
+    cancel: Arc<AtomicBool>,
+    slot: Slot,
+    began: Instant,
+}
+
+impl Turn<'_> {
+    pub(super) fn is_cancelled(&self) -> bool {
+        self.cancel.load(Ordering::Acquire)
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        let Self { queue, id, needs, outcome, began, .. } = *self;
+        queue.change(|entries| {
+            entries.background_passes -= usize::from(self.slot.is_background);
+            let (entry, now) = (entries.all.entry(id).or_default(), Instant::now());
+            entry.running = None;
+            if self.is_cancelled() {
+                if entry.slot.is_none() {
+                    entries.all.remove(&id);
+                }
+                return;
+            }
+            entry.last = Some(Ended { began, at: now, outcome });
+            let delay = FIRST_RETRY_DELAY.saturating_mul(2_u32.saturating_pow(entry.failures));
+            entry.failures = entry.failures.saturating_add(1);
+            let next = match outcome {
+                Outcome::Done => {
+                    entry.failures = 0;
+                    entry.notes.collect_at.map(|due| (Needs::default(), due))
+                }
+                Outcome::Behind if entry.failures >= MAX_PASSES_BEHIND => None,
+                _ => Some((needs, now + delay.min(MAX_RETRY_DELAY))),
+            };
+            if let Some((needs, due)) = next {
+                entries.schedule(id, needs, Slot { is_background: true, due });
+            }
+        });
+    }
+}

@@ -1,0 +1,178 @@
+//! Uploads a mirror as a bundle of what cold storage lacks, and removes superseded bundles.
+
+use std::fs;
+use std::path::Path;
+use std::time::Instant;
+
+use gix::bstr::BString;
+use gix::hash::ObjectId;
+
+use super::backup::{Files, METADATA_FILES, bundles};
+use super::marks::{self, Stored};
+use super::{MirrorBackup, copy_metadata_files, discard_archive, files_of, refs_with_objects};
+use crate::ManagerError;
+use crate::catalog::ArchivePhase;
+use crate::cold_storage::ColdManifest;
+use crate::git::{BundleContents, GitError, Mirror, remove_folder};
+use crate::repository::Repository;
+
+const MAX_INCREMENTS: usize = 50;
+/// Incremental bundles are kept up to this total size, even if the full bundle is smaller.
+const SMALL_INCREMENTS: u64 = 1 << 20;
+/// File with object ids. The bundles hold these objects and everything that they refer to.
+const TIPS_FILE: &str = "tips";
+
+struct BundlePlan {
+    /// Stored bundles to keep, in the order of their names.
+    kept: Files,
+    without: Vec<ObjectId>,
+}
+
+impl MirrorBackup<'_> {
+    /// Uploads the mirror unless `newest`, the newest manifest, describes it.
+    pub(super) fn upload(
+        &self,
+        repository: &Repository,
+        epoch: u64,
+        newest: Option<&ColdManifest>,
+    ) -> Result<(), ManagerError> {
+        let Some(mirror) = Mirror::open(&self.inner.mirror_path(self.id))? else { return Ok(()) };
+        let notes = self.inner.mirrors.notes(self.id);
+        let is_usable = |newest: &&ColdManifest| {
+            !notes.needs_full_bundle && notes.lost != Some(newest.position)
+        };
+        let folder = self.temporary_folder("bundle");
+        remove_folder(&folder)?;
+        let uploaded =
+            self.upload_from((repository, &mirror), &folder, epoch, newest.filter(is_usable));
+        remove_folder(&folder)?;
+        marks::set_stored(mirror.path(), &uploaded?)?;
+        let archive = self.runtime.block_on(self.inner.catalog.archive(self.id))?;
+        if archive.is_some_and(|archive| archive.phase == ArchivePhase::Restored) {
+            self.runtime.block_on(discard_archive(self.inner, self.id));
+        }
+        Ok(())
+    }
+
+    fn upload_from(
+        &self,
+        (repository, mirror): (&Repository, &Mirror),
+        folder: &Path,
+        epoch: u64,
+        before: Option<&ColdManifest>,
+    ) -> Result<Stored, ManagerError> {
+        copy_metadata_files(mirror, folder)?;
+        let refs = refs_with_objects(mirror)?;
+        // A fetch in between would leave refs that the bundle does not cover.
+        let read = |folder: &Path| fs::read(folder.join("packed-refs")).ok();
+        if read(folder) != read(mirror.path()) {
+            return Err(GitError::Cancelled.into());
+        }
+        let mut tips: Vec<ObjectId> = refs.iter().map(|(_, id)| *id).collect();
+        tips.sort();
+        tips.dedup();
+        let text: String = tips.iter().map(|id| format!("{id}\n")).collect();
+        let path = folder.join(TIPS_FILE);
+        fs::write(&path, text).map_err(GitError::io("cannot write", path))?;
+        if let Some(before) = before.filter(|before| is_same(folder, before)) {
+            return Ok(Stored::of(before));
+        }
+        // After a forced push, the overwritten commits are read until the push is indexed.
+        let (mut indexed, objects) = (self.inner.indexed_commits(repository), mirror.objects(1)?);
+        indexed.retain(|commit| tips.binary_search(commit).is_err() && objects.has(commit));
+        let named = |id: ObjectId| (BString::from(format!("refs/aeterna/indexed/{id}")), id);
+        let all = refs.iter().cloned().chain(indexed.into_iter().map(named)).collect();
+        let BundlePlan { mut kept, without } = self.plan(mirror, folder, before)?;
+        let create = |number: usize, contents: BundleContents| {
+            let into = folder.join(format!("{number:06}.bundle"));
+            self.with_git(|git| git.create_bundle(mirror, &contents, &into))
+        };
+        match create(kept.len(), BundleContents { refs: all, without }) {
+            // The mirror may lack objects of former commits. A full bundle of its refs needs none of them.
+            Err(GitError::Bundle { .. }) => {
+                kept.clear();
+                create(0, BundleContents { refs, without: Vec::new() })?;
+            }
+            made => drop(made?),
+        }
+        let (queue, files) = (&self.inner.mirrors, files_of(folder)?);
+        let known = queue.notes(self.id).position;
+        let manifest =
+            self.wait(self.cold.upload_mirror((self.id.0, epoch), known, files, kept))?;
+        tracing::debug!(repository = %self.id, bytes = manifest.bytes(), "mirror uploaded");
+        let now = Instant::now();
+        let every = self.inner.cluster.as_ref().map(|cluster| cluster.config.garbage_every);
+        let due = every.and_then(|every| now.checked_add(every));
+        queue.note(self.id, |notes| {
+            (notes.position, notes.needs_full_bundle) = (Some(manifest.position), false);
+            notes.uploaded_at = Some(now);
+            notes.collect_at = notes.collect_at.into_iter().chain(due).min();
+        });
+        Ok(Stored::of(&manifest))
+    }
+
+    /// Plans an incremental bundle, or a full one if the existing increments are too many or too large.
+    fn plan(
+        &self,
+        mirror: &Mirror,
+        folder: &Path,
+        before: Option<&ColdManifest>,
+    ) -> Result<BundlePlan, ManagerError> {
+        let mut plan = BundlePlan { kept: Files::new(), without: Vec::new() };
+        let files = before.and_then(|before| before.files.as_ref());
+        let Some((files, tips)) = files.and_then(|files| Some((files, files.get(TIPS_FILE)?)))
+        else {
+            return Ok(plan);
+        };
+        let bundles: Files =
+            bundles(files).map(|(name, file)| (name.clone(), file.clone())).collect();
+        let full = bundles.values().next().map_or(0, |file| file.bytes);
+        let increments: u64 = bundles.values().skip(1).map(|file| file.bytes).sum();
+        let same_format =
+            files.get("config").is_some_and(|file| file.is_at(&folder.join("config")));
+        // The tips of a shallow history do not tell which objects cold storage has.
+        let is_shallow = folder.join("shallow").exists() || files.contains_key("shallow");
+        if bundles.len() > MAX_INCREMENTS
+            || increments > full.max(SMALL_INCREMENTS)
+            || !same_format
+            || is_shallow
+        {
+            return Ok(plan);
+        }
+        let path = folder.join("tips-before");
+        self.wait(self.cold.restore_mirror_file(tips, &path))?;
+        let text = fs::read_to_string(&path).map_err(GitError::io("cannot read", &path))?;
+        fs::remove_file(&path).map_err(GitError::io("cannot remove", &path))?;
+        let objects = mirror.objects(1)?;
+        let mut reader = objects.reader();
+        let known = text.lines().filter_map(|line| ObjectId::from_hex(line.as_bytes()).ok());
+        plan.without = known.filter(|id| reader.header(id).is_ok()).collect();
+        plan.kept = bundles;
+        Ok(plan)
+    }
+
+    /// Removes superseded objects from cold storage. This follows uploads after a delay, and once more when the grace
+    /// period of the last upload is over.
+    pub(super) fn collect_garbage_if_due(&self) -> Result<(), ManagerError> {
+        let (queue, now) = (&self.inner.mirrors, Instant::now());
+        let notes = queue.notes(self.id);
+        let is_due = notes.collect_at.is_some_and(|due| due <= now);
+        let Some(cluster) = self.inner.cluster.as_ref().filter(|_| is_due) else { return Ok(()) };
+        let grace = cluster.config.garbage_grace;
+        if let Some(newest) = self.wait(self.cold.newest_mirror_from(self.id.0, notes.position))? {
+            self.wait(self.cold.collect_mirror_garbage(&newest, grace))?;
+        }
+        let next = notes.uploaded_at.and_then(|at| at.checked_add(grace));
+        queue.note(self.id, |notes| notes.collect_at = next.filter(|next| *next > now));
+        Ok(())
+    }
+}
+
+/// Whether cold storage already has the state that the metadata files in `folder` describe.
+fn is_same(folder: &Path, before: &ColdManifest) -> bool {
+    let Some(files) = &before.files else { return false };
+    METADATA_FILES.iter().chain([&TIPS_FILE]).all(|name| match files.get(*name) {
+        Some(file) => file.is_at(&folder.join(name)),
+        None => !folder.join(name).exists(),
+    })
+}

@@ -1,0 +1,176 @@
+//! Waiting for passes: reads wait for a download, jobs and handovers for an upload.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use aeterna_index::RepositoryId;
+use gix::hash::ObjectId;
+
+use super::queue::{MirrorLock, Outcome};
+use super::recorded_commits;
+use crate::git::{GitError, Mirror, ObjectDb};
+use crate::manager::inner::Inner;
+use crate::repository::Repository;
+use crate::{ManagerError, blocking, shards};
+
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a replica that has all indexed commits waits for newer refs, such as tags.
+const REFS_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long a job waits for cold storage. After that, a new owner fetches what cold storage lacks.
+const STORE_TIMEOUT: Duration = Duration::from_secs(10);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+impl Inner {
+    /// Opens a mirror that has these commits. Waits for its download if necessary. Blocks.
+    ///
+    /// # Errors
+    /// [`ManagerError::MirrorPending`] if cold storage lacks a commit too, or after [`READ_TIMEOUT`]. The download or
+    /// the owner's fetch continues.
+    pub(crate) fn open_mirror(
+        &self,
+        (id, name): (RepositoryId, &str),
+        commits: &[ObjectId],
+    ) -> Result<(Mirror, ObjectDb), ManagerError> {
+        let began = Instant::now();
+        if !self.owns_repository(id) && self.mirrors.status(id) == (true, false) {
+            self.wait_for_pass(id, began + REFS_TIMEOUT);
+        }
+        if let Some(opened) = self.open_complete(id, commits)? {
+            return Ok(opened);
+        }
+        self.wait_for_pass(id, began + READ_TIMEOUT);
+        let opened = self.open_complete(id, commits)?;
+        opened.ok_or_else(|| ManagerError::MirrorPending { name: name.to_owned() })
+    }
+
+    fn wait_for_pass(&self, id: RepositoryId, until: Instant) {
+        if let Some(asked) = self.mirrors.request_for_read(id) {
+            self.mirrors.wait((id, asked), || Instant::now() >= until);
+        }
+    }
+
+    /// In a cluster, waits until the mirror has the revisions that the catalog names, by a download or by a fetch.
+    ///
+    /// # Errors
+    /// Fails with [`ManagerError::MirrorPending`] if there is no mirror after [`READ_TIMEOUT`]. One that lacks commits
+    /// still serves the others.
+    pub(crate) async fn wait_for_mirror(
+        self: &Arc<Self>,
+        repository: &Repository,
+    ) -> Result<(), ManagerError> {
+        let (id, indexed_at) = (repository.id, repository.indexed_at);
+        let exists = || self.mirror_path(id).exists();
+        if self.cluster.is_none()
+            || indexed_at.is_none()
+            || self.mirrors.notes(id).complete_at >= indexed_at && exists()
+        {
+            return Ok(());
+        }
+        let (inner, commits) = (self.clone(), recorded_commits(repository));
+        blocking::run("wait-for-mirror", move || {
+            let began = Instant::now();
+            if !inner.owns_repository(id) && !inner.mirrors.status(id).1 {
+                inner.wait_for_pass(id, began + REFS_TIMEOUT);
+            }
+            while inner.open_complete(id, &commits)?.is_none() {
+                if began.elapsed() >= READ_TIMEOUT || inner.stopping() {
+                    return Ok(());
+                }
+                inner.wait_for_pass(id, began + READ_TIMEOUT);
+                if inner.open_complete(id, &commits)?.is_none() {
+                    std::thread::sleep(POLL_INTERVAL);
+                }
+            }
+            if inner.owns_repository(id) {
+                inner.mirrors.note(id, |notes| notes.complete_at = indexed_at);
+            }
+            Ok(())
+        })
+        .await?;
+        match exists() {
+            true => Ok(()),
+            false => Err(ManagerError::MirrorPending { name: repository.name.clone() }),
+        }
+    }
+
+    /// Takes a mirror's lock for a job. Only a download that the job needs too holds it for long.
+    pub(crate) async fn lock_mirror(
+        &self,
+        id: RepositoryId,
+        cancel: &AtomicBool,
+    ) -> Result<MirrorLock, ManagerError> {
+        loop {
+            match self.mirrors.try_lock(id) {
+                Some(lock) => return Ok(lock),
+                None if cancel.load(Ordering::Acquire) => return Err(GitError::Cancelled.into()),
+                None => tokio::time::sleep(POLL_INTERVAL).await,
+            }
+        }
+    }
+}
+
+/// Waits until cold storage has the index of a repository, and the mirror whose upload was requested at `asked`. Ends
+/// early if an upload fails, so that indexing continues during an outage.
+pub(crate) async fn wait_until_stored(
+    inner: &Arc<Inner>,
+    (id, asked): (RepositoryId, Option<Instant>),
+    cancel: &Arc<AtomicBool>,
+) -> Result<(), ManagerError> {
+    let Some(cluster) = &inner.cluster else { return Ok(()) };
+    let shard = inner.index.number_of(id);
+    let Some(held) = cluster.held(shard) else { return Ok(()) };
+    let (shared, cancel, began) = (inner.clone(), cancel.clone(), Instant::now());
+    let stop = move || {
+        began.elapsed() >= STORE_TIMEOUT
+            || cancel.load(Ordering::Acquire)
+            || held.upload_error().is_some()
+            || shared.pauses.current().is_some()
+    };
+    if let Some(asked) = asked {
+        let (queue, stop) = (inner.mirrors.clone(), stop.clone());
+        blocking::run("wait-for-upload", move || Ok(queue.wait((id, asked), stop))).await?;
+    }
+    let stopped = async {
+        while !stop() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = stopped => Ok(()),
+        uploaded = shards::upload_now(inner, cluster, shard) => match uploaded {
+            Err(error) if error.is_fenced() => Err(error),
+            // The shard's uploads report their failures, and are retried.
+            _ => Ok(()),
+        },
+    }
+}
+
+/// Finishes the uploads of a shard's mirrors before the node gives it up. A failure is only logged, as the next owner
+/// can fetch what is missing.
+pub(crate) async fn flush(inner: &Inner, shard: u32) {
+    let ids = inner.mirrors.exchanging(inner.in_shard(shard));
+    if ids.is_empty() {
+        return;
+    }
+    let is_paused = inner.pauses.current().is_some();
+    let (queue, began) = (inner.mirrors.clone(), Instant::now());
+    let flushed = blocking::run("flush-mirrors", move || {
+        let stop = || is_paused || began.elapsed() >= FLUSH_TIMEOUT;
+        let asked: Vec<_> = ids.into_iter().map(|id| (id, queue.request_now(id))).collect();
+        let mut has_all = true;
+        for pass in asked {
+            match queue.wait(pass, stop) {
+                Some(Outcome::Unavailable) => return Ok(false),
+                None | Some(Outcome::Failed) => has_all = false,
+                Some(Outcome::Done | Outcome::Behind | Outcome::Deferred) => {}
+            }
+        }
+        Ok(has_all)
+    });
+    if !matches!(flushed.await, Ok(true)) {
+        tracing::warn!(shard, "some mirrors were not uploaded; the next owner fetches them");
+    }
+}
