@@ -69,8 +69,8 @@ pub struct ClusterShards {
     /// Interval at which the disk is checked for mirrors of other nodes' shards. A mirror is removed when two
     /// consecutive checks find it.
     pub mirrors_every: Duration,
-    /// Interval at which copies check for uploads by the shard's owner. The catalog entries of
-    /// their repositories are read at the same interval, but at least every second.
+    /// Interval at which copies poll cold storage while the shard's owner does not report its uploads. The owner is asked,
+    /// and the catalog entries of their repositories are read, at the same interval, but at least every second.
     pub follow_every: Duration,
     /// Interval at which copies list the shard's objects instead of only requesting the owner's next manifest. Only a
     /// listing finds the uploads of a new owner.

@@ -78,6 +78,13 @@ impl RepoManager {
         self.inner.cluster.as_ref()?.searched_copy(shard)
     }
 
+    /// Returns whether this node owns a shard whose index of commits has changed since its last upload.
+    pub fn has_commits_to_upload(&self, shard: u32) -> bool {
+        let held = self.inner.cluster.as_ref().and_then(|cluster| cluster.held(shard));
+        let open = held.filter(|held| held.is_searched()).zip(self.inner.index.shard(shard));
+        open.is_some_and(|(held, open)| held.uploaded_commits() != open.commits_generation())
+    }
+
     /// Lists the shards of which this node has copies.
     pub fn copied_shards(&self) -> Vec<u32> {
         let held = self.inner.cluster.iter().flat_map(|cluster| cluster.all_held());

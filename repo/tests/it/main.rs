@@ -42,6 +42,7 @@ mod store_faults;
 mod support;
 mod trees;
 mod unindexed;
+mod uploads;
 mod urls;
 mod usage;
 mod watermark;

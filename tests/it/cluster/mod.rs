@@ -4,6 +4,7 @@ mod database;
 mod departures;
 mod forges;
 mod forwards;
+mod idle;
 mod operations;
 mod recovery;
 mod replicas;

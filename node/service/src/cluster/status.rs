@@ -141,6 +141,7 @@ impl Cluster {
         let copies = || held.iter().filter_map(|held| held.following);
         let is_ahead = |held: &&ShardStatus| {
             held.following.is_none() && held.uploaded_generation.unwrap_or(0) != held.generation
+                || self.manager.has_commits_to_upload(held.shard)
         };
         ClusterGauges {
             not_uploaded: held.iter().filter(is_ahead).count() as u64,

@@ -136,8 +136,8 @@ settings! {
     heartbeat_timeout_seconds: u64 = Rules::default().heartbeat_timeout.as_secs(), "cluster.heartbeat_timeout_seconds", "AETERNA_CLUSTER_HEARTBEAT_TIMEOUT_SECONDS", Some((2, 3600));
     /// Disk usage, in percent, above which a node receives no more shards.
     disk_high_percent: u64 = 90, "cluster.disk_high_percent", "AETERNA_CLUSTER_DISK_HIGH_PERCENT", Some((1, 100));
-    /// Interval, in milliseconds, at which a replica checks for new uploads of its shard's owner. Idle shards are
-    /// checked up to five times less often.
+    /// Interval, in milliseconds, at which a replica asks its shard's owner for new uploads (at most 1000), or polls cold
+    /// storage if the owner does not answer. Idle shards are polled up to five times less often.
     follow_every_ms: u64 = aeterna_repo::defaults::FOLLOW_EVERY_MS, "cluster.follow_every_ms", "AETERNA_CLUSTER_FOLLOW_EVERY_MS", Some((100, 60_000));
     /// Size, in bytes, of the file contents in one part of a repository. A larger repository, counted over all its
     /// indexed revisions, is split into parts on several nodes and searched as one.

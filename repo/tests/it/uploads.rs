@@ -1,0 +1,223 @@
+//! Tests of what a shard's uploads hold, how copies learn of them, and what they cost.
+
+use std::fs;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_index::RepositoryId;
+use aeterna_index::search::SearchRequest;
+use aeterna_repo::cold_storage::{ColdAction, ColdStorage, ColdStorageConfig, Position};
+use aeterna_repo::{DEFAULT_TENANT, RepoManager, ShardSource};
+use tempfile::TempDir;
+
+use crate::shared::{SharedStorage, activate_all, quiet, search, settled};
+use crate::support::{Origin, TIMEOUT, add, sync};
+
+const NEVER: Duration = Duration::from_secs(3600);
+
+async fn until(what: &str, holds: impl Fn() -> bool) {
+    let deadline = Instant::now() + TIMEOUT;
+    while !holds() {
+        assert!(Instant::now() < deadline, "not {what}");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
+/// Returns the number of commits that a search finds, or `None` if its answer is incomplete.
+fn commits(manager: &RepoManager) -> Option<usize> {
+    let request = SearchRequest::new("type:diff needle count:all", manager.visible(DEFAULT_TENANT));
+    let response = manager.index().search(&request).unwrap();
+    response.complete.then_some(response.results.len())
+}
+
+fn requests(cold: &ColdStorage, wanted: ColdAction) -> u64 {
+    let counts = cold.counts();
+    let calls = counts.calls.iter().filter(|(action, _, _)| *action == wanted);
+    calls.map(|(_, _, number)| number).sum()
+}
+
+/// A repository whose every commit adds one file with `needle`.
+struct Pushed {
+    origin: Origin,
+    id: RepositoryId,
+    shard: u32,
+    commits: usize,
+}
+
+impl Pushed {
+    /// Opens the node `a`, which owns all shards under epoch 1, and adds the repository.
+    async fn start(shared: &SharedStorage) -> (Arc<RepoManager>, Self) {
+        let owner = shared.open("a").await;
+        owner.index_history(1000);
+        activate_all(&owner, 1).await;
+        let origin = Origin::with_file("0.txt", "needle 0\n");
+        let id = add(&owner, &origin.url(), &[]).await.id;
+        let pushed = Self { origin, id, shard: owner.index().number_of(id), commits: 1 };
+        pushed.uploaded(&owner).await;
+        (owner, pushed)
+    }
+
+    async fn push(&mut self, owner: &RepoManager) {
+        let number = self.commits;
+        self.origin.write(&format!("{number}.txt"), format!("needle {number}\n").as_bytes());
+        self.origin.commit("more");
+        self.commits += 1;
+        sync(owner, self.id).await;
+        self.uploaded(owner).await;
+    }
+
+    async fn uploaded(&self, owner: &RepoManager) {
+        until("read", || commits(owner) == Some(self.commits)).await;
+        until("uploaded", || !owner.has_commits_to_upload(self.shard)).await;
+        settled(owner).await;
+    }
+}
+
+/// Opens a node with a copy of a shard. It reads no history itself, and has its own counters of requests.
+async fn replica(
+    shared: &SharedStorage,
+    shard: u32,
+    follow_every: Duration,
+) -> (Arc<RepoManager>, Arc<ColdStorage>) {
+    let cold = ColdStorage::open(ColdStorageConfig::Local { folder: shared.cold_folder() });
+    let (mut config, cold) = (shared.config("replica"), Arc::new(cold.unwrap()));
+    let cluster = config.cluster.as_mut().unwrap();
+    (cluster.cold, cluster.follow_every, cluster.list_every) = (cold.clone(), follow_every, NEVER);
+    let replica = RepoManager::open(config).await.unwrap();
+    replica.replicate_shard(shard, 1, quiet()).await.unwrap();
+    (replica, cold)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn copies_and_new_owners_have_the_history_without_reading_it() {
+    let shared = SharedStorage::new();
+    let (a, mut pushed) = Pushed::start(&shared).await;
+    let shard = pushed.shard;
+    let (b, _) = replica(&shared, shard, Duration::from_millis(10)).await;
+    assert_eq!(commits(&b), Some(1));
+    pushed.push(&a).await;
+    until("copied", || commits(&b) == Some(2)).await;
+    a.shutdown().await;
+
+    b.activate_shard(shard, 2, quiet()).await.unwrap();
+    assert_eq!((commits(&b), b.has_commits_to_upload(shard)), (Some(2), false));
+    b.shutdown().await;
+
+    let c = shared.open("c").await;
+    let activated = c.activate_shard(shard, 3, quiet()).await.unwrap();
+    assert_eq!((activated.source, commits(&c)), (ShardSource::ColdStorage, Some(2)));
+    assert!(!c.has_commits_to_upload(shard));
+
+    // A copy that an earlier release made has the code of the upload, but not its history.
+    let folder = c.index().folder_of(shard);
+    c.release_shard(shard, true).await.unwrap();
+    fs::remove_dir_all(folder.join("commits")).unwrap();
+    let path = folder.with_extension("origin");
+    let mut origin: serde_json::Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    origin.as_object_mut().unwrap().remove("with_commits").unwrap();
+    fs::write(&path, origin.to_string()).unwrap();
+    let activated = c.activate_shard(shard, 4, quiet()).await.unwrap();
+    assert_eq!((activated.source, commits(&c)), (ShardSource::ColdStorage, Some(2)));
+    c.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rebuilt_history_is_not_mistaken_for_the_uploaded_one() {
+    let shared = SharedStorage::new();
+    let (a, pushed) = Pushed::start(&shared).await;
+    let shard = pushed.shard;
+    a.release_shard(shard, true).await.unwrap();
+    let before = shared.cold.newest(shard).await.unwrap().unwrap();
+    fs::remove_dir_all(a.index().folder_of(shard).join("commits")).unwrap();
+    assert_eq!(a.activate_shard(shard, 2, quiet()).await.unwrap().source, ShardSource::Local);
+    pushed.uploaded(&a).await;
+
+    // The new files have the names and sizes of the old ones.
+    let after = shared.cold.newest(shard).await.unwrap().unwrap();
+    let history: Vec<_> = after.files().filter(|(path, _)| path.starts_with("commits/")).collect();
+    assert_eq!(history.len(), 3, "{after:?}");
+    for (path, file) in history {
+        assert_ne!(file.key, before.files.as_ref().unwrap()[path].key);
+    }
+    a.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_is_updated_and_confirmed_by_the_reports_of_its_owner() {
+    let shared = SharedStorage::new();
+    let (a, mut pushed) = Pushed::start(&shared).await;
+    let shard = pushed.shard;
+    let (b, _) = replica(&shared, shard, NEVER).await;
+    pushed.push(&a).await;
+    assert_eq!(commits(&b), Some(1));
+    let behind = || b.searched_copy(shard).unwrap().behind;
+    let (asked, before) = (Instant::now(), a.newest_upload(shard).unwrap());
+    b.note_upload(before, asked);
+    until("copied", || commits(&b) == Some(2) && behind() <= asked.elapsed()).await;
+
+    let asked = Instant::now();
+    b.note_upload(before, asked);
+    assert!(behind() <= asked.elapsed(), "the owner has confirmed the copy");
+
+    // A former owner confirms nothing.
+    b.replicate_shard(shard, 2, quiet()).await.unwrap();
+    let asked = Instant::now();
+    b.note_upload(before, asked);
+    assert!(asked.elapsed() < behind());
+    assert_eq!(b.newest_upload(shard), None);
+    a.shutdown().await;
+    b.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_that_learns_of_an_epoch_before_its_fence_finds_its_uploads() {
+    let shared = SharedStorage::new();
+    let (a, mut pushed) = Pushed::start(&shared).await;
+    let (b, cold) = replica(&shared, pushed.shard, Duration::from_millis(10)).await;
+    b.replicate_shard(pushed.shard, 2, quiet()).await.unwrap();
+    let asked = Instant::now();
+    let lists = requests(&cold, ColdAction::List);
+    until("polled", || {
+        let is_polled = b.searched_copy(pushed.shard).unwrap().behind < asked.elapsed();
+        is_polled && requests(&cold, ColdAction::List) > lists
+    })
+    .await;
+    a.activate_shard(pushed.shard, 2, quiet()).await.unwrap();
+    pushed.push(&a).await;
+    until("copied", || search(&b, "needle count:all").len() == 2).await;
+    a.shutdown().await;
+    b.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn many_manifests_are_neither_followed_nor_collected_one_by_one() {
+    let (shared, files) = (SharedStorage::new(), TempDir::new().unwrap());
+    let cold = &shared.cold;
+    let mut fence = cold.fence(0, 1).await.unwrap();
+    for generation in 1..=70 {
+        fs::write(files.path().join("manifest"), generation.to_string()).unwrap();
+        cold.upload(&mut fence, files.path(), generation, quiet()).await.unwrap();
+    }
+    let reads = requests(cold, ColdAction::Read);
+    cold.collect_garbage(&fence, NEVER).await.unwrap();
+    assert_eq!(requests(cold, ColdAction::Read), reads);
+    let (seen, content) = cold.following(0, Position { epoch: 1, sequence: 0 }).await.unwrap();
+    assert_eq!((seen.unwrap().sequence, content.unwrap().generation), (70, 70));
+    assert!(requests(cold, ColdAction::Read) - reads < 10);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_reads_of_a_push_do_not_grow_with_earlier_pushes() {
+    let shared = SharedStorage::new();
+    let (a, mut pushed) = Pushed::start(&shared).await;
+    let mut reads = Vec::new();
+    for _ in 0..4 {
+        let before = requests(&shared.cold, ColdAction::Read);
+        for _ in 0..3 {
+            pushed.push(&a).await;
+        }
+        reads.push(requests(&shared.cold, ColdAction::Read) - before);
+    }
+    assert!(reads[3] <= reads[0] + 8, "{reads:?}");
+    a.shutdown().await;
+}
