@@ -11,9 +11,10 @@ const MAX_LINE: usize = 160;
 const MAX_BEFORE: usize = 32;
 /// The starts of comments and annotations above a definition.
 const PREAMBLES: &[&str] = &["//", "/*", "* ", "*/", "# ", "#[", "-- ", ";;", "@"];
+const DOCSTRING_LANGUAGES: &[&str] = &["Python", "Cython", "Starlark", "Mojo"];
 
 /// Renders the definition in line `at` (0-based) of a text: its comment, and its lines up to the end
-/// of the parameters.
+/// of the parameters, with a docstring that follows them.
 pub fn of(text: &str, at: usize, language: &str) -> Html {
     let lines: Vec<&str> = text.lines().collect();
     let (above, below) = lines.split_at(at.min(lines.len()));
@@ -30,7 +31,8 @@ pub fn of(text: &str, at: usize, language: &str) -> Html {
     let count = above.iter().rev().take(CONTEXT as usize).take_while(is_preamble).count();
     let comment: String = above[above.len() - count..].iter().map(shown).collect();
     let (mut code, mut open) = (String::new(), 0);
-    for line in below.iter().take(CONTEXT as usize + 1) {
+    let mut rest = below[..below.len().min(CONTEXT as usize + 1)].iter();
+    for line in rest.by_ref() {
         code.push_str(&shown(line));
         open = (open + line.matches('(').count()).saturating_sub(line.matches(')').count());
         if open == 0 {
@@ -43,7 +45,31 @@ pub fn of(text: &str, at: usize, language: &str) -> Html {
     Code { text: comment, styles: &styles, marks: &[] }.write(0..comment.len(), &mut html);
     Code { text: code, styles: &snippet_colours(language, code), marks: &[] }
         .write(0..code.len(), &mut html);
+    if DOCSTRING_LANGUAGES.contains(&language) && code.ends_with(b":") {
+        let (lines, is_whole) = docstring(rest.as_slice());
+        let mut text: String = lines.iter().map(shown).collect();
+        text.push_str(if is_whole { "" } else { "…" });
+        let text = format!("\n{text}");
+        let text = text.trim_end().as_bytes();
+        let styles = vec![(0..text.len(), Style::Comment)];
+        Code { text, styles: &styles, marks: &[] }.write(0..text.len(), &mut html);
+    }
     html
+}
+
+/// Returns the lines of the string that a body starts with, and whether it ends in them.
+fn docstring<'a>(body: &'a [&'a str]) -> (&'a [&'a str], bool) {
+    let first =
+        body.first().map_or("", |line| line.trim_start().trim_start_matches(['r', 'R', 'u', 'U']));
+    let Some(quotes) = ["\"\"\"", "'''", "\"", "'"].into_iter().find(|it| first.starts_with(it))
+    else {
+        return (&[], true);
+    };
+    let mut lines = std::iter::once(&first[quotes.len()..]).chain(body[1..].iter().copied());
+    match lines.position(|line| line.contains(quotes)) {
+        Some(last) => (&body[..=last], true),
+        None => (body, false),
+    }
 }
 
 /// Renders the part of a line around the first use of a name, with its uses marked.
@@ -75,6 +101,17 @@ mod tests {
         let expected = "<span class=\"c\">// Adds &lt;b&gt;.\n</span>fn add(\n  a: u8,\n) -&gt; u8";
         assert_eq!(of(text, 2, "").0, expected);
         assert_eq!(of("a", 7, "").0, "");
+    }
+
+    #[test]
+    fn a_python_signature_has_its_docstring() {
+        let shown = |body: &str| of(&format!("def total(\n  a,\n):\n  {body}"), 0, "Python").0;
+        let whole = shown("r'''Adds <b>.\n\n  Twice.'''\n  return a");
+        assert!(whole.contains("Adds &lt;b&gt;.") && whole.contains("Twice."), "{whole}");
+        assert!(!whole.contains("return") && !whole.contains('…'), "{whole}");
+        assert!(!shown("\"\"\"Adds.\"\"\"\n  return a").contains("return"));
+        assert!(shown(&format!("'''{}", "More.\n".repeat(20))).contains('…'));
+        assert_eq!(shown("return 'a'"), shown(""));
     }
 
     #[test]

@@ -37,7 +37,7 @@ pub struct Search<'a> {
     pub defines: Option<&'a str>,
     /// The allowed kinds of the symbol in `defines`.
     pub kinds: Kinds,
-    /// The file must contain this whole word.
+    /// The file must contain this whole word or phrase.
     pub mentions: Option<&'a str>,
     pub paths: &'a Paths,
     /// File extensions without the dot. An empty list allows any file.

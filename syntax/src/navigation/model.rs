@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use std::ops::{BitOr, Range};
 use std::sync::Arc;
 
-use super::languages::Rules;
+use super::languages::{ModuleConfig, Rules};
 use crate::SymbolKind;
 
 pub(crate) type NameId = u32;
@@ -24,8 +24,12 @@ pub(crate) const ITEM: &str = "__item";
 pub(crate) const INDEX: &str = "__index";
 pub(crate) const KEY: &str = "__key";
 pub(crate) const INNER: &str = "__inner";
-/// The member with the signature of a function type that is written as an interface.
+/// The member with the signature of a constructor, or of a function type that is written as an interface.
 pub(crate) const CALL: &str = "__call";
+/// The index of a function's receiver in [`Expr::Parameter`].
+pub(crate) const RECEIVER: usize = u32::MAX as usize;
+/// The index of the last parameter, which takes a trailing lambda.
+pub(crate) const LAST: usize = RECEIVER - 1;
 
 /// A set of namespaces. A name can refer to a binding only if their sets intersect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +69,10 @@ pub(crate) struct Key {
     pub(crate) space: Space,
     /// The number of arguments, if the name is called.
     pub(crate) arguments: Option<u8>,
+    /// The number of type arguments, in a language where it selects among definitions.
+    pub(crate) types: Option<u8>,
+    /// The scope in which the name is written.
+    pub(crate) site: ScopeId,
 }
 
 #[derive(Clone, Debug)]
@@ -130,6 +138,8 @@ pub(crate) struct Signature {
     pub(crate) scope: ScopeId,
     /// The types of the parameters, without the receiver's.
     pub(crate) parameters: Vec<ExprId>,
+    /// The type of `this` in a lambda of this function type.
+    pub(crate) receiver: Option<ExprId>,
     pub(crate) optional: usize,
     pub(crate) is_variadic: bool,
     pub(crate) result: ExprId,
@@ -164,6 +174,8 @@ pub(crate) struct Scope {
     pub(crate) bases: Vec<ExprId>,
     /// Modules and types that are imported with a wildcard.
     pub(crate) globs: Vec<ExprId>,
+    /// The function type that is expected of a lambda, if such a type can have a receiver.
+    pub(crate) lambda_type: Option<ExprId>,
 }
 
 impl Scope {
@@ -199,6 +211,8 @@ pub(crate) struct Binding {
     pub(crate) value: ExprId,
     /// The scope that holds the binding's type parameters.
     pub(crate) generics: Option<ScopeId>,
+    /// The type that an extension function or property extends.
+    pub(crate) receiver: Option<ExprId>,
 }
 
 /// A name in the text. One position can have several occurrences, as `x` in `Point { x }`; a click resolves the first.
@@ -225,6 +239,9 @@ pub struct ParsedFile {
     pub(crate) includes: Vec<String>,
     /// The package that a manifest or a package clause names.
     pub(crate) package: Option<String>,
+    /// The scope with the imports that also apply to other files, such as `global using`.
+    pub(crate) global_imports: Option<ScopeId>,
+    pub(crate) module_config: Option<Box<ModuleConfig>>,
     /// Whether a build constraint excludes the file on Linux on x86-64.
     pub(crate) is_for_other_platform: bool,
 }
@@ -241,6 +258,7 @@ impl ParsedFile {
             self.names.iter().map(|it| it.len()).chain(self.includes.iter().map(String::len));
         size_of::<Self>()
             + texts.map(|length| length + NAME_OVERHEAD).sum::<usize>()
+            + self.module_config.as_ref().map_or(0, |it| it.size)
             + size_of_val(&*self.scopes)
             + size_of_val(&*self.bindings)
             + size_of_val(&*self.sorted_bindings)

@@ -6,7 +6,7 @@ use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
 use super::builder::Builder;
-use super::languages::{self, Rules};
+use super::languages::{self, ModuleConfig, Rules};
 use super::model::{Expr, Occurrence, ParsedFile, ROOT, ScopeKind, Space, UNKNOWN};
 use crate::extractor::{check_size, component};
 use crate::grammar::Grammar;
@@ -47,6 +47,7 @@ impl ParsedFile {
         if let Some(name) = languages::manifest_name(language, content) {
             builder.file.package = Some(name);
         }
+        builder.file.module_config = ModuleConfig::parse(language, content).map(Box::new);
         Ok(builder.finish())
     }
 }

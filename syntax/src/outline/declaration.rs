@@ -314,6 +314,11 @@ fn declarator(context: &Context<'_>, tokens: &[Token], has_type: bool) -> Option
     while let Some(&token) = tokens.get(index) {
         let next = tokens.get(index + 1).copied();
         index += 1;
+        if let (Some(Token::Parens(parens)), Some(Token::Parens(_))) = (next, tokens.get(index + 1))
+            && let Some(name) = pointer_with_convention(context.content, parens)
+        {
+            return Some(Declarator { name, is_function: false, has_parameters: false });
+        }
         match (token, next) {
             (Token::Word(word), Some(Token::Parens(parens))) if names.is_call(word, parens) => {
                 index += 1;
@@ -357,6 +362,17 @@ fn named_by_macro(content: &[u8], word: Span, parens: Span) -> Option<Span> {
     }
     let count = arguments(content, parens).count();
     argument(content, parens, words::function_argument(text, count))
+}
+
+/// Returns the name in `(CALL *name)`, where a macro or keyword gives the calling convention.
+fn pointer_with_convention(content: &[u8], parens: Span) -> Option<Span> {
+    let star = position(memchr::memchr(b'*', parens.of(content))?);
+    let convention = argument(content, Span { end: parens.start + star + 1, ..parens }, 0)?;
+    let name = Span { start: parens.start + star, ..parens };
+    let is_single = !parens.of(content).contains(&b',');
+    let word = convention.of(content);
+    argument(content, name, 0)
+        .filter(|_| is_single && (words::is_macro_like(word) || word.starts_with(b"_")))
 }
 
 /// Whether the parentheses are a plain `(*name)`. `(*name(int))` declares a function instead.

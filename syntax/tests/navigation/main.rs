@@ -102,4 +102,26 @@ macro_rules! cases {
     )*};
 }
 
-cases!(c, c_sharp, cpp, go, java, javascript, kotlin, others, php, python, ruby, rust, typescript);
+cases!(
+    c,
+    c_macros,
+    c_sharp,
+    c_sharp_names,
+    cpp,
+    cpp_names,
+    go,
+    java,
+    javascript,
+    kotlin,
+    kotlin_calls,
+    others,
+    php,
+    php_names,
+    private,
+    python,
+    ruby,
+    ruby_names,
+    rust,
+    typescript,
+    typescript_config
+);

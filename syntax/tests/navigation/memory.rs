@@ -53,6 +53,7 @@ impl Memory {
     }
 
     fn with_word(&self, word: &str) -> &[usize] {
+        let word = word.split(' ').next().unwrap_or(word);
         self.by_word
             .get(word.trim_start_matches(['#', '$', '@']).trim_end_matches(['?', '!']))
             .map_or(&[], Vec::as_slice)

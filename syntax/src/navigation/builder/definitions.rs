@@ -5,7 +5,7 @@ use tree_sitter::Node;
 use super::{Builder, MAX_PARTS, MaybeNode};
 use crate::SymbolKind;
 use crate::navigation::model::{
-    Binding, BindingId, Expr, ExprId, Occurrence, Role, ScopeId, ScopeKind, Signature, Space,
+    Binding, BindingId, CALL, Expr, ExprId, Occurrence, Role, ScopeId, ScopeKind, Signature, Space,
     UNKNOWN,
 };
 
@@ -27,6 +27,7 @@ impl Builder<'_> {
             is_private: false,
             value,
             generics,
+            receiver: None,
         });
         self.latest.insert((self.scope, name), id);
         if let Some(start) = start {
@@ -135,6 +136,32 @@ impl Builder<'_> {
             Some(alias) => self.import_as(alias, value),
             None => self.alias(self.text(names.last().copied()), value),
         }
+    }
+
+    /// Lets a named argument of the current function refer to a field that the parameter defines.
+    pub(crate) fn field_parameter(&mut self, field: Option<BindingId>) {
+        let Some(id) = field else { return };
+        self.change(field, |it| it.space = it.space | Space::KEYWORD);
+        let name = self.file.names[self.file.binding(id).name as usize].clone();
+        let value = self.add(Expr::Defined(id));
+        let alias = self.bind(&name, None, value);
+        self.change(Some(alias), |it| (it.role, it.space) = (Role::Import, Space::KEYWORD));
+    }
+
+    /// Adds a constructor to the current type.
+    pub(crate) fn constructor(&mut self, function: ExprId) {
+        self.bind(CALL, None, function);
+    }
+
+    /// Runs `read`. If `is_private`, hides the names that it defines in the current scope from other files.
+    pub(crate) fn hiding<T>(&mut self, is_private: bool, read: impl FnOnce(&mut Self) -> T) -> T {
+        let (scope, first) = (self.scope, self.file.bindings.len());
+        let result = read(self);
+        if is_private {
+            let added = self.file.bindings[first..].iter_mut();
+            added.filter(|it| it.scope == scope).for_each(|it| it.is_private = true);
+        }
+        result
     }
 
     pub(crate) fn type_parameter<'t>(

@@ -12,7 +12,7 @@ impl Builder<'_> {
     }
 
     pub(crate) fn key(&mut self, name: &str, space: Space) -> Key {
-        Key { name: self.intern(name), space, arguments: None }
+        Key { name: self.intern(name), space, arguments: None, types: None, site: self.scope }
     }
 
     /// Records that the name in a node means `expr`.
@@ -145,11 +145,44 @@ impl Builder<'_> {
     }
 
     pub(crate) fn count_arguments(&mut self, callee: ExprId, count: usize) {
+        self.change_key(callee, |key| key.arguments = u8::try_from(count).ok());
+    }
+
+    /// Changes the conditions on the name in an expression, which may have type arguments.
+    pub(crate) fn change_key(&mut self, expr: ExprId, change: impl FnOnce(&mut Key)) {
+        let name = match self.file.expr(expr) {
+            Expr::Apply { generic, .. } => *generic,
+            _ => expr,
+        };
         if let Expr::Name { key, .. } | Expr::Member { key, .. } =
-            &mut self.file.exprs[callee as usize]
+            &mut self.file.exprs[name as usize]
         {
-            key.arguments = u8::try_from(count).ok();
+            change(key);
         }
+    }
+
+    /// Reads one argument of a call. `name` is that of a named argument.
+    pub(crate) fn argument(
+        &mut self,
+        (callee, index): (ExprId, usize),
+        name: Option<Node<'_>>,
+        value: Option<Node<'_>>,
+    ) -> ExprId {
+        let expected = match name {
+            Some(name) => self.member(callee, name, Space::KEYWORD),
+            None => self.parameter_of(callee, index),
+        };
+        self.read_as(value, expected)
+    }
+
+    /// Like [`Builder::call`], for arguments whose field `name` is the name of a parameter.
+    pub(crate) fn named_call(&mut self, callee: ExprId, list: Option<Node<'_>>) -> ExprId {
+        let mut values = Vec::new();
+        for (index, argument) in list.parts().enumerate() {
+            let value = argument.parts().last();
+            values.push(self.argument((callee, index), argument.field("name"), value));
+        }
+        self.called(callee, &values)
     }
 }
 

@@ -96,6 +96,8 @@ impl<'a> Builder<'a> {
             occurrences: Vec::new(),
             includes: Vec::new(),
             package: None,
+            global_imports: None,
+            module_config: None,
             is_for_other_platform: false,
         };
         let (latest, functions) = (HashMap::new(), Vec::new());
@@ -227,6 +229,7 @@ impl<'a> Builder<'a> {
             type_parameters: Vec::new(),
             bases: Vec::new(),
             globs: Vec::new(),
+            lambda_type: None,
         });
         self.scope
     }

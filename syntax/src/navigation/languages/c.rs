@@ -40,6 +40,8 @@ pub(super) static RULES: Rules = Rules {
 
 const TYPE: Space = Space::TYPE;
 const VALUE: Space = Space::VALUE;
+/// Labels have a namespace of their own, and no other name of C is in this one.
+const LABEL: Space = Space::FIELD;
 /// Limit on the headers of one file that are searched first.
 const MAX_INCLUDES: usize = 64;
 
@@ -51,6 +53,10 @@ fn blank_annotations(content: &[u8]) -> Cow<'_, [u8]> {
             r"\b(?:class|struct)\s+([A-Z][A-Z0-9_]+(?:\([^()\n]*\))?)\s+\w+\s*(?:final\b|\{|:[^:])",
             r"\b([A-Z_]*(?:GUARDED_BY|LOCKS_REQUIRED|LOCKS_EXCLUDED)\([^()\n]*\))",
             r"\b([A-Z][A-Z0-9_]*_(?:API|EXPORT|INLINE)|asmlinkage|noinline|notrace)[ \t]+\w",
+            // A calling convention, as in `void (WINAPI *name)(int)`.
+            r"\([ \t]*([A-Z][A-Z0-9_]+|_+[a-z]+)[ \t]*\*[ \t]*\w+[ \t]*\)\s*\(",
+            // A macro around the result type, as in `EXPORT(int) name(void)`.
+            r"^(?:extern[ \t]+)?([A-Z][A-Z0-9_]+\()[\w \t*]+(\))\s+\w*[a-z]\w*[ \t]*\(",
             r"\b(__(?:always_inline|cold|exit|force|init|initconst|initdata|iomem|maybe_unused|must_check|packed|percpu|rcu|read_mostly|ro_after_init|sched|user|weak))\b",
         ];
         Regex::new(&format!("(?m-u){}", alternatives.join("|"))).ok()
@@ -150,6 +156,10 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) {
                 b.current().bases.push(declared);
             }
         }
+        "enumerator" => {
+            b.read_field(node, "value");
+            b.define(node.field("name"), Some(EnumMember), VALUE, EXTERNAL);
+        }
         "for_range_loop" => b.inside(ScopeKind::Block, |b| {
             let (declared, of) = (b.read_field(node, "type"), b.read_field(node, "right"));
             let element = b.operator(of, ITEM);
@@ -164,13 +174,34 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) {
             })
         }
         "namespace_definition" => b.within(b.scope, |b| {
+            // The members of an inline namespace also belong to the namespace around it.
+            let outer = b.scope;
             b.enter_namespace(b.text(node.field("name")));
+            if node.has_token("inline") {
+                let inner = b.add(Expr::Object(b.scope));
+                b.within(outer, |b| b.current().globs.push(inner));
+            }
             b.read_field(node, "body");
         }),
         "using_declaration" if node.has_token("namespace") => {
             let namespace = b.package(&b.text(node.first()).replace("::", "."));
             b.current().globs.push(namespace);
         }
+        "namespace_alias_definition" => {
+            let namespace =
+                b.package(b.text(node.parts().last()).replace("::", ".").trim_start_matches('.'));
+            b.alias(b.text(node.field("name")), namespace);
+        }
+        "using_declaration" if node.has_token("enum") => {
+            let members = name(b, None, node.first(), TYPE);
+            b.current().globs.push(members);
+        }
+        "labeled_statement" => {
+            let label = node.field("label");
+            b.within(b.function_scope(), |b| b.define(label, None, LABEL, UNKNOWN));
+            b.read_rest(node, &[label]);
+        }
+        "goto_statement" => _ = b.name(node.field("label"), LABEL),
         "using_declaration" => {
             let value = b.read(node.first());
             b.alias(b.text(node.first()).rsplit(':').next().unwrap_or_default(), value);
@@ -185,8 +216,11 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) {
 fn name(b: &mut Builder<'_>, of: Option<ExprId>, node: Option<Node<'_>>, space: Space) -> ExprId {
     b.nested(|b| match (node.map_or("", |it| it.kind()), of) {
         ("qualified_identifier", _) => {
-            let outer = node.field("scope").map(|scope| name(b, of, Some(scope), TYPE));
-            name(b, outer, node.field("name"), space)
+            let outer = match node.field("scope") {
+                Some(scope) => name(b, of, Some(scope), TYPE),
+                None => b.package(""),
+            };
+            name(b, Some(outer), node.field("name"), space)
         }
         ("template_type" | "template_function" | "template_method", _) => {
             let is_cast = b.text(node.field("name")).ends_with("_cast");
@@ -248,19 +282,8 @@ fn specifier(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         "union_specifier" => Union,
         _ => Enum,
     };
-    let enumerators = |b: &mut Builder<'_>| {
-        for enumerator in body.parts() {
-            b.read_field(enumerator, "value");
-            b.define(
-                enumerator.field("name").filter(|_| enumerator.is("enumerator")),
-                Some(EnumMember),
-                VALUE,
-                EXTERNAL,
-            );
-        }
-    };
     if kind == Enum && !node.has_token("class") && !node.has_token("struct") {
-        enumerators(b);
+        b.read_parts(body);
         let outer = b.add(Expr::Object(b.scope));
         b.define(own, Some(Enum), space, outer);
         return EXTERNAL;
@@ -270,7 +293,7 @@ fn specifier(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         b.read_each(node.part("base_class_clause").parts().filter(|it| !it.is("access_specifier")))
     };
     b.define_type(own, (kind, space), head, |b| {
-        if kind == Enum { enumerators(b) } else { _ = b.read_parts(body) }
+        b.read_parts(body);
     })
 }
 

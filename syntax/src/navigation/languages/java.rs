@@ -86,7 +86,8 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         | "switch_block"
         | "switch_rule" => b.read_block(node),
         _ => {
-            declaration(b, node);
+            let is_private = node.part("modifiers").has_token("private");
+            b.hiding(is_private, |b| declaration(b, node));
             UNKNOWN
         }
     }
@@ -153,6 +154,19 @@ fn declaration(b: &mut Builder<'_>, node: Node<'_>) {
                 b.occurs(label, either);
             }
         }
+        "annotation" | "marker_annotation" => {
+            let class = b.read(name);
+            for part in node.field("arguments").parts() {
+                if part.is("element_value_pair") {
+                    b.member(class, part.field("key"), Space::CALL);
+                }
+                b.read(
+                    part.field("value").filter(|_| part.is("element_value_pair")).or(Some(part)),
+                );
+            }
+        }
+        "labeled_statement" => b.read_rest(node, &[node.first()]),
+        "break_statement" | "continue_statement" => {}
         "return_statement" => _ = b.read_result(node.first()),
         _ => _ = b.read_parts(node),
     }

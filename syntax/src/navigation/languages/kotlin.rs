@@ -2,10 +2,12 @@
 
 use tree_sitter::Node;
 
-use super::{DEFAULT, Members, Reach, Rules};
+use super::{DEFAULT, Members, Rules};
 use crate::SymbolKind::{Class, Enum, EnumMember, Function, Interface, Object, Type};
 use crate::navigation::builder::{Builder, MaybeNode};
-use crate::navigation::model::{EXTERNAL, ExprId, INDEX, ITEM, ScopeKind, Space, UNKNOWN};
+use crate::navigation::model::{
+    EXTERNAL, Expr, ExprId, INDEX, ITEM, LAST, RECEIVER, ScopeId, ScopeKind, Space, UNKNOWN,
+};
 use crate::navigation::resolver::Meaning;
 
 pub(super) static RULES: Rules = Rules {
@@ -14,9 +16,9 @@ pub(super) static RULES: Rules = Rules {
     read,
     prelude: include_str!("../preludes/kotlin.txt"),
     members: Members::Implicit,
-    extensions_reach: Reach::Repository,
     has_namespaces: true,
     has_overloads: true,
+    has_extension_functions: true,
     // A lambda can have a receiver, whose members are visible in it.
     global: |_, _, query| {
         if query.name.starts_with(char::is_uppercase) {
@@ -30,12 +32,47 @@ pub(super) static RULES: Rules = Rules {
 
 const TYPE: Space = Space::TYPE;
 const VALUE: Space = Space::VALUE;
+/// Common functions of the standard library whose lambdas have no receiver.
+const PLAIN_LAMBDAS: &str = "all any associate associateBy associateWith check count filter filterNot find first \
+    firstOrNull flatMap fold forEach forEachIndexed getOrElse getOrPut groupBy indexOfFirst joinToString last lazy map \
+    mapIndexed mapNotNull mapValues none onEach repeat require sortedBy sumOf synchronized";
 
 fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     match node.kind() {
         "identifier" | "navigation_expression" => name(b, node, VALUE | TYPE),
-        "this_expression" => b.this(),
-        "super_expression" => b.base(),
+        "this_expression" => this(b, node),
+        "super_expression" => match node.part("user_type") {
+            Some(base) => b.read(base),
+            None => {
+                let class = b
+                    .file
+                    .enclosing(b.scope)
+                    .map(|it| b.file.scope(it))
+                    .find(|it| it.kind == ScopeKind::Type);
+                let bases = class.map(|it| it.bases.clone()).unwrap_or_default();
+                b.union(bases)
+            }
+        },
+        "callable_reference" => match node.parts().collect::<Vec<_>>()[..] {
+            [own] => b.name(own, Space::ANY),
+            [of, own] => {
+                let of = b.read(of);
+                b.member(of, own, VALUE | Space::CALL)
+            }
+            _ => b.read_parts(node),
+        },
+        "infix_expression" => {
+            let of = b.read(node.first());
+            let callee = b.member(of, node.parts().nth(1), Space::CALL);
+            b.count_arguments(callee, 1);
+            let argument = b.argument((callee, 0), None, node.parts().nth(2));
+            b.called(callee, &[argument])
+        }
+        "constructor_invocation" => {
+            let class = b.read(node.first());
+            arguments(b, (class, UNKNOWN), node.part("value_arguments"));
+            class
+        }
         "string_literal" | "number_literal" => {
             b.read_parts(node);
             EXTERNAL
@@ -58,11 +95,11 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         | "parenthesized_type"
         | "as_expression"
         | "unary_expression"
+        | "property_delegate"
         | "delegation_specifier" => b.read_last(node),
-        "constructor_invocation" | "explicit_delegation" | "binary_expression" => {
+        "explicit_delegation" | "binary_expression" => {
             b.read_each(node.parts()).first().copied().unwrap_or(UNKNOWN)
         }
-        "value_argument" => b.read_as(node.parts().last(), b.expected(node)),
         "index_expression" => {
             let of = b.read_each(node.parts()).first().copied().unwrap_or(UNKNOWN);
             b.operator(of, INDEX)
@@ -73,8 +110,11 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
                 b.read_each(node.part("function_type_parameters").parts().map(|it| {
                     if it.is("parameter") { it.parts().last().unwrap_or(it) } else { it }
                 }));
+            let receiver = node.first().filter(is_type).map(|it| b.read(it));
             let result = b.read(node.parts().last());
-            b.signature(|it| (it.parameters, it.result) = (parameters, result));
+            b.signature(|it| {
+                (it.receiver, it.parameters, it.result) = (receiver, parameters, result)
+            });
         }),
         "lambda_literal" => lambda(b, node),
         "anonymous_function" => function(b, node),
@@ -84,7 +124,7 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         }
         "block" => b.read_block(node),
         _ => {
-            declaration(b, node);
+            b.hiding(is_private(b, node), |b| declaration(b, node));
             UNKNOWN
         }
     }
@@ -99,11 +139,18 @@ fn declaration(b: &mut Builder<'_>, node: Node<'_>) {
         }
         "class_declaration" | "object_declaration" => class(b, node),
         // The members of a companion are reached through its class.
-        "companion_object" => _ = b.read(node.part("class_body")),
+        "companion_object" => {
+            let this = b.this();
+            b.define(node.field("name"), Some(Object), TYPE, this);
+            let bases = b.read_each(node.part("delegation_specifiers").parts());
+            b.current().bases.extend(bases);
+            b.read(node.part("class_body"));
+        }
         "enum_entry" => {
             let this = b.this();
             b.define(node.part("identifier"), Some(EnumMember), VALUE, this);
-            b.object(vec![this], |b| b.read_rest(node, &[node.part("identifier")]));
+            arguments(b, (this, UNKNOWN), node.part("value_arguments"));
+            b.object(vec![this], |b| _ = b.read(node.part("class_body")));
         }
         "type_alias" => {
             _ = b.define_generic(node.field("type"), (Type, TYPE), |b| {
@@ -111,39 +158,41 @@ fn declaration(b: &mut Builder<'_>, node: Node<'_>) {
                 b.read(node.parts().last())
             })
         }
-        "function_declaration" => b.within(b.scope, |b| {
+        "function_declaration" => {
             let own = node.field("name");
-            if let Some(receiver) = node.parts().take_while(|it| Some(*it) != own).find(is_type) {
-                let target = b.read(receiver);
-                b.enter(ScopeKind::Extension(target));
-                b.current().is_mixin = true;
-            }
-            let value = function(b, node);
-            b.define(own, Some(Function), Space::CALL, value);
-        }),
-        "secondary_constructor" => _ = function(b, node),
-        "property_declaration" | "when_subject" => {
-            let variable = node
-                .part("variable_declaration")
-                .or_else(|| node.part("multi_variable_declaration"));
-            let rest = node.parts().filter(|it| Some(*it) != variable);
-            let value = b.read_each(rest).into_iter().rfind(|&it| it != UNKNOWN).unwrap_or(UNKNOWN);
-            bind(b, variable, value, node.end_byte());
+            let (generics, receiver, value) = with_receiver(b, node, own, |b| function(b, node));
+            let binding = b.define(own, Some(Function), Space::CALL, value);
+            b.change(binding, |it| (it.generics, it.receiver) = (Some(generics), receiver));
         }
+        "secondary_constructor" => {
+            let value = function(b, node);
+            b.constructor(value);
+        }
+        "constructor_delegation_call" => {
+            let class = if node.has_token("this") { b.this() } else { b.base() };
+            arguments(b, (class, UNKNOWN), node.part("value_arguments"));
+        }
+        "property_declaration" | "when_subject" => property(b, node, b.scope),
+        "setter" => b.inside(ScopeKind::Block, |b| {
+            bind(b, Some(node), VALUE, UNKNOWN, 0);
+            b.read(node.part("function_body"));
+        }),
         "for_statement" => b.inside(ScopeKind::Block, |b| {
             let mut parts =
                 node.parts().skip_while(|it| !it.kind().ends_with("variable_declaration"));
             let (variable, source) = (parts.next(), parts.next());
             let of = b.read(source);
             let element = b.operator(of, ITEM);
-            bind(b, variable, element, source.map_or(0, |it| it.end_byte()));
+            bind(b, variable, VALUE, element, source.map_or(0, |it| it.end_byte()));
             b.read_each(parts);
         }),
         "catch_block" => b.inside(ScopeKind::Block, |b| {
-            bind(b, Some(node), UNKNOWN, 0);
+            bind(b, Some(node), VALUE, UNKNOWN, 0);
             b.read(node.part("block"));
         }),
-        "return_expression" => _ = b.read_result(node.parts().last()),
+        "return_expression" => {
+            _ = b.read_result(node.parts().last().filter(|it| Some(*it) != node.field("label")))
+        }
         _ => _ = b.read_parts(node),
     }
 }
@@ -157,57 +206,28 @@ fn name(b: &mut Builder<'_>, node: Node<'_>, space: Space) -> ExprId {
         return b.name(node, space);
     }
     let of = b.read(node.first());
-    b.member(of, node.parts().skip(1).last(), if node.has_token("::") { Space::ANY } else { space })
+    b.member(
+        of,
+        node.parts().skip(1).last(),
+        if node.has_token("::") { VALUE | Space::CALL } else { space },
+    )
 }
 
 /// Defines the variable in a node with a name and perhaps a type. Returns its type.
-fn bind(b: &mut Builder<'_>, node: Option<Node<'_>>, value: ExprId, from: usize) -> ExprId {
+fn bind(
+    b: &mut Builder<'_>,
+    node: Option<Node<'_>>,
+    space: Space,
+    value: ExprId,
+    from: usize,
+) -> ExprId {
     if node.is("multi_variable_declaration") {
         node.parts().for_each(|part| _ = b.variable(part.part("identifier"), VALUE, UNKNOWN, from));
         return UNKNOWN;
     }
     let value = node.parts().find(is_type).map_or(value, |declared| b.read(declared));
-    b.variable(node.part("identifier"), VALUE | Space::CALL, value, from);
+    b.variable(node.part("identifier"), space | Space::CALL, value, from);
     value
-}
-
-fn call(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
-    let Some(function) = node.first() else { return UNKNOWN };
-    let mut callee = match function.kind() {
-        "identifier" | "navigation_expression" => name(b, function, Space::CALL | TYPE),
-        _ => b.read(function),
-    };
-    let types = b.read_each(node.part("type_arguments").parts());
-    if !types.is_empty() {
-        callee = b.apply(callee, &types);
-    }
-    let lambda = node.part("annotated_lambda").part("lambda_literal");
-    let mut arguments = Vec::new();
-    for (index, argument) in node.part("value_arguments").parts().chain(lambda).enumerate() {
-        let expected = b.parameter_of(callee, index);
-        arguments.push(b.read_as(argument, expected));
-    }
-    // In `f(a) { }`, the lambda is a further argument of the inner call.
-    if function.is("call_expression") && lambda.is_some() {
-        return callee;
-    }
-    b.called(callee, &arguments)
-}
-
-fn lambda(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
-    let (expected, list) = (b.expected(node), node.part("lambda_parameters"));
-    b.function(|b| {
-        if list.is_none() {
-            let value = b.parameter(UNKNOWN, expected);
-            b.bind("it", None, value);
-        }
-        for parameter in list.parts() {
-            let value = b.parameter(UNKNOWN, expected);
-            bind(b, Some(parameter), value, 0);
-        }
-        let last = b.read_each(node.parts().filter(|it| Some(*it) != list)).pop();
-        b.declare_result(last.unwrap_or(UNKNOWN));
-    })
 }
 
 fn type_parameters(b: &mut Builder<'_>, node: Node<'_>) {
@@ -215,6 +235,11 @@ fn type_parameters(b: &mut Builder<'_>, node: Node<'_>) {
     for parameter in node.part("type_parameters").parts() {
         let bound = b.read(parameter.parts().find(is_type));
         b.type_parameter(parameter.part("identifier"), bound);
+    }
+    for constraint in node.part("type_constraints").parts() {
+        b.name(constraint.part("identifier"), TYPE);
+        let bound = b.read(constraint.parts().find(is_type));
+        b.change(b.declared(b.text(constraint.part("identifier"))), |it| it.value = bound);
     }
 }
 
@@ -226,42 +251,263 @@ fn class(b: &mut Builder<'_>, node: Node<'_>) {
         _ if enum_body.is_some() => Enum,
         _ => Class,
     };
+    let specifiers =
+        || node.part("delegation_specifiers").parts().filter_map(|it| it.parts().last());
     let head = |b: &mut Builder<'_>| {
         type_parameters(b, node);
-        b.read_each(node.part("delegation_specifiers").parts())
+        b.read_each(specifiers().filter_map(|it| if is_type(&it) { Some(it) } else { it.first() }))
     };
     b.define_type(node.field("name"), (kind, TYPE), head, |b| {
-        for parameter in node.part("primary_constructor").part("class_parameters").parts() {
-            bind(b, Some(parameter), UNKNOWN, 0);
-            b.read(parameter.parts().last().filter(|_| parameter.has_token("=")));
+        let (class, primary) = (b.scope, node.part("primary_constructor"));
+        // Parameters without `val` or `var` are visible only in the code that initialises an instance.
+        let mut initializers = class;
+        let constructor = b.function(|b| {
+            initializers = b.scope;
+            for parameter in primary.part("class_parameters").parts() {
+                class_parameter(b, parameter, class);
+            }
+        });
+        if primary.is_some() || node.part("class_body").part("secondary_constructor").is_none() {
+            b.constructor(constructor);
         }
-        b.read(enum_body.or_else(|| node.part("class_body")));
+        for (specifier, base) in specifiers().zip(b.current().bases.clone()) {
+            b.within(initializers, |b| match specifier.kind() {
+                "constructor_invocation" => {
+                    _ = arguments(b, (base, UNKNOWN), specifier.part("value_arguments"))
+                }
+                "explicit_delegation" => _ = b.read(specifier.parts().nth(1)),
+                _ => {}
+            });
+        }
+        for member in enum_body.or_else(|| node.part("class_body")).parts() {
+            match member.kind() {
+                "property_declaration" => {
+                    b.hiding(is_private(b, member), |b| property(b, member, initializers))
+                }
+                "anonymous_initializer" => _ = b.within(initializers, |b| b.read(member)),
+                _ => _ = b.read(member),
+            }
+        }
     });
+}
+
+fn class_parameter(b: &mut Builder<'_>, node: Node<'_>, class: ScopeId) {
+    b.read(node.part("modifiers"));
+    let declared = b.read(node.parts().find(is_type));
+    b.read_as(node.parts().last().filter(|_| node.has_token("=")), declared);
+    b.parameter(declared, UNKNOWN);
+    let (own, space) = (node.part("identifier"), VALUE | Space::CALL);
+    if node.has_token("val") || node.has_token("var") {
+        let is_private = is_private(b, node);
+        let field =
+            b.within(class, |b| b.hiding(is_private, |b| b.variable(own, space, declared, 0)));
+        b.field_parameter(field);
+    } else {
+        b.variable(own, space | Space::KEYWORD, declared, 0);
+    }
+}
+
+/// Reads a variable or property. Its initial value is read in the scope `initializers`.
+fn property(b: &mut Builder<'_>, node: Node<'_>, initializers: ScopeId) {
+    let variable = node.parts().find(|it| it.kind().ends_with("variable_declaration"));
+    let (outer, own) = (b.scope, variable.part("identifier"));
+    let (_, receiver, value) = with_receiver(b, node, variable, |b| {
+        let declared = b.read(variable.parts().find(is_type));
+        let mut value = declared;
+        for part in node.parts().skip_while(|it| Some(*it) != variable).skip(1) {
+            let found = match part.kind() {
+                "getter" => b.read_last(
+                    part.part("function_body").filter(|it| it.has_token("=")).or(Some(part)),
+                ),
+                "setter" => b.read(part),
+                _ if initializers == outer => b.read_as(part, declared),
+                _ => b.within(initializers, |b| b.read_as(part, declared)),
+            };
+            value = if value == UNKNOWN { found } else { value };
+        }
+        value
+    });
+    if variable.is("multi_variable_declaration") {
+        bind(b, variable, VALUE, UNKNOWN, node.end_byte());
+    } else {
+        let binding = b.variable(own, VALUE | Space::CALL, value, node.end_byte());
+        b.change(binding, |it| it.receiver = receiver);
+    }
+}
+
+/// Runs `read` within the type parameters of a declaration and the receiver before its `name`. Returns the scope of the
+/// type parameters, the receiver, and the result of `read`.
+fn with_receiver(
+    b: &mut Builder<'_>,
+    node: Node<'_>,
+    name: Option<Node<'_>>,
+    read: impl FnOnce(&mut Builder<'_>) -> ExprId,
+) -> (ScopeId, Option<ExprId>, ExprId) {
+    b.inside(ScopeKind::Block, |b| {
+        let generics = b.scope;
+        type_parameters(b, node);
+        let written = node.parts().take_while(|it| Some(*it) != name).find(is_type);
+        let receiver = written
+            .map(|it| if matches!(b.text(it), "Any" | "Any?") { EXTERNAL } else { b.read(it) });
+        if let Some(target) = receiver {
+            b.enter(ScopeKind::Extension(target));
+            b.name_scope(b.text(name));
+        }
+        (generics, receiver, read(b))
+    })
 }
 
 fn function(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     b.function(|b| {
-        type_parameters(b, node);
         let list = node.part("function_value_parameters");
+        let space = if node.is("anonymous_function") { VALUE } else { VALUE | Space::KEYWORD };
+        let mut declared = UNKNOWN;
         for part in list.parts() {
-            if part.is("parameter") {
-                let value = bind(b, Some(part), UNKNOWN, 0);
-                b.parameter(value, UNKNOWN);
-            } else {
-                b.read(part);
+            match part.kind() {
+                "parameter" => {
+                    declared = bind(b, Some(part), space, UNKNOWN, 0);
+                    b.parameter(declared, UNKNOWN);
+                }
+                "parameter_modifiers" => {
+                    let is_variadic = part.parts().any(|it| it.has_token("vararg"));
+                    b.signature(|it| it.is_variadic |= is_variadic);
+                    b.read(part);
+                }
+                _ => {
+                    b.signature(|it| it.optional += 1);
+                    b.read_as(part, declared);
+                }
             }
         }
-        // Any number of arguments is accepted, because of default values and trailing lambdas.
-        b.signature(|it| (it.optional, it.is_variadic) = (it.parameters.len(), true));
+        // These functions inherit their default values.
+        if has_modifier(node, "override") || has_modifier(node, "actual") {
+            b.signature(|it| it.optional = it.parameters.len());
+        }
         for part in node.parts().skip_while(|it| Some(*it) != list).skip(1) {
             if is_type(&part) {
                 let result = b.read(part);
                 b.declare_result(result);
             } else if part.has_token("=") {
                 b.read_result(part.first());
-            } else {
+            } else if !part.is("type_constraints") {
                 b.read(part);
             }
         }
+    })
+}
+
+fn has_modifier(node: Node<'_>, modifier: &str) -> bool {
+    node.part("modifiers").parts().any(|it| it.has_token(modifier))
+}
+
+/// The members of a private companion are defined in its class, where they count as public.
+fn is_private(b: &Builder<'_>, node: Node<'_>) -> bool {
+    !b.is_local() && !node.is("companion_object") && has_modifier(node, "private")
+}
+
+/// Reads `this`, which a lambda can redefine, or `this@label`.
+fn this(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
+    let label = node.first().map(|it| b.text(it));
+    let mut receivers = Vec::new();
+    for id in b.file.enclosing(b.scope).collect::<Vec<_>>() {
+        let scope = b.file.scope(id);
+        if label.is_some() && label != scope.name.map(|it| b.file.name(it)) {
+            continue;
+        }
+        match (scope.kind, scope.lambda_type) {
+            (ScopeKind::Type | ScopeKind::Extension(_), _) => {
+                receivers.push(b.within(id, Builder::this));
+                break;
+            }
+            (_, Some(expected)) => receivers.push(b.parameter_of(expected, RECEIVER)),
+            _ => {}
+        }
+    }
+    receivers.into_iter().rfold(UNKNOWN, |outer, inner| b.or(inner, outer))
+}
+
+/// Reads the arguments in parentheses. A named one may also be a property of `copied`.
+fn arguments(
+    b: &mut Builder<'_>,
+    (callee, copied): (ExprId, ExprId),
+    list: Option<Node<'_>>,
+) -> Vec<ExprId> {
+    let callee = b.or(callee, copied);
+    let mut values = Vec::new();
+    for (index, argument) in list.parts().enumerate() {
+        let name = argument.first().filter(|_| argument.has_token("="));
+        values.push(b.argument((callee, index), name, argument.parts().last()));
+    }
+    values
+}
+
+fn call(b: &mut Builder<'_>, outer: Node<'_>) -> ExprId {
+    let lambda = outer.part("annotated_lambda").part("lambda_literal");
+    // In `f(a) { }`, the lambda is a further argument of the inner call.
+    let is_trailing = lambda.is_some() && outer.part("value_arguments").is_none();
+    let node = outer.first().filter(|it| is_trailing && it.is("call_expression")).unwrap_or(outer);
+    let Some(function) = node.first() else { return UNKNOWN };
+    let mut callee = match function.kind() {
+        "identifier" | "navigation_expression" => name(b, function, Space::CALL | TYPE),
+        _ => b.read(function),
+    };
+    let own = b.text(function.parts().last().unwrap_or(function));
+    let of = match b.file.expr(callee) {
+        Expr::Member { of, .. } => Some(*of),
+        _ => None,
+    };
+    let types = b.read_each(node.part("type_arguments").parts());
+    if !types.is_empty() {
+        callee = b.apply(callee, &types);
+    }
+    let copied = of.filter(|_| own == "copy").unwrap_or(UNKNOWN);
+    let mut values = arguments(b, (callee, copied), node.part("value_arguments"));
+    b.count_arguments(callee, values.len() + usize::from(lambda.is_some()));
+    b.read(node.part("annotated_lambda").filter(|_| node != outer));
+    let mut standard = copied;
+    if lambda.is_some() {
+        let subject = of.or(values.first().copied().filter(|_| own == "with"));
+        let declared = b.parameter_of(callee, LAST);
+        let assumed = standard_lambda(b, own, subject);
+        let expected = b.or(declared, assumed);
+        let value = b.read_as(lambda, expected);
+        values.push(value);
+        standard = match own {
+            "also" | "apply" | "takeIf" | "takeUnless" => subject.unwrap_or(UNKNOWN),
+            "let" | "run" | "use" | "with" => b.result_of(value),
+            _ => UNKNOWN,
+        };
+    }
+    let result = b.called(callee, &values);
+    b.or(standard, result)
+}
+
+/// Returns the type of the lambda that a function of the standard library takes, if it is known.
+fn standard_lambda(b: &mut Builder<'_>, function: &str, subject: Option<ExprId>) -> ExprId {
+    let (receiver, parameter) = match function {
+        "apply" | "run" | "with" => (subject, None),
+        "also" | "let" | "takeIf" | "takeUnless" | "use" => (None, subject),
+        _ if PLAIN_LAMBDAS.split(' ').any(|it| it == function) => (None, None),
+        _ => return UNKNOWN,
+    };
+    b.function(|b| {
+        b.signature(|it| (it.receiver, it.parameters) = (receiver, parameter.into_iter().collect()))
+    })
+}
+
+fn lambda(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
+    let (expected, list) = (b.expected(node), node.part("lambda_parameters"));
+    b.function(|b| {
+        b.current().lambda_type = Some(expected);
+        if list.is_none() {
+            let value = b.parameter(UNKNOWN, expected);
+            b.bind("it", None, value);
+        }
+        for parameter in list.parts() {
+            let value = b.parameter(UNKNOWN, expected);
+            bind(b, Some(parameter), VALUE, value, 0);
+        }
+        let last = b.read_each(node.parts().filter(|it| Some(*it) != list)).pop();
+        b.declare_result(last.unwrap_or(UNKNOWN));
     })
 }

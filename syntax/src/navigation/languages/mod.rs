@@ -22,6 +22,7 @@ use super::files::FileId;
 use super::model::{ExprId, ParsedFile};
 use super::resolver::{FileNo, MAX_CANDIDATES, Meaning, Query, Resolver, Value};
 use crate::languages::Language;
+pub(super) use typescript::ModuleConfig;
 
 const ALL: &[&Rules] = &[
     &c::RULES,
@@ -58,6 +59,8 @@ pub(crate) struct Rules {
     /// Whether the names of enclosing scopes are invisible inside a module.
     pub(crate) has_closed_modules: bool,
     pub(crate) has_overloads: bool,
+    /// Whether `a.f()` can call a function that is defined outside the type of `a`, and must be in scope.
+    pub(crate) has_extension_functions: bool,
     /// Whether to assume that calls and members of external code never yield a type of the indexed code.
     pub(crate) is_external_closed: bool,
     /// Whether all definitions are symbols, so that files that only mention a name need not be read.
@@ -81,6 +84,8 @@ pub(crate) enum Members {
     Nowhere,
     /// In the type's body, but not in its methods.
     InBody,
+    /// In the type and its methods. Nested types see only the constants that the type itself defines.
+    Innermost,
     Implicit,
 }
 
@@ -103,6 +108,7 @@ const DEFAULT: Rules = Rules {
     has_namespaces: false,
     has_closed_modules: false,
     has_overloads: false,
+    has_extension_functions: false,
     is_external_closed: false,
     has_all_symbols: false,
     guessed_files: MAX_CANDIDATES,

@@ -5,12 +5,13 @@ use tree_sitter::Node;
 use super::{DEFAULT, Rules};
 use crate::SymbolKind::{Class, Constant, Enum, EnumMember, Function, Interface, Trait};
 use crate::navigation::builder::{Builder, MaybeNode};
-use crate::navigation::model::{EXTERNAL, ExprId, ROOT, ScopeKind, Space, UNKNOWN};
+use crate::navigation::model::{EXTERNAL, Expr, ExprId, ROOT, ScopeKind, Space, UNKNOWN};
 
 pub(super) static RULES: Rules = Rules {
     grammars: &["PHP"],
     extensions: &["php", "phtml", "inc"],
     read,
+    constructor: Some("__construct"),
     has_namespaces: true,
     ..DEFAULT
 };
@@ -23,7 +24,9 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     match node.kind() {
         "variable_name" if b.text(node) == "$this" => b.this(),
         "variable_name" => b.name(node.first(), VARIABLE),
-        "name" | "qualified_name" | "relative_scope" => name(b, Some(node), TYPE | CONSTANT),
+        "name" | "qualified_name" | "relative_name" | "relative_scope" => {
+            name(b, Some(node), TYPE | CONSTANT)
+        }
         "named_type" | "optional_type" | "parenthesized_expression" | "clone_expression" => {
             b.read_last(node)
         }
@@ -38,7 +41,7 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         }
         "member_call_expression" | "nullsafe_member_call_expression" | "scoped_call_expression" => {
             let callee = member(b, node, Space::CALL);
-            b.call(callee, node.field("arguments"))
+            b.named_call(callee, node.field("arguments"))
         }
         "scoped_property_access_expression" => {
             let of = b.read_field(node, "scope");
@@ -54,11 +57,13 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         }
         "function_call_expression" => {
             let callee = name(b, node.field("function"), Space::CALL);
-            b.call(callee, node.field("arguments"))
+            b.named_call(callee, node.field("arguments"))
         }
         "argument" => b.read(node.parts().last()),
-        "object_creation_expression" => {
-            b.read_each(node.parts()).first().copied().unwrap_or(UNKNOWN)
+        "object_creation_expression" | "attribute" => {
+            let class = b.read(node.first());
+            b.named_call(class, node.part("arguments"));
+            class
         }
         "assignment_expression" => {
             let value = b.read_field(node, "right");
@@ -72,7 +77,10 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         | "enum_declaration"
         | "anonymous_class" => class(b, node),
         _ => {
-            statement(b, node);
+            // The private members of a trait belong to the classes that use it.
+            let is_private =
+                b.text(node.part("visibility_modifier")) == "private" && !b.current().is_mixin;
+            b.hiding(is_private, |b| statement(b, node));
             UNKNOWN
         }
     }
@@ -96,19 +104,24 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) {
                 .parts()
                 .filter(|it| it.is("namespace_use_clause"))
             {
-                let value = qualified(b, prefix, clause.first(), Space::ANY);
-                match clause.field("alias") {
-                    Some(alias) => b.import_as(alias, value),
-                    None => b.alias(
-                        b.text(clause.first().part("name").or_else(|| clause.first())),
-                        value,
-                    ),
-                }
+                let space = match b.text(clause.field("type").or_else(|| node.field("type"))) {
+                    "function" => Space::CALL,
+                    "const" => CONSTANT,
+                    _ => TYPE,
+                };
+                let value = qualified(b, prefix, clause.first(), space);
+                b.occurs(clause.field("alias"), value);
+                let last = clause.first().part("name").or_else(|| clause.first());
+                let alias = b.text(clause.field("alias").or(last));
+                b.alias(alias, value);
+                b.change(b.declared(alias), |it| it.space = space);
             }
         }
         "use_declaration" => {
             let traits = b.read_each(node.parts().filter(|it| !it.is("use_list")));
-            b.current().bases.extend(traits);
+            // The methods of a trait come after those of the class, and before inherited ones.
+            b.current().globs.extend(traits);
+            node.part("use_list").parts().for_each(|it| adaptation(b, it));
         }
         "function_definition" | "method_declaration" => {
             let value = function(b, node);
@@ -147,8 +160,57 @@ fn name(b: &mut Builder<'_>, node: Option<Node<'_>>, space: Space) -> ExprId {
         "self" | "static" => b.this(),
         "parent" => b.base(),
         _ if node.is("name") => b.name(node, space),
-        _ if node.is("qualified_name") => qualified(b, "", node, space),
+        text if node.is("qualified_name") || node.is("relative_name") => {
+            let namespace = namespace_of(b, text);
+            let package = b.package(namespace.trim_matches('.'));
+            b.member(package, node.part("name"), space)
+        }
         _ => b.read(node),
+    }
+}
+
+/// Returns the full namespace of a qualified name, which is absolute, starts with an imported name, or is relative.
+fn namespace_of(b: &Builder<'_>, name: &str) -> String {
+    let written = name.rsplit_once('\\').map_or("", |(namespace, _)| namespace).replace('\\', ".");
+    let (first, rest) = written.split_once('.').unwrap_or((&written, ""));
+    if first.is_empty() {
+        return written;
+    }
+    let file = &b.file;
+    let imported = file.enclosing(b.scope).find_map(|scope| {
+        let binding = file.binding(b.declared_in(scope, first)?);
+        let Expr::Member { of, key } = file.expr(binding.value) else { return None };
+        let Expr::Package(outer) = file.expr(*of) else { return None };
+        (binding.space == TYPE)
+            .then(|| format!("{}.{}.{rest}", file.name(*outer), file.name(key.name)))
+    });
+    imported.unwrap_or_else(|| {
+        let current = file.enclosing(b.scope).find_map(|it| file.scope(it).shared_as);
+        let relative = if first == "namespace" { rest } else { &written };
+        format!("{}.{relative}", current.map_or("", |it| file.name(it)))
+    })
+}
+
+/// Reads `A::f insteadof B`, `A::f as g` or `f as g` after the traits of a class.
+fn adaptation(b: &mut Builder<'_>, node: Node<'_>) {
+    let (method, other) =
+        (node.first(), node.parts().skip(1).find(|it| !it.is("visibility_modifier")));
+    let (own, of) = if method.is("name") {
+        let traits = b.current().globs.clone();
+        (method, b.union(traits))
+    } else {
+        (method.parts().nth(1), b.read(method.first()))
+    };
+    let value = b.member(of, own, Space::CALL);
+    if node.is("use_instead_of_clause") {
+        b.read(other);
+    } else {
+        b.occurs(other, value);
+    }
+    let alias = b.text(if node.is("use_instead_of_clause") { own } else { other });
+    if !alias.is_empty() {
+        b.alias(alias, value);
+        b.change(b.declared(alias), |it| it.space = Space::CALL);
     }
 }
 
@@ -190,27 +252,42 @@ fn class(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         "enum_declaration" => Enum,
         _ => Class,
     };
+    b.read(node.field("attributes").or_else(|| node.part("arguments")));
     let bases = node.part("base_clause").parts().chain(node.part("class_interface_clause").parts());
     b.define_type(
         node.field("name"),
         (kind, TYPE),
         |b| b.read_each(bases),
-        |b| _ = b.read_field(node, "body"),
+        |b| {
+            b.current().is_mixin = kind == Trait;
+            b.read_field(node, "body");
+        },
     )
 }
 
 fn function(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     let outer = b.scope;
     b.read(node.part("anonymous_function_use_clause"));
+    b.read_field(node, "attributes");
     b.function(|b| {
         for parameter in node.field("parameters").parts() {
             let (declared, own) =
                 (b.read_field(parameter, "type"), parameter.field("name").part("name"));
             b.read_field(parameter, "default_value");
             if parameter.is("property_promotion_parameter") {
-                b.within(outer, |b| b.variable(own, VARIABLE, declared, 0));
+                let is_private = b.text(parameter.field("visibility")) == "private"
+                    && !b.file.scope(outer).is_mixin;
+                b.within(outer, |b| {
+                    b.hiding(is_private, |b| b.variable(own, VARIABLE, declared, 0))
+                });
             }
-            b.variable(own, VARIABLE, declared, 0);
+            let is_named = node.field("name").is_some();
+            b.variable(
+                own,
+                if is_named { VARIABLE | Space::KEYWORD } else { VARIABLE },
+                declared,
+                0,
+            );
         }
         let result = b.read_field(node, "return_type");
         b.declare_result(result);

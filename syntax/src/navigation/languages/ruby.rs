@@ -3,17 +3,20 @@
 use tree_sitter::Node;
 
 use super::{DEFAULT, Members, Rules};
-use crate::SymbolKind::{Class, Constant, Function, Module, Property};
+use crate::SymbolKind::{self, Class, Constant, Function, Method, Module, Property};
 use crate::navigation::builder::{Builder, MaybeNode};
-use crate::navigation::model::{EXTERNAL, ExprId, ScopeKind, Space, UNKNOWN};
+use crate::navigation::model::{EXTERNAL, ExprId, Occurrence, ROOT, ScopeKind, Space, UNKNOWN};
 use crate::navigation::resolver::Meaning;
 
 pub(super) static RULES: Rules = Rules {
     grammars: &["Ruby"],
     extensions: &["rb", "rake", "gemspec"],
     read,
-    members: Members::Implicit,
+    members: Members::Innermost,
+    constructor: Some("initialize"),
     has_namespaces: true,
+    // A class and its instances are not told apart, and can both have a method of one name.
+    has_overloads: true,
     // A module can call the methods of the classes that include it.
     global: |_, _, query| {
         if query.space == CONSTANT { Meaning::External } else { Meaning::Unknown }
@@ -29,7 +32,10 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     match node.kind() {
         "identifier" => b.name(node, VARIABLE | METHOD),
         "constant" => b.name(node, CONSTANT),
-        "scope_resolution" if node.field("scope").is_none() => b.name(node.field("name"), CONSTANT),
+        "scope_resolution" if node.field("scope").is_none() => {
+            let top = b.package("");
+            b.member(top, node.field("name"), CONSTANT)
+        }
         "scope_resolution" => b.access(node, ("scope", "name"), CONSTANT),
         "self" => b.this(),
         "instance_variable" | "class_variable" => {
@@ -53,9 +59,18 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         }
         "block" | "do_block" | "lambda" => b.inside(ScopeKind::Block, |b| body(b, node)),
         "method" | "singleton_method" => {
-            b.inside(ScopeKind::Block, |b| body(b, node));
+            let value = b.function(|b| _ = body(b, node));
             let name = node.field("name");
-            b.define(name.first().or(name), Some(Function), METHOD, UNKNOWN);
+            b.define(name.first().or(name), Some(Function), METHOD, value);
+            UNKNOWN
+        }
+        "alias" => {
+            alias(b, node.field("name"), node.field("alias"));
+            UNKNOWN
+        }
+        "for" => {
+            assign(b, node.field("pattern"), UNKNOWN);
+            b.read_rest(node, &[node.field("pattern")]);
             UNKNOWN
         }
         "class" | "module" => class(b, node),
@@ -71,7 +86,13 @@ fn body(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
             .chain([parameter.field("name").unwrap_or(parameter)])
             .filter(|it| it.is("identifier"))
         {
-            b.variable(name, VARIABLE, UNKNOWN, 0);
+            let is_keyword = parameter.is("keyword_parameter");
+            b.variable(
+                name,
+                if is_keyword { VARIABLE | Space::KEYWORD } else { VARIABLE },
+                UNKNOWN,
+                0,
+            );
         }
     }
     b.read_parts(node.field("body"))
@@ -92,6 +113,10 @@ fn assign(b: &mut Builder<'_>, target: Option<Node<'_>>, value: ExprId) {
             b.within(scope, |b| b.assign(node, VARIABLE, value));
         }
         "constant" => _ = b.define(node, Some(Constant), CONSTANT, value),
+        "scope_resolution" => b.within(b.scope, |b| {
+            enter_owner(b, Some(node));
+            b.define(node.field("name"), Some(Constant), CONSTANT, value);
+        }),
         "instance_variable" | "class_variable" if b.enclosing_type().is_some() => {
             b.assign_field(node, Space::FIELD, value)
         }
@@ -102,44 +127,86 @@ fn assign(b: &mut Builder<'_>, target: Option<Node<'_>>, value: ExprId) {
     });
 }
 
-fn call(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
-    let (method, arguments) = (node.field("method"), node.field("arguments"));
-    let receiver = node.field("receiver").map(|it| b.read(it));
-    let values = b.read_each(arguments.parts());
-    b.read_field(node, "block");
-    match (receiver, b.text(method)) {
-        (Some(class), "new") => return class,
-        (Some(of), _) => _ = b.member(of, method, METHOD),
-        (None, "include" | "extend" | "prepend") if b.is_in_type() => {
-            b.current().bases.extend(values)
-        }
-        (None, "attr_reader" | "attr_writer" | "attr_accessor") => {
-            for symbol in arguments.parts().filter(|it| it.is("simple_symbol")) {
-                let Some(name) = b.text(symbol).strip_prefix(':') else { continue };
-                let binding = b.bind(name, Some(symbol.start_byte() as u32 + 1), UNKNOWN);
-                b.change(Some(binding), |it| (it.kind, it.space) = (Some(Property), METHOD));
-            }
-        }
-        (None, _) => _ = b.name(method, METHOD),
-    }
-    UNKNOWN
-}
-
 fn class(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     let name = node.field("name");
     let kind = if node.is("class") { Class } else { Module };
     b.within(b.scope, |b| {
-        b.read_field(name, "scope");
-        b.enter_namespace(b.text(name.field("scope")));
+        let bases = b.read_each(node.field("superclass").into_iter());
+        enter_owner(b, name);
         let own = name.field("name").or(name);
         b.define_type(
             own,
             (kind, CONSTANT),
-            |b| b.read_each(node.field("superclass").into_iter()),
+            |_| bases,
             |b| {
                 b.share(b.text(own));
                 b.read_field(node, "body");
             },
         )
     })
+}
+
+/// Enters the module that gets the constant `A::B` or `::B`.
+fn enter_owner(b: &mut Builder<'_>, name: Option<Node<'_>>) {
+    b.read_field(name, "scope");
+    if b.text(name).starts_with("::") {
+        b.scope = ROOT;
+    }
+    b.enter_namespace(b.text(name.field("scope")));
+}
+
+fn call(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
+    let (method, arguments) = (node.field("method"), node.field("arguments"));
+    let receiver = node.field("receiver").map(|it| b.read(it));
+    let callee = match (receiver, b.text(method)) {
+        (Some(class), "new") => class,
+        (Some(of), _) => b.member(of, method, METHOD),
+        (None, "include" | "extend" | "prepend") if b.is_in_type() => {
+            // The module that is included last is searched first, and the superclass after all of them.
+            let modules = b.read_each(arguments.parts());
+            b.current().bases.splice(..0, modules);
+            return UNKNOWN;
+        }
+        (None, "attr" | "attr_reader" | "attr_writer" | "attr_accessor") => {
+            arguments.parts().for_each(|it| define_symbol(b, Some(it), Property, UNKNOWN));
+            UNKNOWN
+        }
+        (None, "alias_method") => {
+            alias(b, arguments.first(), arguments.parts().nth(1));
+            UNKNOWN
+        }
+        (None, _) => b.name(method, METHOD),
+    };
+    for argument in arguments.parts() {
+        match argument.field("key").filter(|it| it.is("hash_key_symbol")) {
+            Some(key) => b.argument((callee, 0), Some(key), argument.field("value")),
+            None => b.read(argument),
+        };
+    }
+    b.read_field(node, "block");
+    if b.text(method) == "new" { callee } else { UNKNOWN }
+}
+
+/// Returns the name in `:name` or `name`, and its start.
+fn symbol<'a>(b: &Builder<'a>, node: Option<Node<'_>>) -> Option<(&'a str, u32)> {
+    let node = node.filter(|it| it.is("simple_symbol") || it.is("identifier"))?;
+    let name = Some(b.text(node).trim_start_matches(':')).filter(|it| !it.is_empty())?;
+    Some((name, (node.end_byte() - name.len()) as u32))
+}
+
+fn define_symbol(b: &mut Builder<'_>, node: Option<Node<'_>>, kind: SymbolKind, value: ExprId) {
+    // In a call, a name without a colon is a variable.
+    let is_literal = node.is("simple_symbol") || kind == Method;
+    if let Some((name, start)) = symbol(b, node).filter(|_| is_literal) {
+        let binding = b.bind(name, Some(start), value);
+        b.change(Some(binding), |it| (it.kind, it.space) = (Some(kind), METHOD));
+    }
+}
+
+fn alias(b: &mut Builder<'_>, new: Option<Node<'_>>, old: Option<Node<'_>>) {
+    let Some((name, start)) = symbol(b, old).filter(|_| !b.is_local()) else { return };
+    let expr = b.lookup(name, METHOD, start as usize);
+    let name = b.intern(name);
+    b.file.occurrences.push(Occurrence { start, name, expr });
+    define_symbol(b, new, Method, expr);
 }

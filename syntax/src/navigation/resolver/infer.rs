@@ -5,7 +5,8 @@ use std::rc::Rc;
 use super::lookup::{Hit, Meaning, Query};
 use super::{FileNo, Place, Resolver, Value};
 use crate::navigation::model::{
-    CALL, Expr, ExprId, ITEM, ParsedFile, ROOT, Role, ScopeId, Signature, Space, UNKNOWN,
+    CALL, Expr, ExprId, ITEM, LAST, ParsedFile, RECEIVER, ROOT, Role, ScopeId, Signature, Space,
+    UNKNOWN,
 };
 
 type Inferred = Vec<(Place, Value)>;
@@ -15,15 +16,16 @@ impl Resolver<'_> {
         if expr == UNKNOWN {
             return Value::Unknown;
         }
-        if let Some(known) = self.values.get(&(file, expr)) {
+        if let Some((known, is_guessed)) = self.values.get(&(file, expr)) {
+            self.guesses += usize::from(*is_guessed);
             return known.clone();
         }
         // This placeholder ends the recursion for an expression that depends on itself.
-        self.values.insert((file, expr), Value::Unknown);
-        let interruptions = self.interruptions;
+        self.values.insert((file, expr), (Value::Unknown, false));
+        let (interruptions, guesses) = (self.interruptions, self.guesses);
         let value = self.step(|it| it.evaluate(file, expr)).bounded();
         if self.interruptions == interruptions {
-            self.values.insert((file, expr), value.clone());
+            self.values.insert((file, expr), (value.clone(), self.guesses != guesses));
         } else {
             self.values.remove(&(file, expr));
         }
@@ -105,13 +107,22 @@ impl Resolver<'_> {
         let parsed = self.parsed(file);
         let has_namespaces = parsed.rules.has_namespaces;
         match parsed.expr(expr) {
-            Expr::Name { key, .. } if has_namespaces && key.space.meets(Space::TYPE) => {
-                Value::Package(file, parsed.name(key.name).into())
+            Expr::Name { key, scope, .. } if has_namespaces && key.space.meets(Space::TYPE) => {
+                let name = parsed.name(key.name);
+                let bindings =
+                    parsed.enclosing(*scope).flat_map(|it| parsed.named_in(it, name).first());
+                let alias =
+                    bindings.map(|&it| parsed.binding(it)).find(|it| it.role == Role::Import);
+                match alias.map(|it| self.value(file, it.value)) {
+                    Some(namespace @ Value::Package(..)) => namespace,
+                    _ => Value::Package(file, name.into()),
+                }
             }
             _ if *meaning != Meaning::External => Value::Unknown,
             Expr::Member { of, key } => match self.value(file, *of) {
                 Value::Package(_, outer) if has_namespaces && key.space.meets(Space::TYPE) => {
-                    Value::Package(file, format!("{outer}.{}", parsed.name(key.name)).into())
+                    let name = format!("{outer}.{}", parsed.name(key.name));
+                    Value::Package(file, name.trim_start_matches('.').into())
                 }
                 Value::External | Value::Package(..) => Value::External,
                 _ if parsed.rules.is_external_closed => Value::External,
@@ -122,6 +133,9 @@ impl Resolver<'_> {
     }
 
     pub(super) fn value_of(&mut self, meaning: &Meaning) -> Value {
+        if matches!(meaning, Meaning::Found { hits, is_sure: false } if hits.len() == 1) {
+            self.note_guess();
+        }
         let values: Vec<_> = meaning.hits().iter().map(|hit| self.value_of_hit(hit)).collect();
         Value::union(values)
     }
@@ -165,6 +179,9 @@ impl Resolver<'_> {
             let generic = self.value(file, generic);
             return self.external_result(file, &generic, arguments);
         };
+        if matches!(&meaning, Meaning::Found { is_sure: false, .. }) {
+            self.note_guess();
+        }
         let owner = self.parsed(hit.place.file);
         let generics = self.binding(hit.place).and_then(|it| it.generics);
         let parameters = generics.map_or(&[][..], |scope| &owner.scope(scope).type_parameters);
@@ -182,7 +199,7 @@ impl Resolver<'_> {
         if stays_external { Value::External } else { Value::Unknown }
     }
 
-    fn signature(&self, file: FileNo, function: ExprId) -> Signature {
+    pub(super) fn signature(&self, file: FileNo, function: ExprId) -> Signature {
         match self.loaded[file].parsed.expr(function) {
             Expr::Function(signature) => Signature::clone(signature),
             _ => Signature::default(),
@@ -232,9 +249,13 @@ impl Resolver<'_> {
     fn parameter(&mut self, callee: &Value, index: u32) -> Value {
         match self.constructor(callee) {
             Value::Function(file, function, given) => {
-                let parameters = self.signature(file, function).parameters;
-                let declared = parameters.get(index as usize).copied().unwrap_or(UNKNOWN);
-                match self.value(file, declared) {
+                let signature = self.signature(file, function);
+                let declared = match index as usize {
+                    RECEIVER => signature.receiver,
+                    LAST => signature.parameters.last().copied(),
+                    index => signature.parameters.get(index).copied(),
+                };
+                match self.value(file, declared.unwrap_or(UNKNOWN)) {
                     Value::TypeParameter(place) if given.iter().all(|(it, _)| *it != place) => {
                         self.bound(place)
                     }

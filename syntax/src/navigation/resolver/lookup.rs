@@ -5,34 +5,39 @@ use std::rc::Rc;
 use super::infer::generic_object;
 use super::value::Arguments;
 use super::{FileNo, Place, Resolver, Value, Wanted};
-use crate::navigation::files::{FileId, Kinds, Paths, before, distance, folder};
+use crate::SymbolKind;
+use crate::navigation::files::{Kinds, Paths, folder};
 use crate::navigation::languages::{Members, Reach};
 use crate::navigation::model::{
-    BindingId, CALL, Expr, ExprId, INDEX, INNER, ITEM, KEY, Key, ParsedFile, ROOT, Role, ScopeId,
-    ScopeKind, Space,
+    Binding, BindingId, CALL, Expr, ExprId, INDEX, INNER, ITEM, KEY, Key, ParsedFile, ROOT, Role,
+    ScopeId, ScopeKind, Space,
 };
 
 /// Limit on the definitions of one name that a lookup returns.
 const MAX_HITS: usize = 16;
 /// Maximum number of base types, and of wildcard imports, that are followed from one scope.
-const MAX_BASES: usize = 64;
-/// Number of files that a search in a namespace reads per batch, until it finds a definition.
-const FILES_AT_ONCE: usize = 3;
+pub(super) const MAX_BASES: usize = 64;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Query<'a> {
     pub(crate) name: &'a str,
     pub(crate) space: Space,
-    arguments: Option<u8>,
+    pub(super) arguments: Option<u8>,
+    types: Option<u8>,
 }
 
 impl<'a> Query<'a> {
     pub(super) fn new(name: &'a str, space: Space) -> Self {
-        Self { name, space, arguments: None }
+        Self { name, space, arguments: None, types: None }
     }
 
     pub(super) fn of(parsed: &'a ParsedFile, key: Key) -> Self {
-        Self { name: parsed.name(key.name), space: key.space, arguments: key.arguments }
+        Self {
+            name: parsed.name(key.name),
+            space: key.space,
+            arguments: key.arguments,
+            types: key.types,
+        }
     }
 
     /// Returns the kinds of symbols that the name can mean outside of all types.
@@ -41,7 +46,7 @@ impl<'a> Query<'a> {
     }
 
     /// Whether the name is a prelude's pseudo-member for an operator. No index contains such names.
-    fn is_operator(self) -> bool {
+    pub(super) fn is_operator(self) -> bool {
         [ITEM, INDEX, KEY, INNER, CALL].contains(&self.name)
             || self.name.starts_with(|it: char| it.is_ascii_digit())
     }
@@ -90,6 +95,10 @@ impl Meaning {
         }
     }
 
+    pub(super) fn sure_if(self, is_sure: bool) -> Self {
+        if is_sure { self } else { self.doubted() }
+    }
+
     /// Combines the results for several types that a value can have.
     fn merge(self, other: Self) -> Self {
         match (self, other) {
@@ -131,11 +140,22 @@ impl Resolver<'_> {
             None => Query::of(&parsed, *key),
         };
         self.step(|it| match parsed.expr(expr) {
-            Expr::Name { key, scope, at } => it.name(file, *scope, query(key), *at),
+            Expr::Name { key, scope, at } => {
+                let meaning = it.name(file, *scope, query(key), *at);
+                it.with_implicit_receiver(file, *scope, query(key), meaning)
+            }
             Expr::Member { of, key } => {
+                let guesses = it.guesses;
                 let of = it.value(file, *of);
+                let is_guessed = it.guesses != guesses;
                 let is_module = matches!(of, Value::Scope(file, scope, _) if it.parsed(file).scope(scope).kind == ScopeKind::Module);
-                let meaning = if key.space == Space::KEYWORD { it.keyword(&of, query(key)) } else { it.member(&of, query(key)) };
+                let mut meaning = if key.space == Space::KEYWORD { it.keyword(&of, query(key)) } else { it.member(&of, query(key)) };
+                if parsed.rules.has_extension_functions && !key.space.meets(Space::FIELD | Space::KEYWORD) && key.space != Space::TYPE {
+                    meaning = it.or_extension((file, key.site), &of, query(key), meaning);
+                }
+                if is_guessed {
+                    meaning = meaning.doubted();
+                }
                 // A subtype may have the member.
                 if meaning == Meaning::Absent && !is_module { Meaning::Unknown } else { meaning }
             }
@@ -174,9 +194,20 @@ impl Resolver<'_> {
     }
 
     pub(super) fn accepts(&self, place: Place, query: Query<'_>) -> bool {
-        let value = self.binding(place).map(|it| self.loaded[place.file].parsed.expr(it.value));
-        match (value, query.arguments) {
-            (Some(Expr::Function(signature)), Some(count)) => signature.accepts(count.into()),
+        let Some(binding) = self.binding(place) else { return true };
+        let parsed = &self.loaded[place.file].parsed;
+        let types = binding.generics.map_or(0, |it| parsed.scope(it).type_parameters.len());
+        // The type arguments of a function can be inferred.
+        let is_inferred = query.types == Some(0) && !binding.space.meets(Space::TYPE);
+        if !is_inferred && query.types.is_some_and(|given| usize::from(given) != types) {
+            return false;
+        }
+        match (parsed.expr(binding.value), query.arguments.map(usize::from)) {
+            // The receiver of an extension method can also be passed as the first argument.
+            (Expr::Function(signature), Some(count)) => {
+                signature.accepts(count)
+                    || binding.receiver.is_some() && signature.accepts(count.saturating_sub(1))
+            }
             _ => true,
         }
     }
@@ -193,19 +224,27 @@ impl Resolver<'_> {
         let Some(first) = places.first() else { return Meaning::Absent };
         let rules = self.rules(first.file);
         let bindings = places.iter().filter_map(|&place| Some((place.file, self.binding(place)?)));
-        let mut scopes: Vec<_> = bindings
-            .filter(|(_, it)| it.role != Role::Declaration)
-            .map(|(file, it)| (file, it.scope))
-            .collect();
-        if !rules.has_overloads {
-            scopes.dedup();
-        }
+        let mut definitions: Vec<_> =
+            bindings.filter(|(_, it)| it.role != Role::Declaration).collect();
+        // The parts of a partial or reopened class are one definition.
+        let shared_name = |file: FileNo, binding: &Binding| {
+            let parsed = &self.loaded[file].parsed;
+            let Expr::Object(scope) = parsed.expr(binding.value) else { return None };
+            let name = parsed.scope(*scope).shared_as.filter(|_| {
+                binding.kind.is_some_and(|it| it.is_type() || it == SymbolKind::Module)
+            });
+            name.map(|it| (self.id(file).root, parsed.name(it)))
+        };
+        definitions.dedup_by(|(file, a), (other, b)| {
+            !rules.has_overloads && (*file, a.scope) == (*other, b.scope)
+                || shared_name(*file, a).is_some_and(|it| Some(it) == shared_name(*other, b))
+        });
         let hits = places.iter().map(|&place| Hit { place, arguments: Rc::default() }).collect();
-        Meaning::Found { hits, is_sure: scopes.len() <= 1 }
+        Meaning::Found { hits, is_sure: definitions.len() <= 1 }
     }
 
     /// Whether a lookup can stop: it has found a definition that accepts the call's arguments.
-    fn is_final(&self, meaning: &Meaning, query: Query<'_>) -> bool {
+    pub(super) fn is_final(&self, meaning: &Meaning, query: Query<'_>) -> bool {
         meaning.hits().iter().any(|hit| {
             self.binding(hit.place).is_none_or(|it| it.role != Role::Declaration)
                 && (!self.rules(hit.place.file).has_overloads || self.accepts(hit.place, query))
@@ -213,7 +252,7 @@ impl Resolver<'_> {
     }
 
     /// Returns `first` if it is final, and otherwise combines it with the result of the lookup `next`.
-    fn or_else(
+    pub(super) fn or_else(
         &mut self,
         first: Meaning,
         query: Query<'_>,
@@ -276,9 +315,30 @@ impl Resolver<'_> {
     fn name(&mut self, file: FileNo, start: ScopeId, query: Query<'_>, at: u32) -> Meaning {
         let parsed = self.parsed(file);
         let rules = parsed.rules;
-        let mut is_open = false;
+        let (mut is_open, mut is_sure) = (false, true);
+        let (mut lambdas, mut innermost) = (Vec::new(), None);
+        let mut unfitting = Meaning::Absent;
         for id in parsed.enclosing(start) {
             let scope = parsed.scope(id);
+            lambdas.extend(scope.lambda_type.filter(|_| query.space != Space::TYPE));
+            // The members of a lambda's receiver come after all local names.
+            if scope.kind != ScopeKind::Block {
+                for lambda in lambdas.drain(..) {
+                    let Some(receiver) = self.lambda_receiver(file, lambda) else { continue };
+                    match self.member(&receiver, query) {
+                        found if self.is_final(&found, query) => return found.sure_if(is_sure),
+                        Meaning::Absent => {}
+                        _ => is_sure &= query.name.starts_with(char::is_uppercase),
+                    }
+                }
+            }
+            // Inherited constants come after those of the enclosing types, and before those of the top level.
+            if let Some(class) = innermost.filter(|_| id == ROOT && query.space == Space::TYPE) {
+                let inherited = self.member(&generic_object(file, &parsed, class), query);
+                if inherited.is_found() {
+                    return inherited;
+                }
+            }
             let meaning = match scope.kind {
                 ScopeKind::Block | ScopeKind::Module => {
                     let own = self.own(file, id, query, at);
@@ -291,6 +351,16 @@ impl Resolver<'_> {
                 _ if rules.members == Members::InBody && id == start => {
                     self.own(file, id, query, at)
                 }
+                _ if rules.members == Members::Innermost => {
+                    let is_innermost = *innermost.get_or_insert(id) == id;
+                    if query.space == Space::TYPE {
+                        self.own(file, id, query, at).found_or(|| self.shared(file, id, query))
+                    } else if is_innermost {
+                        self.member(&generic_object(file, &parsed, id), query)
+                    } else {
+                        continue;
+                    }
+                }
                 _ if rules.members != Members::Implicit => continue,
                 ScopeKind::Type => self.member(&generic_object(file, &parsed, id), query),
                 ScopeKind::Extension(target) => {
@@ -298,13 +368,20 @@ impl Resolver<'_> {
                     self.member(&target, query)
                 }
             };
-            if meaning.is_found() {
-                return meaning;
+            if self.is_final(&meaning, query)
+                || meaning.is_found() && !rules.has_extension_functions
+            {
+                return meaning.sure_if(is_sure);
             }
             is_open |= meaning == Meaning::Unknown;
+            // An overload further out may accept the arguments.
+            unfitting = unfitting.found_or(|| meaning);
             if scope.kind == ScopeKind::Module && rules.has_closed_modules {
                 break;
             }
+        }
+        if unfitting.is_found() {
+            return unfitting.doubted();
         }
         match (rules.global)(self, file, query) {
             Meaning::External if is_open => Meaning::Unknown,
@@ -312,7 +389,7 @@ impl Resolver<'_> {
         }
     }
 
-    fn globbed(&mut self, file: FileNo, scope: ScopeId, query: Query<'_>) -> Meaning {
+    pub(super) fn globbed(&mut self, file: FileNo, scope: ScopeId, query: Query<'_>) -> Meaning {
         let parsed = self.parsed(file);
         let mut meaning = Meaning::Absent;
         if self.expanding.contains(&(file, scope)) {
@@ -398,14 +475,18 @@ impl Resolver<'_> {
                 Expr::Function(signature) => self.own(file, signature.scope, query, u32::MAX),
                 _ => Meaning::Unknown,
             },
-            Value::Union(parts) => parts.iter().fold(Meaning::Absent, |all, part| {
-                all.merge(self.step(|it| it.keyword(part, query)))
-            }),
+            Value::Union(parts) => {
+                let all = parts.iter().fold(Meaning::Absent, |all, part| {
+                    all.merge(self.step(|it| it.keyword(part, query)))
+                });
+                let is_only = all.hits().len() == 1;
+                all.sure_if(is_only)
+            }
             Value::External | Value::Package(..) => Meaning::External,
             _ => Meaning::Unknown,
         };
         match callee {
-            Value::Scope(..) => {
+            Value::Scope(file, ..) if !self.rules(*file).has_namespaces => {
                 parameter.found_or(|| self.member(callee, Query::new(query.name, Space::ANY)))
             }
             _ => parameter,
@@ -514,93 +595,7 @@ impl Resolver<'_> {
         self.member(&target, query)
     }
 
-    /// Looks in the other files that add to a shared scope, such as a namespace.
-    fn shared(&mut self, file: FileNo, scope: ScopeId, query: Query<'_>) -> Meaning {
-        let parsed = self.parsed(file);
-        match parsed.scope(scope).shared_as {
-            Some(name) if !query.is_operator() => {
-                self.in_namespace(file, parsed.name(name), query, false)
-            }
-            _ => Meaning::Absent,
-        }
-    }
-
-    /// Looks a name up in a namespace, across all files. If `is_written`, the namespace is spelled out in the code and
-    /// may be relative, so it also matches the end of a longer namespace, and other repositories are searched too.
-    pub(crate) fn in_namespace(
-        &mut self,
-        from: FileNo,
-        namespace: &str,
-        query: Query<'_>,
-        is_written: bool,
-    ) -> Meaning {
-        let parsed = self.parsed(from);
-        let included = Paths::Suffix(parsed.includes.clone());
-        let mentions = namespace.rsplit('.').next().filter(|last| !last.is_empty());
-        let kinds = if namespace.is_empty() { query.top_level_kinds() } else { Kinds::Any };
-        let anywhere = Wanted { mentions, kinds, ..Wanted::defining(query.name, &Paths::Any) };
-        let searches = [
-            (!parsed.includes.is_empty()).then_some(Wanted { paths: &included, ..anywhere }),
-            Some(anywhere),
-            is_written.then_some(Wanted { everywhere: true, ..anywhere }),
-        ];
-        let mut meaning = self.shared_in(from, &[from], (namespace, false), query);
-        for wanted in searches.into_iter().flatten() {
-            meaning = self.or_else(meaning, query, |it| {
-                let (mut ids, mut files) = (it.find(from, wanted).to_vec(), Vec::new());
-                prefer_included_folders(it.id(from), &parsed.includes, &mut ids);
-                // With many global definitions, the nearest one is only `Likely`, and reading more files would not make
-                // it `Sure`.
-                let is_ambiguous = namespace.is_empty() && ids.len() > FILES_AT_ONCE;
-                for chunk in ids.chunks(if is_ambiguous { 1 } else { FILES_AT_ONCE }) {
-                    files.extend(it.load_all(chunk));
-                    let exact = it.shared_in(from, &files, (namespace, false), query);
-                    if it.is_final(&exact, query) {
-                        let has_rivals = is_ambiguous && chunk.last() != ids.last();
-                        return if has_rivals { exact.doubted() } else { exact };
-                    }
-                }
-                it.shared_in(from, &files, (namespace, is_written), query)
-            });
-        }
-        meaning
-    }
-
-    fn shared_in(
-        &self,
-        from: FileNo,
-        files: &[FileNo],
-        (namespace, is_end): (&str, bool),
-        query: Query<'_>,
-    ) -> Meaning {
-        let matches = |full: &str| match full.strip_suffix(namespace) {
-            Some(start) => start.is_empty() || (is_end && start.ends_with('.')),
-            None => false,
-        };
-        let places = files.iter().flat_map(|&file| {
-            self.definitions_in(file, query.name, |parsed, binding, scope| {
-                binding.space.meets(query.space)
-                    && (!binding.is_private
-                        || (parsed.rules.shares_private)(self.id(from), self.id(file)))
-                    && scope.shared_as.is_some_and(|it| matches(parsed.name(it)))
-            })
-        });
-        self.among(places.collect(), query)
-    }
-
     pub(crate) fn is_builtin(&mut self, from: FileNo, query: Query<'_>) -> bool {
         self.prelude(from).is_some_and(|it| !self.parsed(it).named_in(ROOT, query.name).is_empty())
-    }
-}
-
-/// Among equally near headers, prefers those in a folder that one of the file's `#include` lines names.
-fn prefer_included_folders(from: &FileId, includes: &[String], found: &mut [FileId]) {
-    let is_included = |id: &FileId| {
-        let mut folders = includes.iter().map(|path| folder(path)).filter(|it| !it.is_empty());
-        folders.any(|named| before(folder(&id.path), named).is_some())
-    };
-    let distance = |id: &FileId| distance(&from.path, &id.path);
-    for ties in found.chunk_by_mut(|a, b| distance(a) == distance(b)) {
-        ties.sort_by_key(|id| !is_included(id));
     }
 }

@@ -1,7 +1,9 @@
 //! Finds the definitions of a name, and then its references file by file.
 
+mod extensions;
 mod infer;
 mod lookup;
+mod namespaces;
 mod plain_c;
 mod value;
 mod workspace;
@@ -12,6 +14,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use super::files::{FileId, Files, Paths, distance, extension, is_for_other_platform};
+use super::languages::Members;
 use super::model::{Expr, ExprId, ParsedFile, Role, ScopeId, ScopeKind, Space};
 use crate::SymbolKind;
 use crate::languages::is_test;
@@ -113,7 +116,10 @@ pub struct Resolver<'a> {
     loaded: Vec<Loaded>,
     numbers: HashMap<FileId, Option<FileNo>>,
     searches: HashMap<SearchKey, Rc<[FileId]>>,
-    values: HashMap<(FileNo, ExprId), Value>,
+    /// Each value, and whether it rests on a guess.
+    values: HashMap<(FileNo, ExprId), (Value, bool)>,
+    /// How often a value has rested on a guess. The members of such a value are likely at best.
+    guesses: usize,
     /// The file with the name that is being resolved.
     origin: FileNo,
     steps: usize,
@@ -164,6 +170,7 @@ impl<'a> Resolver<'a> {
             numbers: HashMap::new(),
             searches: HashMap::new(),
             values: HashMap::new(),
+            guesses: 0,
             origin: 0,
             steps: 0,
             late_steps: None,
@@ -264,6 +271,11 @@ impl<'a> Resolver<'a> {
         if self.was_interrupted { meaning.doubted().found_or(|| Meaning::Unknown) } else { meaning }
     }
 
+    /// Records that the value being computed rests on a convention, not on a rule of the language.
+    pub(crate) fn note_guess(&mut self) {
+        self.guesses += 1;
+    }
+
     /// Runs one step of a recursion, unless steps or depth have run out.
     fn step<T: Default>(&mut self, run: impl FnOnce(&mut Self) -> T) -> T {
         if self.steps.is_multiple_of(STEPS_BETWEEN_CHECKS) {
@@ -348,6 +360,9 @@ impl<'a> Resolver<'a> {
         if !self.accepts(place, usage.query) {
             return false;
         }
+        if binding.receiver.is_some() && !self.is_external(meaning) {
+            return true;
+        }
         if self.is_external(meaning) {
             let is_known = |name| user.parsed.name_id(owner.parsed.name(name)).is_some();
             return usage.is_member && scope.is_mixin && scope.name.is_none_or(is_known);
@@ -361,7 +376,7 @@ impl<'a> Resolver<'a> {
                     || *meaning == Meaning::Absent
             }
             ScopeKind::Type | ScopeKind::Extension(_) => {
-                usage.is_member || rules.members == super::languages::Members::Implicit
+                usage.is_member || matches!(rules.members, Members::Implicit | Members::Innermost)
             }
         }
     }

@@ -1,5 +1,6 @@
 //! TypeScript and JavaScript, with JSX: expressions, functions and variables.
 
+mod config;
 mod modules;
 mod types;
 
@@ -12,6 +13,7 @@ use crate::navigation::model::{
     EXTERNAL, Expr, ExprId, INDEX, INNER, ITEM, ROOT, ScopeKind, Space, UNKNOWN,
 };
 use crate::navigation::resolver::Meaning;
+pub(crate) use config::ModuleConfig;
 
 pub(super) static RULES: Rules = Rules {
     grammars: &["TypeScript", "TSX", "JavaScript"],

@@ -2,7 +2,7 @@
 
 use tree_sitter::Node;
 
-use super::BOTH;
+use super::{BOTH, config};
 use crate::navigation::builder::{Builder, MaybeNode};
 use crate::navigation::files::{Paths, ancestors, folder, join, relative};
 use crate::navigation::model::{ExprId, UNKNOWN};
@@ -33,7 +33,13 @@ pub(super) fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) ->
     if module.starts_with("node:") {
         return None;
     }
-    // `tsconfig.json` is not read: by convention, such a path starts at a folder around the file, or at its `src`.
+    let configured = config::paths_of(resolver, from, module);
+    if let Some(file) =
+        resolver.first_of(from, configured.iter().flat_map(|it| files_of(it)).collect())
+    {
+        return Some(file);
+    }
+    // A bundler's aliases are not read: by convention, such a path starts at a folder around the file, or at its `src`.
     let aliased = ["@/", "~/", "#/", "$lib/"].iter().find_map(|prefix| module.strip_prefix(prefix));
     if let Some(path) =
         aliased.or(Some(module).filter(|it| it.contains('/') && !it.starts_with('@')))
@@ -45,12 +51,12 @@ pub(super) fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) ->
         let mut paths = tops.flat_map(|top| ends.iter().map(move |end| join(&top, end)));
         let first = paths.find_map(|path| found.iter().find(|id| *id.path == path));
         if first.is_some() || aliased.is_some() {
+            resolver.note_guess();
             return resolver.load(first?);
         }
     }
-    let slash = module.match_indices('/').nth(usize::from(module.starts_with('@')));
-    let (package, inner) =
-        slash.map_or((module, "index"), |(at, _)| (&module[..at], &module[at + 1..]));
+    let (package, inner) = config::split_package(module);
+    let inner = inner.unwrap_or("index");
     let manifest = resolver.manifest(from, "package.json", package)?;
     let top = folder(&resolver.id(manifest).path);
     let entries =

@@ -91,6 +91,11 @@ pub(super) fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
                 }
             },
         ),
+        "import_alias" => {
+            let value = b.read(node.parts().nth(1));
+            b.import_as(node.first(), value);
+            UNKNOWN
+        }
         "internal_module" | "module" => {
             b.define_generic(name.filter(|it| it.is("identifier")), (Namespace, BOTH), |b| {
                 b.enter(ScopeKind::Module);
@@ -140,7 +145,9 @@ fn members(b: &mut Builder<'_>, body: Option<Node<'_>>) {
         body.parts().partition(|it| it.is("method_definition"));
     for member in fields.into_iter().chain(methods) {
         let name = member.field("name").or_else(|| member.field("property"));
-        match member.kind() {
+        let is_private = b.text(member.part("accessibility_modifier")) == "private"
+            || name.is("private_property_identifier");
+        b.hiding(is_private, |b| match member.kind() {
             "method_definition" | "method_signature" | "abstract_method_signature" => {
                 let (kind, value) = method(b, member, UNKNOWN);
                 define(b, name, kind, value);
@@ -167,7 +174,7 @@ fn members(b: &mut Builder<'_>, body: Option<Node<'_>>) {
                 b.bind(INDEX, None, value);
             }
             _ => _ = b.read(member),
-        }
+        });
     }
 }
 
