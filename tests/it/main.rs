@@ -16,6 +16,7 @@ mod clients;
 mod cluster;
 mod commands;
 mod commits;
+mod complete;
 mod concurrency;
 mod conditions;
 mod configuration;

@@ -110,7 +110,7 @@ fn opal_keeps_the_policies_as_they_are_in_git() {
 }
 
 #[test]
-fn a_cursor_shows_nothing_of_a_repository_that_was_hidden_since() {
+fn a_cursor_expires_when_a_repository_is_hidden() {
     let files = [("1.txt", &b"needle\n"[..]), ("2.txt", b"needle\n"), ("3.txt", b"needle\n")];
     let (shop, store) = (Git::with_files("shop", &files), Git::with_files("store", &files));
     let guarded = Guarded::start();
@@ -123,22 +123,14 @@ fn a_cursor_shows_nothing_of_a_repository_that_was_hidden_since() {
         let target = format!("/api/v1/search?q=needle&pageSize=1{cursor}");
         signed("GET", &target, &ann).send(guarded.server.address)
     };
-    let mut answer = page("").json();
+    let answer = page("").json();
     assert_eq!(answer["results"].as_array().unwrap().len(), 1, "{answer}");
     guarded.with_policy(
         "forbid (principal in Aeterna::Role::\"developer\", action, resource is CodeSearch::Repository)
          when { resource.name == \"owner/store\" };",
     );
     wait_until("hidden", || guarded.found(&ann, "needle") == ["owner/shop"]);
-    while let Some(cursor) = answer["nextCursor"].as_str() {
-        let reply = page(&format!("&cursor={cursor}"));
-        if reply.status == 410 {
-            // The cursor may refer to a result that is hidden now.
-            break;
-        }
-        answer = reply.json();
-        for result in answer["results"].as_array().unwrap() {
-            assert_eq!(result["repository"], "owner/shop", "{answer}");
-        }
-    }
+    // Its position counts the hidden results, so the next page would skip visible ones.
+    let cursor = answer["nextCursor"].as_str().unwrap();
+    page(&format!("&cursor={cursor}")).assert_problem(410, "cursor-expired");
 }

@@ -103,7 +103,7 @@ impl Planned {
         query.weights = request.weights;
         let budget = Budget::start(&request.limits, query.options.timeout, request.cancel.clone());
         past.evict();
-        let mut pinned = pin(open, count, request, query.history.is_some(), past)?;
+        let mut pinned = pin(open, count, request, &query, past)?;
         let without_commits = add_commits(past, &query, request, &mut pinned);
         let has_failed_lookups = !without_commits.is_empty();
         let mode = Mode::of(&query, request, &pinned);

@@ -16,6 +16,15 @@ pub(crate) struct Cursor {
     /// Number of results of that window that were returned.
     pub(crate) within: u64,
     pub(crate) shards: Vec<(u32, u64)>,
+    /// Hash of the searched repositories that the caller may see. Positions count only their documents. `None` for a
+    /// caller who sees everything, and in the cursors of earlier releases.
+    pub(crate) visible: Option<u64>,
+}
+
+/// Encodes [`Cursor::visible`] as the state of a shard that does not exist, which earlier releases can decode and pass
+/// on. They compare the states of equal shard numbers, so the number depends on the hash too.
+fn visible_entry(hash: u64) -> [u64; 2] {
+    [1 << 31 | hash >> 33, hash]
 }
 
 /// Moves `cursor` to another position in the same results, such as that of a [`Ranked`](super::Ranked). Returns `None`
@@ -40,7 +49,8 @@ impl Cursor {
     pub(crate) fn encode(&self) -> String {
         let place = [self.request, u64::from(self.share), self.window, self.within];
         let shards = self.shards.iter().flat_map(|(shard, state)| [u64::from(*shard), *state]);
-        let numbers = place.into_iter().chain(shards);
+        let numbers =
+            place.into_iter().chain(shards).chain(self.visible.into_iter().flat_map(visible_entry));
         let mut bytes: Vec<u8> = numbers.flat_map(u64::to_le_bytes).collect();
         bytes.extend_from_slice(&(xxh3_64(&bytes) as u32).to_le_bytes());
         let digit = |value: u8| char::from(DIGITS[usize::from(value)]);
@@ -67,6 +77,10 @@ impl Cursor {
         if !rest.is_empty() || !shards.is_sorted_by(|a, b| a[0] < b[0]) {
             return None;
         }
+        let (visible, shards) = match shards.split_last() {
+            Some((last, others)) if *last == visible_entry(last[1]) => (Some(last[1]), others),
+            _ => (None, shards),
+        };
         let shards =
             shards.iter().map(|[shard, state]| Some((u32::try_from(*shard).ok()?, *state)));
         Some(Self {
@@ -75,6 +89,7 @@ impl Cursor {
             window: *window,
             within: *within,
             shards: shards.collect::<Option<_>>()?,
+            visible,
         })
     }
 }
@@ -85,8 +100,11 @@ mod tests {
 
     #[test]
     fn cursors_round_trip_and_damaged_ones_are_refused() {
-        let shards = vec![(0, 1), (u32::MAX, u64::MAX)];
-        let cursor = Cursor { request: 7, share: 2, window: 3, within: 50, shards };
+        let shards = vec![(0, 1), (4095, u64::MAX)];
+        let cursor =
+            Cursor { request: 7, share: 2, window: 3, within: 50, shards, visible: Some(9) };
+        let unrestricted = Cursor { visible: None, ..cursor.clone() };
+        assert_eq!(Cursor::decode(&unrestricted.encode()), Some(unrestricted));
         let text = cursor.encode();
         assert_eq!(Cursor::decode(&text), Some(cursor.clone()));
         assert_eq!(place_of(&text), Some((3, 50)));

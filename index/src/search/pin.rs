@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::compile::history_kind;
+use super::compile::{Compiled, history_kind};
 use super::cursor::Cursor;
 use super::parsed::ParsedQuery;
-use super::response::{SearchError, SearchRequest, SkipReason, Skipped};
+use super::response::{EVERY_ACCOUNT, SearchError, SearchRequest, SkipReason, Skipped, Visible};
 use super::window_size::Growth;
+use crate::document::RepositoryId;
+use crate::query::About;
 use crate::query::tree::{Filter, Node};
 use crate::shard::past::PastRevisions;
 use crate::shard::{Shard, Snapshot};
@@ -29,18 +31,38 @@ pub(super) fn pin(
     open: &[Arc<Shard>],
     count: u32,
     request: &SearchRequest,
-    is_of_history: bool,
+    query: &Compiled,
     past: &PastRevisions,
 ) -> Result<Pinned, SearchError> {
+    let is_of_history = query.history.is_some();
     let is_asked = |number: u32| match &request.shards {
         Some(asked) => asked.contains(&number),
         None => true,
     };
     let shards: Vec<_> = open.iter().filter(|shard| is_asked(shard.number())).cloned().collect();
-    match &request.cursor {
-        Some(text) => at_cursor(&shards, text, request, is_of_history, count, past),
-        None => Ok(at_current_states(shards, count, request, is_of_history)),
+    let mut pinned = match &request.cursor {
+        Some(text) => at_cursor(&shards, text, request, is_of_history, count, past)?,
+        None => at_current_states(shards, count, request, is_of_history),
+    };
+    let visible = hash_of_visible(&request.visible, query.about, &pinned.snapshots);
+    if pinned.cursor.visible.is_some_and(|before| Some(before) != visible) {
+        return Err(SearchError::ExpiredCursor);
     }
+    pinned.cursor.visible = visible;
+    Ok(pinned)
+}
+
+/// Hashes the part of the visible set that applies to the snapshots. The rest differs between nodes, and grows with
+/// each new repository.
+fn hash_of_visible(visible: &Visible, about: About, snapshots: &[Arc<Snapshot>]) -> Option<u64> {
+    let Visible::Only(ids) = visible else { return None };
+    let add = |sum: u64, id: &RepositoryId| sum.wrapping_add(xxh3_64(id.0.as_bytes()));
+    if about.is_of_accounts() && !ids.contains(&EVERY_ACCOUNT) {
+        // The set also names single accounts, which a snapshot does not list.
+        return Some(ids.iter().fold(0, add));
+    }
+    let searched = snapshots.iter().flat_map(|snapshot| snapshot.infos.keys());
+    Some(searched.filter(|id| ids.contains(id)).fold(0, add))
 }
 
 fn at_current_states(
@@ -62,6 +84,7 @@ fn at_current_states(
         window: 0,
         within: 0,
         shards: states.map(|(shard, snapshot)| (shard.number(), snapshot.state())).collect(),
+        visible: None,
     };
     let is_open = |number: &u32| shards.iter().any(|shard| shard.number() == *number);
     let mut closed: Vec<u32> = request.shards.iter().flatten().copied().collect();

@@ -529,8 +529,10 @@ pub enum SearchError {
     /// This server did not make the cursor, or made it for another query.
     #[error("the cursor does not belong to this query; start again without it")]
     BadCursor,
-    /// The cursor's state of the index no longer exists.
-    #[error("the cursor has expired, the index changed since; start again without it")]
+    /// The cursor's state of the index no longer exists, or the caller may see other repositories now.
+    #[error(
+        "the cursor has expired, as the index or your permissions changed; start again without it"
+    )]
     ExpiredCursor,
     /// The answer would be incomplete, which [`SearchRequest::require_complete`] forbids.
     #[error("the answer would be incomplete")]

@@ -19,7 +19,7 @@ use crate::IndexError;
 const CANDIDATE_COST: u64 = 512;
 /// Minimum number of documents that a thread takes at a time.
 const BATCH: usize = 4;
-/// Minimum number of matches kept per document for ranking, however few are returned.
+/// Number of matches kept per document for ranking. A document is verified again if more are returned.
 const RANKED_HITS: usize = 1_000;
 /// Number of matches kept per document while all candidates are verified, as long as there is memory.
 const KEPT_HITS: usize = 64;
@@ -211,11 +211,10 @@ impl Windows {
             })
             .collect();
         by_place.sort_unstable();
-        let returned = running.request.limits.ranges_per_document;
         let parts: Vec<Result<Vec<Verified>, IndexError>> = running.workers.map(
             by_place.chunks(BATCH).collect(),
             1,
-            || running.verifier(returned.max(RANKED_HITS)),
+            || running.verifier(RANKED_HITS),
             |verifier, batch| {
                 let mut found = Vec::new();
                 for (segment, _, document) in batch {
@@ -244,8 +243,10 @@ impl Windows {
     ) -> Result<Option<Verified>, Interrupted> {
         let Some(mut verified) = verifier.verify(segment, document)? else { return Ok(None) };
         let has_room = self.held.has_room(running.request.limits.held_bytes);
+        let returned = verified.count.min(running.request.limits.ranges_per_document as u64);
+        let has_all_hits = returned <= RANKED_HITS as u64;
         match running.serializer {
-            Some(serializer) if self.writes_at_once && has_room => {
+            Some(serializer) if self.writes_at_once && has_room && has_all_hits => {
                 if let Some(result) = running.results_of(verifier, &verified)?.pop() {
                     let written = serializer.bytes_of(result);
                     self.held.add(written.len());

@@ -189,6 +189,29 @@ fn cursors_of_other_queries_and_garbage_are_refused() {
 }
 
 #[test]
+fn a_cursor_expires_if_its_caller_sees_other_repositories_of_its_state() {
+    let folder = tempfile::tempdir().unwrap();
+    let (set, source) = (open(folder.path()), Memory::default());
+    for number in 1..=3 {
+        let files = [("one", &b"word\n"[..]), ("two", b"word\n")];
+        index(&set, &source, &info(number, &format!("a/repo{number}")), &files);
+    }
+    let page = |seen: &[u128], cursor: Option<String>| {
+        let ids = seen.iter().map(|number| info(*number, "").id).collect();
+        let visible = aeterna_index::search::Visible::Only(std::sync::Arc::new(ids));
+        search(&set, &SearchRequest { visible, cursor, page_size: 3, ..request("word") })
+    };
+    let next = page(&[1, 2], None).unwrap().next;
+    for seen in [&[1, 2][..], &[1, 2, 9]] {
+        assert_eq!(page(seen, next.clone()).unwrap().results.len(), 1);
+    }
+    for seen in [&[2][..], &[1, 3], &[1, 2, 3]] {
+        let expired = page(seen, next.clone());
+        assert!(matches!(expired, Err(SearchError::ExpiredCursor)), "{seen:?}: {expired:?}");
+    }
+}
+
+#[test]
 fn repositories_are_paged_once_each() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());

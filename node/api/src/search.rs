@@ -44,7 +44,15 @@ pub struct SearchParameters {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[param(inline)]
     pub mode: Option<SearchMode>,
+    /// Maximum number of matches returned of one file; default 1,000. A result with more has `rangesCut`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[param(minimum = 1, maximum = 100_000)]
+    #[schema(minimum = 1, maximum = 100_000)]
+    pub ranges_per_file: Option<i64>,
 }
+
+/// Upper bound of [`SearchParameters::ranges_per_file`], as a result is held in memory.
+pub const MAX_RANGES_PER_FILE: u32 = 100_000;
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -492,6 +500,15 @@ impl Skipped {
             (0, _) => names_text,
             (more, Relation::Eq) => format!("{names_text} and {more} more"),
             (more, Relation::Gte) => format!("{names_text} and at least {more} more"),
+        }
+    }
+
+    /// Returns the message, followed by the [subjects](Self::subjects).
+    pub fn sentence(&self) -> String {
+        match (self.subjects().as_str(), &self.repositories) {
+            ("", _) => self.message.clone(),
+            (subjects, Some(_)) => format!("{}; repositories: {subjects}", self.message),
+            (subjects, None) => format!("{}: {subjects}", self.message),
         }
     }
 

@@ -59,6 +59,11 @@ impl Listing {
         self.form == Form::Grouped
     }
 
+    /// Returns whether a printed file has more matches than the server returned.
+    pub fn lacks_lines(&self) -> bool {
+        self.cut.files > 0
+    }
+
     pub fn shown(&self) -> u64 {
         self.shown
     }

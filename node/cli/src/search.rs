@@ -12,7 +12,7 @@ use aeterna_index::query::{
 use aeterna_index::search::{self as engine, Intent, SkipReason};
 use aeterna_node_api::json as api_json;
 use aeterna_node_api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
-use aeterna_node_api::search::{SearchAnswer, SearchParameters, Skipped};
+use aeterna_node_api::search::{MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped};
 use serde_json::Value;
 use tempfile::SpooledTempFile;
 
@@ -120,6 +120,13 @@ impl Search<'_> {
         !args.exact && !has_other_form && io::stdout().is_terminal()
     }
 
+    /// Returns whether all matching lines of each file are printed, as for a pipe or `count:all`.
+    fn wants_every_line(&self, query: &str) -> bool {
+        let args = self.args;
+        let has_lines = !(args.json || args.files_with_matches || args.count || self.is_question);
+        has_lines && (!io::stdout().is_terminal() || wants_all(query, None))
+    }
+
     async fn ask(
         &self,
         query: &str,
@@ -127,6 +134,9 @@ impl Search<'_> {
         cursor: Option<String>,
     ) -> Result<SpooledAnswer, CommandError> {
         let mut body = parameters(self.args, query, page_size, cursor);
+        if self.wants_every_line(query) {
+            body.ranges_per_file = Some(MAX_RANGES_PER_FILE.into());
+        }
         // Do not make the server search for related results that would not be printed.
         let wants_related = self.shows_related() || self.args.json && !self.args.exact;
         if !wants_related && engine::intent(query) == Intent::Either {
@@ -237,7 +247,14 @@ impl Search<'_> {
             }
             let (shown, is_for_people) = (listing.shown(), listing.is_for_people());
             let has_more = cursor.is_some() && !wants_all;
+            let lacks_lines = listing.lacks_lines()
+                && self.wants_every_line(typed)
+                && args.grep.max_count.is_none();
             listing.end(&query, count, has_more)?;
+            if lacks_lines {
+                eprintln!("aeterna: some matching lines are missing; narrow the query");
+                return Ok(Exit::Error);
+            }
             if let Some(apart) = apart {
                 let files = self.ask(&apart, Some(1), None).await?.rest.stats.document_count;
                 if files != count {
@@ -267,18 +284,19 @@ impl Search<'_> {
     }
 }
 
-/// Posts a search. A server of an earlier release refuses the field `mode`, so the search is repeated without it; such
-/// a server always searches exactly.
+/// Posts a search. It is repeated without the fields that a server of an earlier release refuses. A server without
+/// `mode` always searches exactly.
 async fn post(client: &Client, mut body: SearchParameters) -> Result<SpooledTempFile, ClientError> {
     const PATH: [&str; 3] = ["api", "v1", "search"];
-    match client.post_for_file(&PATH, &body).await {
-        Err(ClientError::Problem(problem))
-            if body.mode.is_some() && problem.detail.contains("unknown field `mode`") =>
-        {
-            body.mode = None;
-            client.post_for_file(&PATH, &body).await
+    loop {
+        let answer = client.post_for_file(&PATH, &body).await;
+        let Err(ClientError::Problem(problem)) = &answer else { return answer };
+        let refuses = |field: &str| problem.detail.contains(&format!("unknown field `{field}`"));
+        let is_removed = refuses("mode") && body.mode.take().is_some()
+            || refuses("rangesPerFile") && body.ranges_per_file.take().is_some();
+        if !is_removed {
+            return answer;
         }
-        answer => answer,
     }
 }
 
@@ -323,6 +341,7 @@ fn parameters(
         require_complete: args.require_complete.then_some(true),
         chunks: (args.files_with_matches || args.count || about).then_some(false),
         mode: None,
+        ranges_per_file: None,
     }
 }
 

@@ -10,6 +10,7 @@ use aeterna_cluster::peers::{Caller as CallingNode, ControlService};
 use aeterna_cluster::shard_map::MAX_SHARDS;
 use aeterna_index::search::{Limits, SearchRequest, Visible};
 use aeterna_node_api::json;
+use aeterna_node_api::search::MAX_RANGES_PER_FILE;
 use aeterna_node_search::execute::{number_of, permit_of};
 use aeterna_node_search::gather::{self, PartFailure, PartSlot, ShardEpochs};
 use aeterna_node_search::request::parsed::ParsedRequest;
@@ -141,7 +142,12 @@ impl Node for NodeService {
         );
         let by = state.access.decode_caller(&message.caller, &message.request_id)?;
         let key = (node, message.search);
-        let request = SearchRequest { caller: number_of(&by), ..engine_request(state, message) };
+        let mut request =
+            SearchRequest { caller: number_of(&by), ..engine_request(state, message) };
+        let ranges = metadata.get(gather::RANGES_METADATA).and_then(|value| value.to_str().ok());
+        if let Some(ranges) = ranges.and_then(|text| text.parse::<u32>().ok()) {
+            request.limits.ranges_per_document = ranges.min(MAX_RANGES_PER_FILE) as usize;
+        }
         let running = PartSlot { _permit: permit, _counted: self.cluster.metrics().part_running() };
         let pauses = request.first.is_some();
         let start = || {

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
 use aeterna_index::search::{Ranked, Relation, SearchResponse, SkipReason};
-use aeterna_node_api::search::{ResultType, SearchParameters, SearchResult};
+use aeterna_node_api::search::{ResultType, SearchParameters, SearchResult, Skipped};
 use aeterna_node_api::{json as written, links};
 use aeterna_node_search::answer::read_results;
 use aeterna_node_search::body::{self, Sender};
@@ -318,7 +318,7 @@ fn left_out(response: &SearchResponse, sent: u64) -> Vec<LeftOut> {
         .map(|skipped| LeftOut {
             reason: reason_of(skipped.reason).to_owned(),
             title: skipped.message.clone(),
-            message: [skipped.message.as_str(), &skipped.items.join(", ")].join(": "),
+            message: Skipped::from(skipped.clone()).sentence(),
             severity: "warn",
         })
         .collect();

@@ -10,7 +10,7 @@ use aeterna_index::query::{About, AnyLanguage, ParseOptions, parse};
 use aeterna_index::search::{
     Alert, CONTENT_ELSEWHERE, Cancel, Limits, ParsedQuery, SearchRequest, SearchResponse,
 };
-use aeterna_node_api::search::SearchParameters;
+use aeterna_node_api::search::{MAX_RANGES_PER_FILE, SearchParameters};
 use aeterna_node_service::config::Config;
 use aeterna_node_service::telemetry::request::{current, for_request};
 use aeterna_node_service::telemetry::{Metrics, traces};
@@ -46,6 +46,10 @@ pub fn request_of(
         None => 0,
         Some(lines) => within("context", lines, 0, config.max_context_lines)?,
     };
+    let ranges_per_document = match parameters.ranges_per_file {
+        None => Limits::default().ranges_per_document,
+        Some(ranges) => within("rangesPerFile", ranges, 1, MAX_RANGES_PER_FILE.into())? as usize,
+    };
     let parsed = ParsedQuery::new(&parameters.q);
     let visible = state.access.visible(caller, parsed.about());
     let deadline = deadline_of(&parsed, config);
@@ -63,6 +67,7 @@ pub fn request_of(
             deadline,
             documents: usize::try_from(config.max_results).unwrap_or(usize::MAX),
             held_bytes: usize::try_from(config.held_bytes).unwrap_or(usize::MAX),
+            ranges_per_document,
             ..Limits::default()
         },
         ..SearchRequest::new(parameters.q, visible)

@@ -5,7 +5,9 @@ use std::ops::ControlFlow;
 use aeterna_index::search::{Ranked, history_kind};
 use aeterna_node_api::changes::{Change, LineChange};
 use aeterna_node_api::question::SearchMode;
-use aeterna_node_api::search::{Chunk, ResultType, SearchAnswer, SearchParameters, SearchResult};
+use aeterna_node_api::search::{
+    Chunk, ResultType, SearchAnswer, SearchParameters, SearchResult, Skipped,
+};
 use aeterna_node_search::answer::read_results;
 use aeterna_node_search::execute::request_of;
 use aeterna_node_search::related;
@@ -166,8 +168,7 @@ impl Table {
     /// Returns the CSV text and whether it is complete. The last row of an incomplete file gives the reasons.
     fn end(mut self, answer: &SearchAnswer) -> (String, bool) {
         answer.related.iter().for_each(|passage| self.add(passage));
-        let mut reasons: Vec<String> =
-            answer.skipped.iter().map(|skipped| skipped.message.clone()).collect();
+        let mut reasons: Vec<String> = answer.skipped.iter().map(Skipped::sentence).collect();
         if self.is_full || answer.next_cursor.is_some() {
             let rows = self.rows;
             reasons.push(format!("there are more results than these {rows} rows"));

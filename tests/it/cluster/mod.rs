@@ -6,6 +6,7 @@ mod forges;
 mod forwards;
 mod idle;
 mod operations;
+mod placement;
 mod recovery;
 mod replicas;
 mod restored;

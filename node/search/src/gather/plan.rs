@@ -72,7 +72,7 @@ impl Plan {
                 true => Vec::new(),
                 false => vec![Skipped {
                     reason: SkipReason::ShardUnavailable,
-                    message: "these shards were missing from earlier pages".to_owned(),
+                    message: "a part of the index was missing from earlier pages".to_owned(),
                     items: shard_names(missing.iter().copied()),
                 }],
             };
@@ -99,10 +99,7 @@ pub fn shard_names(shards: impl Iterator<Item = u32>) -> Vec<String> {
 /// Returns the warnings about shards that no node serves.
 fn unavailable(shards: &[(ShardId, Unavailable)]) -> Vec<Skipped> {
     let Some((_, why)) = shards.first() else { return Vec::new() };
-    let message = match shards.len() {
-        1 => format!("a shard is not served: {why}"),
-        more => format!("{more} shards are not served, the first because {why}"),
-    };
+    let message = format!("a part of the index is unavailable: {why}");
     let items = shard_names(shards.iter().map(|(shard, _)| shard.0));
     vec![Skipped { reason: SkipReason::ShardUnavailable, message, items }]
 }

@@ -32,6 +32,9 @@ use crate::request::parsed::ParsedRequest;
 /// Error text for a node that would ignore the caller's permissions.
 pub const WITHOUT_ACCESS: &str =
     "it has no access control; upgrade it, or give it the settings of this node";
+/// Metadata of a search call with the maximum number of matches per result. Earlier releases return at most 1,000, and
+/// mark the results that have more.
+pub const RANGES_METADATA: &str = "aeterna-ranges-per-file";
 /// Capacity of the channel, in messages.
 const PARTS_AHEAD: usize = 4;
 
@@ -49,6 +52,7 @@ pub fn start(
     let client = cluster.client(&assignment.node, &assignment.address);
     let left = until.saturating_duration_since(Instant::now());
     let message = message(caller, &request, assignment, left);
+    let ranges = request.limits.ranges_per_document as u64;
     let has_signed_in = caller.sign_in != SignIn::Local;
     let peer_timeout = cluster.peer_timeout();
     let responded = Arc::new(AtomicBool::new(false));
@@ -68,7 +72,7 @@ pub fn start(
     let call = async move {
         let call = async {
             let to = (&sender, wanted_more);
-            match ask_node(client, message, (left, peer_timeout), &timer, to).await {
+            match ask_node(client, (message, ranges), (left, peer_timeout), &timer, to).await {
                 Ok(()) => {}
                 Err(failed) => {
                     traces::failed(|| match &failed {
@@ -171,7 +175,7 @@ pub fn traced_request<T>(message: T) -> tonic::Request<T> {
 
 async fn ask_node(
     client: Result<NodeClient, Status>,
-    message: proto::SearchRequest,
+    (message, ranges): (proto::SearchRequest, u64),
     (left, peer_timeout): (Duration, Duration),
     timer: &LatencyTimer,
     (sender, mut wanted_more): (&mpsc::Sender<Message>, mpsc::Receiver<()>),
@@ -179,6 +183,7 @@ async fn ask_node(
     let mut client = client.map_err(failed)?;
     let search = message.search;
     let mut request = traced_request(message);
+    request.metadata_mut().insert(RANGES_METADATA, ranges.into());
     request.set_timeout(left);
     let peer_timeout = peer_timeout.min(left);
     let answered =

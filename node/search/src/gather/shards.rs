@@ -36,13 +36,13 @@ pub struct UnservedShard {
 /// Returns the warnings about shards that no queried node serves.
 pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Skipped> {
     let kinds = [
-        (SkipReason::ShardRestoring, "shards are being restored", false),
-        (SkipReason::ShardUnavailable, "shards have changed hands", true),
+        (SkipReason::ShardRestoring, "is being restored", false),
+        (SkipReason::ShardUnavailable, "has just moved to another node", true),
     ];
     let warnings = kinds.into_iter().filter_map(|(reason, message, elsewhere)| {
         let of_kind = away.iter().filter(|away| away.elsewhere == elsewhere);
         let items = shard_names(of_kind.map(|away| away.shard));
-        let message = format!("{} {message}", items.len());
+        let message = format!("a part of the index {message}");
         (!items.is_empty()).then_some(Skipped { reason, message, items })
     });
     warnings.collect()
@@ -157,7 +157,7 @@ fn classify(
     if !stale.is_empty() {
         local.stale.push(Skipped {
             reason: SkipReason::IndexStale,
-            message: format!("{} shards were searched in copies that may be old", stale.len()),
+            message: "a part of the index was searched in copies that may be old".to_owned(),
             items: shard_names(stale.into_iter()),
         });
     }
