@@ -1,12 +1,14 @@
 //! Tests of definitions and references of the name at a position.
 
+mod coverage;
+mod indexers;
 mod pages;
 mod scip;
 
 use serde_json::{Value, json};
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};
-use crate::harness::{Git, Reply, Server, wait_until_whole};
+use crate::harness::{Git, Reply, Request, Server, wait_until_whole};
 use crate::mcp::Agent;
 use crate::web::page;
 
@@ -275,6 +277,13 @@ fn a_hidden_repository_never_shows() {
     }
     let inside = "/api/v1/definitions?repo=owner/library&path=text/text.go&line=5&name=Shout";
     assert_eq!([&ann, &ben, &ina].map(|token| get(token, inside).status), [404, 403, 200]);
-    let upload = signed("POST", "/api/v1/repos/owner%2Fshop/scip?commit=main", &ina);
-    upload.send(guarded.server.address).assert_problem(403, "not-permitted");
+    for upload in [
+        "/api/v1/repos/owner%2Fshop/scip?commit=main",
+        "/.api/scip/upload?repository=example.com/owner/shop&commit=main",
+        "/.api/lsif/upload?repository=owner/shop&commit=main&uploadId=1&done=true",
+    ] {
+        let reply = signed("POST", upload, &ina).send(guarded.server.address);
+        reply.assert_problem(403, "not-permitted");
+        assert_eq!(Request::new("POST", upload).send(guarded.server.address).status, 401);
+    }
 }

@@ -5,7 +5,7 @@ use aeterna_syntax::navigation as syntax;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::search::Skipped;
+use super::search::{LISTED_ITEMS, MissingRepositories, Relation, SearchAnswer, Skipped};
 use super::time_of;
 
 /// A position in a file.
@@ -86,8 +86,8 @@ pub struct Navigation {
     pub results: Vec<Place>,
     /// Whether nothing was left out, apart from later pages.
     pub complete: bool,
-    /// What was left out and why. Besides the reasons of a search: `limitReached`, `requestFailed`, `notPermitted` and
-    /// `noScipIndex`.
+    /// What was left out and why. Besides the reasons of a search: `limitReached`, `requestFailed`, `notPermitted`,
+    /// `repositoryArchived` and `noScipIndex`.
     pub skipped: Vec<Skipped>,
     /// Cursor of the next page of references; null on the last one.
     pub next_cursor: Option<String>,
@@ -102,13 +102,63 @@ impl Navigation {
         self.results.extend(next.results);
         self.results.sort_by_key(|place| place.confidence);
         for gap in next.skipped {
-            if self.skipped.iter().all(|known| known.message != gap.message) {
-                self.skipped.push(gap);
-            }
+            add_gap(&mut self.skipped, gap);
         }
         self.complete &= next.complete;
         self.next_cursor = next.next_cursor;
     }
+}
+
+pub const REPOSITORY_ARCHIVED: &str = "repositoryArchived";
+/// Maximum number of messages in `skipped` for one reason. One further entry has the items of all others.
+const MAX_GAPS_OF_REASON: usize = 10;
+const FURTHER_GAPS: &str = "more was left out";
+
+/// Returns what a search left out. Unlike a search, a lookup is incomplete without archived repositories: a name would
+/// look unused or undefined.
+pub fn gaps_of(answer: &SearchAnswer) -> impl Iterator<Item = Skipped> {
+    let archived = answer.alerts.iter().filter(|alert| alert.code == "archived");
+    let archived = archived.map(|alert| Skipped {
+        reason: REPOSITORY_ARCHIVED.to_owned(),
+        message: alert.message.clone(),
+        items: Vec::new(),
+        repositories: None,
+    });
+    answer.skipped.iter().filter(|_| !answer.complete).cloned().chain(archived)
+}
+
+/// Adds a gap to a list, or merges it into the entry with the same reason and message.
+pub fn add_gap(gaps: &mut Vec<Skipped>, mut gap: Skipped) {
+    let messages = || gaps.iter().filter(|one| one.reason == gap.reason).map(|one| &one.message);
+    if messages().count() >= MAX_GAPS_OF_REASON && messages().all(|one| *one != gap.message) {
+        FURTHER_GAPS.clone_into(&mut gap.message);
+    }
+    let is_same = |one: &&mut Skipped| one.reason == gap.reason && one.message == gap.message;
+    let Some(known) = gaps.iter_mut().find(is_same) else { return gaps.push(gap) };
+    add_names(&mut known.items, gap.items);
+    known.items.truncate(LISTED_ITEMS);
+    known.repositories =
+        known.repositories.take().into_iter().chain(gap.repositories).reduce(union);
+}
+
+fn add_names(known: &mut Vec<String>, names: Vec<String>) {
+    for name in names {
+        if !known.contains(&name) {
+            known.push(name);
+        }
+    }
+}
+
+fn union(mut one: MissingRepositories, other: MissingRepositories) -> MissingRepositories {
+    let is_listed = |all: &MissingRepositories| all.count.value == all.names.len() as u64;
+    let is_same = one.names == other.names && one.count == other.count;
+    if !(is_same || (is_listed(&one) && is_listed(&other))) {
+        one.count.relation = Relation::Gte;
+    }
+    add_names(&mut one.names, other.names);
+    one.count.value = one.count.value.max(other.count.value).max(one.names.len() as u64);
+    one.names.truncate(LISTED_ITEMS);
+    one
 }
 
 /// How certain it is that a result refers to the same symbol as the name.
@@ -232,3 +282,38 @@ pub struct ScipUploads {
 
 /// Maximum size of an upload's body. It must fit into a message between nodes.
 pub const MAX_UPLOAD_BYTES: usize = 48 << 20;
+/// The first bytes of a compressed upload. No uncompressed index begins with them.
+pub const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
+pub const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::search::Count;
+
+    #[test]
+    fn merged_gaps_keep_their_messages_and_names() {
+        let gap = |message: &str, name: &str| {
+            let (names, count) =
+                (vec![name.to_owned()], Count { value: 1, relation: Relation::Eq });
+            Skipped {
+                reason: "requestFailed".to_owned(),
+                message: message.to_owned(),
+                items: names.clone(),
+                repositories: Some(MissingRepositories { names, count }),
+            }
+        };
+        let mut gaps = Vec::new();
+        for (message, name) in [("one", "a"), ("two", "b"), ("one", "c"), ("one", "a")] {
+            add_gap(&mut gaps, gap(message, name));
+        }
+        let shown = |gap: &Skipped| format!("{} {:?} {}", gap.message, gap.items, gap.subjects());
+        let expected = [r#"one ["a", "c"] a, c"#, r#"two ["b"] b"#];
+        assert_eq!(gaps.iter().map(shown).collect::<Vec<_>>(), expected);
+        for number in 0..20 {
+            add_gap(&mut gaps, gap(&number.to_string(), &number.to_string()));
+        }
+        assert_eq!(gaps.len(), MAX_GAPS_OF_REASON + 1);
+        assert!(gaps[MAX_GAPS_OF_REASON].subjects().ends_with("17 and at least 1 more"));
+    }
+}

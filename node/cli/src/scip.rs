@@ -1,11 +1,13 @@
 //! `aeterna scip`: uploads, lists and deletes the SCIP indexes of a repository.
 
 use std::fs::File;
-use std::io::{self, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::Path;
 use std::time::Duration;
 
-use aeterna_node_api::navigation::{MAX_UPLOAD_BYTES, ScipUpload, ScipUploaded, ScipUploads};
+use aeterna_node_api::navigation::{
+    GZIP_MAGIC, MAX_UPLOAD_BYTES, ScipUpload, ScipUploaded, ScipUploads, ZSTD_MAGIC,
+};
 use bytes::Bytes;
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Method, RequestBuilder};
@@ -51,10 +53,20 @@ fn request(
     client.request(method, &segments.collect::<Vec<_>>())
 }
 
+fn compress(mut index: impl BufRead) -> io::Result<Vec<u8>> {
+    let start = index.fill_buf()?;
+    if !start.starts_with(&GZIP_MAGIC) && !start.starts_with(&ZSTD_MAGIC) {
+        return zstd::encode_all(index, COMPRESSION_LEVEL);
+    }
+    let mut body = Vec::new();
+    index.take(MAX_UPLOAD_BYTES as u64 + 1).read_to_end(&mut body)?;
+    Ok(body)
+}
+
 fn compressed(path: &Path) -> Result<Bytes, CommandError> {
     let shown = path.display();
     let body = File::open(path)
-        .and_then(|file| zstd::encode_all(file, COMPRESSION_LEVEL))
+        .and_then(|file| compress(BufReader::new(file)))
         .map_err(|error| CommandError::Other(format!("cannot read {shown}: {error}")))?;
     if body.len() > MAX_UPLOAD_BYTES {
         return Err(CommandError::Other(format!(

@@ -65,6 +65,8 @@ mod repos;
 mod requests;
 mod saved;
 mod scip;
+mod scip_parts;
+mod src_upload;
 pub mod starting;
 pub mod tls;
 mod tokens;
@@ -101,6 +103,7 @@ struct RouteState {
     renewals: Arc<login::Renewals>,
     histories: history::HistorySlots,
     uploads: scip::UploadSlots,
+    partial_uploads: scip_parts::PartialUploads,
 }
 
 /// Returns the routes of this crate, and their OpenAPI document.
@@ -113,6 +116,7 @@ pub fn routes(state: &Arc<ServerState>, forges: Arc<Forges>, alerts: Arc<Alerts>
         renewals: Arc::default(),
         histories: history::HistorySlots::default(),
         uploads: scip::UploadSlots::default(),
+        partial_uploads: scip_parts::PartialUploads::default(),
     })
 }
 
@@ -145,6 +149,9 @@ fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
     let uploading = OpenApiRouter::new()
         .routes(routes!(scip::upload))
         .route_layer(from_fn_with_state(Arc::clone(state), to_owner))
+        // These name the repository in a parameter, and forward the request themselves.
+        .routes(routes!(src_upload::upload))
+        .routes(routes!(src_upload::upload_at_former_route))
         .route_layer(DefaultBodyLimit::max(MAX_UPLOAD_BYTES));
     OpenApiRouter::with_openapi(openapi::document())
         .merge(adding)

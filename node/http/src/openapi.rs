@@ -28,7 +28,7 @@ use utoipa::{OpenApi, ToSchema};
         (name = "access", description = "Sign-in, tokens, policies and the audit log"),
         (name = "operation", description = "Health, metrics, shutdown"),
         (name = "zoekt", description = "For Zoekt's clients"),
-        (name = "sourcegraph", description = "For Sourcegraph's command `src search`"),
+        (name = "sourcegraph", description = "For Sourcegraph's commands `src search` and `src code-intel upload`"),
         (name = "cedar-agent", description = "For OPAL's client, which keeps policies in git"),
     ),
     components(schemas(ProblemBody)),

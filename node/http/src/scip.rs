@@ -1,10 +1,12 @@
 //! `/api/v1/repos/{id}/scip`: uploads, lists and deletes SCIP indexes.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use aeterna_node_api::navigation::{MAX_UPLOAD_BYTES, ScipUploaded, ScipUploads};
 use aeterna_node_navigation::scip::{self, BuildError, Built};
 use aeterna_node_search::request::access::Authorized;
+use aeterna_node_search::request::checked::CheckedRepository;
 use aeterna_node_search::request::extract::{Parameters, unread};
 use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
 use aeterna_node_search::state::ServerState;
@@ -15,12 +17,14 @@ use axum::extract::{FromRequest, Path, Request, State};
 use axum::http::StatusCode;
 use serde::Deserialize;
 use time::OffsetDateTime;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use utoipa::IntoParams;
 use uuid::Uuid;
 
 /// Maximum number of uploads that a node converts at once.
 const CONCURRENT: usize = 2;
+/// How long [`UploadSlots::wait`] waits. A forwarded request must also be converted within its time limit.
+const SLOT_WAIT: Duration = Duration::from_secs(10);
 const MAX_ROOT_BYTES: usize = 1024;
 
 /// One permit for each SCIP index that may be converted.
@@ -30,6 +34,14 @@ pub struct UploadSlots(Arc<Semaphore>);
 impl Default for UploadSlots {
     fn default() -> Self {
         Self(Arc::new(Semaphore::new(CONCURRENT)))
+    }
+}
+
+impl UploadSlots {
+    /// Waits for a slot, for clients that repeat a request only after a server error.
+    pub async fn wait(self) -> Result<OwnedSemaphorePermit, Problem> {
+        let permit = tokio::time::timeout(SLOT_WAIT, self.0.acquire_owned()).await;
+        permit.ok().and_then(Result::ok).ok_or_else(|| busy(StatusCode::SERVICE_UNAVAILABLE))
     }
 }
 
@@ -43,7 +55,7 @@ pub struct UploadParameters {
     root: Option<String>,
 }
 
-/// Stores a SCIP index, which may be compressed with zstd.
+/// Stores a SCIP index, which may be compressed with zstd or gzip.
 ///
 /// The upload replaces an index of the same commit, root and indexer. The indexes of five commits are kept for each
 /// root and indexer.
@@ -60,35 +72,70 @@ pub struct UploadParameters {
 ))]
 pub async fn upload(
     State(state): State<Arc<ServerState>>,
-    State(UploadSlots(uploads)): State<UploadSlots>,
+    State(slots): State<UploadSlots>,
     by: Authorized,
     Path(id): Path<String>,
     Parameters(UploadParameters { commit, root }): Parameters<UploadParameters>,
     request: Request,
 ) -> Result<(StatusCode, Json<ScipUploaded>), Problem> {
     let repository = by.repository(&state, &id).await?;
-    let root = root_of(root.as_deref().unwrap_or_default())?;
-    if commit.is_empty() {
-        return Err(Problem::parameter("commit", "`commit` is empty: name the indexed commit"));
-    }
-    let permit = uploads.try_acquire_owned().map_err(|_| {
-        let detail = format!("{CONCURRENT} SCIP indexes are being stored; try again in a moment");
-        Problem::new(StatusCode::TOO_MANY_REQUESTS, "too-many-uploads", detail).retry_after(2)
-    })?;
-    let body = Bytes::from_request(request, &()).await.map_err(|rejection| {
+    let target = Target::new(commit, root.as_deref(), None)?;
+    let permit = slots.0.try_acquire_owned().map_err(|_| busy(StatusCode::TOO_MANY_REQUESTS))?;
+    let body = read_body(request, "compress it with zstd").await?;
+    Ok((StatusCode::CREATED, Json(store(&repository, target, vec![body], permit).await?)))
+}
+
+fn busy(status: StatusCode) -> Problem {
+    let detail = format!("{CONCURRENT} SCIP indexes are being stored; try again in a moment");
+    Problem::new(status, "too-many-uploads", detail).retry_after(2)
+}
+
+/// `advice` says what to do about a body that is too large.
+pub async fn read_body(request: Request, advice: &str) -> Result<Bytes, Problem> {
+    Bytes::from_request(request, &()).await.map_err(|rejection| {
         let most = MAX_UPLOAD_BYTES >> 20;
         let reason = match rejection.status() {
-            StatusCode::PAYLOAD_TOO_LARGE => {
-                format!("the body has more than {most} MiB; compress it with zstd")
-            }
+            StatusCode::PAYLOAD_TOO_LARGE => format!("the body has more than {most} MiB; {advice}"),
             _ => rejection.body_text(),
         };
         unread(rejection.status(), reason)
-    })?;
+    })
+}
+
+/// The commit and the folder that an index describes.
+pub struct Target {
+    commit: String,
+    root: String,
+    /// Replaces the name of the indexer in the index.
+    indexer: Option<String>,
+}
+
+impl Target {
+    pub fn new(
+        commit: String,
+        root: Option<&str>,
+        indexer: Option<String>,
+    ) -> Result<Self, Problem> {
+        let root = root_of(root.unwrap_or_default())?;
+        if commit.is_empty() {
+            return Err(Problem::parameter("commit", "`commit` is empty: name the indexed commit"));
+        }
+        Ok(Self { commit, root, indexer })
+    }
+}
+
+/// Converts and stores the index in the parts of a body.
+pub async fn store(
+    repository: &CheckedRepository,
+    Target { commit, root, indexer }: Target,
+    parts: Vec<impl AsRef<[u8]> + Send + 'static>,
+    permit: OwnedSemaphorePermit,
+) -> Result<ScipUploaded, Problem> {
     let folder = root.clone();
     // The work continues if the client disconnects, so it holds the permit.
     let converted = repository.with_files(Some(&commit), move |files| {
-        (scip::build(&body, &folder, files), files.commit().to_owned(), permit)
+        let built = scip::build(&parts, (&folder, indexer.as_deref()), files);
+        (built, files.commit().to_owned(), permit)
     });
     let (built, commit, _permit) = converted.await?;
     let built = built.map_err(problem_of)?;
@@ -105,8 +152,7 @@ pub async fn upload(
         );
         return Err(Problem::new(StatusCode::CONFLICT, "too-many-scip-indexes", detail));
     }
-    let uploaded = ScipUploaded { upload: upload.into(), skipped_files, skipped_paths };
-    Ok((StatusCode::CREATED, Json(uploaded)))
+    Ok(ScipUploaded { upload: upload.into(), skipped_files, skipped_paths })
 }
 
 fn root_of(typed: &str) -> Result<String, Problem> {

@@ -60,7 +60,7 @@ fn is_about_files(skipped: &Skipped) -> bool {
     skipped.reason == SkipReason::FileNotIndexed.as_str()
 }
 
-fn describe(skipped: &Skipped) -> String {
+pub fn describe(skipped: &Skipped) -> String {
     match skipped.subjects().as_str() {
         "" => skipped.message.clone(),
         subjects if skipped.repositories.is_some() => {

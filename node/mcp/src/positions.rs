@@ -7,6 +7,7 @@ use aeterna_node_api::navigation::{
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, ask};
 use super::cursor::{Cursor, Digest, outdated};
+use super::gaps::describe;
 use super::query::split_name;
 use super::rows::{one_line, pieces};
 use super::source::Sources;
@@ -70,7 +71,7 @@ async fn find(
     answer: &mut Answer,
 ) -> Result<Navigation, Failure> {
     let found: Navigation = ask(api, Call::position(lookup, position)).await?;
-    found.skipped.iter().for_each(|gap| answer.gap(gap.message.clone()));
+    found.skipped.iter().for_each(|gap| answer.gap(describe(gap)));
     if found.next_cursor.is_some() {
         answer.gap(
             "only the nearest files are listed; call `references` without `at` for all".to_owned(),

@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::cell::RefCell;
+use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::io;
 use std::ops::Range;
@@ -19,11 +20,12 @@ use super::workspace::Workspace;
 use crate::scip::format::{
     Directory, FileBlock, Meanings, Occurrence, Symbol, SymbolBlock, VERSION, content_key, unpack,
 };
+use crate::scip::words::BYTE_ORDER_MARK;
 
 /// Estimated bytes of memory per byte of an encoded block.
 const MEMORY_PER_BYTE: usize = 6;
 const MAX_DEFINITIONS_IN_FILE: usize = 100;
-const MAX_IMPLEMENTATIONS: usize = 5_000;
+const MAX_RELATED: usize = 5_000;
 
 /// The id of an upload, and the number of a block in it.
 pub type BlockKey = (Uuid, u32);
@@ -100,11 +102,21 @@ impl Known {
     }
 }
 
+/// How the symbol of a word relates to the wanted symbols, the closest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Verdict {
+    Wanted,
+    /// The references to a wanted symbol include those to this one.
+    Related,
+    /// Another symbol, for which the index has no definition. Another index may know it under another name.
+    Undefined,
+    Other,
+}
+
 /// An occurrence of a name that is recorded in a SCIP index.
 pub struct Word {
     pub range: Range<u32>,
-    /// Whether the occurrence refers to one of the wanted symbols.
-    pub is_wanted: bool,
+    pub verdict: Verdict,
     pub is_definition: bool,
 }
 
@@ -193,7 +205,13 @@ impl<'a> Indexes<'a> {
     }
 
     fn occurrences(&self, index: &Index, path: &str, source: &Source) -> Option<Vec<Occurrence>> {
-        self.stored(index, (path, source), |meanings| meanings.decode(&source.text))
+        let mut found = self.stored(index, (path, source), |all| all.decode(&source.text))?;
+        if source.text.starts_with(BYTE_ORDER_MARK) {
+            for first in found.iter_mut().take_while(|one| one.range.start == 0) {
+                first.range.start = BYTE_ORDER_MARK.len() as u32;
+            }
+        }
+        Some(found)
     }
 
     /// Returns the version of a file that the indexer read.
@@ -267,24 +285,35 @@ impl<'a> Indexes<'a> {
         for same_word in occurrences.chunk_by(|one, next| one.range == next.range) {
             let range = same_word[0].range.clone();
             let has_name = source.slice(&range) == name;
-            let mut word = Word { range, is_wanted: false, is_definition: false };
-            for Occurrence { meaning, .. } in same_word {
-                let is_alike = || {
-                    let known = self.known(index, meaning.symbol);
-                    known.is_some_and(|known| wanted.iter().any(|one| one.is(&known)))
+            let judged = same_word.iter().filter_map(|Occurrence { meaning, .. }| {
+                let judge = || self.verdict(index, meaning.symbol, wanted);
+                let verdict = match own.contains(&meaning.symbol) {
+                    true => Verdict::Wanted,
+                    false if has_name => *verdicts.entry(meaning.symbol).or_insert_with(judge),
+                    false => return None,
                 };
-                if own.contains(&meaning.symbol)
-                    || (has_name && *verdicts.entry(meaning.symbol).or_insert_with(is_alike))
-                {
-                    word.is_wanted = true;
-                    word.is_definition |= meaning.is_definition;
-                }
-            }
-            if has_name || word.is_wanted {
-                words.push(word);
+                Some((verdict, Reverse(meaning.is_definition)))
+            });
+            if let Some((verdict, Reverse(is_definition))) = judged.min() {
+                words.push(Word { range, verdict, is_definition });
             }
         }
         Some(words)
+    }
+
+    fn verdict(&self, index: &Index, symbol: u32, wanted: &[Known]) -> Verdict {
+        let Some(known) = self.known(index, symbol) else { return Verdict::Undefined };
+        let is_wanted = |known: &Known| wanted.iter().any(|one| one.is(known));
+        let Symbol { counts_for, defining_files, .. } = known.symbol();
+        if is_wanted(&known) {
+            Verdict::Wanted
+        } else if self.related(&known, counts_for).any(|other| is_wanted(&other)) {
+            Verdict::Related
+        } else if defining_files.is_empty() {
+            Verdict::Undefined
+        } else {
+            Verdict::Other
+        }
     }
 
     /// Returns the ranges in a file that define the symbol. If the file has changed since the upload, each definition
@@ -308,13 +337,12 @@ impl<'a> Indexes<'a> {
         find().unwrap_or_default()
     }
 
-    pub fn implementations(&self, known: &Known) -> impl Iterator<Item = Known> {
-        let numbers = &known.symbol().implementations;
-        if numbers.len() > MAX_IMPLEMENTATIONS {
-            let message = format!("only {MAX_IMPLEMENTATIONS} implementations are listed");
+    /// Returns the symbols in one of the lists of `known`.
+    pub fn related(&self, known: &Known, numbers: &[u32]) -> impl Iterator<Item = Known> {
+        if numbers.len() > MAX_RELATED {
+            let message = format!("only {MAX_RELATED} implementations of a symbol are followed");
             self.workspace.limit_reached(&message);
         }
-        let numbers = numbers.iter().take(MAX_IMPLEMENTATIONS);
-        numbers.filter_map(|number| self.known(&known.index, *number))
+        numbers.iter().take(MAX_RELATED).filter_map(|number| self.known(&known.index, *number))
     }
 }

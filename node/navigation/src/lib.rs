@@ -20,8 +20,10 @@
 
 mod candidates;
 mod exact;
+mod families;
 mod find;
 mod lookup;
+mod mentions;
 mod navigator;
 mod references;
 mod routes;
@@ -29,6 +31,6 @@ pub mod scip;
 mod source;
 mod workspace;
 
-pub use self::lookup::family;
+pub use self::families::family;
 pub use self::routes::routes;
 pub use self::workspace::{symbol, word};

@@ -5,14 +5,14 @@ use std::ops::Range;
 use std::time::Duration;
 
 use aeterna_index::query::quoted;
-use aeterna_node_api::navigation::{Confidence, Lookup};
+use aeterna_node_api::navigation::{Confidence, Lookup, REPOSITORY_ARCHIVED};
 use aeterna_node_search::request::problem::Problem;
 use aeterna_syntax::SymbolKind;
-use aeterna_syntax::languages::Language;
 use aeterna_syntax::navigation::{FileId, Limits, Resolver};
 
 use super::candidates::Cursor;
-use super::exact::{Indexes, Known};
+use super::exact::{Indexes, Known, Verdict, Word};
+use super::families::family;
 use super::references::Page;
 use super::workspace::{HOME, Workspace, symbol};
 
@@ -23,18 +23,6 @@ const MAX_EXTERNAL_FILES: usize = 20;
 pub const MAX_HITS: usize = 5_000;
 /// For each file on a page of references, the resolver's limits on searches and on files both grow by this number.
 const LIMITS_PER_FILE: usize = 4;
-/// Languages whose files use each other's definitions.
-const FAMILIES: &[&[&str]] = &[
-    &["C", "C++", "Objective-C", "Cuda"],
-    &["JavaScript", "TypeScript", "TSX"],
-    &["Java", "Kotlin", "Scala"],
-];
-
-pub fn family(language: Option<Language>) -> Vec<&'static str> {
-    let Some(language) = language.map(Language::name) else { return Vec::new() };
-    let family = FAMILIES.iter().find(|family| family.contains(&language));
-    family.map_or_else(|| vec![language], |family| family.to_vec())
-}
 
 #[derive(Clone)]
 pub struct Hit {
@@ -55,6 +43,11 @@ impl Hit {
     ) -> Self {
         Self { file: file.clone(), range, confidence, is_definition, kind: None, container: None }
     }
+}
+
+/// Returns what is left of the resolver's confidence if a SCIP index names another symbol, but no definition of it.
+pub fn doubted(confidence: Confidence) -> Confidence {
+    if confidence == Confidence::Sure { Confidence::Likely } else { Confidence::SameName }
 }
 
 pub struct Subject<'a> {
@@ -106,6 +99,10 @@ impl<'a> Subject<'a> {
         if self.resolver.was_cut() {
             self.workspace.limit_reached("not all imports and types were followed");
         }
+        let is_sure = |hit: &Hit| hit.confidence == Confidence::Sure;
+        if lookup == Lookup::Definitions && hits.iter().any(is_sure) {
+            self.workspace.remove_gaps(REPOSITORY_ARCHIVED);
+        }
         let mut seen = HashSet::new();
         hits.retain(|hit| seen.insert((hit.file.clone(), hit.range.start)));
         hits.sort_by_key(|hit| hit.confidence);
@@ -149,17 +146,22 @@ impl<'a> Subject<'a> {
 
     /// Returns the definitions of the symbols, from their own SCIP index or else from the index of another repository.
     pub(super) fn exact_definitions(&self) -> Vec<Hit> {
-        let mut hits = self.indexed_definitions(self.symbols.iter().cloned());
+        let mut symbols = self.symbols.clone();
+        for known in &self.symbols {
+            symbols.extend(self.indexes.related(known, &known.symbol().defined_by));
+        }
+        let mut hits = self.indexed_definitions(symbols.iter().cloned());
         let is_external =
             |known: &Known| known.symbol().key != 0 && known.symbol().defining_files.is_empty();
-        if !hits.is_empty() || !self.symbols.iter().any(is_external) {
+        if !hits.is_empty() || !symbols.iter().any(is_external) {
             return hits;
         }
         for scope in [self.workspace.within(HOME), self.workspace.outside(HOME)] {
             let query = format!("{scope} {} {}", symbol(&self.name), self.languages());
             for (file, _) in self.workspace.search(&query, MAX_EXTERNAL_FILES, None).files {
-                let words = self.indexes.words(&file, &self.name, &self.symbols);
-                let defining = words.into_iter().flatten().filter(|word| word.is_definition);
+                let words = self.indexes.words(&file, &self.name, &symbols);
+                let defines = |word: &Word| word.is_definition && word.verdict == Verdict::Wanted;
+                let defining = words.into_iter().flatten().filter(defines);
                 hits.extend(defining.map(|one| Hit::new(&file, one.range, Confidence::Sure, true)));
             }
         }
@@ -179,9 +181,11 @@ impl<'a> Subject<'a> {
             (hit.kind, hit.container) = (found.kind, found.container);
             if !self.symbols.is_empty()
                 && let Some(words) = self.indexes.words(&hit.file, &self.name, &self.symbols)
-                && words.iter().any(|word| word.range == hit.range && !word.is_wanted)
+                && words
+                    .iter()
+                    .any(|word| word.range == hit.range && word.verdict > Verdict::Related)
             {
-                hit.confidence = Confidence::SameName;
+                hit.confidence = doubted(hit.confidence);
             }
             hits.push(hit);
         }
@@ -194,7 +198,9 @@ impl<'a> Subject<'a> {
                            the file; see `aeterna scip upload`";
             self.workspace.gap("noScipIndex", message, None);
         }
-        let symbols = self.symbols.iter().flat_map(|known| self.indexes.implementations(known));
+        let symbols = self.symbols.iter();
+        let symbols =
+            symbols.flat_map(|known| self.indexes.related(known, &known.symbol().implementations));
         self.indexed_definitions(symbols)
     }
 

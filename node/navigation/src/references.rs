@@ -9,7 +9,9 @@ use aeterna_syntax::navigation::{FileId, Target};
 use axum::http::StatusCode;
 
 use super::candidates::{Candidates, Cursor};
-use super::lookup::{Hit, MAX_HITS, Subject};
+use super::exact::Verdict;
+use super::lookup::{Hit, MAX_HITS, Subject, doubted};
+use super::mentions::{is_template, mentions};
 use super::workspace::{HOME, folder_of, word};
 
 /// [`Page::bytes`] for a first page that must return quickly.
@@ -79,24 +81,42 @@ impl<'a> Subject<'a> {
         let Some(source) = self.workspace.source(file) else { return Vec::new() };
         if source.parsed.is_none() && source.language.is_some() {
             let message = "files that are too complex to parse are skipped";
-            self.workspace.gap("fileNotIndexed", message, Some(&file.path));
+            self.workspace.gap("fileNotIndexed", message, Some(&self.workspace.name_of(file)));
         }
         let words = match self.symbols.is_empty() {
             true => None,
             false => self.indexes.words(file, &self.name, &self.symbols),
         };
-        // A word that is missing from the file's SCIP index is rarely a reference.
-        let best = if words.is_some() { Confidence::Likely } else { Confidence::Sure };
+        let is_indexed = words.is_some();
         let mut hits = BTreeMap::new();
         for found in target.map(|target| self.resolver.references(target, file)).unwrap_or_default()
         {
-            let confidence = best.max(found.confidence.into());
-            let hit = Hit::new(file, found.name, confidence, found.is_definition);
+            let hit = Hit::new(file, found.name, found.confidence.into(), found.is_definition);
             hits.insert(hit.range.end, hit);
         }
+        let mut indexed = Vec::new();
         for word in words.unwrap_or_default() {
-            let confidence = if word.is_wanted { Confidence::Sure } else { Confidence::SameName };
-            hits.insert(word.range.end, Hit::new(file, word.range, confidence, word.is_definition));
+            let confidence = match (word.verdict, hits.get(&word.range.end)) {
+                (Verdict::Wanted | Verdict::Related, _) => Confidence::Sure,
+                (Verdict::Undefined, Some(resolved)) => doubted(resolved.confidence),
+                (Verdict::Undefined | Verdict::Other, _) => Confidence::SameName,
+            };
+            indexed.push(Hit::new(file, word.range, confidence, word.is_definition));
+        }
+        if is_indexed {
+            // A word that is missing from the file's SCIP index is rarely a reference.
+            for hit in hits.values_mut() {
+                hit.confidence = hit.confidence.max(Confidence::Likely);
+            }
+        }
+        hits.extend(indexed.into_iter().map(|hit| (hit.range.end, hit)));
+        if source.language.is_some_and(is_template) || (target.is_none() && !is_indexed) {
+            // The markup of a component most likely uses the name that its script imports or defines.
+            let best = hits.values().map(|hit| hit.confidence).min();
+            let confidence = best.unwrap_or(Confidence::SameName).max(Confidence::Likely);
+            for range in mentions(&source, &self.name) {
+                hits.entry(range.end).or_insert_with(|| Hit::new(file, range, confidence, false));
+            }
         }
         hits.into_values().collect()
     }

@@ -262,7 +262,7 @@ impl Start {
         let (source, root) = (workspace.source(&hit.file)?, workspace.root(hit.file.root));
         let (revision, commit) = match hit.file == self.file {
             true => self.read.clone(),
-            false => (root.revision.clone(), root.commit.clone()),
+            false => (root.revision.clone(), workspace.commit_of(&hit.file)),
         };
         let (line, column) = source.position(hit.range.start);
         let excerpt = |number| source.excerpt(number, 0);

@@ -15,6 +15,7 @@ use aeterna_index::RepositoryId;
 use aeterna_index::query::quoted;
 use aeterna_index::query::regex::escaped;
 use aeterna_node_api::json;
+use aeterna_node_api::navigation::{add_gap, gaps_of};
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::repos::File;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters, SearchResult, Skipped};
@@ -41,7 +42,6 @@ const MAX_HELD_BYTES: usize = 96 << 20;
 const READ_AT_ONCE: usize = 4;
 /// The work charged for one search: parsing this many bytes takes about as long.
 const SEARCH_BYTES: usize = 6 << 10;
-const MAX_ITEMS_OF_GAP: usize = 10;
 /// Index of the [`Root`] in which the lookup starts.
 pub const HOME: u32 = 0;
 
@@ -98,8 +98,7 @@ impl Fetched {
     ) -> Result<Self, Problem> {
         if file.content.len() > MAX_FILE_BYTES {
             let most = MAX_FILE_BYTES >> 20;
-            let detail =
-                format!("names are not looked up in files of more than {most} MiB: {path}");
+            let detail = format!("names are not looked up in files of more than {most} MiB");
             return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "file-too-large", detail));
         }
         let key = (repository, Arc::clone(path), file.object);
@@ -177,16 +176,25 @@ impl Workspace {
     }
 
     fn add_gap(&self, gap: Skipped) {
-        let mut gaps = self.gaps.borrow_mut();
-        let is_same = |known: &&mut Skipped| {
-            known.reason == gap.reason && (gap.items.len() == 1 || known.message == gap.message)
-        };
-        let Some(known) = gaps.iter_mut().find(is_same) else { return gaps.push(gap) };
-        for item in gap.items {
-            if known.items.len() < MAX_ITEMS_OF_GAP && !known.items.contains(&item) {
-                known.items.push(item);
-            }
+        add_gap(&mut self.gaps.borrow_mut(), gap);
+    }
+
+    pub fn remove_gaps(&self, reason: &str) {
+        self.gaps.borrow_mut().retain(|gap| gap.reason != reason);
+    }
+
+    /// Returns a file's path for a gap, with its repository unless that is [`HOME`].
+    pub fn name_of(&self, file: &FileId) -> String {
+        match file.root {
+            HOME => file.path.to_string(),
+            root => format!("{}:{}", self.root(root).repository.name, file.path),
         }
+    }
+
+    /// Returns the commit at which a file is read. The index may be ahead of the catalog, which supplies the roots.
+    pub fn commit_of(&self, file: &FileId) -> String {
+        let found = self.found.borrow().get(file).map(|(_, commit)| commit.clone());
+        found.unwrap_or_else(|| self.root(file.root).commit.clone())
     }
 
     pub fn gaps(&self) -> Vec<Skipped> {
@@ -253,9 +261,7 @@ impl Workspace {
             })
         });
         let Some(answer) = answer else { return FilePage::default() };
-        if !answer.complete {
-            answer.skipped.into_iter().for_each(|gap| self.add_gap(gap));
-        }
+        gaps_of(&answer).for_each(|gap| self.add_gap(gap));
         let files = answer.results.into_iter().filter_map(|result| {
             let name = result.symbol.as_ref().map(|symbol| symbol.kind.as_str());
             let kind = SymbolKind::ALL.iter().copied().find(|kind| Some(kind.as_str()) == name);
@@ -276,7 +282,7 @@ impl Workspace {
             root
         })?;
         let file = FileId { root, path: result.path.into() };
-        if let Some(object) = result.object {
+        if let Some(object) = result.object.filter(|_| !self.is_loaded(&file)) {
             self.found.borrow_mut().insert(file.clone(), (object, result.commit));
         }
         Some(file)
@@ -377,12 +383,14 @@ impl Workspace {
             || self.wait(self.api.has_commit(&root.repository.id.to_string(), commit)) == Some(true)
     }
 
-    /// Converts a failed read to `None`, and records a gap unless the file does not exist.
+    /// Converts a failed read to `None`, and records a gap unless the file does not exist and no search has found it.
     fn readable(&self, file: &FileId, read: Result<Arc<Source>, Problem>) -> Option<Arc<Source>> {
         match read {
             Ok(source) => return Some(source),
-            Err(problem) if problem.status() == StatusCode::NOT_FOUND => {}
-            Err(problem) => self.gap("requestFailed", problem.detail(), Some(&file.path)),
+            Err(problem)
+                if problem.status() == StatusCode::NOT_FOUND
+                    && !self.found.borrow().contains_key(file) => {}
+            Err(problem) => self.gap("requestFailed", problem.detail(), Some(&self.name_of(file))),
         }
         None
     }

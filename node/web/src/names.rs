@@ -5,11 +5,12 @@ use std::cmp::Reverse;
 
 use aeterna_index::languages::detect;
 use aeterna_node_api::navigation::{
-    Confidence, DEFAULT_FILES, Lookup as Kind, Navigation, Place, PositionParameters,
+    Confidence, DEFAULT_FILES, Lookup as Kind, Navigation, Place, PositionParameters, add_gap,
+    gaps_of,
 };
 use aeterna_node_api::query::filter;
 use aeterna_node_api::repos::Repository;
-use aeterna_node_api::search::SearchResult;
+use aeterna_node_api::search::{SearchResult, Skipped};
 use aeterna_node_navigation::{family, symbol, word};
 use aeterna_node_search::request::problem::Problem;
 use axum::response::Response;
@@ -97,6 +98,16 @@ fn best(found: &Navigation) -> &[Place] {
     groups.next().unwrap_or_default()
 }
 
+fn notes(gaps: impl Iterator<Item = Skipped>) -> Vec<String> {
+    let mut merged = Vec::new();
+    gaps.for_each(|gap| add_gap(&mut merged, gap));
+    let note = |gap: &Skipped| match gap.subjects().as_str() {
+        "" => format!("Incomplete: {}.", gap.message),
+        subjects => format!("Incomplete: {}: {subjects}.", gap.message),
+    };
+    merged.iter().map(note).collect()
+}
+
 impl Lookup<'_> {
     fn defined(&self) -> String {
         format!("{} case:yes", symbol(self.name))
@@ -166,21 +177,16 @@ impl Lookup<'_> {
             panel.is_pending = wanted.part == QUICK_PART;
             panel.has_more_files = true;
         }
-        for gap in [found, references, implementations].into_iter().flat_map(|one| one.skipped) {
-            let note = format!("Incomplete: {}.", gap.message);
-            if !panel.notes.contains(&note) {
-                panel.notes.push(note);
-            }
-        }
+        let answers = [found, references, implementations];
+        panel.notes.extend(notes(answers.into_iter().flat_map(|one| one.skipped)));
         Ok(())
     }
 
     /// Fills the panel with all definitions and uses of the name, found by text search.
     async fn by_name(&self, repository: &Repository, panel: &mut Panel) -> Result<(), Problem> {
-        let ((mut definitions, gap), ()) =
+        let ((mut definitions, gaps), gaps_of_uses) =
             tokio::try_join!(self.definitions(MAX_DEFINITIONS + 1), self.uses(panel))?;
-        panel.notes.extend(gap);
-        panel.notes.dedup();
+        panel.notes.extend(notes(gaps.into_iter().chain(gaps_of_uses)));
         if self.scope.is_substitute {
             panel
                 .notes
@@ -208,22 +214,19 @@ impl Lookup<'_> {
 
     /// Returns the nearest definitions, and why some may be missing. The search widens until it has found `enough`.
     /// Other repositories are searched only if this one has no definition.
-    async fn definitions(
-        &self,
-        enough: usize,
-    ) -> Result<(Vec<Definition>, Option<String>), Problem> {
+    async fn definitions(&self, enough: usize) -> Result<(Vec<Definition>, Vec<Skipped>), Problem> {
         let languages: Vec<String> = self.languages.iter().map(|one| filter("lang", one)).collect();
         let elsewhere = format!("{} rev:HEAD ({})", self.defined(), languages.join(" OR "));
         let elsewhere = Some(elsewhere).filter(|_| !languages.is_empty());
         let queries = self.widening(&self.defined()).map(|query| (query, enough));
-        let (mut found, mut gap) = (Vec::<(bool, Definition)>::new(), None);
+        let (mut found, mut gaps) = (Vec::<(bool, Definition)>::new(), Vec::new());
         for (query, enough) in queries.into_iter().chain(elsewhere.map(|query| (query, 1))) {
             if found.iter().filter(|(is_impl, _)| !is_impl).count() >= enough {
                 continue;
             }
             let context = Some(signature::CONTEXT);
             let answer = scope::search(self.visitor, query, MAX_FILES, context).await?;
-            gap = gap.or_else(|| scope::gap(&answer));
+            gaps.extend(gaps_of(&answer));
             for result in self.nearest_first(answer.results) {
                 for (is_impl, definition) in self.definitions_in(&result) {
                     if found.iter().all(|(_, known)| known.link != definition.link) {
@@ -233,7 +236,7 @@ impl Lookup<'_> {
             }
         }
         found.sort_by_key(|(is_impl, _)| *is_impl);
-        Ok((found.into_iter().map(|(_, definition)| definition).collect(), gap))
+        Ok((found.into_iter().map(|(_, definition)| definition).collect(), gaps))
     }
 
     /// Returns the first definitions in a file, and whether each is only an `impl` block.
@@ -259,11 +262,12 @@ impl Lookup<'_> {
         definitions.collect()
     }
 
-    async fn uses(&self, panel: &mut Panel) -> Result<(), Problem> {
+    /// Adds the uses to the panel, and returns why some may be missing.
+    async fn uses(&self, panel: &mut Panel) -> Result<Vec<Skipped>, Problem> {
         let search = |query| scope::search(self.visitor, query, MAX_FILES, Some(0));
         let [file, folder, all] = self.widening(&self.used()).map(search);
         let (file, folder, all) = tokio::try_join!(file, folder, all)?;
-        panel.notes.extend(scope::gap(&all));
+        let gaps = gaps_of(&all).collect();
         let total = places::total(all.stats.line_count, all.stats.document_count);
         let results = [file.results, folder.results, all.results].concat();
         let (mut files, mut left) = (Vec::<Uses>::new(), MAX_USES);
@@ -284,7 +288,7 @@ impl Lookup<'_> {
         }
         let has_more = (files.len() as u64) < all.stats.document_count.value;
         panel.groups = vec![Group { title: "Same name", total, files, is_open: true, has_more }];
-        Ok(())
+        Ok(gaps)
     }
 
     /// Sorts results by proximity: same file, same folder, same language, then most shared parent folders. Ties keep

@@ -44,6 +44,8 @@ pub const ASKED: &[(&str, &str, &str, &str)] = &[
     ("GET", "/api/v1/repos/{id}/scip", "", ""),
     ("POST", "/api/v1/repos/{id}/scip", "?commit=main", ""),
     ("DELETE", "/api/v1/repos/{id}/scip/{upload}", "", ""),
+    ("POST", "/.api/scip/upload", "?repository={id}&commit=main", ""),
+    ("POST", "/.api/lsif/upload", "?repository=example.com/{repository}&commit=main", ""),
     ("GET", "/api/v1/definitions", "?repo={id}&path=b.go&line=1&column=6", ""),
     ("GET", "/api/v1/references", "?repo={id}&path=b.go&line=1&column=6", ""),
     ("GET", "/api/v1/references", "?repo=open/v0&path=src/a.rs&line=1&column=4", ""),

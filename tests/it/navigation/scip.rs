@@ -1,9 +1,14 @@
 //! Tests of uploaded SCIP indexes. The code has no types, so only an index knows what a call means.
 
+use std::io::Write;
+use std::net::SocketAddr;
+
 use aeterna_proto::Message;
 use aeterna_proto::scip::{
     Document, Index, Metadata, Occurrence, Relationship, SymbolInformation, ToolInfo,
 };
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use serde_json::json;
 
 use super::{places, target};
@@ -81,6 +86,12 @@ fn post(target: &str, body: &[u8]) -> Request {
     Request::new("POST", target).body("application/octet-stream", body)
 }
 
+fn gzip(bytes: &[u8]) -> Vec<u8> {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    encoder.write_all(bytes).unwrap();
+    encoder.finish().unwrap()
+}
+
 #[track_caller]
 fn exact(reply: &Reply) -> Vec<String> {
     assert_eq!(reply.json()["exact"], true, "{}", reply.text());
@@ -104,11 +115,11 @@ fn an_index_is_exact_until_a_file_changes() {
     assert_eq!(server.get(&target("definitions", DOG)).json()["exact"], false);
     bad_uploads_are_refused(&server);
 
-    std::fs::write(&file, index()).unwrap();
     let commit = git.git(&["rev-parse", "HEAD"]);
     let upload =
         ["scip", "upload", file.to_str().unwrap(), "--repo", "owner/shop", "--root", "app/"];
-    for _ in 0..2 {
+    for content in [index(), gzip(&index())] {
+        std::fs::write(&file, content).unwrap();
         let ran = server.cli(&[&upload[..], &["--commit", commit.trim()]].concat());
         assert!(ran.stdout.contains("2 files") && ran.stderr.contains("app/gone.py"), "{ran:?}");
     }
@@ -197,6 +208,7 @@ fn bad_uploads_are_refused(server: &Server) {
         (index[..index.len() - 3].to_vec(), 400, "invalid-scip"),
         (vec![0xff; 64], 400, "invalid-scip"),
         (b"\x28\xb5\x2f\xfd no zstd".to_vec(), 400, "invalid-scip"),
+        (gzip(&index)[..40].to_vec(), 400, "invalid-scip"),
         (endless, 413, "scip-too-large"),
         (Vec::new(), 422, "scip-does-not-fit"),
         (one([2, 9, 12]), 422, "scip-does-not-fit"),
@@ -233,11 +245,48 @@ fn every_node_of_a_cluster_answers_with_an_index() {
         let references = exact(&cluster.get(node, &target("references", DOG)));
         assert_eq!((references.len(), &*references[2]), (6, "shop:app/animals.py:8:9 sure"));
     }
+    src_uploads_through_any_node([other, 1 - other].map(|node| cluster.nodes[node].http));
+    assert_eq!(exact(&cluster.get(other, &target("references", DOG))).len(), 6);
     let blocks = || database.session().run("SELECT COUNT(*) FROM codesearch_scip_blocks");
     assert_ne!(blocks(), [0]);
     let removed = Request::new("DELETE", "/api/v1/repos/owner%2Fshop");
     assert!(removed.send(cluster.nodes[other].http).status < 300);
     cluster.wait_until("the index is removed with its repository", || blocks() == [0]);
+}
+
+/// Sends the requests of `src code-intel upload`.
+fn src_uploads_through_any_node(nodes: [SocketAddr; 2]) {
+    let send = |node: usize, route: &str, rest: &str, body: &[u8]| {
+        let common = "repository=example.com/owner/shop&commit=main&root=app/&indexerVersion=1";
+        let request = Request::new("POST", &format!("/.api/{route}/upload?{common}&{rest}"));
+        request.body("application/x-protobuf+scip", body).send(nodes[node])
+    };
+    let accepted = |reply: Reply| {
+        assert_eq!(reply.status, 200, "{}", reply.text());
+        assert!(reply.json()["id"].as_str().unwrap().parse::<i64>().unwrap() > 0);
+        reply.json()
+    };
+    let body = gzip(&index());
+    for (node, route) in [(0, "scip"), (1, "lsif")] {
+        let stored = &accepted(send(node, route, "indexerName=mine", &body))["stored"]["upload"];
+        assert_eq!([&stored["indexer"], &stored["root"]], ["mine", "app"]);
+    }
+
+    let started = accepted(send(0, "scip", "multiPart=true&numParts=2", b""));
+    let id = started["id"].as_str().unwrap();
+    let go_on = |node, rest, body| send(node, "scip", &format!("uploadId={id}&{rest}"), body);
+    accepted(go_on(1, "index=1", &body[1..]));
+    go_on(0, "done=true", &[]).assert_problem(400, "invalid-parameter");
+    go_on(0, "index=2", &body).assert_problem(400, "invalid-parameter");
+    // A repeated part replaces the earlier one.
+    accepted(go_on(0, "index=0", &body));
+    accepted(go_on(0, "index=0", &body[..1]));
+    let stored = &accepted(go_on(0, "done=true", &[]))["stored"]["upload"];
+    assert_eq!([&stored["indexer"], &stored["files"]], [&json!("scip-python"), &json!(2)]);
+    go_on(1, "done=true", &[]).assert_problem(404, "scip-not-found");
+    for wrong in ["multiPart=true", "multiPart=true&numParts=65", "uploadId=1", "index=0"] {
+        send(0, "scip", wrong, b"").assert_problem(400, "invalid-parameter");
+    }
 }
 
 #[test]

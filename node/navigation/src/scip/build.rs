@@ -1,44 +1,42 @@
 //! Reads an uploaded index, compares it with the files of its commit, and encodes it.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::{self, BufRead, BufReader, Read};
 
 use aeterna_index::encoding;
-use aeterna_proto::scip::{Metadata, Occurrence, SymbolInformation};
+use aeterna_node_api::navigation::{GZIP_MAGIC, ZSTD_MAGIC};
+use aeterna_proto::scip::Metadata;
 use aeterna_repo::ManagerError;
 use aeterna_repo::manager::CommitFiles;
 use aeterna_syntax::navigation::MAX_FILE_BYTES;
+use flate2::read::MultiGzDecoder;
 use prost::Message;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::fields::{self, Field};
 use super::format::{
-    Directory, FILES_PER_BLOCK, FileBlock, KEY_BITS, MAX_BLOCK_BYTES, Meaning, Meanings,
-    SYMBOLS_PER_BLOCK, Symbol, SymbolBlock, VERSION, content_key, pack,
+    Directory, FILES_PER_BLOCK, FileBlock, MAX_BLOCK_BYTES, Meaning, Meanings, SYMBOLS_PER_BLOCK,
+    Symbol, SymbolBlock, VERSION, content_key, pack,
 };
-use super::words::{Located, Positions, Unit};
+use super::messages::{Relationship, SymbolInformation};
+use super::occurrences::{Identity, MAX_ENTRY_BYTES, NO_WORD, Occurrences, is_local};
+use super::words::Unit;
 
-const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 /// Maximum size of an index after decompression.
 const MAX_INDEX_BYTES: u64 = 1 << 30;
 /// Larger documents are skipped.
 const MAX_DOCUMENT_BYTES: u64 = 64 << 20;
-/// Larger occurrences, descriptions of symbols and metadata are ignored.
-const MAX_ENTRY_BYTES: u64 = 1 << 20;
 const MAX_FILES: usize = 200_000;
 const MAX_SKIPPED_FILES: u64 = 1_000_000;
-const MAX_OCCURRENCES_OF_FILE: usize = 1 << 20;
 const MAX_SYMBOLS_OF_WORD: usize = 8;
 /// Maximum memory for the symbols of an index. `SYMBOL_BYTES` is the estimated size of one symbol
 /// without its lists.
 const MAX_HELD_BYTES: usize = 512 << 20;
-const SYMBOL_BYTES: usize = 200;
+const SYMBOL_BYTES: usize = 250;
+const RELATIONSHIP_BYTES: usize = 32;
 const MAX_STORED_BYTES: usize = 64 << 20;
 const MAX_HOVER_BYTES: usize = 1024;
 const MAX_NAME_BYTES: usize = 200;
 const LISTED_SKIPPED_FILES: usize = 10;
-/// A file is skipped if the share of misplaced occurrences exceeds 1 divided by this number.
-const MISPLACED_ONE_IN: usize = 10;
 /// Indexers that count columns in bytes without declaring so. Other indexers count UTF-16 code
 /// units by default.
 const BYTE_INDEXERS: [&str; 4] = ["scip-go", "rust-analyzer", "scip-clang", "scip-ruby"];
@@ -76,33 +74,53 @@ struct Builder<'a, 'f> {
     numbers: HashMap<Identity, u32>,
     /// The symbols whose hover text is stored with a file.
     described: HashSet<u32>,
+    /// The class of each constructor.
+    classes: BTreeMap<Identity, Identity>,
     held_bytes: usize,
     stored_bytes: usize,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-struct Identity {
-    hash: u64,
-    key: u32,
+/// Returns a reader of the index in the parts of a body, which may be compressed with zstd or gzip.
+fn decompressed(parts: &[impl AsRef<[u8]>]) -> io::Result<Box<dyn Read + '_>> {
+    let start = parts.iter().flat_map(|part| part.as_ref().iter().copied());
+    let start: Vec<u8> = start.take(ZSTD_MAGIC.len()).collect();
+    let mut body: Box<dyn Read> = Box::new(io::empty());
+    for part in parts {
+        body = Box::new(body.chain(part.as_ref()));
+    }
+    Ok(if start == ZSTD_MAGIC {
+        Box::new(zstd::Decoder::new(body)?)
+    } else if start.starts_with(&GZIP_MAGIC) {
+        Box::new(MultiGzDecoder::new(body))
+    } else {
+        body
+    })
 }
 
-/// Encodes an index, which may be compressed with zstd. Its paths begin at the folder `root`.
-pub fn build(body: &[u8], root: &str, files: &mut CommitFiles<'_>) -> Result<Built, BuildError> {
-    let input: Box<dyn Read> = match body.starts_with(&ZSTD_MAGIC) {
-        true => Box::new(zstd::Decoder::new(body)?),
-        false => Box::new(body),
-    };
+/// Encodes the index in the parts of a body. Its paths begin at the folder `root`. `indexer` replaces the name of the
+/// indexer in the index.
+pub fn build(
+    parts: &[impl AsRef<[u8]>],
+    (root, indexer): (&str, Option<&str>),
+    files: &mut CommitFiles<'_>,
+) -> Result<Built, BuildError> {
+    let (input, indexer) = (decompressed(parts)?, indexer.map(shortened));
     let mut input = BufReader::new(input.take(MAX_INDEX_BYTES + 1));
     let mut builder = Builder {
         files,
         root,
         // The directory is written last.
-        built: Built { blocks: vec![Vec::new()], ..Built::default() },
+        built: Built {
+            blocks: vec![Vec::new()],
+            indexer: indexer.clone().unwrap_or_default(),
+            ..Built::default()
+        },
         directory: Directory { version: VERSION, ..Directory::default() },
         block: FileBlock::default(),
         symbols: Vec::new(),
         numbers: HashMap::new(),
         described: HashSet::new(),
+        classes: BTreeMap::new(),
         held_bytes: 0,
         stored_bytes: 0,
     };
@@ -111,7 +129,8 @@ pub fn build(body: &[u8], root: &str, files: &mut CommitFiles<'_>) -> Result<Bui
         return Err(too_large(MAX_INDEX_BYTES as usize, "after decompression"));
     }
     read?;
-    builder.finish()
+    let built = builder.finish()?;
+    Ok(Built { indexer: indexer.unwrap_or(built.indexer), ..built })
 }
 
 fn too_large(bytes: usize, what: &str) -> BuildError {
@@ -140,7 +159,9 @@ impl Builder<'_, '_> {
                 (_, Field::Bytes(bytes)) if bytes.len() as u64 > MAX_ENTRY_BYTES => {}
                 (1, Field::Bytes(bytes)) => {
                     let tool = decode::<Metadata>(&bytes)?.tool_info.unwrap_or_default();
-                    self.built.indexer = shortened(&tool.name);
+                    if !tool.name.is_empty() {
+                        self.built.indexer = shortened(&tool.name);
+                    }
                 }
                 (3, Field::Bytes(bytes)) => self.describe(&decode(&bytes)?, u32::MAX)?,
                 _ => {}
@@ -194,7 +215,7 @@ impl Builder<'_, '_> {
             None => String::from_utf8_lossy(&content),
         };
         let file = self.directory.paths.len() as u32;
-        let Some(occurrences) = occurrences(document, &Positions::new(&text, unit), file)? else {
+        let Some(occurrences) = Occurrences::of(document, &text, unit, file)? else {
             self.skip(&path);
             return Ok(());
         };
@@ -202,7 +223,7 @@ impl Builder<'_, '_> {
             return Err(BuildError::TooLarge(format!("{MAX_FILES} files")));
         }
         let (next_symbol, mut found) = (self.symbols.len() as u32, Vec::new());
-        for same_word in occurrences.chunk_by(|one, next| one.0 == next.0) {
+        for same_word in occurrences.found.chunk_by(|one, next| one.0 == next.0) {
             let most = if same_word[0].0 == NO_WORD { usize::MAX } else { MAX_SYMBOLS_OF_WORD };
             for &(word, identity, is_definition) in same_word.iter().take(most) {
                 let meaning = Meaning { symbol: self.number(identity)?, is_definition };
@@ -212,6 +233,9 @@ impl Builder<'_, '_> {
                 }
             }
         }
+        let known = self.classes.len();
+        self.classes.extend(occurrences.classes);
+        self.hold((self.classes.len() - known) * 2 * RELATIONSHIP_BYTES)?;
         self.directory.paths.push(path);
         self.directory.contents.push(content_key(&object));
         self.built.text_bytes += content.len() as u64;
@@ -280,21 +304,52 @@ impl Builder<'_, '_> {
         self.hold(if was_used { 0 } else { 2 * size_of::<u32>() })
     }
 
-    /// Records the hover text of a symbol and the symbols that it implements, if the symbol occurs
-    /// in the index.
+    /// Records the hover text and the relationships of a symbol.
     fn describe(&mut self, information: &SymbolInformation, file: u32) -> Result<(), BuildError> {
-        let Some(&number) = self.numbers.get(&identity(&information.symbol, file)) else {
+        let identity = Identity::of(&information.symbol, file);
+        if is_local(&information.symbol) && !self.numbers.contains_key(&identity) {
             return Ok(());
-        };
+        }
+        // The symbol may first occur in a later document.
+        let number = self.number(identity)?;
         if self.symbols[number as usize].hover.is_empty() && !self.described.contains(&number) {
             let hover = hover(information);
             self.hold(hover.len())?;
             self.symbols[number as usize].hover = hover;
         }
-        for implemented in information.relationships.iter().filter(|one| one.is_implementation) {
-            let implemented = self.number(identity(&implemented.symbol, file))?;
-            self.symbols[implemented as usize].implementations.push(number);
-            self.hold(2 * size_of::<u32>())?;
+        for Relationship { symbol, is_reference, is_implementation, is_definition } in
+            &information.relationships
+        {
+            if !(*is_reference || *is_implementation || *is_definition) {
+                continue;
+            }
+            let other = self.number(Identity::of(symbol, file))?;
+            if *is_implementation {
+                self.symbols[other as usize].implementations.push(number);
+            }
+            if *is_definition {
+                self.symbols[number as usize].defined_by.push(other);
+            }
+            if *is_reference || *is_definition {
+                self.symbols[number as usize].counts_for.push(other);
+                self.symbols[other as usize].counts_for.push(number);
+            }
+            self.hold(RELATIONSHIP_BYTES)?;
+        }
+        Ok(())
+    }
+
+    /// Relates constructors to their classes. For `new Cart()`, indexers record only the constructor, even if the class
+    /// declares none.
+    fn relate_constructors(&mut self) -> Result<(), BuildError> {
+        for (constructor, class) in std::mem::take(&mut self.classes) {
+            let (constructor, class) = (self.number(constructor)?, self.number(class)?);
+            let symbol = &mut self.symbols[constructor as usize];
+            symbol.counts_for.push(class);
+            if symbol.defining_files.is_empty() {
+                symbol.defined_by.push(class);
+                self.symbols[class as usize].counts_for.push(constructor);
+            }
         }
         Ok(())
     }
@@ -322,6 +377,16 @@ impl Builder<'_, '_> {
         if !self.block.files.is_empty() {
             self.store_files()?;
         }
+        self.relate_constructors()?;
+        for symbol in &mut self.symbols {
+            if symbol.defining_files.is_empty() && symbol.using_files.is_empty() {
+                symbol.hover.clear();
+            }
+            for list in [&mut symbol.counts_for, &mut symbol.defined_by] {
+                list.sort_unstable();
+                list.dedup();
+            }
+        }
         for symbols in std::mem::take(&mut self.symbols).chunks(SYMBOLS_PER_BLOCK) {
             let packed = self.packed(&SymbolBlock::encode(symbols))?;
             self.built.blocks.push(packed);
@@ -331,60 +396,6 @@ impl Builder<'_, '_> {
         self.built.files = directory.paths.len() as u64;
         Ok(self.built)
     }
-}
-
-/// Word number for a definition that has no word in the text, such as the definition of a module.
-const NO_WORD: usize = usize::MAX;
-
-/// The number of a word, its symbol, and whether the word defines the symbol.
-type WordSymbol = (usize, Identity, bool);
-
-/// Returns the occurrences of a document by word; `None` if the document was indexed from a
-/// different text.
-fn occurrences(
-    mut document: &[u8],
-    positions: &Positions,
-    file: u32,
-) -> io::Result<Option<Vec<WordSymbol>>> {
-    let (mut found, mut misplaced) = (Vec::new(), 0);
-    while let Some(field) = fields::next(&mut document, MAX_ENTRY_BYTES)? {
-        let (2, Field::Bytes(bytes)) = field else { continue };
-        let Occurrence { range, symbol, symbol_roles } = decode(&bytes)?;
-        let is_definition = symbol_roles & 1 == 1;
-        match positions.locate(&range) {
-            // An occurrence without a symbol only carries syntax highlighting or a diagnostic.
-            _ if symbol.is_empty() => {}
-            _ if found.len() == MAX_OCCURRENCES_OF_FILE => return Ok(None),
-            Located::Word(word) => found.push((word, identity(&symbol, file), is_definition)),
-            Located::Nothing if is_definition => {
-                found.push((NO_WORD, identity(&symbol, file), true));
-            }
-            Located::Nothing => {}
-            Located::Misplaced => misplaced += 1,
-        }
-    }
-    found.sort_by_key(|(word, _, is_definition)| (*word, *is_definition));
-    Ok((misplaced * MISPLACED_ONE_IN <= found.len() + misplaced).then_some(found))
-}
-
-/// A symbol is `local ID`, or a scheme, package manager, package, version and descriptors.
-fn identity(symbol: &str, file: u32) -> Identity {
-    if symbol.starts_with("local ") {
-        return Identity {
-            hash: xxh3_64_with_seed(symbol.as_bytes(), u64::from(file) + 1),
-            key: 0,
-        };
-    }
-    let hash = xxh3_64(symbol.as_bytes());
-    // Symbols of parameters end with `)`, and symbols of type parameters with `]`.
-    if symbol.ends_with([')', ']']) {
-        return Identity { hash, key: 0 };
-    }
-    // SCIP escapes a space as two spaces.
-    let escaped = symbol.replace("  ", "\0");
-    let parts = escaped.splitn(5, ' ').enumerate().filter(|(index, _)| *index != 3);
-    let unversioned = parts.fold(0, |hash, (_, part)| xxh3_64_with_seed(part.as_bytes(), hash));
-    Identity { hash, key: ((unversioned >> (u64::BITS - KEY_BITS)) as u32).max(1) }
 }
 
 fn hover(information: &SymbolInformation) -> String {

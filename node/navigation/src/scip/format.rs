@@ -204,6 +204,10 @@ pub struct Symbol {
     /// The files that refer to the symbol without defining it.
     pub using_files: Vec<u32>,
     pub implementations: Vec<u32>,
+    /// The symbols whose references include those to this one, such as the class of a constructor.
+    pub counts_for: Vec<u32>,
+    /// The symbols whose definitions also define this one.
+    pub defined_by: Vec<u32>,
 }
 
 /// Symbols in a columnar layout, which compresses better.
@@ -220,12 +224,33 @@ pub struct SymbolBlock {
     /// The entries of all lists, each as the difference from the previous entry.
     #[prost(sint32, repeated, tag = "4")]
     entries: Vec<i32>,
+    /// Only symbols that have relationships are listed. Earlier releases neither write nor read this field.
+    #[prost(message, repeated, tag = "5")]
+    relationships: Vec<Relationships>,
+}
+
+#[derive(Message)]
+struct Relationships {
+    /// The symbol's index in its block.
+    #[prost(uint32, tag = "1")]
+    symbol: u32,
+    #[prost(uint32, repeated, tag = "2")]
+    counts_for: Vec<u32>,
+    #[prost(uint32, repeated, tag = "3")]
+    defined_by: Vec<u32>,
 }
 
 impl SymbolBlock {
     pub fn encode(symbols: &[Symbol]) -> Self {
         let (mut block, mut last) = (Self::default(), 0_u32);
-        for symbol in symbols {
+        for (index, symbol) in (0..).zip(symbols) {
+            if !symbol.counts_for.is_empty() || !symbol.defined_by.is_empty() {
+                block.relationships.push(Relationships {
+                    symbol: index,
+                    counts_for: symbol.counts_for.clone(),
+                    defined_by: symbol.defined_by.clone(),
+                });
+            }
             block.keys.push(symbol.key);
             block.hovers.extend([symbol.hover.as_str(), "\0"]);
             for list in [&symbol.defining_files, &symbol.using_files, &symbol.implementations] {
@@ -254,7 +279,16 @@ impl SymbolBlock {
             defining_files: list(),
             using_files: list(),
             implementations: list(),
+            ..Symbol::default()
         };
-        self.keys.iter().zip(self.hovers.split('\0')).map(symbol).collect()
+        let mut symbols: Vec<Symbol> =
+            self.keys.iter().zip(self.hovers.split('\0')).map(symbol).collect();
+        for related in &self.relationships {
+            if let Some(symbol) = symbols.get_mut(related.symbol as usize) {
+                symbol.counts_for.clone_from(&related.counts_for);
+                symbol.defined_by.clone_from(&related.defined_by);
+            }
+        }
+        symbols
     }
 }

@@ -8,6 +8,8 @@
 pub mod build;
 mod fields;
 pub mod format;
+mod messages;
+mod occurrences;
 pub mod words;
 
 pub use build::{BuildError, Built, build};

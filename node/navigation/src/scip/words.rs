@@ -2,6 +2,9 @@
 
 use std::ops::Range;
 
+/// It is a word character, as it is not ASCII.
+pub const BYTE_ORDER_MARK: &str = "\u{feff}";
+
 fn is_word(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '_' | '$') || !character.is_ascii()
 }
@@ -51,7 +54,8 @@ pub struct Positions {
 }
 
 impl Positions {
-    pub fn new(text: &str, unit: Unit) -> Self {
+    /// `counts_mark` says whether columns include a byte order mark.
+    pub fn new(text: &str, unit: Unit, counts_mark: bool) -> Self {
         let (mut found, mut lines) = (Vec::new(), 0);
         for line in text.split('\n') {
             let (mut at, mut column) = (0, 0);
@@ -62,16 +66,18 @@ impl Positions {
             }
             lines += 1;
         }
+        if text.starts_with(BYTE_ORDER_MARK) {
+            let mark = unit.count(BYTE_ORDER_MARK);
+            let shift = if counts_mark { 0 } else { mark };
+            for (_, columns) in found.iter_mut().take_while(|(line, _)| *line == 0) {
+                *columns = columns.start.max(mark) - shift..columns.end - shift;
+            }
+        }
         Self { words: found, lines }
     }
 
     /// Finds the last word in a range, such as `http` in `"net/http"`.
-    pub fn locate(&self, range: &[i32]) -> Located {
-        let numbers = match *range {
-            [line, start, end] => [line, start, line, end],
-            [line, start, last, end] => [line, start, last, end],
-            _ => return Located::Misplaced,
-        };
+    pub fn locate(&self, numbers: [i32; 4]) -> Located {
         let [Ok(line), Ok(start), Ok(last), Ok(end)] = numbers.map(usize::try_from) else {
             return Located::Misplaced;
         };

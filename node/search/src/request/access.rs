@@ -89,6 +89,8 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/repos/{id}/scip", Requirement::For(Action::ReadRepository)),
     ("POST", "/api/v1/repos/{id}/scip", Requirement::For(Action::ReindexRepository)),
     ("DELETE", "/api/v1/repos/{id}/scip/{upload}", Requirement::For(Action::ReindexRepository)),
+    ("POST", "/.api/scip/upload", Requirement::For(Action::ReindexRepository)),
+    ("POST", "/.api/lsif/upload", Requirement::For(Action::ReindexRepository)),
     ("GET", "/api/v1/definitions", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/references", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/implementations", Requirement::For(Action::ReadRepository)),

@@ -89,7 +89,7 @@ pub fn operation(method: &Method, route: &str) -> &'static str {
     let last = route.rsplit('/').next().unwrap_or_default();
     let named = NAMED.into_iter().find(|name| *name == last);
     match (method, named) {
-        (&Method::POST, _) if last == "scip" => "upload-scip",
+        (&Method::POST, _) if matches!(last, "scip" | "upload") => "upload-scip",
         (&Method::DELETE, _) if last == "{upload}" => "delete-scip",
         (&Method::DELETE, Some("pin")) => "unpin",
         (&Method::DELETE, Some("drain")) => "undrain",
