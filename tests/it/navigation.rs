@@ -2,6 +2,7 @@
 
 mod coverage;
 mod indexers;
+mod languages;
 mod pages;
 mod scip;
 
