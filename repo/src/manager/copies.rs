@@ -8,12 +8,13 @@ use std::time::{Duration, Instant};
 use aeterna_index::search::Visible;
 use aeterna_index::{IndexError, RepositoryId};
 use aeterna_repo_boxed::boxed;
+use futures_util::future::join_all;
 
 use super::inner::Inner;
 use super::{RepoManager, reconcile};
 use crate::ManagerError;
 use crate::catalog::{CatalogError, Changes, PageFilter, Record};
-use crate::shards::{ShardHandle, Shards};
+use crate::shards::{ShardHandle, Shards, catch_up};
 
 /// Maximum interval of comparisons while the catalog changes.
 const MAX_COMPARE_INTERVAL: Duration = Duration::from_secs(1);
@@ -21,7 +22,8 @@ const MAX_COMPARE_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_FACTOR: u32 = 16;
 /// How long a read waits for copies to catch up.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
-const TAKEOVER_PAUSE: Duration = Duration::from_millis(10);
+/// A read updates a copy again if another push was recorded meanwhile.
+const MAX_CATCH_UPS: usize = 3;
 
 #[boxed]
 impl RepoManager {
@@ -73,21 +75,27 @@ async fn update(
     visible: &Visible,
 ) -> Vec<(String, RepositoryId)> {
     let until = tokio::time::Instant::now() + CATCH_UP_TIMEOUT;
-    loop {
-        let outdated = inner.visibility.outdated(shards, visible);
-        let Some(cluster) = &inner.cluster else { return outdated };
+    let mut outdated = inner.visibility.outdated(shards, visible);
+    let Some(cluster) = &inner.cluster else { return outdated };
+    for _ in 0..MAX_CATCH_UPS {
         let has_outdated: BTreeSet<u32> =
             outdated.iter().map(|(_, id)| inner.index.number_of(*id)).collect();
         let is_behind = |shard: &u32| {
             let copy = cluster.searched_copy(*shard);
             copy.is_some_and(|copy| copy.is_stale || has_outdated.contains(shard))
         };
-        let behind: Vec<u32> = shards.iter().copied().filter(is_behind).collect();
-        if behind.is_empty() || tokio::time::Instant::now() >= until {
-            return outdated;
+        let behind = shards.iter().copied().filter(is_behind);
+        let updates: Vec<_> = behind.map(|shard| catch_up(cluster, shard)).collect();
+        if updates.is_empty() {
+            break;
         }
-        tokio::time::sleep(TAKEOVER_PAUSE).await;
+        let updated = tokio::time::timeout_at(until, join_all(updates)).await;
+        outdated = inner.visibility.outdated(shards, visible);
+        if !updated.is_ok_and(|updated| updated.contains(&true)) {
+            break;
+        }
     }
+    outdated
 }
 
 /// Compares in the background. Reads do not depend on this, as each compares first; it keeps their comparisons short,
