@@ -32,8 +32,10 @@ pub fn ignored_commits(
     Ok(ignored)
 }
 
+type Pair = [u8; 2];
+
 /// The lines of a text, for comparisons of their similarity.
-pub(super) struct Lines<'t>(Vec<(&'t [u8], OnceCell<Vec<[u8; 2]>>)>);
+pub(super) struct Lines<'t>(Vec<(&'t [u8], OnceCell<Vec<Pair>>)>);
 
 impl<'t> Lines<'t> {
     pub(super) fn new(text: &'t [u8]) -> Self {
@@ -45,14 +47,14 @@ impl<'t> Lines<'t> {
     }
 
     /// Returns the sorted pairs of adjacent bytes, ignoring case and the amount of white space.
-    fn pairs(&self, line: u32) -> &[[u8; 2]] {
+    fn pairs(&self, line: u32) -> &[Pair] {
         let Some((line, pairs)) = self.0.get(line as usize) else { return &[] };
         pairs.get_or_init(|| {
             let fold =
                 |byte: &u8| if byte.is_ascii_whitespace() { 0 } else { byte.to_ascii_lowercase() };
             let bytes: Vec<u8> = [0].iter().chain(*line).chain(&[0]).map(fold).collect();
             let pairs = bytes.windows(2).map(|pair| [pair[0], pair[1]]);
-            let mut pairs: Vec<[u8; 2]> = pairs.filter(|pair| *pair != [0, 0]).collect();
+            let mut pairs: Vec<Pair> = pairs.filter(|pair| *pair != [0, 0]).collect();
             pairs.sort_unstable();
             pairs
         })
@@ -77,7 +79,7 @@ impl<'t> Lines<'t> {
     }
 }
 
-fn common(mut a: &[[u8; 2]], mut b: &[[u8; 2]]) -> usize {
+fn common(mut a: &[Pair], mut b: &[Pair]) -> usize {
     let mut count = 0;
     while let (Some(first), Some(second)) = (a.first(), b.first()) {
         match first.cmp(second) {
