@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use aeterna_index::search::Visible;
 use aeterna_index::{IndexError, RepositoryId};
 use aeterna_repo_boxed::boxed;
-use futures_util::future::join_all;
+use tokio::task::JoinSet;
 
 use super::inner::Inner;
 use super::{RepoManager, reconcile};
@@ -84,14 +84,20 @@ async fn update(
             let copy = cluster.searched_copy(*shard);
             copy.is_some_and(|copy| copy.is_stale || has_outdated.contains(shard))
         };
-        let behind = shards.iter().copied().filter(is_behind);
-        let updates: Vec<_> = behind.map(|shard| catch_up(cluster, shard)).collect();
+        let mut updates = JoinSet::new();
+        for shard in shards.iter().copied().filter(is_behind) {
+            let cluster = Arc::clone(cluster);
+            updates.spawn(async move { catch_up(&cluster, shard).await });
+        }
         if updates.is_empty() {
             break;
         }
-        let updated = tokio::time::timeout_at(until, join_all(updates)).await;
+        let mut has_updated = false;
+        while let Ok(Some(updated)) = tokio::time::timeout_at(until, updates.join_next()).await {
+            has_updated |= matches!(updated, Ok(true));
+        }
         outdated = inner.visibility.outdated(shards, visible);
-        if !updated.is_ok_and(|updated| updated.contains(&true)) {
+        if !has_updated || !updates.is_empty() {
             break;
         }
     }
