@@ -256,3 +256,22 @@ fn repositories_stay_when_a_credential_sees_fewer() {
     fixture.sync();
     soon("it is gone", || names() == ["acme/r1", "acme/r2", "acme/r3"]);
 }
+
+#[test]
+fn permissions_follow_the_forge_while_the_file_of_policies_is_invalid() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("policies.cedar");
+    std::fs::write(&file, include_str!("../../policies/default.cedar")).unwrap();
+    let setting = format!("access.policies={}", file.display());
+    let fixture = Fixture::start(&[&setting, "forges.interval_seconds=1"]);
+    fixture.forge.has(&[fixture.repository(1, "acme/app")]);
+    fixture.connect(&["--permissions", "forge"]);
+    soon("Ann finds it", || fixture.found(&fixture.ann) == ["acme/app"]);
+
+    std::fs::write(&file, "permit(").unwrap();
+    soon("the error is logged", || {
+        fixture.guarded.server.log().contains("cannot load the policies")
+    });
+    fixture.forge.host.change_account("another");
+    soon("nobody finds it", || fixture.found(&fixture.ann).is_empty());
+}
