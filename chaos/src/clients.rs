@@ -1,17 +1,17 @@
-//! Runs the clients. Some add repositories, push to them and remove them; others search. Each call goes to a random
+//! Runs the clients. Some add repositories, push to them and remove them; others search and read. Each call goes to a random
 //! node.
 
-use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_testkit::Random;
+use aeterna_xtask::http::escape;
+use aeterna_xtask::workload::{Kind, Read, Reading};
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use crate::history::{Answer, Call, Entry, FoundFiles, Operation, Span};
-use crate::http::{Reply, Request, escape};
+use crate::history::{Answer, Call, Entry, Operation, Span};
+use crate::http::{Reply, Request};
 use crate::node::Node;
 use crate::remotes::{self, Remote};
 use crate::testbed::Testbed;
@@ -56,20 +56,27 @@ fn request(call: &Call, url: &str) -> Request {
         Call::Sync(name) => Request::new("POST", format!("{}/sync", path(name))),
         Call::Show(name) => Request::new("GET", path(name)),
         Call::Remove(name) => Request::new("DELETE", path(name)),
+        Call::Read(read) => Request::new("GET", read.target()),
         Call::Search { require_complete } => {
-            let query = escape(&format!("{} count:all", remotes::MARK));
-            let target = format!("/api/v1/search?q={query}&requireComplete={require_complete}");
-            Request::new("GET", target)
+            let target = Read::all_code().target();
+            Request::new("GET", format!("{target}&requireComplete={require_complete}"))
         }
     }
 }
 
 fn answer(call: &Call, reply: &Reply) -> Answer {
     let body = reply.json();
+    let found = match call {
+        Call::Search { .. } => found(&Read::all_code(), reply, &body),
+        Call::Read(read) => found(read, reply, &body),
+        _ => None,
+    };
+    if let Some(found) = found {
+        return found;
+    }
     match (call, reply.status) {
         (Call::Add(_) | Call::Sync(_), 202) | (Call::Remove(_), 204) => Answer::Accepted,
         (Call::Show(_), 200) => shown(&body),
-        (Call::Search { .. }, 200) => found(&body),
         (_, 404) if body["code"] == "repository-not-found" => Answer::Unknown,
         (_, status) => {
             let code = body["code"].as_str().unwrap_or("none").to_owned();
@@ -83,30 +90,9 @@ fn shown(body: &Value) -> Answer {
     Answer::Shown { state: body["state"].as_str().unwrap_or_default().to_owned(), commit }
 }
 
-fn found(body: &Value) -> Answer {
-    let empty = Vec::new();
-    let list = |value: &Value| value.as_array().unwrap_or(&empty).clone();
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let mut files: BTreeMap<String, (String, BTreeMap<String, String>)> = BTreeMap::new();
-    for result in list(&body["results"]) {
-        let content: String =
-            list(&result["chunks"]).iter().map(|chunk| text(&chunk["content"])).collect();
-        let (id, files) = files.entry(text(&result["repository"])).or_default();
-        // Different commit ids are concatenated, which gives an id that the checks reject.
-        let commit = text(&result["commit"]);
-        if *id != commit {
-            id.push_str(&commit);
-        }
-        files.insert(text(&result["path"]), content);
-    }
-    let seen = |(name, (id, files)): (String, (String, BTreeMap<String, String>))| {
-        let seen: FoundFiles = remotes::seen(&name, &id, files);
-        (name, seen)
-    };
-    let skipped = list(&body["skipped"]).iter().map(|skipped| text(&skipped["reason"])).collect();
-    // Only the first page is read, so an answer with further pages is incomplete.
-    let complete = body["complete"] == true && body["nextCursor"].is_null();
-    Answer::Found { complete, skipped, repositories: files.into_iter().map(seen).collect() }
+fn found(read: &Read, reply: &Reply, body: &Value) -> Option<Answer> {
+    let Reading { complete, skipped, repositories } = read.parse(reply.status, body)?;
+    Some(Answer::Found { complete, skipped, repositories })
 }
 
 pub(crate) fn search(testbed: &Arc<Testbed>, client: &str, mut random: Random) {
@@ -114,6 +100,22 @@ pub(crate) fn search(testbed: &Arc<Testbed>, client: &str, mut random: Random) {
         let node = &testbed.nodes[random.index(testbed.nodes.len())];
         let call = Call::Search { require_complete: random.percent(30) };
         send_request(testbed, client, node, call, "");
+        testbed.pause(random.between(20, 250));
+    }
+}
+
+/// Sends the other kinds of requests, about repositories and commits that were reported as indexed.
+pub(crate) fn read(testbed: &Arc<Testbed>, client: &str, mut random: Random) {
+    while !testbed.is_over() {
+        let indexed = Vec::from_iter(testbed.indexed.lock().clone());
+        if let Some((name, commits)) = random.choose(&indexed) {
+            let (kind, old) = (random.pick(&Kind::ALL), random.index(commits.len()));
+            let read = Read::new(kind, name, (old as u32 + 1, &commits[old]));
+            // `search` asks for the code of all repositories.
+            let read = if kind != Kind::Code && random.percent(50) { read.widened() } else { read };
+            let node = &testbed.nodes[random.index(testbed.nodes.len())];
+            send_request(testbed, client, node, Call::Read(read), "");
+        }
         testbed.pause(random.between(20, 250));
     }
 }
@@ -128,10 +130,9 @@ enum Step {
     Removing,
 }
 
-pub(crate) struct Writer<'a> {
+pub(crate) struct Writer {
     client: String,
     random: Random,
-    folder: &'a Path,
     remotes: Vec<(Remote, Step)>,
     gone: Vec<String>,
     made: u32,
@@ -145,16 +146,9 @@ pub(crate) struct WriterState {
     pub(crate) gone: Vec<String>,
 }
 
-impl<'a> Writer<'a> {
-    pub(crate) fn new(client: &str, random: Random, folder: &'a Path) -> Self {
-        Self {
-            client: client.to_owned(),
-            random,
-            folder,
-            remotes: Vec::new(),
-            gone: Vec::new(),
-            made: 0,
-        }
+impl Writer {
+    pub(crate) fn new(client: &str, random: Random) -> Self {
+        Self { client: client.to_owned(), random, remotes: Vec::new(), gone: Vec::new(), made: 0 }
     }
 
     pub(crate) fn work(mut self, testbed: &Arc<Testbed>) -> Result<WriterState> {
@@ -164,7 +158,7 @@ impl<'a> Writer<'a> {
             if last < MAX_REPOSITORIES && (last == 0 || choice < 20) {
                 self.made += 1;
                 let name = format!("chaos/{}-{}", self.client, self.made);
-                let remote = Remote::new(self.folder, &name, &mut self.random, &testbed.history)?;
+                let remote = Remote::new(testbed, &name, remotes::ballast(&mut self.random))?;
                 self.remotes.push((remote, Step::Adding));
                 self.retry(testbed, last);
             } else if last > 0 {
@@ -185,21 +179,22 @@ impl<'a> Writer<'a> {
 
     fn retry(&mut self, testbed: &Testbed, place: usize) {
         let (remote, step) = &self.remotes[place];
-        let (name, url) = (remote.name.clone(), remote.url());
+        let (name, url) = (remote.name(), remote.repository.url.clone());
         match step {
             Step::Adding => {
-                if self.send_request(testbed, Call::Add(name.clone()), &url) == Answer::Accepted {
+                if self.send_request(testbed, Call::Add(name), &url) == Answer::Accepted {
                     let (remote, step) = &mut self.remotes[place];
                     *step = Step::Added;
                     remote.promise();
-                    self.wait_for(testbed, &name);
+                    self.wait_for(testbed, place);
                 }
             }
             Step::Removing => {
                 let answer = self.send_request(testbed, Call::Remove(name), &url);
                 if matches!(answer, Answer::Accepted | Answer::Unknown) {
                     let (remote, _) = self.remotes.swap_remove(place);
-                    self.gone.push(remote.name);
+                    testbed.indexed.lock().remove(&remote.name());
+                    self.gone.push(remote.name());
                 }
             }
             Step::Added => {}
@@ -208,23 +203,31 @@ impl<'a> Writer<'a> {
 
     fn push(&mut self, testbed: &Testbed, place: usize) -> Result<()> {
         let remote = &mut self.remotes[place].0;
-        remote.push(&testbed.history)?;
-        let name = remote.name.clone();
-        if self.send_request(testbed, Call::Sync(name.clone()), "") == Answer::Accepted {
+        remote.push(testbed)?;
+        let name = remote.name();
+        if self.send_request(testbed, Call::Sync(name), "") == Answer::Accepted {
             self.remotes[place].0.promise();
             if self.random.percent(70) {
-                self.wait_for(testbed, &name);
+                self.wait_for(testbed, place);
             }
         }
         Ok(())
     }
 
     /// Polls a repository until it is ready, as a user would.
-    fn wait_for(&mut self, testbed: &Testbed, name: &str) {
+    fn wait_for(&mut self, testbed: &Testbed, place: usize) {
+        let name = self.remotes[place].0.name();
         let until = Instant::now() + INDEXING_TIMEOUT;
         while !testbed.is_over() && Instant::now() < until {
-            let shown = self.send_request(testbed, Call::Show(name.to_owned()), "");
-            if matches!(shown, Answer::Shown { state, .. } if state == "ready") {
+            let shown = self.send_request(testbed, Call::Show(name.clone()), "");
+            if let Answer::Shown { state, commit } = shown
+                && state == "ready"
+            {
+                let remote = &self.remotes[place].0;
+                if let Some(number) = commit.and_then(|id| remote.number_of(&id)) {
+                    let commits = remote.repository.commits[..number as usize].to_vec();
+                    testbed.indexed.lock().insert(name, commits);
+                }
                 return;
             }
             testbed.pause(self.random.between(50, 300));

@@ -2,75 +2,71 @@
 
 use std::time::{Duration, Instant};
 
-use crate::check::JUDGE;
-use crate::clients::send_request;
+use aeterna_xtask::workload::{Kind, Read, unreported};
+
+use crate::check::{self, JUDGE};
 use crate::history::{Answer, Call};
-use crate::node::Node;
+use crate::patient::{Patient, has_current_answer, is_ready};
 use crate::remotes::Remote;
 use crate::testbed::Testbed;
 
 /// Time for unfinished work to complete.
 const INDEXING_TIMEOUT: Duration = Duration::from_secs(120);
+/// Longer than the first four pauses between attempts to send a message.
+const ALERT_TIMEOUT: Duration = Duration::from_secs(180);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Requests the state of every repository that ever existed, updates the existing ones, and searches through every
-/// node. The checks evaluate the answers later.
+/// Requests the state of every repository that ever existed, updates the existing ones, sends every kind of request, and
+/// waits for the alert's messages. The checks evaluate the answers later.
 pub(crate) fn request_final_state(testbed: &Testbed, remotes: &[Remote], gone: &[String]) {
-    let until = Instant::now() + INDEXING_TIMEOUT;
-    let mut turn = testbed.nodes.iter().cycle();
-    let mut present = Vec::new();
-    let mut ask_next =
-        |call: Call| turn.next().map(|node| send_request(testbed, JUDGE, node, call, ""));
+    let mut judge = Patient::new(testbed, JUDGE, INDEXING_TIMEOUT);
     for name in gone {
-        ask_next(Call::Show(name.clone()));
+        judge.repeat(&Call::Show(name.clone()), "", |_| true);
     }
+    let mut present = Vec::new();
     for remote in remotes {
         // Commits whose sync was acknowledged must be indexed without another request.
-        loop {
-            let shown = ask_next(Call::Show(remote.name.clone()));
-            let is_done = match &shown {
-                Some(Answer::Shown { state, commit: Some(commit) }) => {
-                    state == "ready" && remote.promised.contains(commit)
-                }
-                Some(Answer::Unknown) => true,
-                _ => false,
-            };
-            if is_done || Instant::now() >= until {
-                if matches!(shown, Some(Answer::Shown { .. })) {
-                    present.push(remote);
-                }
-                break;
-            }
-            std::thread::sleep(POLL_INTERVAL);
+        let is_done = |answer: &Answer| {
+            *answer == Answer::Unknown || is_ready(remote, remote.promised, answer)
+        };
+        if matches!(judge.repeat(&Call::Show(remote.name()), "", is_done), Answer::Shown { .. }) {
+            present.push(remote);
         }
     }
     for remote in &present {
-        ask_next(Call::Sync(remote.name.clone()));
+        judge.repeat(&Call::Sync(remote.name()), "", |answer| *answer == Answer::Accepted);
     }
     for remote in &present {
-        loop {
-            let shown = ask_next(Call::Show(remote.name.clone()));
-            let is_newest = matches!(&shown, Some(Answer::Shown { state, commit: Some(commit) })
-                if state == "ready" && *commit == remote.newest_id);
-            if is_newest || Instant::now() >= until {
-                break;
-            }
-            std::thread::sleep(POLL_INTERVAL);
-        }
+        judge.wait_until_indexed(remote);
     }
     for node in &testbed.nodes {
-        search(testbed, node, until);
+        let reads =
+            [Kind::Commits, Kind::Diffs].map(|kind| Call::Read(Read { kind, ..Read::all_code() }));
+        for call in [Call::Search { require_complete: false }].iter().chain(&reads) {
+            let is_done = |answer: &Answer| {
+                matches!(answer, Answer::Found { complete: true, .. })
+                    && present.iter().all(|remote| has_current_answer(remote, call, answer))
+            };
+            judge.repeat_through(node, call, is_done);
+        }
     }
+    for remote in &present {
+        for kind in Kind::ALL.into_iter().filter(|kind| !kind.can_cover_all()) {
+            judge.read(remote, kind);
+        }
+    }
+    wait_for_alerts(testbed, &present);
 }
 
-/// Repeats a search until the answer is complete.
-fn search(testbed: &Testbed, node: &Node, until: Instant) {
-    loop {
-        let answer =
-            send_request(testbed, JUDGE, node, Call::Search { require_complete: false }, "");
-        if matches!(answer, Answer::Found { complete: true, .. }) || Instant::now() >= until {
-            return;
+fn wait_for_alerts(testbed: &Testbed, remotes: &[&Remote]) {
+    let until = Instant::now() + ALERT_TIMEOUT;
+    let watched = testbed.history.inspect(check::watched_since);
+    for Remote { repository, .. } in remotes {
+        let Some(first) = watched.get(&repository.name) else { continue };
+        let is_done =
+            || unreported(&testbed.receiver.messages(), &repository.commits, *first).is_empty();
+        while !is_done() && Instant::now() < until {
+            std::thread::sleep(POLL_INTERVAL);
         }
-        std::thread::sleep(POLL_INTERVAL);
     }
 }

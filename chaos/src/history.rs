@@ -6,6 +6,7 @@ use std::io::{BufRead, BufReader, BufWriter, Write};
 use std::path::Path;
 use std::time::Instant;
 
+use aeterna_xtask::workload::{Found, Message, Read};
 use anyhow::{Context, Result};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -26,6 +27,8 @@ pub(crate) struct Span {
 pub(crate) enum Entry {
     Operation(Operation),
     Push(Push),
+    /// A message that the alert's webhook has received at some time.
+    Alert(Message),
     /// A fault, from its start until the cluster has recovered.
     Fault(FaultRecord),
     /// A node's new view of the shard map or of the leader.
@@ -54,10 +57,12 @@ pub(crate) enum Call {
     Sync(String),
     Show(String),
     Remove(String),
+    /// Search the code of all repositories.
     Search {
         /// Whether the node must return an error instead of an incomplete answer.
         require_complete: bool,
     },
+    Read(Read),
 }
 
 impl Call {
@@ -67,7 +72,14 @@ impl Call {
                 Some(name)
             }
             Self::Search { .. } => None,
+            Self::Read(read) => read.repository.as_deref(),
         }
+    }
+
+    /// Returns the number of the commit that the call asks for, unless that is the newest indexed one.
+    pub(crate) fn past_commit(&self) -> Option<u32> {
+        let Self::Read(read) = self else { return None };
+        read.past.as_ref().map(|(number, _)| *number)
     }
 
     pub(crate) fn kind_name(&self) -> &'static str {
@@ -77,6 +89,7 @@ impl Call {
             Self::Show(_) => "show",
             Self::Remove(_) => "remove",
             Self::Search { .. } => "search",
+            Self::Read(read) => read.kind.name(),
         }
     }
 }
@@ -96,7 +109,7 @@ pub(crate) enum Answer {
         complete: bool,
         /// The reasons why the answer is incomplete.
         skipped: Vec<String>,
-        repositories: BTreeMap<String, FoundFiles>,
+        repositories: BTreeMap<String, Found>,
     },
     Refused {
         status: u16,
@@ -104,20 +117,6 @@ pub(crate) enum Answer {
     },
     /// There was no answer, so the request may have been carried out.
     Failed(String),
-}
-
-/// The files that a search found in one repository.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) enum FoundFiles {
-    /// Exactly the files of one commit.
-    Commit {
-        number: u32,
-        /// The commit id of the results.
-        id: String,
-    },
-    /// Any other set of files, with their contents.
-    Mixture(BTreeMap<String, String>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -216,6 +215,10 @@ impl History {
         let what = what.into();
         println!("{} WRONG: {what}", clock(self.now()));
         self.add(Entry::Wrong(Wrong { at: self.now(), what }));
+    }
+
+    pub(crate) fn inspect<T>(&self, look: impl FnOnce(&[Entry]) -> T) -> T {
+        look(&self.kept.lock().entries)
     }
 
     /// Flushes the file, and returns all entries.

@@ -81,18 +81,6 @@ impl Reply {
     }
 }
 
-pub(crate) fn escape(text: &str) -> String {
-    let mut escaped = String::new();
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            escaped.push(char::from(byte));
-        } else {
-            escaped.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    escaped
-}
-
 #[cfg(test)]
 mod tests {
     use std::io::{BufRead, BufReader, Write};
@@ -141,10 +129,5 @@ mod tests {
         let no = b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 2\r\n\r\nno";
         let reply = answered(&Request::new("GET", "/"), no).unwrap();
         assert_eq!((reply.status, reply.text().as_str()), (503, "no"));
-    }
-
-    #[test]
-    fn paths_are_escaped() {
-        assert_eq!(escape("a/b c"), "a%2Fb%20c");
     }
 }

@@ -12,6 +12,7 @@ mod http;
 mod network;
 mod node;
 mod observer;
+mod patient;
 mod plot;
 mod remotes;
 mod report;

@@ -13,7 +13,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use nix::sched::{CloneFlags, unshare};
 use nix::unistd::gettid;
 
-/// Address of the database and of the object store.
+/// Address of the database, the object store, the forge and the receiver of alerts.
 pub(crate) const SERVERS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
 /// The bridge. The caller of this program creates it, in a network namespace without other links.
 const BRIDGE: &str = "chaos";

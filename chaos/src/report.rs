@@ -22,8 +22,9 @@ pub(crate) fn print_verdict(verdict: &Verdict) {
         println!("VIOLATION {violation}");
     }
     println!(
-        "{} answers of searches, {} maps, {} changes of owner: {} violations",
+        "{} answers, {} messages of alerts, {} maps, {} changes of owner: {} violations",
         verdict.answers,
+        verdict.alerts,
         verdict.maps,
         verdict.epochs,
         verdict.violations.len()
@@ -55,12 +56,12 @@ fn head(text: &mut String, options: &Options, entries: &[Entry], verdict: &Verdi
     let only: Vec<String> = options.only.iter().map(|kind| kind.name()).collect();
     let only = if only.is_empty() { String::new() } else { format!(" --only {}", only.join(",")) };
     let faults = entries.iter().filter(|entry| matches!(entry, Entry::Fault(_))).count();
-    let Verdict { answers, maps, epochs, stepped_back, .. } = verdict;
+    let Verdict { answers, alerts, maps, epochs, stepped_back, .. } = verdict;
     let _ = writeln!(
         text,
         "# Chaos report\n\n`cargo xtask chaos --seed {seed} --minutes {minutes} --nodes {nodes} --replicas {replicas}{only}`: \
          {nodes} nodes, {SHARDS} shards, each on {replicas} of the nodes, a heartbeat timeout of {HEARTBEAT_TIMEOUT} s.\n\n\
-         {faults} faults; {answers} search responses compared with the model, {maps} versions of the shard map, \
+         {faults} faults; {answers} responses and {alerts} messages of alerts compared with the model, {maps} versions of the shard map, \
          {epochs} changes of owner.\n\n\
          **{} violations.** {stepped_back} complete responses lacked a result that an earlier one had, before \
          its indexing was acknowledged.\n",
@@ -77,7 +78,7 @@ fn faults(recoveries: &[Recovery]) -> String {
         kinds.entry(&recovery.fault).or_default().push(recovery);
     }
     let mut text = String::from(
-        "\n## Recovery times\n\nSeconds from the start of a fault to the end of the last incomplete or failed search. \
+        "\n## Recovery times\n\nSeconds from the start of a fault to the end of the last incomplete or failed search of code. \
          Searches through a node that the fault hit count only after the fault has ended.\n\n\
          | fault | injected | with all searches complete | p50 | p95 | max | searches | incomplete or failed |\n\
          |---|---|---|---|---|---|---|---|\n",

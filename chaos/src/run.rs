@@ -1,7 +1,7 @@
 //! Carries out a run, from the start of the nodes to the report.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -19,7 +19,8 @@ use crate::servers::Server;
 use crate::testbed::{Plan, SHARDS, Testbed};
 use crate::{Options, final_requests, network, observer, report};
 
-const SEARCHERS: usize = 3;
+const SEARCHERS: usize = 2;
+const READERS: usize = 2;
 const WRITERS: usize = 2;
 /// Time limit for the cluster to settle after a fault has been undone.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
@@ -61,11 +62,14 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
     println!("{} nodes, {} shards, {} a shard", plan.nodes, SHARDS, plan.replicas);
     testbed.start(SETTLE_TIMEOUT).context("the cluster does not start")?;
     println!("{} started", clock(testbed.history.now()));
-    let broken = work(&testbed, options, &folder);
+    let broken = work(&testbed, options);
     if let Err(error) = &broken {
         testbed.history.wrong(format!("{error:#}"));
     }
     logs(&testbed);
+    for message in testbed.receiver.messages() {
+        testbed.history.add(Entry::Alert(message));
+    }
     fs::remove_file(&plan.program)?;
     let entries = testbed.history.finish()?;
     let verdict = check::judge(&entries, rules(options.replicas));
@@ -96,9 +100,8 @@ fn plan(options: &Options, folder: &Path) -> Result<Plan> {
 }
 
 /// Runs the clients and faults, and then sends the final requests.
-fn work(testbed: &Arc<Testbed>, options: &Options, folder: &Path) -> Result<()> {
-    let remotes: PathBuf = folder.join("remotes");
-    let left = std::thread::scope(|scope| {
+fn work(testbed: &Arc<Testbed>, options: &Options) -> Result<()> {
+    let mut left = std::thread::scope(|scope| {
         for place in 0..testbed.nodes.len() {
             scope.spawn(move || observer::watch(testbed, place));
         }
@@ -107,12 +110,16 @@ fn work(testbed: &Arc<Testbed>, options: &Options, folder: &Path) -> Result<()> 
             let random = Random::named(options.seed, &client);
             scope.spawn(move || clients::search(testbed, &client, random));
         }
+        for number in 1..=READERS {
+            let client = format!("reader-{number}");
+            let random = Random::named(options.seed, &client);
+            scope.spawn(move || clients::read(testbed, &client, random));
+        }
         let writers: Vec<_> = (1..=WRITERS)
             .map(|number| {
                 let client = format!("writer-{number}");
                 let random = Random::named(options.seed, &client);
-                let remotes = &remotes;
-                scope.spawn(move || Writer::new(&client, random, remotes).work(testbed))
+                scope.spawn(move || Writer::new(&client, random).work(testbed))
             })
             .collect();
         // Faults are injected in their own thread, so that the clients are still stopped after a panic.
@@ -126,6 +133,7 @@ fn work(testbed: &Arc<Testbed>, options: &Options, folder: &Path) -> Result<()> 
         }
         broken.map_err(|_| anyhow!("whoever breaks panicked"))?.map(|()| all)
     })?;
+    left.remotes.append(&mut testbed.survivors.lock());
     testbed.settle(SETTLE_TIMEOUT)?;
     println!("{} the judge asks", clock(testbed.history.now()));
     final_requests::request_final_state(testbed, &left.remotes, &left.gone);

@@ -1,17 +1,21 @@
 //! Creates and controls the cluster under test: its nodes and servers, and the history of the run.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use aeterna_xtask::workload::{Forge, Receiver};
 use anyhow::{Context, Result, bail};
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::history::History;
-use crate::network::Host;
+use crate::http::Request;
+use crate::network::{Host, SERVERS};
 use crate::node::Node;
-use crate::remotes::PART_BYTES;
+use crate::remotes::{PART_BYTES, Remote};
 use crate::servers::Server;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -35,6 +39,12 @@ pub(crate) struct Testbed {
     pub(crate) nodes: Vec<Node>,
     pub(crate) database: Server,
     pub(crate) store: Server,
+    pub(crate) forge: Forge,
+    pub(crate) receiver: Receiver,
+    /// The commits that were reported as indexed, of each repository that exists.
+    pub(crate) indexed: Mutex<BTreeMap<String, Vec<String>>>,
+    /// Repositories that were added by faults.
+    pub(crate) survivors: Mutex<Vec<Remote>>,
     pub(crate) history: History,
     pub(crate) is_over: AtomicBool,
 }
@@ -54,10 +64,20 @@ impl Testbed {
             Node::new(&name, host, &plan.program, &plan.folder, environment)
         };
         let nodes = (1..).zip(hosts).map(node).collect::<Result<Vec<_>>>()?;
-        let is_over = AtomicBool::new(false);
-        Ok(Arc::new(Self { nodes, database, store, history, is_over }))
+        Ok(Arc::new(Self {
+            nodes,
+            database,
+            store,
+            forge: Forge::start(SERVERS.into(), &plan.folder.join("remotes"))?,
+            receiver: Receiver::start(SERVERS.into())?,
+            indexed: Mutex::default(),
+            survivors: Mutex::default(),
+            history,
+            is_over: AtomicBool::new(false),
+        }))
     }
 
+    /// Starts the nodes, and creates the alert.
     pub(crate) fn start(&self, within: Duration) -> Result<()> {
         for node in &self.nodes {
             node.start()?;
@@ -65,7 +85,13 @@ impl Testbed {
         for node in &self.nodes {
             node.wait_until_it_answers()?;
         }
-        self.settle(within)
+        self.settle(within)?;
+        let request = Request::new("POST", "/api/v1/alerts").json(&self.receiver.alert());
+        let reply = request.send(&self.nodes[0].host, within)?;
+        if reply.status != 201 {
+            bail!("cannot create an alert: status {}, {}", reply.status, reply.text());
+        }
+        Ok(())
     }
 
     /// Waits until each node sees all shards served, all nodes alive, and a leader.
@@ -168,6 +194,8 @@ fn environment(
         ("AETERNA_CLUSTER_REPLICAS", plan.replicas.to_string()),
         ("AETERNA_CLUSTER_HEARTBEAT_TIMEOUT_SECONDS", HEARTBEAT_TIMEOUT.to_string()),
         ("AETERNA_CLUSTER_PART_BYTES", PART_BYTES.to_string()),
+        ("AETERNA_GIT_ALLOW_HTTP", "true".to_owned()),
+        ("AETERNA_ALERTS_PRIVATE_HOSTS", SERVERS.to_string()),
         // A long outage must not make a node give up on a repository.
         ("AETERNA_INDEXING_ATTEMPTS", "1000".to_owned()),
         ("AETERNA_LOG_FORMAT", "json".to_owned()),

@@ -155,3 +155,26 @@ pub fn wait_for_listener(
     }
     Ok(())
 }
+
+/// Escapes a segment of a path, or a value in a query.
+pub fn escape(text: &str) -> String {
+    let mut escaped = String::new();
+    for byte in text.bytes() {
+        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+            escaped.push(char::from(byte));
+        } else {
+            escaped.push_str(&format!("%{byte:02X}"));
+        }
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_are_escaped() {
+        assert_eq!(escape("a/b c"), "a%2Fb%20c");
+    }
+}

@@ -4,7 +4,7 @@
 //! ([`build`]), installs missing programs ([`tools`]), and runs them as [`children`], to which signals are forwarded.
 //! `test` and `check` do not change the source tree, and `fix` does. `bench` measures and writes `docs/benchmarks.md`.
 //!
-//! The public modules serve the benchmark, which is a program of its own in `benches/`.
+//! The public modules serve the benchmark and the chaos test, which are programs of their own in `benches/` and `chaos/`.
 //!
 //! # Example
 //!
@@ -48,6 +48,7 @@ mod stages;
 mod test;
 pub mod tools;
 mod upgrade;
+pub mod workload;
 
 use std::process::ExitCode;
 

@@ -132,6 +132,10 @@ impl Postgres {
         self.folder.join("data")
     }
 
+    pub(crate) fn log(&self) -> PathBuf {
+        self.folder.join("log")
+    }
+
     pub(crate) fn sockets(&self) -> &Path {
         &self.folder
     }
@@ -248,7 +252,7 @@ impl Postgres {
         }
         let mut server = Running::start(command.stdout(Stdio::null()).stderr(Stdio::piped()))?;
         let log = server.child().stderr.take().context("PostgreSQL has no log")?;
-        wait_until_ready(log, &self.folder.join("log"))?;
+        wait_until_ready(log, &self.log())?;
         Ok(server)
     }
 }

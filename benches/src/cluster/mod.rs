@@ -1,5 +1,6 @@
 //! `cargo xtask bench cluster`: measures a cluster of real nodes on this machine, and a model of a large cluster.
 
+mod availability;
 mod forward;
 mod kill;
 mod load;
@@ -50,6 +51,9 @@ pub(super) struct Options {
     /// Measure only these rows, and keep the last run's figures for the others
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Row>,
+    /// Measure only these faults in the row `faults`
+    #[arg(long, value_enum, value_delimiter = ',')]
+    faults: Vec<availability::Fault>,
     /// Number of literals to sample from the corpus
     #[arg(long, default_value_t = 300)]
     literals: usize,
@@ -74,6 +78,20 @@ enum Row {
     Rebalance,
     /// A model of 500 nodes
     Model,
+    /// Every kind of request while a node is killed, paused or restarted, with two copies; needs no corpus
+    Faults,
+    /// The time until every kind of request is answered after a kill, with one copy; needs no corpus
+    Takeover,
+    /// Requests of an idle cluster to the bucket and the database; needs no corpus
+    Idle,
+    /// Requests to the bucket for an early and a late push; needs no corpus
+    Pushes,
+}
+
+impl Options {
+    fn wants(&self, row: Row) -> bool {
+        self.only.is_empty() || self.only.contains(&row)
+    }
 }
 
 struct Bench<'a> {
@@ -86,6 +104,16 @@ struct Bench<'a> {
 }
 
 pub(super) fn run(options: &Options) -> Result<()> {
+    let binary = build::release(options.aeterna.as_deref())?;
+    let rows = Row::value_variants().iter().copied().filter(|row| options.wants(*row));
+    let (small, others): (Vec<Row>, Vec<Row>) =
+        rows.partition(|row| availability::ROWS.contains(row));
+    if !small.is_empty() {
+        availability::run(options, &binary)?;
+    }
+    if others.is_empty() {
+        return Ok(());
+    }
     let file = results_file()?;
     let mut run = match options.only.is_empty() {
         true => ClusterRun::default(),
@@ -94,23 +122,22 @@ pub(super) fn run(options: &Options) -> Result<()> {
             ClusterRun::default()
         }),
     };
-    let binary = build::release(options.aeterna.as_deref())?;
     let version = machine::version_of(&binary, Origin::of(options.aeterna.as_deref()))?;
     run.machine = machine::with_versions(vec![("aeterna".into(), version)])?;
-    let wants = |row| options.only.is_empty() || options.only.contains(&row);
-    if wants(Row::Model) {
+    if options.wants(Row::Model) {
         let section = children::section("bench: the model");
         run.model = model::measure(&binary, options.aeterna.is_some())?;
         run.save(&file)?;
         section.done();
     }
-    if Row::value_variants().iter().any(|row| *row != Row::Model && wants(*row)) {
+    if others != [Row::Model] {
         Bench::prepare(options, binary)?.measure(&mut run, &file)?;
     }
     report::write(&run)
 }
 
 pub(super) fn report_again() -> Result<()> {
+    availability::report_again()?;
     let file = results_file()?;
     if file.is_file() { report::write(&ClusterRun::load(&file)?) } else { Ok(()) }
 }
@@ -134,7 +161,7 @@ impl<'a> Bench<'a> {
     }
 
     fn wants(&self, row: Row) -> bool {
-        self.options.only.is_empty() || self.options.only.contains(&row)
+        self.options.wants(row)
     }
 
     /// Runs the measurements on one cluster. Each starts from the state that the previous measurement left.

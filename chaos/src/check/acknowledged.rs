@@ -1,11 +1,13 @@
-//! Checks the final state, after the cluster has recovered: no acknowledged change may be lost, and every node must
-//! find exactly the existing repositories.
+//! Checks the final state, after the cluster has recovered: no acknowledged change may be lost, every node must
+//! find exactly the existing repositories, and every kind of request must be answered.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use aeterna_xtask::workload::Found;
+
 use super::model::{Model, Repository};
 use super::{JUDGE, Verdict};
-use crate::history::{Answer, Call, Entry, FoundFiles, Operation};
+use crate::history::{Answer, Call, Entry, Operation};
 
 pub(super) fn check(entries: &[Entry], facts: &Model, verdict: &mut Verdict) {
     let asked = entries.iter().filter_map(|entry| match entry {
@@ -90,41 +92,47 @@ fn check_promised_commits(
     }
 }
 
-/// Checks that the final search through each node found exactly the newest commit of each existing repository.
+/// Checks that each final request was answered completely, with the newest or the requested commit: those for all
+/// repositories by each node, and the others by any node.
 fn check_final_searches(
     asked: &[&Operation],
     present: &BTreeSet<&str>,
     facts: &Model,
     verdict: &mut Verdict,
 ) {
-    let mut last: BTreeMap<&str, &Operation> = BTreeMap::new();
+    let mut last: BTreeMap<(&str, &str), &Operation> = BTreeMap::new();
     for operation in asked {
-        if matches!(operation.call, Call::Search { .. }) {
-            last.insert(&operation.node, operation);
+        let call = &operation.call;
+        if matches!(call, Call::Search { .. } | Call::Read(_)) {
+            last.insert(
+                (call.kind_name(), call.repository().unwrap_or(&operation.node)),
+                operation,
+            );
         }
     }
     if last.is_empty() {
         verdict.violation(0, "at the end no node was searched through");
     }
-    for (node, operation) in last {
-        let at = operation.span.ended;
-        let Answer::Found { complete: true, repositories, .. } = &operation.answer else {
-            verdict.violation(at, format!("at the end {node} answers {:?}", operation.answer));
+    for ((kind, _), Operation { node, span, call, answer, .. }) in last {
+        let mut violation = |what: String| {
+            let about = call.repository().unwrap_or("all repositories");
+            verdict.violation(span.ended, format!("at the end {node} {what} ({kind} of {about})"));
+        };
+        let Answer::Found { complete: true, repositories, .. } = answer else {
+            violation(format!("answers {answer:?}"));
             continue;
         };
         let names: BTreeSet<&str> = repositories.keys().map(String::as_str).collect();
-        for name in names.symmetric_difference(present) {
+        let wanted = call.repository().map_or_else(|| present.clone(), |name| [name].into());
+        for name in names.symmetric_difference(&wanted) {
             let how = if names.contains(name) { "finds" } else { "does not find" };
-            verdict.violation(at, format!("at the end {node} {how} {name}"));
+            violation(format!("{how} {name}"));
         }
         for (name, seen) in repositories {
-            let newest =
-                facts.get(name).map_or(0, |repository| repository.newest(operation.span.begun));
-            if !matches!(seen, FoundFiles::Commit { number, .. } if *number == newest) {
-                verdict.violation(
-                    at,
-                    format!("at the end {node} finds {name} as {seen:?}, not {newest}"),
-                );
+            let newest = facts.get(name).map_or(0, |repository| repository.newest(span.begun));
+            let wanted = call.past_commit().unwrap_or(newest);
+            if !matches!(seen, Found::Commit { number, .. } if *number == wanted) {
+                violation(format!("finds {name} as {seen:?}, not {wanted}"));
             }
         }
     }

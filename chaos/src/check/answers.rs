@@ -1,12 +1,14 @@
-//! Checks search results. A complete answer must match the model at some moment between request and answer.
+//! Checks the answers to searches and reads. A complete answer must match the model at some moment between request and answer.
 
 use std::collections::BTreeMap;
 
+use aeterna_xtask::workload::Found;
+
 use super::model::{Model, Repository};
 use super::{Rules, Verdict};
-use crate::history::{Answer, Call, Entry, FoundFiles, Operation};
+use crate::history::{Answer, Call, Entry, Operation};
 
-/// Checks all search results, and all answers that a repository is unknown.
+/// Checks all results, and all answers that a repository is unknown.
 pub(super) fn check(entries: &[Entry], facts: &Model, rules: Rules, verdict: &mut Verdict) {
     for entry in entries {
         let Entry::Operation(operation) = entry else { continue };
@@ -44,11 +46,12 @@ struct SearchCheck<'a> {
 }
 
 impl SearchCheck<'_> {
-    fn check(&self, found: &BTreeMap<String, FoundFiles>, facts: &Model, verdict: &mut Verdict) {
-        for name in found.keys().filter(|name| !facts.contains_key(*name)) {
-            self.violation(verdict, &format!("{name}, which never was"));
+    fn check(&self, found: &BTreeMap<String, Found>, facts: &Model, verdict: &mut Verdict) {
+        let is_asked = |name: &str| self.operation.call.repository().is_none_or(|one| one == name);
+        for name in found.keys().filter(|name| !facts.contains_key(*name) || !is_asked(name)) {
+            self.violation(verdict, &format!("{name}, which never was or was not asked for"));
         }
-        for (name, repository) in facts {
+        for (name, repository) in facts.iter().filter(|(name, _)| is_asked(name)) {
             match found.get(name) {
                 Some(seen) => self.present(name, repository, seen, verdict),
                 None if self.complete => self.absent(name, repository, verdict),
@@ -58,26 +61,24 @@ impl SearchCheck<'_> {
     }
 
     fn violation(&self, verdict: &mut Verdict, what: &str) {
-        let Operation { client, node, span, .. } = self.operation;
+        let Operation { client, node, span, call, .. } = self.operation;
         let complete = if self.complete { "complete" } else { "incomplete" };
+        let kind = call.kind_name();
         let begun = crate::history::clock(span.begun);
         verdict.violation(
             span.ended,
-            format!("{client} got from {node} ({complete}, asked at {begun}): {what}"),
+            format!("{client} got from {node} ({kind}, {complete}, asked at {begun}): {what}"),
         );
     }
 
-    fn present(
-        &self,
-        name: &str,
-        repository: &Repository,
-        seen: &FoundFiles,
-        verdict: &mut Verdict,
-    ) {
+    fn present(&self, name: &str, repository: &Repository, seen: &Found, verdict: &mut Verdict) {
         let span = self.operation.span;
         // An incomplete answer may have any mixture of files, since it reports that parts are missing.
-        let FoundFiles::Commit { number, id } = seen else {
-            if self.complete {
+        let Found::Commit { number, id } = seen else {
+            // A removal takes the code away at once, but may cut a read of the mirror or the history short.
+            let is_cut =
+                matches!(self.operation.call, Call::Read(_)) && repository.may_be_gone(span.ended);
+            if self.complete && !is_cut {
                 self.violation(verdict, &format!("{name} as no commit has it: {seen:?}"));
             }
             return;
@@ -96,7 +97,11 @@ impl SearchCheck<'_> {
         if repository.removed.is_some_and(|removed| removed < since) {
             self.violation(verdict, &format!("{name} at commit {number}, which had been removed"));
         }
-        if !self.complete {
+        let past = self.operation.call.past_commit();
+        if let Some(past) = past.filter(|past| past != number) {
+            self.violation(verdict, &format!("{name} at commit {number}, instead of {past}"));
+        }
+        if !self.complete || past.is_some() {
             return;
         }
         if let Some(shown) = repository.shown.before(since).filter(|shown| shown > number) {
@@ -113,7 +118,8 @@ impl SearchCheck<'_> {
             return;
         }
         let since = span.begun.saturating_sub(self.rules.staleness);
-        if let Some(shown) = repository.shown.before(since) {
+        let past = self.operation.call.past_commit().unwrap_or(0);
+        if let Some(shown) = repository.shown.before(since).filter(|shown| *shown >= past) {
             let what = format!("nothing of {name}, of which commit {shown} was said to be indexed");
             self.violation(verdict, &what);
         } else if repository.found.before(since).is_some() {

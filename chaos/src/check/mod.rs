@@ -1,12 +1,14 @@
 //! Finds violations in a history, with pure functions.
 
 mod acknowledged;
+mod alerts;
 mod answers;
 mod model;
 mod ownership;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use self::alerts::watched_since;
 use crate::history::{Entry, Micros, clock};
 
 /// The client that sends the final requests, after all faults and changes have ended.
@@ -23,6 +25,8 @@ pub(crate) struct Verdict {
     /// Violations, with the times when they were seen.
     pub(crate) violations: Vec<String>,
     pub(crate) answers: usize,
+    /// Number of messages that the alert has sent.
+    pub(crate) alerts: usize,
     /// Number of complete answers that had an older commit than an earlier answer. This is allowed until a node reports
     /// the newer commit as indexed.
     pub(crate) stepped_back: usize,
@@ -36,6 +40,7 @@ pub(crate) fn judge(entries: &[Entry], rules: Rules) -> Verdict {
     let facts = model::gather(entries);
     answers::check(entries, &facts, rules, &mut verdict);
     acknowledged::check(entries, &facts, &mut verdict);
+    alerts::check(entries, &facts, &mut verdict);
     ownership::check(entries, &mut verdict);
     for entry in entries {
         match entry {

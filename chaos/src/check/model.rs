@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use aeterna_xtask::workload::Found;
+
 use super::JUDGE;
-use crate::history::{Answer, Call, Entry, FoundFiles, Micros, Operation};
+use crate::history::{Answer, Call, Entry, Micros, Operation};
 
 /// A lower bound that only grows, with the times of its changes.
 #[derive(Clone, Debug, Default)]
@@ -21,6 +23,10 @@ impl Floor {
             most = most.max(*number);
             *number = most;
         }
+    }
+
+    pub(super) fn first(&self) -> Option<u32> {
+        self.0.first().map(|(_, number)| *number)
     }
 
     /// Returns the bound that was known before a time.
@@ -44,7 +50,7 @@ pub(super) struct Repository {
     pub(super) removed: Option<Micros>,
     /// Numbers of the commits that were reported as indexed.
     pub(super) shown: Floor,
-    /// Numbers of the commits in complete answers.
+    /// Numbers of the commits in complete searches of all code.
     pub(super) found: Floor,
     /// Number of the newest commit that a node has promised to index.
     pub(super) promised: u32,
@@ -80,11 +86,11 @@ fn earlier(known: &mut Option<Micros>, at: Micros) {
 
 fn take(operation: &Operation, numbers: &HashMap<&str, u32>, facts: &mut Model) {
     let (begun, ended) = (operation.span.begun, operation.span.ended);
-    if let Answer::Found { complete: true, repositories, .. } = &operation.answer {
+    if let (Call::Search { .. }, Answer::Found { complete: true, repositories, .. }) =
+        (&operation.call, &operation.answer)
+    {
         for (name, seen) in repositories {
-            if let (FoundFiles::Commit { number, .. }, Some(repository)) =
-                (seen, facts.get_mut(name))
-            {
+            if let (Found::Commit { number, .. }, Some(repository)) = (seen, facts.get_mut(name)) {
                 repository.found.raise(ended, *number);
             }
         }

@@ -1,9 +1,9 @@
 //! Tests the checks with correct and incorrect histories.
 
-use std::collections::BTreeMap;
+use aeterna_xtask::workload::{Found, Kind, Message, Read};
 
 use super::{JUDGE, Rules, Verdict, judge};
-use crate::history::{Answer, Call, Entry, FoundFiles, Operation, Push, Span, View};
+use crate::history::{Answer, Call, Entry, Operation, Push, Span, View};
 
 const NAME: &str = "chaos/a";
 
@@ -29,11 +29,11 @@ fn shown(number: u32) -> Answer {
     Answer::Shown { state: "ready".to_owned(), commit: Some(format!("id{number}")) }
 }
 
-fn commit(number: u32) -> Option<FoundFiles> {
-    Some(FoundFiles::Commit { number, id: format!("id{number}") })
+fn commit(number: u32) -> Option<Found> {
+    Some(Found::Commit { number, id: format!("id{number}") })
 }
 
-fn found(complete: bool, seen: Option<FoundFiles>) -> Answer {
+fn found(complete: bool, seen: Option<Found>) -> Answer {
     let repositories = seen.into_iter().map(|seen| (NAME.to_owned(), seen)).collect();
     Answer::Found { complete, skipped: Vec::new(), repositories }
 }
@@ -101,9 +101,9 @@ fn a_complete_answer_has_every_commit_reported_as_indexed() {
         &[work(), searched(commit(1)), end()],
         "at commit 1, when 2 was said to be indexed",
     );
-    let mixture = Some(FoundFiles::Mixture(BTreeMap::new()));
+    let mixture = Some(Found::Mixture(Vec::new()));
     assert_violation(&[work(), searched(mixture), end()], "as no commit has it");
-    let strange = Some(FoundFiles::Commit { number: 2, id: "id1".to_owned() });
+    let strange = Some(Found::Commit { number: 2, id: "id1".to_owned() });
     assert_violation(&[work(), searched(strange), end()], "with the id id1");
 }
 
@@ -166,6 +166,45 @@ fn promised_commits_are_indexed_at_the_end() {
     let older =
         vec![ask(900, Call::Show(name()), shown(2)), search(JUDGE, 910, found(false, commit(1)))];
     assert_violation(&[work(), older], "at the end node-1 answers");
+}
+
+fn read(client: &str, kind: Kind, begun: u64, answer: Answer) -> Vec<Entry> {
+    let call = Call::Read(Read::new(kind, NAME, (1, "id1")));
+    vec![operation(client, span(begun, begun + 5), call, answer)]
+}
+
+#[test]
+fn every_kind_of_request_is_checked() {
+    for kind in Kind::ALL {
+        let is_past = matches!(kind, Kind::OldCommit | Kind::Tag);
+        let (right, wrong) = if is_past { (1, 2) } else { (2, 1) };
+        let history = |answer| [work(), read("reader", kind, 50, answer), end()];
+        for allowed in [found(true, commit(right)), found(false, None)] {
+            assert_eq!(verdict(&history(allowed)).violations, [""; 0], "{kind:?}");
+        }
+        assert_violation(&history(found(true, commit(wrong))), &format!("at commit {wrong}"));
+        assert_violation(&history(found(true, None)), "nothing of chaos/a");
+        let last = read(JUDGE, kind, 920, found(false, None));
+        assert_violation(&[work(), end(), last], "at the end node-1 answers");
+    }
+}
+
+#[test]
+fn a_push_after_the_first_indexing_must_be_reported() {
+    let first = vec![call(Call::Show, 12, shown(1))];
+    assert_violation(&[work(), first.clone(), end()], "no alert has commits [2] of chaos/a");
+    let alert = |line: &str| {
+        vec![Entry::Alert(Message {
+            repository: NAME.to_owned(),
+            commit: "id2".to_owned(),
+            previous_commit: "id1".to_owned(),
+            lines: vec![line.to_owned()],
+            ..Message::default()
+        })]
+    };
+    let right = [work(), first.clone(), alert("chaosmark chaos/a 2"), end()];
+    assert_eq!(verdict(&right).violations, [""; 0]);
+    assert_violation(&[work(), first, alert("chaosmark chaos/a 1"), end()], "has other lines");
 }
 
 fn view(node: &str, at: u64, version: u64, shards: &[(u64, &str)]) -> Entry {

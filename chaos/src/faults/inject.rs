@@ -7,6 +7,7 @@ use anyhow::{Context, Result};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
+use super::forge::without_forge;
 use super::{Kind, Step};
 use crate::history::{FaultRecord, Micros, Span};
 use crate::http::Request;
@@ -87,7 +88,10 @@ impl Fault<'_> {
             Kind::KillDuringRestore => self.kill_during_restore(),
             Kind::KillDuringUpload => self.kill_during_upload(),
             Kind::KillDuringDrain => self.kill_during_drain(),
-            Kind::LoseDisk => self.lose_disk(),
+            Kind::LoseDisk => {
+                let victim = self.any();
+                self.lose_disk(victim)
+            }
             Kind::Pause => {
                 let victim = self.any();
                 self.pause(victim)
@@ -131,6 +135,10 @@ impl Fault<'_> {
                 Ok(Injected::new("the database was stopped at once and is back", &[]))
             }
             Kind::RollingRestart => self.rolling_restart(),
+            Kind::LoseForge => {
+                let done = without_forge(self.testbed, |owner| self.lose_disk(owner))?;
+                Ok(Injected { detail: format!("the forge was away; {}", done.detail), ..done })
+            }
         }
     }
 
@@ -256,8 +264,7 @@ impl Fault<'_> {
         ))
     }
 
-    fn lose_disk(&mut self) -> Result<Injected> {
-        let victim = self.any();
+    fn lose_disk(&self, victim: usize) -> Result<Injected> {
         let node = &self.testbed.nodes[victim];
         node.kill()?;
         node.lose_disk()?;

@@ -1,5 +1,6 @@
 //! Defines the kinds of faults and their schedule.
 
+mod forge;
 mod inject;
 
 use aeterna_testkit::Random;
@@ -49,6 +50,8 @@ pub(crate) enum Kind {
     CrashDatabase,
     /// Every node in turn is stopped (SIGTERM) and started again
     RollingRestart,
+    /// The forge goes away after a push, and the repository's owner is killed and loses its disk
+    LoseForge,
 }
 
 impl Kind {

@@ -93,6 +93,8 @@ impl Node {
         }
         // Queries repeat, and must not be answered from the cache.
         command.env("AETERNA_CACHE_BYTES", "0");
+        // The forge of the workload is on loopback.
+        command.env("no_proxy", "127.0.0.1");
         command.envs(launch.environment.iter().map(|(name, value)| (name, value)));
         command
     }
@@ -130,10 +132,10 @@ impl Node {
         }
     }
 
-    /// Sends SIGTERM without waiting.
-    pub(crate) fn ask_to_stop(&self) -> Result<()> {
+    /// Sends a signal if the node runs, without waiting.
+    pub fn signal(&self, signal: Signal) -> Result<()> {
         if let Some(process) = &self.process {
-            kill(process.pid(), Signal::SIGTERM)?;
+            kill(process.pid(), signal)?;
         }
         Ok(())
     }

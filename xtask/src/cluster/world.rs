@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use super::node::{Launch, Node, poll_pause};
 use crate::children;
+use crate::http::Client;
 use crate::postgres::Postgres;
 use crate::s3::S3;
 use crate::servers::random_hex;
@@ -40,6 +42,12 @@ pub enum Backing {
 impl Backing {
     pub fn servers() -> Result<Self> {
         Ok(Self::Servers(Box::new((Postgres::start()?, S3::start()?))))
+    }
+
+    /// Like [`Self::servers`], with a database whose statements [`World::statements`] counts.
+    pub fn logging_statements() -> Result<Self> {
+        let settings = ["log_statement=all", "log_parameter_max_length=0"].map(str::to_owned);
+        Ok(Self::Servers(Box::new((Postgres::start_with(settings.into())?, S3::start()?))))
     }
 
     pub fn versions(&self) -> Vec<(String, String)> {
@@ -170,6 +178,9 @@ impl World {
             format!("cluster.key_file={}", self.key_file().display()),
             // The nodes share a disk that may be nearly full, which must not block placement.
             "cluster.disk_high_percent=100".to_owned(),
+            // For the forge and the alert of the workload.
+            "git.allow_http=true".to_owned(),
+            "alerts.private_hosts=127.0.0.1".to_owned(),
         ];
         settings.extend(self.backing.settings(&self.folder));
         settings
@@ -189,7 +200,7 @@ impl World {
 
     pub(crate) fn stop_all(&mut self) -> Result<()> {
         for node in &self.nodes {
-            node.ask_to_stop()?;
+            node.signal(Signal::SIGTERM)?;
         }
         self.nodes.iter_mut().try_for_each(Node::terminate)
     }
@@ -208,6 +219,45 @@ impl World {
             let all = status["unhealthyShards"].as_array().is_some_and(Vec::is_empty);
             Ok((all && alive == running).then_some(()))
         })
+    }
+
+    /// Gives every running node its share of the shards now, and waits until they are served.
+    pub fn balance(&self) -> Result<()> {
+        let rebalance = |is_dry: bool| {
+            self.nodes[0].client().post("/api/v1/cluster/rebalance", &json!({"dryRun": is_dry}))
+        };
+        // Nodes become members some time after they are alive, and nothing is planned while shards are restored.
+        self.wait("rebalancing", |world| {
+            let members = rebalance(true)?
+                .json()
+                .ok()
+                .and_then(|plan| plan["nodes"].as_array().map(Vec::len));
+            let is_begun =
+                members == Some(world.running().count()) && rebalance(false)?.json().is_ok();
+            Ok(is_begun.then_some(()))
+        })?;
+        self.wait("end of the moves", |world| {
+            Ok((!world.shards(0)?.iter().any(|shard| shard.is_moving)).then_some(()))
+        })?;
+        self.settled(0)
+    }
+
+    pub fn clients(&self) -> Vec<Client> {
+        self.running().map(|node| node.client().clone()).collect()
+    }
+
+    /// Returns the sum of a metric over all running nodes.
+    pub fn metric(&self, name: &str) -> Result<f64> {
+        self.running().map(|node| node.metric(name)).sum()
+    }
+
+    /// Returns the number of statements that the database of [`Backing::logging_statements`] has run.
+    pub fn statements(&self) -> Result<usize> {
+        let Backing::Servers(servers) = &self.backing else {
+            bail!("the cluster has no PostgreSQL")
+        };
+        let log = fs::read_to_string(servers.0.log())?;
+        Ok(log.matches("LOG:  statement: ").count() + log.matches("LOG:  execute ").count())
     }
 
     /// Returns the processor time that all nodes have used, in seconds.
@@ -238,11 +288,7 @@ impl World {
 
     pub fn uploaded(&self) -> Result<()> {
         self.wait("complete upload", |world| {
-            let mut waiting = 0.0;
-            for node in world.running() {
-                waiting += node.metric("code_search_shards_not_uploaded")?;
-            }
-            Ok((waiting == 0.0).then_some(()))
+            Ok((world.metric("code_search_shards_not_uploaded")? == 0.0).then_some(()))
         })
     }
 

@@ -6,19 +6,23 @@ pub(crate) mod repositories;
 mod traffic;
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 use serde_json::json;
 
 use self::repositories::Repositories;
+use crate::cluster::node::Node;
 use crate::cluster::rotation::Rotation;
 use crate::cluster::world::{Backing, Size, World};
-use crate::http::Client;
+use crate::workload::Workload;
 use crate::{children, paths};
 
 const LAST_RELEASE: &str = "1fdfdb7";
 /// Gives every node some shards, and copies of other nodes' shards.
 const SIZE: Size = Size { nodes: 3, shards: 12, replicas: 2 };
+/// Number of repositories that get pushes and every kind of request.
+const WORKLOAD: usize = 9;
 
 #[derive(clap::Args)]
 pub(crate) struct Options {
@@ -43,6 +47,7 @@ struct Rehearsal<'a> {
     programs: Programs<'a>,
     world: World,
     repositories: Repositories,
+    workload: Workload,
     /// Whether each node runs the new program.
     is_new: [bool; SIZE.nodes],
 }
@@ -63,8 +68,10 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let section = children::section("a cluster of the last release");
     let world = World::start(&old, &folder.join("cluster"), Backing::servers()?, SIZE)?;
     let repositories = Repositories::new(folder.join("repositories"))?;
+    let workload = Workload::start(&world, &folder.join("forge"), WORKLOAD)?;
     let programs = Programs { old: &old, new: &new };
-    let mut rehearsal = Rehearsal { programs, world, repositories, is_new: [false; SIZE.nodes] };
+    let mut rehearsal =
+        Rehearsal { programs, world, repositories, workload, is_new: [false; SIZE.nodes] };
     rehearsal.world.fill(rehearsal.repositories.permanent())?;
     rehearsal.check()?;
     section.done();
@@ -91,7 +98,7 @@ impl Rehearsal<'_> {
         self.is_new.iter().map(version).collect::<Vec<_>>().join(", ")
     }
 
-    /// Restarts a node with the old or new binary while clients search and add repositories, and then checks the
+    /// Restarts a node with the old or new binary while clients push, read and add repositories, and then checks the
     /// cluster.
     fn replace(&mut self, place: usize, is_new: bool) -> Result<()> {
         self.is_new[place] = is_new;
@@ -99,9 +106,9 @@ impl Rehearsal<'_> {
         let program = if is_new { self.programs.new } else { self.programs.old };
         self.world.use_binary(program);
         let rotation = Rotation::without(&self.world, &[]);
-        let clients = self.clients();
+        let clients = self.world.clients();
         let world = &mut self.world;
-        traffic::while_used(&rotation, &clients, &self.repositories, || {
+        traffic::while_used(&rotation, &clients, &self.repositories, &self.workload, || {
             // A load balancer would also stop sending requests to this node.
             rotation.set(place, false);
             world.nodes[place].shut_down()?;
@@ -129,30 +136,49 @@ impl Rehearsal<'_> {
         Ok(())
     }
 
-    fn clients(&self) -> Vec<Client> {
-        self.world.nodes.iter().map(|node| node.client().clone()).collect()
+    /// Waits until every node reports the version of each node's program.
+    fn check_versions(&self) -> Result<()> {
+        let version_of = |is_new: bool| -> Result<String> {
+            let program = if is_new { self.programs.new } else { self.programs.old };
+            let printed = children::output(Command::new(program).arg("--version"))?;
+            Ok(printed.split_whitespace().nth(1).context("a program without a version")?.to_owned())
+        };
+        let wanted = self.is_new.into_iter().map(version_of).collect::<Result<Vec<_>>>()?;
+        self.world.nodes.iter().try_for_each(|via| {
+            self.world.wait(&format!("versions {wanted:?}"), |world| {
+                let status = via.status()?;
+                let is_reported = |(node, version): (&Node, &String)| {
+                    let mut all = status["nodes"].as_array().into_iter().flatten();
+                    all.any(|one| one["name"] == node.name && one["version"] == *version)
+                };
+                Ok(world.nodes.iter().zip(&wanted).all(is_reported).then_some(()))
+            })
+        })
     }
 
     /// Reads and changes repositories through every node, and moves a shard between the releases.
     fn check(&self) -> Result<()> {
-        let clients = self.clients();
+        let clients = self.world.clients();
         self.repositories.read_through(&clients)?;
         self.repositories.change_through(&clients)?;
+        self.check_versions()?;
+        (0..WORKLOAD)
+            .try_for_each(|place| self.workload.push(&clients[place % clients.len()], place))?;
         self.move_between_releases()?;
+        self.workload.check(&clients)?;
         self.repositories.read_through(&clients)
     }
 
-    /// Moves a non-empty shard to a node that runs the other release, and back.
+    /// Moves a shard of the workload to a node that runs the other release, and back.
     fn move_between_releases(&self) -> Result<()> {
         let Some(to) = self.is_new.iter().position(|is_new| *is_new != self.is_new[0]) else {
             return Ok(());
         };
-        let all = self.world.repositories()?;
+        let numbers = self.workload.shards(&self.world)?;
         let shards = self.world.shards(0)?;
         for (from, to) in [(0, to), (to, 0)] {
             let (from, to) = (&self.world.nodes[from], &self.world.nodes[to].name);
-            let numbers = all.values().filter_map(|one| one["shard"].as_u64());
-            let mut numbers = numbers.filter_map(|number| usize::try_from(number).ok());
+            let mut numbers = numbers.iter().copied();
             let owned = numbers.find(|number| shards[*number].owner.as_ref() == Some(&from.name));
             let Some(number) = owned else { continue };
             let path = format!("/api/v1/cluster/shards/{number}/move");

@@ -1,4 +1,4 @@
-//! Clients that search and add repositories while a node is replaced.
+//! Clients that push, read and add repositories while a node is replaced.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -8,9 +8,12 @@ use anyhow::{Result, anyhow, bail};
 use super::repositories::{Repositories, eventually, search};
 use crate::cluster::rotation::Rotation;
 use crate::http::Client;
+use crate::workload::{Kind, Outcome, Sample, Workload};
 
 const SEARCH_EVERY: Duration = Duration::from_millis(50);
 const ADD_EVERY: Duration = Duration::from_secs(2);
+/// Requests of each kind in a second.
+const RATE: u32 = 2;
 
 struct Traffic<'a> {
     rotation: &'a Rotation,
@@ -25,13 +28,15 @@ pub(super) fn while_used(
     rotation: &Rotation,
     clients: &[Client],
     repositories: &Repositories,
+    workload: &Workload,
     work: impl FnOnce() -> Result<()>,
 ) -> Result<()> {
     let traffic = Traffic { rotation, clients, repositories, is_over: AtomicBool::new(false) };
     let added = std::thread::scope(|scope| {
         let searching = scope.spawn(|| traffic.search());
         let adding = scope.spawn(|| traffic.add());
-        let outcome = work();
+        let outcome =
+            workload.during(rotation, RATE, work).and_then(|((), samples)| judge(&samples));
         traffic.is_over.store(true, Ordering::SeqCst);
         let searched = searching.join().map_err(|_| anyhow!("the searching client panicked"))?;
         let added = adding.join().map_err(|_| anyhow!("the adding client panicked"))?;
@@ -39,6 +44,20 @@ pub(super) fn while_used(
     })?;
     println!("{} repositories were added meanwhile", added.len());
     added.iter().try_for_each(|name| repositories.find_added(clients, name))
+}
+
+/// Prints how many answers of each kind were complete, and fails if one was wrong.
+fn judge(samples: &[Sample]) -> Result<()> {
+    let counts = Kind::ALL.map(|kind| {
+        let all = samples.iter().filter(|sample| sample.kind == kind);
+        let complete = all.clone().filter(|sample| sample.outcome == Outcome::Complete).count();
+        format!("{} {complete} of {}", kind.name(), all.count())
+    });
+    println!("complete answers: {}", counts.join(", "));
+    match samples.iter().find(|sample| matches!(sample.outcome, Outcome::Wrong(_))) {
+        Some(Sample { kind, outcome, .. }) => bail!("a request for {}: {outcome:?}", kind.name()),
+        None => Ok(()),
+    }
 }
 
 impl Traffic<'_> {
