@@ -71,6 +71,8 @@ pub(crate) struct Key {
     pub(crate) arguments: Option<u8>,
     /// The number of type arguments, in a language where it selects among definitions.
     pub(crate) types: Option<u8>,
+    /// Whether a member follows the name in C#, where it may then mean the type of a variable that is named like it.
+    pub(crate) is_qualifier: bool,
     /// The scope in which the name is written.
     pub(crate) site: ScopeId,
 }
@@ -80,6 +82,10 @@ pub(crate) enum Expr {
     Unknown,
     /// A value whose type the indexed code does not define, such as a number.
     External,
+    /// An external value of a type that is built into the language. The name selects among overloads.
+    Primitive(NameId),
+    /// A `const` type of C++, which also selects among overloads.
+    Const(ExprId),
     Name {
         key: Key,
         scope: ScopeId,
@@ -91,7 +97,7 @@ pub(crate) enum Expr {
     },
     /// The name in a definition.
     Defined(BindingId),
-    /// A word outside any recognized syntax. It is matched by name only.
+    /// A meaning or type that is likely at best, such as that of a word outside any recognized syntax.
     Guess(ExprId),
     /// The first expression if it resolves, and otherwise the second.
     Or(ExprId, ExprId),
@@ -170,6 +176,8 @@ pub(crate) struct Scope {
     pub(crate) shared_as: Option<NameId>,
     /// Whether types outside the indexed code can have these members, as with a trait.
     pub(crate) is_mixin: bool,
+    /// Whether this is the scope of a `const` method of C++.
+    pub(crate) is_const: bool,
     pub(crate) type_parameters: Vec<BindingId>,
     pub(crate) bases: Vec<ExprId>,
     /// Modules and types that are imported with a wildcard.

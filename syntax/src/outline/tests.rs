@@ -100,6 +100,7 @@ fn types() {
     assert_outline("typedef struct { int a; } t, *p;", "typedef struct {int a;} t,p;");
     assert_outline("typedef struct { int a; } __packed t;", "typedef struct {int a;} t;");
     assert_outline("typedef int (*t)(void);", "typedef int (*t)();");
+    assert_outline("typedef int (CALL *t)(void);", "typedef int t;");
     assert_outline("typedef u32 __bitwise t;", "typedef int t;");
     assert_outline("typedef int t(int a);", "typedef int t();");
     assert_outline("typedef unsigned long t;", "typedef int t;");

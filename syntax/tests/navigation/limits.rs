@@ -14,6 +14,18 @@ const TWO_FILES: &str =
     "--- a.go\npackage a\nfunc f() { «a»g() }\n--- b.go\npackage a\nfunc ‹a›g() {}";
 
 #[test]
+fn the_parts_of_a_partial_class_have_the_same_references() {
+    let (memory, marks) = load(
+        "--- a.cs\npartial class ‹a›Order {}\n--- b.cs\npartial class ‹b›Order { «b»Order next; }",
+    );
+    let mut resolver = Resolver::new(&memory, Limits { time: Duration::MAX, ..Limits::default() });
+    let target = resolver.definitions(&marks[0].file, marks[0].start).unwrap();
+    let references = resolver.references(&target, &marks[1].file);
+    let found: Vec<_> = references.iter().map(|it| (it.name.start, it.confidence)).collect();
+    assert_eq!(found, [1, 2].map(|it| (marks[it].start, Confidence::Sure)));
+}
+
+#[test]
 fn a_limit_that_is_reached_is_reported() {
     let (memory, marks) = load(TWO_FILES);
     let ample = Limits { time: Duration::MAX, ..Limits::default() };

@@ -115,6 +115,7 @@ cases!(
     kotlin,
     kotlin_calls,
     others,
+    overloads,
     php,
     php_names,
     private,

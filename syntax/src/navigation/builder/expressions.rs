@@ -12,7 +12,14 @@ impl Builder<'_> {
     }
 
     pub(crate) fn key(&mut self, name: &str, space: Space) -> Key {
-        Key { name: self.intern(name), space, arguments: None, types: None, site: self.scope }
+        Key {
+            name: self.intern(name),
+            space,
+            arguments: None,
+            types: None,
+            is_qualifier: false,
+            site: self.scope,
+        }
     }
 
     /// Records that the name in a node means `expr`.
@@ -36,6 +43,18 @@ impl Builder<'_> {
         let Some(node) = node.into() else { return UNKNOWN };
         let expr = self.lookup(self.text(node), space, node.start_byte());
         self.occurs(node, expr)
+    }
+
+    /// Like [`Builder::name`], for a name that is only a part of a node.
+    pub(crate) fn name_at(&mut self, name: &str, start: u32, space: Space) -> ExprId {
+        let (expr, name) = (self.lookup(name, space, start as usize), self.intern(name));
+        self.file.occurrences.push(Occurrence { start, name, expr });
+        expr
+    }
+
+    pub(crate) fn primitive(&mut self, name: &str) -> ExprId {
+        let name = self.intern(name);
+        self.add(Expr::Primitive(name))
     }
 
     /// Adds an expression for a member of `of`, without recording an occurrence.
@@ -161,7 +180,8 @@ impl Builder<'_> {
         }
     }
 
-    /// Reads one argument of a call. `name` is that of a named argument.
+    /// Reads one argument of a call. `name` is that of a named argument, whose value is unknown to the call because its
+    /// position says nothing.
     pub(crate) fn argument(
         &mut self,
         (callee, index): (ExprId, usize),
@@ -172,7 +192,8 @@ impl Builder<'_> {
             Some(name) => self.member(callee, name, Space::KEYWORD),
             None => self.parameter_of(callee, index),
         };
-        self.read_as(value, expected)
+        let value = self.read_as(value, expected);
+        if name.is_some() { UNKNOWN } else { value }
     }
 
     /// Like [`Builder::call`], for arguments whose field `name` is the name of a parameter.

@@ -226,6 +226,7 @@ impl<'a> Builder<'a> {
             name: None,
             shared_as: None,
             is_mixin: false,
+            is_const: false,
             type_parameters: Vec::new(),
             bases: Vec::new(),
             globs: Vec::new(),

@@ -77,8 +77,19 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
             name(b, None, Some(node), TYPE)
         }
         "qualified_identifier" | "template_function" => name(b, None, Some(node), VALUE | TYPE),
-        "this" => b.this(),
-        "primitive_type" | "sized_type_specifier" | "number_literal" | "string_literal" => EXTERNAL,
+        "this" => {
+            let this = b.this();
+            if b.file.scope(b.function_scope()).is_const { b.add(Expr::Const(this)) } else { this }
+        }
+        "primitive_type" | "sized_type_specifier" => {
+            b.primitive(b.text(node).split(' ').next().unwrap_or_default())
+        }
+        "number_literal" if !b.text(node).contains('.') => b.primitive("int"),
+        "number_literal" if b.text(node).ends_with(['f', 'F']) => b.primitive("float"),
+        "number_literal" => b.primitive("double"),
+        // Pointers are not told apart from their targets.
+        "string_literal" | "char_literal" => b.primitive("char"),
+        "true" | "false" => b.primitive("bool"),
         "field_expression" => {
             let of = b.read_field(node, "argument");
             name(b, Some(of), node.field("field"), VALUE)
@@ -101,7 +112,7 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         | "new_expression"
         | "type_descriptor"
         | "compound_literal_expression" => {
-            let declared = b.read_field(node, "type");
+            let declared = declared_type(b, node);
             for part in node.parts().filter(|it| Some(*it) != node.field("type")) {
                 b.read_as(part, declared);
             }
@@ -146,13 +157,16 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) {
         | "function_definition"
         | "type_definition"
         | "parameter_declaration" => {
-            let declared = b.read_field(node, "type");
+            let declared = declared_type(b, node);
             node.fields("declarator").for_each(|it| declare(b, node, it, declared));
             b.read_each(node.fields("default_value").chain(node.part("bitfield_clause")));
             // The members of an anonymous struct or union belong to the type around it.
             let is_anonymous =
                 node.field("declarator").is_none() && node.field("type").field("name").is_none();
-            if is_anonymous && declared != EXTERNAL && b.is_in_type() {
+            if is_anonymous
+                && node.field("type").field("body").is("field_declaration_list")
+                && b.is_in_type()
+            {
                 b.current().bases.push(declared);
             }
         }
@@ -209,6 +223,19 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) {
         "template_parameter_list" | "friend_declaration" => {}
         "return_statement" => _ = b.read_result(node.first()),
         _ => _ = b.read_parts(node),
+    }
+}
+
+fn is_const(node: Option<Node<'_>>) -> bool {
+    node.parts().any(|it| it.is("type_qualifier") && it.has_token("const"))
+}
+
+fn declared_type(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
+    let declared = b.read_field(node, "type");
+    if declared != UNKNOWN && is_const(Some(node)) {
+        b.add(Expr::Const(declared))
+    } else {
+        declared
     }
 }
 
@@ -320,6 +347,10 @@ fn declare(b: &mut Builder<'_>, node: Node<'_>, declarator: Node<'_>, declared: 
     if !own.is_some_and(|it| it.kind().ends_with("identifier")) || own.is("qualified_identifier") {
         b.read(own);
     } else if node.is("type_definition") {
+        // After `typedef struct name { … } name`, only `struct name` means the tag.
+        let tag =
+            b.declared(b.text(own)).filter(|&it| b.file.binding(it).space == TYPE | Space::TAG);
+        b.change(tag, |it| it.space = Space::TAG);
         b.define(own, Some(Type), TYPE, value);
     } else {
         let binding = b.variable(own, VALUE, value, declarator.start_byte());
@@ -381,12 +412,13 @@ fn function(
             .into_iter()
             .filter(|it| it.is("function_definition"))
             .for_each(|it| template_parameters(b, it));
+        b.current().is_const = is_const(signature);
         let list = signature.field("parameters");
         for parameter in list.parts() {
             if b.text(parameter) == "void" || parameter.is("variadic_parameter") {
                 continue;
             }
-            let declared = b.read_field(parameter, "type");
+            let declared = declared_type(b, parameter);
             b.parameter(declared, UNKNOWN);
             parameter
                 .fields("declarator")

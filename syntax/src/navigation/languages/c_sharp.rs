@@ -123,11 +123,20 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
                     .for_each(|(own, value)| _ = b.define(own, Some(Property), VALUE, value))
             })
         }
-        "predefined_type" | "string_literal" | "integer_literal" => EXTERNAL,
+        "predefined_type" => b.primitive(b.text(node)),
+        "string_literal" | "verbatim_string_literal" | "interpolated_string_expression" => {
+            b.read_each(node.parts().filter(|it| it.is("interpolation")));
+            b.primitive("string")
+        }
+        "character_literal" => b.primitive("char"),
+        "integer_literal" => b.primitive("int"),
+        "real_literal" => b.primitive("double"),
+        "boolean_literal" => b.primitive("bool"),
         "this" => b.this(),
         "base" => b.base(),
         "member_access_expression" => {
             let of = b.read_field(node, "expression");
+            b.change_key(of, |key| key.is_qualifier = true);
             name(b, Some(of), node.field("name"), VALUE | TYPE)
         }
         "conditional_access_expression" => {

@@ -5,7 +5,7 @@ use tree_sitter::Node;
 use super::{DEFAULT, Members, Rules};
 use crate::SymbolKind::{Class, Enum, EnumMember, Interface, Method};
 use crate::navigation::builder::{Builder, MaybeNode};
-use crate::navigation::model::{EXTERNAL, ExprId, INDEX, ITEM, ScopeKind, Space, UNKNOWN};
+use crate::navigation::model::{Expr, ExprId, INDEX, ITEM, ScopeKind, Space, UNKNOWN};
 
 pub(super) static RULES: Rules = Rules {
     grammars: &["Java"],
@@ -28,11 +28,12 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         "type_identifier" => b.name(node, TYPE),
         "this" => b.this(),
         "super" => b.base(),
-        "string_literal"
-        | "integral_type"
-        | "boolean_type"
-        | "floating_point_type"
-        | "decimal_integer_literal" => EXTERNAL,
+        "integral_type" | "boolean_type" | "floating_point_type" => b.primitive(b.text(node)),
+        "string_literal" => b.primitive("String"),
+        "character_literal" => b.primitive("char"),
+        "decimal_integer_literal" => b.primitive("int"),
+        "decimal_floating_point_literal" => b.primitive("double"),
+        "true" | "false" => b.primitive("boolean"),
         "field_access" if node.field("field").is("this") => b.read_field(node, "object"),
         "field_access" => b.access(node, ("object", "field"), VALUE | TYPE),
         "scoped_type_identifier" | "scoped_identifier" | "method_reference" => {
@@ -150,6 +151,7 @@ fn declaration(b: &mut Builder<'_>, node: Node<'_>) {
                     b.lookup(b.text(label), VALUE, label.start_byte()),
                     b.select(UNKNOWN, b.text(label), VALUE),
                 );
+                let visible = b.add(Expr::Guess(visible));
                 let either = b.or(constant, visible);
                 b.occurs(label, either);
             }

@@ -39,8 +39,9 @@ const PLAIN_LAMBDAS: &str = "all any associate associateBy associateWith check c
 
 fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     match node.kind() {
+        "identifier" if matches!(b.text(node), "true" | "false") => b.primitive("Boolean"),
         "identifier" | "navigation_expression" => name(b, node, VALUE | TYPE),
-        "this_expression" => this(b, node),
+        "this_expression" => this(b, node.first()),
         "super_expression" => match node.part("user_type") {
             Some(base) => b.read(base),
             None => {
@@ -73,10 +74,11 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
             arguments(b, (class, UNKNOWN), node.part("value_arguments"));
             class
         }
-        "string_literal" | "number_literal" => {
-            b.read_parts(node);
-            EXTERNAL
-        }
+        "string_literal" | "multiline_string_literal" => string(b, node),
+        "character_literal" => b.primitive("Char"),
+        "number_literal" => b.primitive("Int"),
+        "float_literal" if b.text(node).ends_with(['f', 'F']) => b.primitive("Float"),
+        "float_literal" => b.primitive("Double"),
         "user_type" => node
             .parts()
             .fold(None, |of, part| match (of, part.kind()) {
@@ -103,6 +105,27 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         "index_expression" => {
             let of = b.read_each(node.parts()).first().copied().unwrap_or(UNKNOWN);
             b.operator(of, INDEX)
+        }
+        "is_expression" => {
+            b.read_field(node, "left");
+            let tested = b.read_field(node, "right");
+            smart_cast(b, node.field("left"), tested);
+            b.primitive("Boolean")
+        }
+        "when_expression" => {
+            let subject = node.part("when_subject");
+            b.read(subject);
+            for entry in node.parts().filter(|it| Some(*it) != subject) {
+                for part in entry.parts() {
+                    if part.is("type_test") {
+                        let tested = b.read_last(part);
+                        smart_cast(b, subject.first(), tested);
+                    } else {
+                        b.read(part);
+                    }
+                }
+            }
+            UNKNOWN
         }
         "call_expression" => call(b, node),
         "function_type" => b.function(|b| {
@@ -213,6 +236,35 @@ fn name(b: &mut Builder<'_>, node: Node<'_>, space: Space) -> ExprId {
     )
 }
 
+/// Gives a local variable the type that it is tested for. That is a guess, because the flow of control is not followed.
+fn smart_cast(b: &mut Builder<'_>, variable: Option<Node<'_>>, tested: ExprId) {
+    let blocks =
+        b.file.enclosing(b.scope).take_while(|&it| b.file.scope(it).kind == ScopeKind::Block);
+    let Some(binding) = { blocks }.find_map(|it| b.declared_in(it, b.text(variable))) else {
+        return;
+    };
+    let guess = b.add(Expr::Guess(tested));
+    let value = b.union(vec![b.file.binding(binding).value, guess]);
+    b.change(Some(binding), |it| it.value = value);
+}
+
+/// Reads the names in a string. The grammar leaves `$name` in a string of one line as two pieces of text.
+fn string(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
+    let mut follows_dollar = false;
+    for part in node.parts() {
+        let text = b.text(part);
+        let word = text.split(|it: char| !it.is_alphanumeric() && it != '_').next();
+        let is_name =
+            |word: &&str| *word != "this" && word.starts_with(|it: char| !it.is_numeric());
+        match word.filter(is_name).filter(|_| follows_dollar) {
+            Some(word) => b.name_at(word, part.start_byte() as u32, VALUE),
+            None => b.read(part),
+        };
+        follows_dollar = text == "$";
+    }
+    b.primitive("String")
+}
+
 /// Defines the variable in a node with a name and perhaps a type. Returns its type.
 fn bind(
     b: &mut Builder<'_>,
@@ -298,7 +350,7 @@ fn class_parameter(b: &mut Builder<'_>, node: Node<'_>, class: ScopeId) {
     b.parameter(declared, UNKNOWN);
     let (own, space) = (node.part("identifier"), VALUE | Space::CALL);
     if node.has_token("val") || node.has_token("var") {
-        let is_private = is_private(b, node);
+        let is_private = has_modifier(node, "private");
         let field =
             b.within(class, |b| b.hiding(is_private, |b| b.variable(own, space, declared, 0)));
         b.field_parameter(field);
@@ -406,8 +458,8 @@ fn is_private(b: &Builder<'_>, node: Node<'_>) -> bool {
 }
 
 /// Reads `this`, which a lambda can redefine, or `this@label`.
-fn this(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
-    let label = node.first().map(|it| b.text(it));
+fn this(b: &mut Builder<'_>, label: Option<Node<'_>>) -> ExprId {
+    let label = label.map(|it| b.text(it));
     let mut receivers = Vec::new();
     for id in b.file.enclosing(b.scope).collect::<Vec<_>>() {
         let scope = b.file.scope(id);
@@ -446,7 +498,11 @@ fn call(b: &mut Builder<'_>, outer: Node<'_>) -> ExprId {
     // In `f(a) { }`, the lambda is a further argument of the inner call.
     let is_trailing = lambda.is_some() && outer.part("value_arguments").is_none();
     let node = outer.first().filter(|it| is_trailing && it.is("call_expression")).unwrap_or(outer);
-    let Some(function) = node.first() else { return UNKNOWN };
+    // The grammar reads `!f(a)` as a call of `!f`.
+    let operands = std::iter::successors(node.first(), |it| {
+        it.field("argument").filter(|_| it.is("unary_expression"))
+    });
+    let Some(function) = operands.last() else { return UNKNOWN };
     let mut callee = match function.kind() {
         "identifier" | "navigation_expression" => name(b, function, Space::CALL | TYPE),
         _ => b.read(function),
@@ -464,9 +520,13 @@ fn call(b: &mut Builder<'_>, outer: Node<'_>) -> ExprId {
     let mut values = arguments(b, (callee, copied), node.part("value_arguments"));
     b.count_arguments(callee, values.len() + usize::from(lambda.is_some()));
     b.read(node.part("annotated_lambda").filter(|_| node != outer));
-    let mut standard = copied;
+    let mut standard = of.filter(|_| matches!(own, "also" | "apply" | "copy")).unwrap_or(UNKNOWN);
     if lambda.is_some() {
-        let subject = of.or(values.first().copied().filter(|_| own == "with"));
+        let subject = match own {
+            "with" => values.first().copied(),
+            "also" | "apply" if of.is_none() => Some(this(b, None)),
+            _ => of,
+        };
         let declared = b.parameter_of(callee, LAST);
         let assumed = standard_lambda(b, own, subject);
         let expected = b.or(declared, assumed);

@@ -5,7 +5,7 @@ use tree_sitter::Node;
 use super::{DEFAULT, Members, Rules};
 use crate::SymbolKind::{self, Class, Constant, Function, Method, Module, Property};
 use crate::navigation::builder::{Builder, MaybeNode};
-use crate::navigation::model::{EXTERNAL, ExprId, Occurrence, ROOT, ScopeKind, Space, UNKNOWN};
+use crate::navigation::model::{EXTERNAL, ExprId, ROOT, ScopeKind, Space, UNKNOWN};
 use crate::navigation::resolver::Meaning;
 
 pub(super) static RULES: Rules = Rules {
@@ -205,8 +205,6 @@ fn define_symbol(b: &mut Builder<'_>, node: Option<Node<'_>>, kind: SymbolKind, 
 
 fn alias(b: &mut Builder<'_>, new: Option<Node<'_>>, old: Option<Node<'_>>) {
     let Some((name, start)) = symbol(b, old).filter(|_| !b.is_local()) else { return };
-    let expr = b.lookup(name, METHOD, start as usize);
-    let name = b.intern(name);
-    b.file.occurrences.push(Occurrence { start, name, expr });
+    let expr = b.name_at(name, start, METHOD);
     define_symbol(b, new, Method, expr);
 }

@@ -23,7 +23,7 @@ enum Visibility {
 
 /// How well a value fits the receiver of an extension, the best first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Fit {
+pub(super) enum Fit {
     /// The receiver is the value's type, or this many bases above it.
     Base(usize),
     /// The receiver is a type parameter without a bound.
@@ -205,7 +205,7 @@ impl Resolver<'_> {
     }
 
     /// Returns `None` if `actual` is certainly not of the type `receiver`.
-    fn fit(&mut self, receiver: &Value, actual: &Value) -> Option<Fit> {
+    pub(super) fn fit(&mut self, receiver: &Value, actual: &Value) -> Option<Fit> {
         self.step(|it| match (receiver, actual) {
             (_, Value::Unknown) | (Value::Unknown, _) => Some(Fit::Possible),
             (Value::TypeParameter(place), _) => match it.bound(*place) {
@@ -246,7 +246,7 @@ impl Resolver<'_> {
         })
     }
 
-    fn is_indexed(&self, value: &Value) -> bool {
+    pub(super) fn is_indexed(&self, value: &Value) -> bool {
         matches!(value, Value::Scope(file, ..) if !self.is_prelude(*file))
     }
 }

@@ -39,8 +39,13 @@ impl Resolver<'_> {
     fn evaluate(&mut self, file: FileNo, expr: ExprId) -> Value {
         let parsed = self.parsed(file);
         match parsed.expr(expr) {
-            Expr::Unknown | Expr::Guess(_) => Value::Unknown,
-            Expr::External => Value::External,
+            Expr::Unknown => Value::Unknown,
+            Expr::Guess(inner) => {
+                self.note_guess();
+                self.value(file, *inner)
+            }
+            Expr::External | Expr::Primitive(_) => Value::External,
+            Expr::Const(inner) => self.value(file, *inner),
             Expr::Name { .. } | Expr::Member { .. } | Expr::Defined(_) | Expr::Builtin(_) => {
                 let meaning = self.meaning_or_builtin(file, expr);
                 match meaning {
@@ -219,6 +224,12 @@ impl Resolver<'_> {
                     let pattern = self.value(*owner, parameter).substitute(given);
                     let actual = self.value(file, argument);
                     self.unify(&pattern, &actual, &mut inferred);
+                }
+                // Only the bound is known of a type parameter that was not inferred.
+                if let Value::TypeParameter(place) = self.value(*owner, signature.result)
+                    && given.iter().chain(&inferred).all(|(it, _)| *it != place)
+                {
+                    self.note_guess();
                 }
                 result.substitute(&inferred)
             }

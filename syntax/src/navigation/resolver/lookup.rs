@@ -5,12 +5,11 @@ use std::rc::Rc;
 use super::infer::generic_object;
 use super::value::Arguments;
 use super::{FileNo, Place, Resolver, Value, Wanted};
-use crate::SymbolKind;
 use crate::navigation::files::{Kinds, Paths, folder};
 use crate::navigation::languages::{Members, Reach};
 use crate::navigation::model::{
-    Binding, BindingId, CALL, Expr, ExprId, INDEX, INNER, ITEM, KEY, Key, ParsedFile, ROOT, Role,
-    ScopeId, ScopeKind, Space,
+    BindingId, CALL, Expr, ExprId, INDEX, INNER, ITEM, KEY, Key, ParsedFile, ROOT, Role, ScopeId,
+    ScopeKind, Space,
 };
 
 /// Limit on the definitions of one name that a lookup returns.
@@ -100,7 +99,7 @@ impl Meaning {
     }
 
     /// Combines the results for several types that a value can have.
-    fn merge(self, other: Self) -> Self {
+    pub(super) fn merge(self, other: Self) -> Self {
         match (self, other) {
             (Self::Found { mut hits, is_sure }, Self::Found { hits: more, is_sure: too }) => {
                 for hit in more {
@@ -226,18 +225,9 @@ impl Resolver<'_> {
         let bindings = places.iter().filter_map(|&place| Some((place.file, self.binding(place)?)));
         let mut definitions: Vec<_> =
             bindings.filter(|(_, it)| it.role != Role::Declaration).collect();
-        // The parts of a partial or reopened class are one definition.
-        let shared_name = |file: FileNo, binding: &Binding| {
-            let parsed = &self.loaded[file].parsed;
-            let Expr::Object(scope) = parsed.expr(binding.value) else { return None };
-            let name = parsed.scope(*scope).shared_as.filter(|_| {
-                binding.kind.is_some_and(|it| it.is_type() || it == SymbolKind::Module)
-            });
-            name.map(|it| (self.id(file).root, parsed.name(it)))
-        };
         definitions.dedup_by(|(file, a), (other, b)| {
             !rules.has_overloads && (*file, a.scope) == (*other, b.scope)
-                || shared_name(*file, a).is_some_and(|it| Some(it) == shared_name(*other, b))
+                || self.are_parts((*file, a), (*other, b))
         });
         let hits = places.iter().map(|&place| Hit { place, arguments: Rc::default() }).collect();
         Meaning::Found { hits, is_sure: definitions.len() <= 1 }
@@ -447,6 +437,9 @@ impl Resolver<'_> {
         let scope = parsed.scope(id);
         let this = Value::Scope(file, id, arguments.clone());
         let mut meaning = self.own(file, id, query, u32::MAX).with(arguments);
+        if parsed.rules.has_overloads && self.is_final(&meaning, query) {
+            return self.with_other_overloads(&this, query, meaning);
+        }
         meaning = self.or_else(meaning, query, |it| it.shared(file, id, query));
         meaning = self.or_else(meaning, query, |it| it.extended(&this, query));
         meaning = self.or_else(meaning, query, |it| it.globbed(file, id, query));
@@ -494,7 +487,7 @@ impl Resolver<'_> {
     }
 
     /// Looks in the blocks that add members to a type: in its own file, and then in others.
-    fn extended(&mut self, this: &Value, query: Query<'_>) -> Meaning {
+    pub(super) fn extended(&mut self, this: &Value, query: Query<'_>) -> Meaning {
         let &Value::Scope(file, scope, _) = this else { return Meaning::Absent };
         let parsed = self.parsed(file);
         let (Some(name), ScopeKind::Type) = (parsed.scope(scope).name, parsed.scope(scope).kind)

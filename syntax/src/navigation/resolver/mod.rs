@@ -4,6 +4,7 @@ mod extensions;
 mod infer;
 mod lookup;
 mod namespaces;
+mod overloads;
 mod plain_c;
 mod value;
 mod workspace;
@@ -197,7 +198,8 @@ impl<'a> Resolver<'a> {
         let name = parsed.name(occurrence.name);
         let usage = Usage::of(file, &parsed, name, occurrence.expr);
         let meaning = self.resolve(file, occurrence.expr);
-        let found = self.found(&meaning);
+        let mut found = self.found(&meaning);
+        self.sort_overloads(file, occurrence.expr, &mut found);
         let is_sure = matches!(meaning, Meaning::Found { is_sure: true, .. }) && !found.is_empty();
         let mut ranked: Vec<_> = found.iter().map(|&it| (Confidence::of(is_sure), it)).collect();
         if found.is_empty() || usage.is_guess {
@@ -267,8 +269,22 @@ impl<'a> Resolver<'a> {
         self.is_late();
         let interruptions = self.interruptions;
         let meaning = self.meaning(file, expr, None);
+        let may_be_type = self.may_be_type(file, expr, &meaning);
+        let meaning = meaning.sure_if(!may_be_type);
         self.was_interrupted = self.interruptions != interruptions;
         if self.was_interrupted { meaning.doubted().found_or(|| Meaning::Unknown) } else { meaning }
+    }
+
+    /// Whether `Color` in `Color.Red` was found as a variable of the type `Color`. It means that type if `Red` is static.
+    fn may_be_type(&self, file: FileNo, expr: ExprId, meaning: &Meaning) -> bool {
+        let user = &self.loaded[file].parsed;
+        matches!(user.expr(expr), Expr::Name { key, .. } if key.is_qualifier)
+            && meaning.hits().iter().any(|hit| {
+                let owner = &self.loaded[hit.place.file].parsed;
+                self.binding(hit.place).is_some_and(
+                    |it| matches!(owner.expr(it.value), Expr::Name { key, .. } if key.space == Space::TYPE && key.name == it.name),
+                )
+            })
     }
 
     /// Records that the value being computed rests on a convention, not on a rule of the language.
@@ -334,7 +350,10 @@ impl<'a> Resolver<'a> {
     /// Whether two bindings come from the same name in the text. One name can define several, as in Go's type switch.
     fn is_same(&self, a: Place, b: Place) -> bool {
         let start = |place| self.binding(place).and_then(|it| it.start);
-        a == b || (a.file == b.file && start(a).is_some() && start(a) == start(b))
+        a == b
+            || (a.file == b.file && start(a).is_some() && start(a) == start(b))
+            || (self.binding(a).zip(self.binding(b)))
+                .is_some_and(|(x, y)| self.are_parts((a.file, x), (b.file, y)))
     }
 
     fn is_local(&self, place: Place) -> bool {

@@ -2,7 +2,7 @@
 
 use super::{FileNo, Meaning, Query, Resolver, Wanted};
 use crate::navigation::files::{FileId, Kinds, Paths, before, distance, folder};
-use crate::navigation::model::{Expr, ParsedFile, ScopeId};
+use crate::navigation::model::{Binding, Expr, ParsedFile, ScopeId};
 
 /// Maximum number of files whose global imports are followed.
 const MAX_GLOBAL_IMPORTS: usize = 4;
@@ -103,6 +103,17 @@ impl Resolver<'_> {
             }
         }
         Meaning::Absent
+    }
+
+    /// Whether two definitions are parts of one partial or reopened class.
+    pub(super) fn are_parts(&self, a: (FileNo, &Binding), b: (FileNo, &Binding)) -> bool {
+        let identity = |(file, binding): (FileNo, &Binding)| {
+            let parsed = &self.loaded[file].parsed;
+            let Expr::Object(scope) = parsed.expr(binding.value) else { return None };
+            let types = parsed.scope(binding.generics?).type_parameters.len();
+            Some((self.id(file).root, parsed.name(parsed.scope(*scope).shared_as?), types))
+        };
+        identity(a).is_some_and(|it| Some(it) == identity(b))
     }
 
     /// Whether a file opens or imports the namespace to which `written` must be relative to have this meaning.

@@ -36,7 +36,11 @@ impl Resolver<'_> {
 
 /// Returns `tag` for `struct tag`, and for a local variable or parameter of that type.
 fn declared_tag(parsed: &ParsedFile, expr: ExprId) -> Option<&str> {
-    let tag = |expr| match parsed.expr(expr) {
+    let without_const = |expr| match parsed.expr(expr) {
+        Expr::Const(inner) => parsed.expr(*inner),
+        other => other,
+    };
+    let tag = |expr| match without_const(expr) {
         Expr::Name { key, .. } if key.space == Space::TAG => Some(parsed.name(key.name)),
         _ => None,
     };
