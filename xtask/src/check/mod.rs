@@ -1,6 +1,7 @@
 //! `cargo xtask check`: checks the source tree without changing it. `fix` changes it.
 
 mod chart;
+mod compose;
 mod dependencies;
 mod fuzzing;
 mod lengths;
@@ -33,6 +34,8 @@ pub(crate) enum Stage {
     Scripts,
     /// The Helm chart renders objects that Kubernetes takes, with all values in docs/kubernetes.md
     Chart,
+    /// The Compose file is valid, and names the image of this version
+    Compose,
     /// Licences, sources and banned crates, by cargo-deny
     Licences,
     /// clippy, a warning being an error
@@ -75,6 +78,7 @@ fn check(stage: Stage, root: &Path, options: &Options) -> Result<()> {
         Stage::Dependencies => dependencies::check(root),
         Stage::Scripts => scripts::check(root),
         Stage::Chart => chart::check(root),
+        Stage::Compose => compose::check(root),
         Stage::Licences => licences::check(root),
         Stage::Clippy => build::everything(root)?.deny_warnings(),
         Stage::Documentation => children::run(
