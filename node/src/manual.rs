@@ -3,50 +3,67 @@
 use aeterna_node_web::manual::Page;
 
 macro_rules! pages {
-    ($($name:literal)*) => {
-        &[$(Page { name: $name, text: include_str!(concat!("../../docs/", $name, ".md")) }),*]
+    ($($section:expr => [$($name:literal)*];)*) => {
+        &[$($(Page {
+            name: $name,
+            section: $section,
+            text: include_str!(concat!("../../docs/", $name, ".md")),
+        },)*)*]
     };
 }
 
 pub static PAGES: &[Page] = pages![
-    "access"
-    "agents-and-editors"
-    "alerts"
-    "benchmarks"
-    "chaos-report-copies"
-    "chaos-report"
-    "chaos"
-    "cluster-internals"
-    "cluster"
-    "configuration"
-    "decisions/0001-own-trigram-lists"
-    "decisions/0002-lz4-hc-units"
-    "decisions/0003-live-sets-and-merge-by-rebuild"
-    "decisions/0004-small-units-with-a-dictionary"
-    "decisions/0005-last-changes-by-path-and-content"
-    "decisions/0006-raft-store"
-    "decisions/0007-parts-are-repositories"
-    "decisions/0008-a-sieve-of-fours"
-    "decisions/0009-promising-segments-first"
-    "decisions/0010-forks-share-a-segment"
-    "decisions/README"
-    "dependencies"
-    "forges"
-    "history"
-    "http-api"
-    "kubernetes"
-    "languages"
-    "navigation-accuracy"
-    "navigation"
-    "observability"
-    "packages"
-    "query-compatibility"
-    "questions"
-    "recovery"
-    "repositories"
-    "saved-searches"
-    "search-alerts"
-    "web"
+    Some("Searching") => [
+        "query-compatibility"
+        "command-line"
+        "web"
+        "history"
+        "navigation"
+        "questions"
+        "saved-searches"
+        "search-alerts"
+        "agents-and-editors"
+    ];
+    Some("Running a server") => [
+        "single-server"
+        "packages"
+        "repositories"
+        "forges"
+        "access"
+        "observability"
+        "upgrades"
+    ];
+    Some("Running a cluster") => [
+        "cluster"
+        "kubernetes"
+        "recovery"
+        "alerts"
+        "cluster-internals"
+    ];
+    Some("Reference") => [
+        "configuration"
+        "http-api"
+        "languages"
+        "navigation-accuracy"
+        "benchmarks"
+    ];
+    None => [
+        "chaos"
+        "chaos-report"
+        "chaos-report-copies"
+        "dependencies"
+        "decisions/README"
+        "decisions/0001-own-trigram-lists"
+        "decisions/0002-lz4-hc-units"
+        "decisions/0003-live-sets-and-merge-by-rebuild"
+        "decisions/0004-small-units-with-a-dictionary"
+        "decisions/0005-last-changes-by-path-and-content"
+        "decisions/0006-raft-store"
+        "decisions/0007-parts-are-repositories"
+        "decisions/0008-a-sieve-of-fours"
+        "decisions/0009-promising-segments-first"
+        "decisions/0010-forks-share-a-segment"
+    ];
 ];
 
 #[cfg(test)]
@@ -55,7 +72,7 @@ mod tests {
     use std::fs;
     use std::path::Path;
 
-    use aeterna_node_web::manual::html_of;
+    use aeterna_node_web::manual::{html_of, sections};
 
     use super::*;
 
@@ -72,6 +89,12 @@ mod tests {
         let names: BTreeSet<String> = PAGES.iter().map(|page| page.name.to_owned()).collect();
         assert_eq!(names, files, "left: in this file; right: in docs/");
         assert!(PAGES.iter().all(|page| page.text.starts_with("# ")));
+    }
+
+    #[test]
+    fn pages_are_listed_by_reader() {
+        let titles: Vec<&str> = sections(PAGES).iter().map(|section| section.title).collect();
+        assert_eq!(titles, ["Searching", "Running a server", "Running a cluster", "Reference"]);
     }
 
     #[test]

@@ -189,6 +189,9 @@ fn documentation_comes_with_the_program() {
     let server = Server::start();
     let list = run(&mut aeterna(&["docs"]));
     assert!(list.stdout.contains("access\tAccess control\n"), "{list:?}");
+    assert!(!list.stdout.contains("chaos") && !list.stdout.contains("decisions"), "{list:?}");
+    let unlisted = run(&mut aeterna(&["docs", "chaos-report"]));
+    assert!(unlisted.stdout.starts_with("# Chaos report"), "{unlisted:?}");
     let page = run(&mut aeterna(&["docs", "access"]));
     assert!(page.stdout.starts_with("# Access control\n"), "{page:?}");
     let unknown = run(&mut aeterna(&["docs", "acces"]));
@@ -196,6 +199,7 @@ fn documentation_comes_with_the_program() {
 
     for (path, status, text) in [
         ("/", 200, "href=\"/help\""),
+        ("/help", 200, "<h3>Running a server</h3>"),
         ("/help", 200, "<a href=\"/help/access\">Access control</a>"),
         ("/help/access", 200, "<h2 id=\"a-server-for-your-team\">A server for your team</h2>"),
         ("/help/access", 200, "<a href=\"/help/packages\">package</a>"),

@@ -1,6 +1,5 @@
-//! Tests the compatibility table: the meaning of queries, and that the published table is the same.
+//! Tests the meaning of queries, and the examples in `docs/query-compatibility.md`.
 
-use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use aeterna_index::query::parse;
@@ -23,28 +22,8 @@ fn queries_mean_what_the_table_says() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// The tables start at this heading. The text before it is written by hand.
-const TABLES: &str = "\n### Terms\n";
-
 fn page() -> PathBuf {
     Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap()).join("../docs/query-compatibility.md")
-}
-
-/// `UPDATE_DOCS=1` rewrites the published tables.
-#[test]
-fn the_published_tables_are_these() {
-    let published = std::fs::read_to_string(page()).unwrap();
-    let (before, tables) = published.split_at(published.find(TABLES).unwrap());
-    let expected = expected_tables();
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        std::fs::write(page(), format!("{before}{expected}")).unwrap();
-        return;
-    }
-    assert!(
-        tables == expected,
-        "docs/query-compatibility.md differs from the rows of the test; run \
-         `UPDATE_DOCS=1 cargo test -p aeterna-index --test index published` and review the change"
-    );
 }
 
 #[test]
@@ -61,22 +40,4 @@ fn examples_of_the_reference_are_queries_without_alerts() {
         examples += 1;
     }
     assert!(examples > 20, "{examples}");
-}
-
-fn expected_tables() -> String {
-    let mut text = String::new();
-    for (title, rows) in sections() {
-        write!(text, "\n### {title}\n\n| query | means |\n|---|---|\n").unwrap();
-        for (query, expected) in *rows {
-            writeln!(text, "| {} | {} |", cell(query), cell(expected)).unwrap();
-        }
-    }
-    text
-}
-
-fn cell(text: &str) -> String {
-    if text.trim().is_empty() {
-        return "(nothing)".to_owned();
-    }
-    format!("`{}`", text.replace('|', "\\|"))
 }

@@ -10,7 +10,8 @@ use crate::manual::PAGES;
 
 pub fn run(page: Option<&str>) -> Result<Exit, CommandError> {
     let Some(name) = page else {
-        let rows = PAGES.iter().map(|page| [page.name, page.title()].map(str::to_owned));
+        let listed = PAGES.iter().filter(|page| page.section.is_some());
+        let rows = listed.map(|page| [page.name, page.title()].map(str::to_owned));
         print_table(["PAGE", "TITLE"], rows.collect())?;
         return Ok(Exit::Success);
     };

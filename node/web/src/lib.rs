@@ -14,8 +14,8 @@
 //! use aeterna_node_web::manual::{Page, html_of};
 //!
 //! let manual = [
-//!     Page { name: "start", text: "# Start\n\nWrite a [query](queries.md)." },
-//!     Page { name: "queries", text: "# Queries" },
+//!     Page { name: "start", section: None, text: "# Start\n\nWrite a [query](queries.md)." },
+//!     Page { name: "queries", section: None, text: "# Queries" },
 //! ];
 //! let html = html_of(&manual, &manual[0]);
 //! assert!(html.contains(r#"<a href="/help/queries">query</a>"#));

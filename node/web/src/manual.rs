@@ -9,6 +9,8 @@ use url::Url;
 pub struct Page {
     /// Path below `docs/`, without `.md`.
     pub name: &'static str,
+    /// Heading under which the page is listed. Pages for contributors have none, and are only found by name.
+    pub section: Option<&'static str>,
     pub text: &'static str,
 }
 
@@ -16,6 +18,18 @@ impl Page {
     pub fn title(&self) -> &'static str {
         self.text.lines().next().unwrap_or_default().trim_start_matches("# ")
     }
+}
+
+#[derive(Debug)]
+pub struct Section<'a> {
+    pub title: &'static str,
+    pub pages: &'a [Page],
+}
+
+/// Returns the table of contents. The pages of a section must be adjacent.
+pub fn sections(manual: &[Page]) -> Vec<Section<'_>> {
+    let groups = manual.chunk_by(|a, b| a.section == b.section);
+    groups.filter_map(|pages| Some(Section { title: pages.first()?.section?, pages })).collect()
 }
 
 pub fn find<'a>(manual: &'a [Page], name: &str) -> Option<&'a Page> {
@@ -98,7 +112,7 @@ mod tests {
     #[test]
     fn links_lead_to_pages_or_to_the_repository() {
         let names = ["access", "chaos", "cluster", "decisions/README", "forges", "packages"];
-        let manual = names.map(|name| Page { name, text: "" });
+        let manual = names.map(|name| Page { name, section: None, text: "" });
         let of_repository = |path: &str| format!("{REPOSITORY}{path}");
         for (page, link, to) in [
             ("access", "packages.md", "/help/packages".to_owned()),
