@@ -13,7 +13,7 @@ use super::order::Order;
 use super::pace::Pace;
 use super::parsed::ParsedQuery;
 use super::past::add_commits;
-use super::pin::{Pinned, not_open, pin};
+use super::pin::{ENLARGED, Pinned, not_open, pin};
 use super::question::Shortlist;
 use super::response::{SearchError, SearchRequest, SkipReason, Skipped};
 use super::running::Running;
@@ -21,7 +21,7 @@ use super::serializer::Serializer;
 use super::steps::Steps;
 use super::unit_cache::UnitCache;
 use super::units::rarest_first;
-use super::windows::{order_of, shared_order};
+use super::windows::{include_promising, order_of, shared_order};
 use super::workers::Workers;
 use super::{definitions, files_left_out, unindexed};
 use crate::IndexError;
@@ -132,7 +132,7 @@ impl Planned {
         task: &Task,
     ) -> Result<(Context, Order, Report), SearchError> {
         let Self { mut query, mut mode, budget, pinned, mut report, has_failed_lookups } = self;
-        let Pinned { shards, snapshots, closed, .. } = pinned;
+        let Pinned { shards, snapshots, closed, is_enlarged, .. } = pinned;
         let Task { request, workers, .. } = task;
         if !closed.is_empty() && !task.closed_elsewhere {
             report.skipped.insert(0, not_open(&closed));
@@ -152,7 +152,7 @@ impl Planned {
             && !mode.exhaustive
             && query.history.is_none();
         sort_by_cost(&mut query.expr, found);
-        let (order, shortlist) = match &query.question {
+        let (mut order, shortlist) = match &query.question {
             Some(question) => {
                 let shortlist = Shortlist::new(&query, question, found, workers)?;
                 (Order::of(found, shortlist.candidates()), Some(shortlist))
@@ -163,6 +163,13 @@ impl Planned {
             }
             None => (order_of(&query, &mode, found, workers)?, None),
         };
+        let is_first_page = request.cursor.is_none();
+        if (is_first_page || is_enlarged)
+            && include_promising(&query, (&mut mode, &mut order), found, workers)?
+            && is_first_page
+        {
+            report.cursor.request ^= ENLARGED;
+        }
         report.steps.end("candidates");
         let unit_cache = UnitCache::default();
         let context =

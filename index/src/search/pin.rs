@@ -15,6 +15,10 @@ use crate::query::tree::{Filter, Node};
 use crate::shard::past::PastRevisions;
 use crate::shard::{Shard, Snapshot};
 
+/// Changes the hash in a cursor if its search has enlarged the first window. An earlier release would count positions in
+/// other windows, and thus refuses the cursor.
+pub(super) const ENLARGED: u64 = 1;
+
 /// Shards in fixed states, and the position in the results to begin at.
 pub(super) struct Pinned {
     pub(super) shards: Vec<Arc<Shard>>,
@@ -24,6 +28,8 @@ pub(super) struct Pinned {
     /// Requested shards that are not open.
     pub(super) closed: Vec<u32>,
     pub(super) growth: Growth,
+    /// Whether the first page was found in an enlarged window.
+    pub(super) is_enlarged: bool,
 }
 
 /// Selects the open shards that a request is for; `count` is the total number of shards.
@@ -91,7 +97,7 @@ fn at_current_states(
     closed.retain(|number| !is_open(number));
     closed.sort_unstable();
     closed.dedup();
-    Pinned { shards, snapshots, cursor, closed, growth }
+    Pinned { shards, snapshots, cursor, closed, growth, is_enlarged: false }
 }
 
 pub(super) fn not_open(closed: &[u32]) -> Skipped {
@@ -124,7 +130,8 @@ fn at_cursor(
     });
     let found: Option<Vec<_>> = found.collect();
     let (shards, snapshots) = found.ok_or(SearchError::ExpiredCursor)?.into_iter().unzip();
-    Ok(Pinned { shards, snapshots, cursor, closed: Vec::new(), growth })
+    let is_enlarged = cursor.request != hash(request, is_of_history, count, growth);
+    Ok(Pinned { shards, snapshots, cursor, closed: Vec::new(), growth, is_enlarged })
 }
 
 /// Returns a hash of the settings that the results depend on.
@@ -165,7 +172,9 @@ fn growth_of(
     is_of_history: bool,
     count: u32,
 ) -> Option<Growth> {
-    let fits = |growth: &Growth| cursor.request == hash(request, is_of_history, count, *growth);
+    let fits = |growth: &Growth| {
+        [0, ENLARGED].contains(&(cursor.request ^ hash(request, is_of_history, count, *growth)))
+    };
     [Growth::Quarter, Growth::Double].into_iter().find(fits)
 }
 

@@ -7,6 +7,8 @@ use super::compile::Compiled;
 /// best results of a common word, and small enough to take a few milliseconds. Searches that share the work on a query
 /// divide it among them.
 const FIRST_BYTES: u64 = 1 << 20;
+/// The first window grows to hold all promising candidates if they have at most this many bytes.
+pub(super) const MAX_PROMISING_BYTES: u64 = 4 << 20;
 /// Lower bound for one search's share of `FIRST_BYTES`.
 const MIN_FIRST_BYTES: u64 = 64 << 10;
 /// Maximum content of each later window, in bytes, divided likewise.

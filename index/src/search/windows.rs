@@ -12,6 +12,7 @@ use super::order::{Candidate, Order};
 use super::response::Progress;
 use super::running::Running;
 use super::verify::{Interrupted, Verified, Verifier};
+use super::window_size::MAX_PROMISING_BYTES;
 use super::workers::Workers;
 use crate::IndexError;
 
@@ -313,6 +314,31 @@ pub(crate) fn shared_order(
         }
     }
     Ok(order)
+}
+
+/// Enlarges the first window to hold all promising candidates, unless they are too many. The best results then do not
+/// depend on which of equally promising candidates are stored first. Returns whether the window has changed.
+pub(crate) fn include_promising(
+    query: &Compiled,
+    (mode, order): (&mut Mode, &mut Order),
+    segments: &[SegmentCandidates],
+    workers: &Workers,
+) -> Result<bool, IndexError> {
+    let reads = query.reads_content();
+    loop {
+        let mut bytes = 0;
+        let are_few = order.promising().all(|candidate| {
+            bytes += cost(segments, &candidate, reads);
+            bytes <= MAX_PROMISING_BYTES
+        });
+        if !are_few {
+            return Ok(false);
+        }
+        if !order.may_promise_more() || !order.read_more(query, segments, workers)? {
+            let first = &mut mode.window_size.first_bytes;
+            return Ok(std::mem::replace(first, bytes.max(*first)) < bytes);
+        }
+    }
 }
 
 fn fit(
