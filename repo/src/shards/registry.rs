@@ -317,6 +317,7 @@ pub struct Shards {
     /// Held while a shard is activated, copied, handed over or released.
     shard_locks: Mutex<HashMap<u32, Arc<AsyncMutex<()>>>>,
     pub upload: Notify,
+    are_uploads_stopped: watch::Sender<bool>,
     pub(crate) follow: Notify,
     /// Notifies all waiters when a copy was polled, or became an owned shard.
     pub(crate) followed: Notify,
@@ -334,10 +335,20 @@ impl Shards {
             is_claim_checked,
             shard_locks,
             upload,
+            are_uploads_stopped: watch::Sender::new(false),
             follow,
             followed,
             catalog_retry_at,
         }
+    }
+
+    pub(crate) fn stop_uploads(&self) {
+        self.are_uploads_stopped.send_replace(true);
+    }
+
+    pub(crate) async fn uploads_stopped(&self) {
+        // This cannot fail, as the sender lives as long as `self`.
+        let _ = self.are_uploads_stopped.subscribe().wait_for(|stopped| *stopped).await;
     }
 
     /// Returns the epoch under which searches may read a shard here, or `None` if they may not.

@@ -61,10 +61,15 @@ pub async fn upload<W: ShardBackend>(backend: Arc<W>, shards: Arc<Shards>) {
     }
     // Cancelled uploads resume after the next start, and skip the parts that were already sent.
     uploads.shutdown().await;
+    shards.stop_uploads();
+    for held in shards.all_held() {
+        drop(held.urgent.lock().await);
+    }
 }
 
 /// Uploads a shard without waiting for its turn, and returns when cold storage has all commits of its code and history
-/// from before the call. Concurrent callers share an upload, which continues if they stop waiting.
+/// from before the call. Concurrent callers share an upload, which continues if they stop waiting,
+/// until [`upload`] ends.
 ///
 /// # Errors
 /// [`IndexError::NotHeld`] if the shard is not served here. After other errors, the upload is retried in the background.
@@ -89,6 +94,7 @@ pub(crate) async fn upload_now<W: ShardBackend>(
         };
         tokio::select! {
             biased;
+            () = shards.uploads_stopped() => Err(not_held()),
             result = upload => result,
             () = held.ended() => Err(not_held()),
         }
