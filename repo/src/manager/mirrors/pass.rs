@@ -34,9 +34,14 @@ impl Pass<'_> {
             inner.mirrors.note(id, |notes| *notes = Default::default());
             return Ok(Outcome::Done);
         };
-        let home = inner.mirror_path(id);
-        if self.turn.needs.verify && self.role != Role::Leaving && !marks::is_damaged(&home) {
-            verify(inner, self.runtime, id, &|| self.is_interrupted())?;
+        let is_interrupted = || self.is_interrupted();
+        if self.turn.needs.verify
+            && self.role != Role::Leaving
+            && find_new_damage(inner, id, &is_interrupted)?.is_some()
+        {
+            // A job may have marked or replaced the mirror while it was read without the lock.
+            let Some(_lock) = inner.mirrors.try_lock(id) else { return Ok(Outcome::Deferred) };
+            verify(inner, self.runtime, id, &is_interrupted)?;
         }
         let stop = || self.is_cancelled();
         let cold = inner.cluster.as_ref().filter(|_| inner.has_git());
@@ -188,14 +193,16 @@ impl Pass<'_> {
     }
 }
 
-/// Reads a whole mirror, and marks it if it is damaged. A marked mirror is read until it has been replaced. Blocks.
-pub(crate) fn verify(
+/// Reads a whole mirror unless it is marked as damaged, and describes the first damage. Blocks.
+fn find_new_damage(
     inner: &Inner,
-    runtime: &Handle,
     id: RepositoryId,
     stop: &dyn Fn() -> bool,
-) -> Result<(), ManagerError> {
+) -> Result<Option<String>, ManagerError> {
     let (home, began) = (inner.mirror_path(id), Instant::now());
+    if marks::is_damaged(&home) {
+        return Ok(None);
+    }
     let damage = match Mirror::open(&home) {
         Ok(Some(mirror)) => mirror.find_damage(stop)?,
         Ok(None) => None,
@@ -204,8 +211,19 @@ pub(crate) fn verify(
     };
     let pause = MIN_VERIFY_PAUSE.max(began.elapsed() * VERIFY_PAUSE_FACTOR);
     inner.mirrors.note(id, |notes| notes.verify_after = Some(Instant::now() + pause));
-    let Some(damage) = damage else { return Ok(()) };
-    marks::set_damaged(&home, &damage)?;
+    Ok(damage)
+}
+
+/// Marks a mirror if it is damaged. A marked mirror is read until it has been replaced. The caller must hold the mirror's
+/// lock. Blocks.
+pub(crate) fn verify(
+    inner: &Inner,
+    runtime: &Handle,
+    id: RepositoryId,
+    stop: &dyn Fn() -> bool,
+) -> Result<(), ManagerError> {
+    let Some(damage) = find_new_damage(inner, id, stop)? else { return Ok(()) };
+    marks::set_damaged(&inner.mirror_path(id), &damage)?;
     tracing::warn!(repository = %id, damage, "a mirror is damaged, and will be replaced");
     if inner.owns_repository(id) {
         let message = format!("its mirror is damaged, and will be replaced: {damage}");
