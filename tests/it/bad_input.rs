@@ -281,6 +281,10 @@ fn pages_of_other_sites_reach_nothing() {
             .send(server.address)
             .assert_problem(403, "cross-site-request");
     }
+    Request::new("POST", "/internal/shutdown")
+        .header("X-Forwarded-For", "192.0.2.7")
+        .send(server.address)
+        .assert_problem(403, "loopback-only");
     assert_eq!(server.get("/api/v1/repos").json()["repositories"], json!([]));
     assert_eq!(server.get("/livez").header("access-control-allow-origin"), None);
 }

@@ -11,7 +11,7 @@ use aeterna_node_service::telemetry::RepositoryGauges;
 use aeterna_repo::{DiskSpace, RepoManager, State as RepositoryState};
 use axum::Json;
 use axum::extract::{Extension, State};
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -207,17 +207,27 @@ async fn count_by_state(manager: &RepoManager) -> Result<Vec<(&'static str, u64)
 pub async fn shutdown(
     State(state): State<Arc<ServerState>>,
     peer: Option<Extension<Peer>>,
+    headers: HeaderMap,
 ) -> Result<StatusCode, Problem> {
-    stop_by(peer, &state.stop).await
+    stop_by(peer, &headers, &state.stop).await
 }
 
+const PROXY_HEADERS: [&str; 6] =
+    ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
+
 /// Stops the server if the peer is local, and waits until its work has ended.
-pub async fn stop_by(peer: Option<Extension<Peer>>, stop: &Stop) -> Result<StatusCode, Problem> {
-    if !peer.is_some_and(|Extension(Peer(address))| address.ip().is_loopback()) {
+pub async fn stop_by(
+    peer: Option<Extension<Peer>>,
+    headers: &HeaderMap,
+    stop: &Stop,
+) -> Result<StatusCode, Problem> {
+    // A proxy on this machine is a local peer, whoever its client is.
+    let is_proxied = PROXY_HEADERS.iter().any(|name| headers.contains_key(*name));
+    if is_proxied || !peer.is_some_and(|Extension(Peer(address))| address.ip().is_loopback()) {
         return Err(Problem::new(
             StatusCode::FORBIDDEN,
             "loopback-only",
-            "only a process of the same machine may stop the server",
+            "only a process of the same machine may stop the server, and not through a proxy",
         ));
     }
     stop.begin();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aeterna_node_search::request::problem::{self, Problem};
 use aeterna_node_service::starting::Starting;
 use axum::extract::{Extension, Request, State};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
@@ -39,8 +39,9 @@ pub(super) async fn refused(State(starting): State<Arc<Starting>>) -> Response {
 async fn shutdown(
     State(starting): State<Arc<Starting>>,
     peer: Option<Extension<Peer>>,
+    headers: HeaderMap,
 ) -> Result<StatusCode, Problem> {
-    stop_by(peer, &starting.stop).await
+    stop_by(peer, &headers, &starting.stop).await
 }
 
 /// Adds problem documents and request ids to responses.
