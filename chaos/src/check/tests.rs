@@ -43,6 +43,17 @@ fn search(client: &str, begun: u64, answer: Answer) -> Entry {
     operation(client, span(begun, begun + 5), call, answer)
 }
 
+/// Returns an alert's message about the second commit.
+fn alert(line: &str) -> Entry {
+    Entry::Alert(Message {
+        repository: NAME.to_owned(),
+        commit: "id2".to_owned(),
+        previous_commit: "id1".to_owned(),
+        lines: vec![line.to_owned()],
+        ..Message::default()
+    })
+}
+
 /// Returns a history in which a repository is added at time 10 and gets its second commit at 20, which is reported as
 /// indexed at 45.
 fn work() -> Vec<Entry> {
@@ -158,6 +169,7 @@ fn promised_commits_are_indexed_at_the_end() {
             ask(902, Call::Sync(name()), Answer::Accepted),
             ask(904, Call::Show(name()), shown(2)),
             search(JUDGE, 910, found(true, commit(2))),
+            alert("chaosmark chaos/a 2"),
         ]
     };
     assert_violation(&[late(Answer::Accepted)], "at commit 1, 2 was promised");
@@ -193,18 +205,10 @@ fn every_kind_of_request_is_checked() {
 fn a_push_after_the_first_indexing_must_be_reported() {
     let first = vec![call(Call::Show, 12, shown(1))];
     assert_violation(&[work(), first.clone(), end()], "no alert has commits [2] of chaos/a");
-    let alert = |line: &str| {
-        vec![Entry::Alert(Message {
-            repository: NAME.to_owned(),
-            commit: "id2".to_owned(),
-            previous_commit: "id1".to_owned(),
-            lines: vec![line.to_owned()],
-            ..Message::default()
-        })]
-    };
-    let right = [work(), first.clone(), alert("chaosmark chaos/a 2"), end()];
+    let right = [work(), first.clone(), vec![alert("chaosmark chaos/a 2")], end()];
     assert_eq!(verdict(&right).violations, [""; 0]);
-    assert_violation(&[work(), first, alert("chaosmark chaos/a 1"), end()], "has other lines");
+    let wrong = vec![alert("chaosmark chaos/a 1")];
+    assert_violation(&[work(), first, wrong, end()], "has other lines");
 }
 
 fn view(node: &str, at: u64, version: u64, shards: &[(u64, &str)]) -> Entry {

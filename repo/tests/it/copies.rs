@@ -315,8 +315,14 @@ async fn a_copy_lists_rarely_and_polls_less_often_when_idle() {
     drop(a);
     let b = follower(&shared, "b").await;
     replicate_all(&b, 1).await;
-    let begun = (Instant::now(), asked(&shared));
     let deadline = Instant::now() + TIMEOUT;
+    // The first download of each mirror begins with a listing.
+    let mirrors = shared.config("b").base_path;
+    while !repositories.iter().all(|(_, id)| mirrors.join(id.to_string()).exists()) {
+        assert!(Instant::now() < deadline, "the mirrors are not copied");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    let begun = (Instant::now(), asked(&shared));
     while asked(&shared).1 < begun.1.1 + 40 {
         assert!(Instant::now() < deadline, "nobody follows");
         tokio::time::sleep(Duration::from_millis(5)).await;

@@ -25,7 +25,7 @@ fn configurations_macros_and_aliases_are_followed() {
     server.add_whole(&shop.url());
     for (position, expected) in [
         ("src/app.ts&line=2&name=format", "shop:libs/money.ts:1:17 sure"),
-        ("use.c&line=1&name=alloc", "shop:ops.h:1:27 likely"),
+        ("use.c&line=1&name=alloc", "shop:ops.h:1:27 sameName"),
         ("Order.cs&line=2&name=Audited", "shop:Audited.cs:2:7 sure"),
         ("Order.cs&line=3&name=Distant", "shop:Far.cs:2:7 likely"),
     ] {
