@@ -11,7 +11,7 @@ image:
 
 # Settings by their keys in docs/configuration.md, such as search.page_size: 100. Secrets do not belong here.
 settings:
-  # With two copies of each shard, searches stay complete when a node is lost or replaced.
+  # With two copies of each shard, replicas answer reads when a node is lost or replaced.
   cluster.replicas: 2
 
 # PostgreSQL database that all nodes share.

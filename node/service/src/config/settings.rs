@@ -125,7 +125,7 @@ settings! {
     cluster_tls_name: OptionalText = OptionalText::default(), "cluster.tls_name", "AETERNA_CLUSTER_TLS_NAME", None;
     /// Number of shards of a new cluster; cannot be changed later.
     cluster_shards: u64 = 256, "cluster.shards", "AETERNA_CLUSTER_SHARDS", Some((1, MAX_SHARDS as u64));
-    /// Number of nodes that hold each shard, the owner included. With 2 or more, searches stay complete when a
+    /// Number of nodes that hold each shard, the owner included. With 2 or more, replicas answer reads when a
     /// node dies. Use the same value on every node: the leader applies its own.
     cluster_replicas: u64 = Rules::default().copies as u64, "cluster.replicas", "AETERNA_CLUSTER_REPLICAS", Some((1, 3));
     /// Failure zone of the node; replicas of a shard are placed in different zones.
