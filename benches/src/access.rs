@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use serde::Deserialize;
 
 use super::machine;
-use super::report::{DOCUMENT, replaced};
+use super::report::{DOCUMENT, print_verdict, replaced};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench access`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench access`: end -->";
@@ -52,6 +52,7 @@ pub(super) fn run() -> Result<()> {
     let searches: Searches = figures(&example("aeterna-index", "visible")?)?;
     let table = table(&all, &searches)?;
     print!("{table}");
+    print_verdicts(&all, &searches);
     let document = root.join(DOCUMENT);
     let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
     fs::write(&document, replaced(&text, &table, (BEGIN, END))?)?;
@@ -66,7 +67,27 @@ fn figures<T: serde::de::DeserializeOwned>(line: &str) -> Result<T> {
 fn table(all: &[Figures], searches: &Searches) -> Result<String> {
     let machine = machine::with_versions(Vec::new())?;
     let mut text = format!("{}, one core, {}.\n\n", machine.processor, machine.date);
-    writeln!(text, "| wanted | policies | measured | |\n|---|---|---|---|")?;
+    writeln!(
+        text,
+        "| policies | decisions per second | visible set of a caller | the same again |"
+    )?;
+    writeln!(text, "|---|---|---|---|")?;
+    for Figures { policies, decisions_per_second, cold_ms, cached_ms } in all {
+        writeln!(
+            text,
+            "| {policies} | {decisions_per_second:.0} | {cold_ms:.1} ms | {cached_ms:.3} ms |"
+        )?;
+    }
+    let Searches { repositories, all_ms, some_ms } = searches;
+    writeln!(
+        text,
+        "\nA search among {repositories} visible repositories takes {some_ms:.2} ms, {:.2} times as long as without policies.",
+        some_ms / all_ms
+    )?;
+    Ok(text)
+}
+
+fn print_verdicts(all: &[Figures], searches: &Searches) {
     for Figures { policies, decisions_per_second, cold_ms, cached_ms } in all {
         let rows = [
             (
@@ -86,17 +107,10 @@ fn table(all: &[Figures], searches: &Searches) -> Result<String> {
             ),
         ];
         for (wanted, measured, is_met) in rows {
-            let word = if is_met { "met" } else { "**missed**" };
-            writeln!(text, "| {wanted} | {policies} | {measured} | {word} |")?;
+            print_verdict(&format!("{policies} policies, {wanted}"), &measured, is_met);
         }
     }
-    let Searches { repositories, all_ms, some_ms } = searches;
-    let times = some_ms / all_ms;
-    let word = if times <= SEARCH { "met" } else { "**missed**" };
-    writeln!(
-        text,
-        "| search among {repositories} repositories that may be seen: at most {SEARCH} times one without policies \
-         | | {some_ms:.2} ms, {times:.2} times | {word} |"
-    )?;
-    Ok(text)
+    let times = searches.some_ms / searches.all_ms;
+    let wanted = format!("a search takes at most {SEARCH} times as long as without policies");
+    print_verdict(&wanted, &format!("{times:.2} times"), times <= SEARCH);
 }

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::machine;
-use super::report::{DOCUMENT, replaced};
+use super::report::{DOCUMENT, grouped, print_verdict, replaced};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench catalog`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench catalog`: end -->";
@@ -62,8 +62,9 @@ pub(super) fn run() -> Result<()> {
     let [jobs] = &example::<Jobs>(&root, "jobs")?[..] else {
         bail!("expected one line of results")
     };
-    tables += &jobs_table(jobs)?;
+    tables += &jobs_text(jobs);
     print!("{tables}");
+    print_verdicts(&figures, jobs);
     let document = root.join(DOCUMENT);
     let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
     fs::write(&document, replaced(&text, &tables, (BEGIN, END))?)?;
@@ -85,36 +86,38 @@ fn example<T: DeserializeOwned>(root: &Path, name: &str) -> Result<Vec<T>> {
     figures.collect()
 }
 
-fn jobs_table(found: &Jobs) -> Result<String> {
-    let Jobs { jobs, tenants, seconds, small, small_seconds, within, workers, most } = found;
-    let mut text = format!("\n| {jobs} jobs of {tenants} tenants, due at once | |\n|---|---|\n");
-    let word = |is_met| if is_met { "met" } else { "**missed**" };
-    writeln!(text, "| all have started after {seconds:.0} s | |")?;
+fn jobs_text(found: &Jobs) -> String {
+    let Jobs { jobs, seconds, small, small_seconds, within, workers, most, .. } = found;
+    format!(
+        "\nOf {} jobs that are due at once, all have started after {seconds:.0} s, at most {most} at once with {workers} workers. \
+         The {small} of the smallest tenant\nare among the first {within}, after {small_seconds:.1} s.\n",
+        grouped(*jobs)
+    )
+}
+
+fn print_verdicts(all: &[Figures], jobs: &Jobs) {
+    for figures in all {
+        if let Figures::Operation { what, p95_ms, .. } = figures {
+            let wanted = format!("{what}: at most {P95} ms at p95");
+            print_verdict(&wanted, &format!("{p95_ms:.1} ms"), *p95_ms <= P95);
+        }
+    }
+    let Jobs { tenants, small, within, workers, most, .. } = jobs;
     // Fair scheduling starts one job of each tenant in turn. The margin covers the delay in recording the last start.
-    let is_fair = *within <= small * tenants * 3 / 2;
-    writeln!(
-        text,
-        "| the {small} of the smallest tenant are among the first {within}, after {small_seconds:.1} s | {} |",
-        word(is_fair)
-    )?;
-    writeln!(
-        text,
-        "| {most} at once at most, with {workers} workers | {} |",
-        word(most <= workers)
-    )?;
-    Ok(text)
+    let fair = small * tenants * 3 / 2;
+    let wanted = format!("the jobs of the smallest tenant are among the first {fair}");
+    print_verdict(&wanted, &within.to_string(), *within <= fair);
+    print_verdict(&format!("at most {workers} jobs at once"), &most.to_string(), most <= workers);
 }
 
 fn table(all: &[Figures]) -> Result<String> {
     let machine = machine::with_versions(Vec::new())?;
-    let mut text =
-        format!("{}, {}. At most {P95} ms are wanted.\n\n", machine.processor, machine.date);
-    writeln!(text, "| operation | p50 | p95 | |\n|---|---|---|---|")?;
+    let mut text = format!("{}, {}.\n\n", machine.processor, machine.date);
+    writeln!(text, "| operation | p50 | p95 |\n|---|---|---|")?;
     for figures in all {
         match figures {
             Figures::Operation { what, p50_ms, p95_ms } => {
-                let word = if *p95_ms <= P95 { "met" } else { "**missed**" };
-                writeln!(text, "| {what} | {p50_ms:.1} ms | {p95_ms:.1} ms | {word} |")?;
+                writeln!(text, "| {what} | {p50_ms:.1} ms | {p95_ms:.1} ms |")?;
             }
             Figures::Start { start_seconds, megabytes } => writeln!(
                 text,

@@ -36,10 +36,6 @@ pub(super) fn measure(bench: &Bench<'_>, run: &mut Run) -> Result<()> {
             "zoekt-git-index -submodules=false -incremental=false [-disable_ctags|-require_ctags] CORPUS.git",
         );
         command("Zoekt, serving", "zoekt-webserver -rpc; POST /api/search");
-        for want in [super::engines::Want::FirstPage, super::engines::Want::Every] {
-            let pattern = super::patterns::without_trigrams().remove(0);
-            command("Zoekt, request", &zoekt::request(&pattern, want).to_string());
-        }
     }
     if let Some(binary) = &bench.aeterna {
         run.indexing.extend(aeterna(bench, binary)?);

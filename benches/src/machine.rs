@@ -42,14 +42,16 @@ impl Origin {
     }
 }
 
-/// Returns the version of an `aeterna`, with its commit if that is known.
+/// Returns the version of an `aeterna`. Its origin is only printed, because the manual names no commits.
 pub(crate) fn version_of(binary: &Path, origin: Origin) -> Result<String> {
     let version = children::output(Command::new(binary).arg("--version"))?;
     let from = match origin {
         Origin::Built => commit()?,
         Origin::Given => "a program that was given".to_owned(),
     };
-    Ok(format!("{} ({from})", version.trim()))
+    let version = version.trim();
+    println!("{version} ({from})");
+    Ok(version.to_owned())
 }
 
 pub(crate) fn with_versions(versions: Vec<(String, String)>) -> Result<Machine> {
@@ -83,12 +85,8 @@ fn go_version(program: &Path) -> String {
         return "unknown".to_owned();
     };
     let module = text.lines().find(|line| line.trim_start().starts_with("mod\t"));
-    let revision = text.lines().find_map(|line| line.split_once("vcs.revision="));
     let words: Vec<&str> = module.unwrap_or_default().split_whitespace().skip(1).take(2).collect();
-    match revision {
-        Some((_, revision)) => format!("{} at {revision}", words.join(" ")),
-        None => words.join(" "),
-    }
+    words.join(" ")
 }
 
 fn commit() -> Result<String> {

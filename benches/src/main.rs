@@ -289,7 +289,6 @@ impl Bench<'_> {
     fn facts(&self) -> CorpusFacts {
         CorpusFacts {
             name: self.corpus.name.clone(),
-            commit: self.corpus.commit.clone(),
             files: self.corpus.files.len(),
             bytes: self.corpus.bytes,
             seed: self.options.seed,

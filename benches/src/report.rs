@@ -8,6 +8,8 @@ use aeterna_xtask::paths;
 use anyhow::{Context, Result, bail};
 
 use super::concurrency::of_zoekt;
+use super::engines::PAGE;
+use super::engines::zoekt::{EVERY, WALL_TIME};
 use super::forks::CHANGED_FILES;
 use super::measure::to_f64;
 use super::plot;
@@ -44,6 +46,12 @@ pub(super) fn replaced(text: &str, tables: &str, (begin, end): (&str, &str)) -> 
         bail!("{DOCUMENT} has no line `{end}`: nothing can be replaced");
     };
     Ok(format!("{before}{begin}\n\n{}\n{end}{after}", tables.trim_end()))
+}
+
+/// Compares a figure with its target on the console. The manual has no targets.
+pub(super) fn print_verdict(wanted: &str, measured: &str, is_met: bool) {
+    let word = if is_met { "met" } else { "MISSED" };
+    println!("{word}: {wanted}; measured: {measured}");
 }
 
 fn tables(run: &Run) -> Result<String> {
@@ -90,11 +98,10 @@ fn machine(text: &mut String, run: &Run) -> Result<()> {
     )?;
     writeln!(
         text,
-        "Corpus: {}, {} files, {}, one commit `{}`. {} literals and {} regexes, seed {}.\n",
+        "Corpus: {}, {} files, {}, one commit. {} literals and {} regexes, seed {}.\n",
         corpus.name,
         corpus.files,
         bytes(corpus.bytes),
-        corpus.commit,
         corpus.literals,
         corpus.regexes,
         corpus.seed
@@ -106,6 +113,14 @@ fn machine(text: &mut String, run: &Run) -> Result<()> {
     writeln!(text, "\n| program | command |\n|---|---|")?;
     for (name, command) in &run.commands {
         writeln!(text, "| {name} | {} |", code(command))?;
+    }
+    if run.commands.iter().any(|(name, _)| name == "Zoekt") {
+        let (every, seconds) = (grouped(EVERY), WALL_TIME / 1_000_000_000);
+        writeln!(
+            text,
+            "| Zoekt, first page | `MaxDocDisplayCount` {PAGE}, `ChunkMatches`, `NumContextLines` 1, `MaxWallTime` {seconds} s |\n\
+             | Zoekt, every match | `ShardMaxMatchCount` and `TotalMaxMatchCount` {every}, `MaxWallTime` {seconds} s |"
+        )?;
     }
     Ok(())
 }
@@ -438,6 +453,15 @@ pub(super) fn bytes(count: u64) -> String {
     }
 }
 
+/// Formats a number such as `10,000`.
+pub(super) fn grouped(count: u64) -> String {
+    if count < 1000 {
+        count.to_string()
+    } else {
+        format!("{},{:03}", grouped(count / 1000), count % 1000)
+    }
+}
+
 pub(super) fn ratio(one: f64, other: f64) -> String {
     if other <= 0.0 { "—".to_owned() } else { format!("{:.2}", one / other) }
 }
@@ -471,6 +495,7 @@ mod tests {
     fn figures_are_readable() {
         assert_eq!(bytes(1_299_000_000), "1.30 GB");
         assert_eq!(bytes(256_400_000), "256 MB");
+        assert_eq!([999, 1000, 12_034_005].map(grouped), ["999", "1,000", "12,034,005"]);
         assert_eq!(code("a|`b`"), "`a\\|'b'`");
         assert_eq!(ratio(1.0, 0.0), "—");
         assert_eq!(median(&[3.0, 1.0, 2.0]), Some(2.0));

@@ -48,7 +48,6 @@ pub(crate) struct Machine {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct CorpusFacts {
     pub(crate) name: String,
-    pub(crate) commit: String,
     pub(crate) files: usize,
     pub(crate) bytes: u64,
     pub(crate) seed: u64,

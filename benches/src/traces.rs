@@ -18,7 +18,7 @@ use super::indexing;
 use super::machine::{self, Origin};
 use super::measure::{Distribution, to_f64};
 use super::patterns::{Pattern, Sampler};
-use super::report::{DOCUMENT, replaced};
+use super::report::{DOCUMENT, print_verdict, replaced};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench traces`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench traces`: end -->";
@@ -168,9 +168,10 @@ fn table(measured: &str, all: &[Measured], options: &Options) -> Result<String> 
             "| {name} | {p50:.2} ms | {p95:.2} ms | {mean:.2} ms | {more:+.1} % | {cpu:.2} ms |"
         )?;
     }
-    let is_met = times.last().is_some_and(|traced| percent(traced) <= MAX_PERCENT);
-    let word = if is_met { "met" } else { "**missed**" };
-    writeln!(text, "\nAt most {MAX_PERCENT} % more with a trace of every request: {word}.")?;
+    if let Some(more) = times.last().map(percent) {
+        let wanted = format!("at most {MAX_PERCENT} % more with a trace of every request");
+        print_verdict(&wanted, &format!("{more:+.1} %"), more <= MAX_PERCENT);
+    }
     Ok(text)
 }
 

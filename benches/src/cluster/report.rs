@@ -1,4 +1,4 @@
-//! The section of `docs/benchmarks.md` about clusters, which compares results with targets.
+//! The section of `docs/benchmarks.md` about clusters. Results are compared with targets on the console.
 
 use std::fmt::Write;
 use std::fs;
@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 
 use super::results::{ClusterRun, Kill, Model, Rebalance, Replicas, Rolling, Scatter, Served};
 use crate::measure::to_f64;
-use crate::report::{DOCUMENT, bytes, ratio, replaced};
+use crate::report::{DOCUMENT, bytes, print_verdict, ratio, replaced};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench cluster`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench cluster`: end -->";
@@ -26,6 +26,9 @@ const MOVED: f64 = 1.1;
 const GROWTH: f64 = 1.05;
 
 pub(super) fn write(run: &ClusterRun) -> Result<()> {
+    for Verdict { wanted, measured, is_met } in verdicts(run) {
+        print_verdict(&wanted, &measured, is_met);
+    }
     let document = paths::workspace()?.join(DOCUMENT);
     let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
     fs::write(&document, replaced(&text, &tables(run)?, (BEGIN, END))?)?;
@@ -48,12 +51,6 @@ impl Verdict {
 fn tables(run: &ClusterRun) -> Result<String> {
     let mut text = String::new();
     head(&mut text, run)?;
-    let verdicts = verdicts(run);
-    writeln!(text, "\n| wanted | measured | |\n|---|---|---|")?;
-    for verdict in &verdicts {
-        let word = if verdict.is_met { "met" } else { "**missed**" };
-        writeln!(text, "| {} | {} | {word} |", verdict.wanted, verdict.measured)?;
-    }
     forward(&mut text, run)?;
     if let Some(row) = &run.scatter {
         scatter(&mut text, row)?;
@@ -73,8 +70,14 @@ fn tables(run: &ClusterRun) -> Result<String> {
 
 fn head(text: &mut String, run: &ClusterRun) -> Result<()> {
     let (machine, corpus) = (&run.machine, &run.corpus);
-    let versions: Vec<String> =
-        machine.versions.iter().map(|(name, version)| format!("{name}: {version}")).collect();
+    let named = |(name, version): &(String, String)| {
+        if version.starts_with(name.as_str()) {
+            version.clone()
+        } else {
+            format!("{name}: {version}")
+        }
+    };
+    let versions: Vec<String> = machine.versions.iter().map(named).collect();
     writeln!(
         text,
         "{}, {} cores, {} of memory; {}, {}; {}. {}.\n",
@@ -335,7 +338,7 @@ fn load(text: &mut String, run: &ClusterRun) -> Result<()> {
         text,
         "| | searches | failed | incomplete | other results | p50 | p95 | p99 | max |\n|---|---|---|---|---|---|---|---|---|"
     )?;
-    for (what, served) in &rows {
+    for (what, served) in rows {
         let times = served.times;
         writeln!(
             text,
@@ -349,15 +352,6 @@ fn load(text: &mut String, run: &ClusterRun) -> Result<()> {
             times.p99,
             times.max
         )?;
-    }
-    for (what, served) in rows {
-        if let Some(example) = &served.example {
-            writeln!(
-                text,
-                "\n{what}, the first that was not as before: {}",
-                example.replace('|', "\\|")
-            )?;
-        }
     }
     Ok(())
 }
@@ -433,7 +427,7 @@ mod tests {
     use crate::measure::Distribution;
 
     #[test]
-    fn missed_targets_are_reported() {
+    fn targets_are_checked_but_not_written() {
         let times = |p50| Distribution { p50, ..Distribution::default() };
         let row =
             |wrong| Forward { operation: "GET".into(), right: times(1.0), wrong: times(wrong) };
@@ -441,7 +435,8 @@ mod tests {
         let met: Vec<bool> = verdicts(&run).iter().map(|verdict| verdict.is_met).collect();
         assert_eq!(met, [true, false]);
         let text = tables(&run).unwrap();
-        assert!(text.contains("0.90 ms more | met") && text.contains("1.10 ms more | **missed**"));
+        assert!(text.contains("| `GET` | 0 | 1.00 | 0.00 | 2.10 | 0.00 |"));
+        assert!(!text.contains("ms more"));
     }
 
     #[test]

@@ -20,10 +20,10 @@ use crate::measure::{self, Usage};
 use crate::patterns::{Kind, Pattern};
 
 /// Larger than any number of matches, so that none are omitted.
-const EVERY: u64 = 1_000_000_000;
+pub(crate) const EVERY: u64 = 1_000_000_000;
 const START_DEADLINE: Duration = Duration::from_secs(120);
 /// Time limit of a search in nanoseconds, which is how Go writes a `time.Duration` as JSON.
-const WALL_TIME: u64 = 100_000_000_000;
+pub(crate) const WALL_TIME: u64 = 100_000_000_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Symbols {

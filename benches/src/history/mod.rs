@@ -31,6 +31,14 @@ const FAST_POLL: Duration = Duration::from_millis(5);
 const PUSHES: usize = 10;
 /// Maximum number of differing results that are printed per query.
 const SHOWN_DIFFERENCES: usize = 3;
+/// Printed below the table. The manual has no targets.
+const TARGETS: &str = "Targets:
+  first pages: p50 20 ms, p95 100 ms
+  first search at a commit: p95 300 ms
+  answers: equal to git's
+  index: at most 3 times the newest text
+  indexing: 1,500 commits per processor second
+  from a push until it is found: 1 s";
 
 #[derive(clap::Args)]
 pub(super) struct Options {
@@ -111,19 +119,16 @@ pub(super) fn run(options: &Options) -> Result<()> {
     rows.extend(at_commits(&client, &samples)?);
     rows.extend(comparisons(&client, &samples, &expected)?);
     rows.push(format!(
-        "| `git log -G` for one word in each repository | {:.0} processor seconds | |",
+        "| `git log -G` for one word in each repository | {:.0} processor seconds |",
         time_of_git.as_secs_f64()
     ));
     let times = ratio(to_f64(size), to_f64(text));
     let speed = to_f64(commits as u64) / processor;
     let pushes = spread(&pushes(&server, &client, (&pushed_name, &upstream))?);
     rows.extend([
-        format!(
-            "| index of the history | {}, {times} times the newest text | at most 3 times |",
-            bytes(size)
-        ),
-        format!("| indexing | {speed:.0} commits per processor second | 1,500 |"),
-        format!("| from a push until `type:diff` finds it | {pushes} | 1 s |"),
+        format!("| index of the history | {}, {times} times the newest text |", bytes(size)),
+        format!("| indexing | {speed:.0} commits per processor second |"),
+        format!("| from a push until `type:diff` finds it | {pushes} |"),
     ]);
     if !small.is_empty() {
         rows.extend(among_many(&server, &client, &samples, &small)?);
@@ -136,14 +141,14 @@ pub(super) fn run(options: &Options) -> Result<()> {
         samples.iter().filter_map(|one| one.repository.name.rsplit('/').next()).collect();
     let table = format!(
         "{}, {}: {} with {commits} commits and {} of text in their newest ones.\n\n\
-         | | measured | target |\n|---|---|---|\n{}\n",
+         | | measured |\n|---|---|\n{}\n",
         machine.processor,
         machine.date,
         names.join(", "),
         bytes(text),
         rows.join("\n")
     );
-    print!("\n{table}");
+    println!("\n{table}\n{TARGETS}");
     if !options.print_only {
         let document = paths::workspace()?.join(DOCUMENT);
         fs::write(&document, replaced(&fs::read_to_string(&document)?, &table, (BEGIN, END))?)?;
@@ -259,9 +264,7 @@ fn first_pages(client: &Client, samples: &[Sample], scope: &str) -> Result<Vec<S
         let pass = || words.iter().map(time).collect::<Result<Vec<_>>>();
         pass()?;
         let times = spread(&pass()?);
-        rows.push(format!(
-            "| first page of `type:{kind}`, {scope} | {times} | p50 20 ms, p95 100 ms |"
-        ));
+        rows.push(format!("| first page of `type:{kind}`, {scope} | {times} |"));
     }
     Ok(rows)
 }
@@ -284,9 +287,9 @@ fn at_commits(client: &Client, samples: &[Sample]) -> Result<Vec<String>> {
     }
     section.done();
     Ok(vec![
-        format!("| first search at a commit | {} | p95 300 ms |", spread(&first)),
-        format!("| next search at that commit | {} | |", spread(&second)),
-        format!("| `rev:COMMIT` against `git grep` | {agreement} | equal |"),
+        format!("| first search at a commit | {} |", spread(&first)),
+        format!("| next search at that commit | {} |", spread(&second)),
+        format!("| `rev:COMMIT` against `git grep` | {agreement} |"),
     ])
 }
 
@@ -314,8 +317,8 @@ fn comparisons(
     }
     section.done();
     Ok(vec![
-        format!("| `type:diff` against `git log -G` | {diffs} | equal |"),
-        format!("| `type:commit` against `git log --grep` | {messages} | equal |"),
+        format!("| `type:diff` against `git log -G` | {diffs} |"),
+        format!("| `type:commit` against `git log --grep` | {messages} |"),
     ])
 }
 
