@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 
 use super::costs::COMPARED;
 use super::{Figures, IDLE_SHARDS, NODES, faults};
-use crate::report::{DOCUMENT, replaced};
+use crate::report::{DOCUMENT, print_verdict, replaced};
 
 const BEGIN: &str = "<!-- availability, written by `cargo xtask bench cluster`: begin -->";
 const END: &str = "<!-- availability, written by `cargo xtask bench cluster`: end -->";
@@ -25,6 +25,9 @@ pub(super) fn write(figures: &Figures) -> Result<()> {
     let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
     fs::write(&document, replaced(&text, &tables, (BEGIN, END))?)?;
     println!("\n{tables}\n{DOCUMENT} is written");
+    for (wanted, measured, is_met) in verdicts(figures) {
+        print_verdict(&wanted, &measured, is_met);
+    }
     Ok(())
 }
 
@@ -38,12 +41,19 @@ fn tables(figures: &Figures) -> Result<String> {
         machine.date,
         versions.join("; ")
     );
-    writeln!(text, "\n| wanted | measured | |\n|---|---|---|")?;
-    for (wanted, measured, is_met) in verdicts(figures) {
+    if let Some(idle) = &figures.idle {
         writeln!(
             text,
-            "| {wanted} | {measured} | {} |",
-            if is_met { "met" } else { "**missed**" }
+            "\nAn idle cluster of {IDLE_SHARDS} shards sends {:.2} requests a second to the bucket, and each node {:.1} SQL statements.",
+            idle.requests,
+            idle.statements / NODES as f64
+        )?;
+    }
+    if let Some([early, late]) = figures.pushes {
+        let [first, second] = COMPARED;
+        writeln!(
+            text,
+            "\nThe {first}th push takes {early:.1} requests to the bucket, and the {second}th {late:.1}."
         )?;
     }
     if !figures.faults.is_empty() {
@@ -55,7 +65,8 @@ fn tables(figures: &Figures) -> Result<String> {
     if let Some(takeover) = &figures.takeover {
         writeln!(
             text,
-            "\nOne copy: seconds from the end of the heartbeat timeout until the answers are complete."
+            "\nOne copy: seconds from the end of the heartbeat timeout until the answers are complete. A download takes {:.2} s.",
+            takeover.download
         )?;
         heading(&mut text, "repositories of the node")?;
         let cells =
@@ -173,12 +184,9 @@ mod tests {
         let figures =
             Figures { faults: vec![fault], pushes: Some([8.0, 8.5]), ..Figures::default() };
         let text = tables(&figures).unwrap();
-        for part in [
-            "1 of 4500 | **missed**",
-            "(4) | 0% | 1% | 0% |",
-            "| slow | commits 1 |",
-            "100th | met",
-        ] {
+        let met: Vec<bool> = verdicts(&figures).iter().map(|(_, _, is_met)| *is_met).collect();
+        assert_eq!(met, [false, true]);
+        for part in ["(4) | 0% | 1% | 0% |", "| slow | commits 1 |", "the 100th 8.5."] {
             assert!(text.contains(part), "{part}: {text}");
         }
     }
