@@ -163,10 +163,10 @@ impl Planned {
             }
             None => (order_of(&query, &mode, found, workers)?, None),
         };
-        let is_first_page = request.cursor.is_none();
-        if (is_first_page || is_enlarged)
+        if is_enlarged {
+            include_promising(&query, (&mut mode, &mut order), found, workers)?;
+        } else if request.cursor.is_none()
             && include_promising(&query, (&mut mode, &mut order), found, workers)?
-            && is_first_page
         {
             report.cursor.request ^= ENLARGED;
         }

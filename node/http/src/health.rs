@@ -221,7 +221,7 @@ pub async fn stop_by(
     headers: &HeaderMap,
     stop: &Stop,
 ) -> Result<StatusCode, Problem> {
-    // A proxy on this machine is a local peer, whoever its client is.
+    // A proxy on this machine connects from loopback, also for remote clients.
     let is_proxied = PROXY_HEADERS.iter().any(|name| headers.contains_key(*name));
     if is_proxied || !peer.is_some_and(|Extension(Peer(address))| address.ip().is_loopback()) {
         return Err(Problem::new(
