@@ -162,14 +162,29 @@ fn a_search_continues_after_any_result() {
 fn shared_searches_verify_fewer_candidates_each() {
     let folder = tempfile::tempdir().unwrap();
     let set = prepared(folder.path());
+    // Every document has these letters, and none defines them.
     let looked_at = |share: u32| {
-        let request = SearchRequest { page_size: 5, share, explain: true, ..request("word") };
+        let request = SearchRequest { page_size: 5, share, explain: true, ..request("ord") };
         search(&set, &request).unwrap().explain.unwrap().verified
     };
     assert_eq!(looked_at(1), DOCUMENTS as u64);
     assert!((20..DOCUMENTS as u64 / 3).contains(&looked_at(16)), "{}", looked_at(16));
     assert_eq!(looked_at(16), looked_at(u32::MAX), "the order of too few says nothing");
     assert_eq!(looked_at(0), looked_at(1));
+}
+
+#[test]
+fn a_small_window_grows_to_hold_all_definitions() {
+    let folder = tempfile::tempdir().unwrap();
+    let set = prepared(folder.path());
+    let first = |share| SearchRequest { page_size: 50, share, ..request("word") };
+    let page = |share| texts(&ranked(&set, &first(share)).0);
+    assert_eq!(page(16), page(1));
+    let mut all = rest(&set, &first(16), None);
+    assert_eq!(all.len(), DOCUMENTS);
+    all.sort();
+    all.dedup();
+    assert_eq!(all.len(), DOCUMENTS, "no page repeats a result");
 }
 
 #[test]
