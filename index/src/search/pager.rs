@@ -24,6 +24,8 @@ use crate::query::tree::ResultType;
 const MOST_AGAIN: usize = 1 << 16;
 /// Minimum time between two reports of progress. After each one, the search has to wait for its turn again.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(50);
+/// Replaces [`PROGRESS_INTERVAL`] while other searches wait, since each report then costs a wait for all of them.
+const BUSY_PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct Pager {
     report: Report,
@@ -108,7 +110,11 @@ impl Pager {
         let started = Instant::now();
         // All repositories were found for the first page.
         let mut is_full = running.mode.repositories && self.returned > 0;
-        while !is_full && started.elapsed() < PROGRESS_INTERVAL {
+        let interval = || match running.workers.are_busy() {
+            true => BUSY_PROGRESS_INTERVAL,
+            false => PROGRESS_INTERVAL,
+        };
+        while !is_full && started.elapsed() < interval() {
             let Self { windows, page, wanted, collector, .. } = self;
             is_full = windows.fill(running, page, *wanted, collector)?;
         }

@@ -2,19 +2,27 @@
 //!
 //! The searches of one caller are served in order of arrival, and the callers take turns. A long search repeatedly goes
 //! behind those that wait, so that a short one never waits for all of a long one.
+//!
+//! If every turn were short, a long search would wait for the whole queue dozens of times, and set the tail latency of a
+//! busy server. So turns can be extended, on at most half of the processors; the others keep serving the queue.
 
 use std::collections::VecDeque;
 use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::thread::{self, Thread};
+use std::thread::{self, Thread, ThreadId};
 
 use parking_lot::Mutex;
+
+/// Number of times that a turn can be extended.
+const MAX_EXTENSIONS: u32 = 50;
 
 pub(crate) struct Turns {
     state: Mutex<Schedule>,
     /// Number of waiting searches, readable without the lock.
     waiting: AtomicUsize,
+    /// Maximum number of extended turns at a time.
+    max_extended: usize,
 }
 
 struct Schedule {
@@ -22,6 +30,14 @@ struct Schedule {
     free: usize,
     /// Waiting searches by caller. The caller to serve next comes first.
     queues: VecDeque<(u64, VecDeque<Arc<Waiter>>)>,
+    /// Threads whose turn is extended, each with its number of extensions.
+    extended: Vec<(ThreadId, u32)>,
+}
+
+impl Schedule {
+    fn end_extension(&mut self) {
+        self.extended.retain(|(thread, _)| *thread != thread::current().id());
+    }
 }
 
 struct Waiter {
@@ -40,8 +56,13 @@ impl Drop for Turn<'_> {
 
 impl Turns {
     pub(crate) fn new(processors: usize) -> Self {
-        let state = Schedule { free: processors.max(1), queues: VecDeque::new() };
-        Self { state: Mutex::new(state), waiting: AtomicUsize::new(0) }
+        let state =
+            Schedule { free: processors.max(1), queues: VecDeque::new(), extended: Vec::new() };
+        Self {
+            state: Mutex::new(state),
+            waiting: AtomicUsize::new(0),
+            max_extended: processors / 2,
+        }
     }
 
     pub(crate) fn take(&self, caller: u64) -> Turn<'_> {
@@ -60,6 +81,7 @@ impl Turns {
     /// turn is dropped.
     pub(crate) fn give_back(&self) {
         let mut state = self.state.lock();
+        state.end_extension();
         match self.next(&mut state) {
             Some(waiter) => waiter.wake(),
             None => state.free += 1,
@@ -79,6 +101,27 @@ impl Turns {
 
     pub(crate) fn is_wanted(&self) -> bool {
         self.waiting.load(Ordering::Relaxed) > 0
+    }
+
+    /// Extends the turn of the calling thread if possible. If this returns `false`, the thread must [`pass`](Self::pass).
+    pub(crate) fn extend(&self) -> bool {
+        let mut state = self.state.lock();
+        let (current, has_room) =
+            (thread::current().id(), state.extended.len() < self.max_extended);
+        match state.extended.iter_mut().find(|(thread, _)| *thread == current) {
+            Some((_, extensions)) if *extensions < MAX_EXTENSIONS => *extensions += 1,
+            None if has_room => state.extended.push((current, 1)),
+            _ => {
+                state.end_extension();
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Lets another thread extend its turn in the place of the calling thread, which has no more work.
+    pub(crate) fn end_extension(&self) {
+        self.state.lock().end_extension();
     }
 
     /// Gives the processor to the next waiting search, and waits for the caller's next turn.
@@ -177,6 +220,27 @@ mod tests {
             drop(turn);
         });
         assert_eq!(order, [0, 1, 2]);
+    }
+
+    #[test]
+    fn turns_are_extended_on_half_of_the_processors_for_a_limited_time() {
+        assert!(!Turns::new(1).extend());
+        let turns = Turns::new(3);
+        let other_extends = || {
+            let extend = || {
+                let _turn = turns.take(1);
+                turns.extend()
+            };
+            thread::scope(|scope| scope.spawn(extend).join().unwrap())
+        };
+        let turn = turns.take(0);
+        assert!((0..MAX_EXTENSIONS).all(|_| turns.extend()));
+        assert!(!other_extends());
+        assert!(!turns.extend());
+        assert!(other_extends());
+        assert!(turns.extend(), "the other extension has ended with its turn");
+        drop(turn);
+        assert!(other_extends());
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Distributes the work of a search over its own thread and, if processors are free, over others.
 
+use std::cell::Cell;
 use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -13,10 +14,15 @@ use super::turns::{Turn, Turns};
 const ALONE: Duration = Duration::from_micros(100);
 /// Upper bound of that time for a search that shares its query with others.
 const MAX_ALONE: Duration = Duration::from_millis(1);
-/// Time that a search works before it gives way to others.
+/// Time that a search works before it gives way to others, or [extends](Turns::extend) its turn.
 const TURN: Duration = Duration::from_millis(10);
 /// Maximum number of items that a thread takes at once while many are left, as a multiple of the minimum.
 const MOST_AT_ONCE: usize = 4;
+
+thread_local! {
+    /// Start of the thread's current turn, or of its last extension.
+    static SINCE: Cell<Instant> = Cell::new(Instant::now());
+}
 
 pub(crate) struct Workers<'a> {
     pool: &'a ThreadPool,
@@ -24,8 +30,6 @@ pub(crate) struct Workers<'a> {
     /// Number of the caller ([`SearchRequest::caller`](super::SearchRequest::caller)).
     caller: u64,
     alone: Duration,
-    /// Start of the search's current turn.
-    since: Mutex<Instant>,
     /// Whether the search's own thread holds a processor while it only waits for the other threads.
     is_idle: AtomicBool,
 }
@@ -43,8 +47,7 @@ struct Work<T, R> {
 
 impl<'a> Workers<'a> {
     pub(crate) fn new(pool: &'a ThreadPool, turns: &'a Turns, caller: u64) -> Self {
-        let since = Mutex::new(Instant::now());
-        Self { pool, turns, caller, alone: ALONE, since, is_idle: AtomicBool::new(false) }
+        Self { pool, turns, caller, alone: ALONE, is_idle: AtomicBool::new(false) }
     }
 
     /// Sets the number of searches that share the work on the query. Each has a smaller part of the work, and works
@@ -90,6 +93,7 @@ impl<'a> Workers<'a> {
         };
         let helpers = AtomicUsize::new(0);
         let help = |turn: Turn<'_>| {
+            self.begin_turn();
             let mut state = state();
             while !self.turns.is_wanted() && step(&mut state) {}
             helpers.fetch_sub(1, Ordering::Relaxed);
@@ -132,9 +136,15 @@ impl<'a> Workers<'a> {
         }
     }
 
+    /// Returns whether other searches wait for a processor.
+    pub(crate) fn are_busy(&self) -> bool {
+        self.turns.is_wanted()
+    }
+
     /// Marks the search's own thread as idle until the other threads are done. They may have to wait for a processor
     /// meanwhile, so the idle thread must not keep one from waiting searches.
     fn idle(&self) -> Idle<'_> {
+        self.turns.end_extension();
         self.is_idle.store(true, Ordering::SeqCst);
         if self.turns.is_wanted() {
             self.lend();
@@ -152,14 +162,15 @@ impl<'a> Workers<'a> {
     }
 
     fn begin_turn(&self) {
-        *self.since.lock() = Instant::now();
+        SINCE.set(Instant::now());
     }
 
     /// Gives way to waiting searches if the turn has lasted long enough.
     fn end_turn(&self) {
-        let since = *self.since.lock();
-        if since.elapsed() >= TURN {
-            self.turns.pass(self.caller);
+        if SINCE.get().elapsed() >= TURN {
+            if !self.turns.extend() {
+                self.turns.pass(self.caller);
+            }
             self.begin_turn();
         }
     }
