@@ -8,12 +8,13 @@ use super::budget::Budget;
 use super::candidates::{SegmentCandidates, candidates};
 use super::compile::{Compiled, Expr, compile};
 use super::cursor::Cursor;
+use super::first_window::{Widening, order_and_widen};
 use super::mode::Mode;
 use super::order::Order;
 use super::pace::Pace;
 use super::parsed::ParsedQuery;
 use super::past::add_commits;
-use super::pin::{ENLARGED, Pinned, not_open, pin};
+use super::pin::{Pinned, not_open, pin};
 use super::question::Shortlist;
 use super::response::{SearchError, SearchRequest, SkipReason, Skipped};
 use super::running::Running;
@@ -21,7 +22,6 @@ use super::serializer::Serializer;
 use super::steps::Steps;
 use super::unit_cache::UnitCache;
 use super::units::rarest_first;
-use super::windows::{include_promising, order_of, shared_order};
 use super::workers::Workers;
 use super::{definitions, files_left_out, unindexed};
 use crate::IndexError;
@@ -146,30 +146,21 @@ impl Planned {
         let found = segments.borrow_dependent();
         query.alerts.extend(definitions::alert(&query, found));
         query.alerts.extend(files_left_out::alert(found));
-        let may_widen = task.is_merged
-            && request.cursor.is_none()
-            && request.share > 1
-            && !mode.exhaustive
-            && query.history.is_none();
         sort_by_cost(&mut query.expr, found);
-        let (mut order, shortlist) = match &query.question {
+        let (order, shortlist) = match &query.question {
             Some(question) => {
                 let shortlist = Shortlist::new(&query, question, found, workers)?;
                 (Order::of(found, shortlist.candidates()), Some(shortlist))
             }
-            None if may_widen => {
-                let share = &mut report.cursor.share;
-                (shared_order(&query, (&mut mode, share), found, workers)?, None)
+            None => {
+                let widening = match request.cursor {
+                    None => Widening::ByCandidates { is_merged: task.is_merged },
+                    Some(_) => Widening::AsBefore { is_enlarged },
+                };
+                let window = (&mut mode, &mut report.cursor, widening);
+                (order_and_widen(&query, window, found, workers)?, None)
             }
-            None => (order_of(&query, &mode, found, workers)?, None),
         };
-        if is_enlarged {
-            include_promising(&query, (&mut mode, &mut order), found, workers)?;
-        } else if request.cursor.is_none()
-            && include_promising(&query, (&mut mode, &mut order), found, workers)?
-        {
-            report.cursor.request ^= ENLARGED;
-        }
         report.steps.end("candidates");
         let unit_cache = UnitCache::default();
         let context =

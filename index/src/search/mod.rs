@@ -17,6 +17,7 @@ mod expression;
 mod facets;
 mod files_left_out;
 mod filters;
+mod first_window;
 mod gather;
 mod held;
 mod history;

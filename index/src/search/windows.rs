@@ -2,22 +2,17 @@
 
 use std::vec;
 
-use super::candidates::SegmentCandidates;
 use super::collect::Collector;
-use super::compile::Compiled;
 use super::cursor::Cursor;
+use super::first_window::cost;
 use super::held::Held;
 use super::mode::Mode;
 use super::order::{Candidate, Order};
 use super::response::Progress;
 use super::running::Running;
 use super::verify::{Interrupted, Verified, Verifier};
-use super::window_size::MAX_PROMISING_BYTES;
-use super::workers::Workers;
 use crate::IndexError;
 
-/// Bytes that a candidate counts for in a window besides its content.
-const CANDIDATE_COST: u64 = 512;
 /// Minimum number of documents that a thread takes at a time.
 const BATCH: usize = 4;
 /// Number of matches kept per document for ranking. A document is verified again if more are returned.
@@ -265,97 +260,4 @@ impl Windows {
         }
         Ok(Some(verified))
     }
-}
-
-/// Chooses the order of the candidates. If they exceed the first window, they are ordered by prior, and further
-/// segments are read only as needed. Otherwise, or if every candidate is verified anyway, all segments are read and the
-/// order does not matter.
-pub(crate) fn order_of(
-    query: &Compiled,
-    mode: &Mode,
-    segments: &[SegmentCandidates],
-    workers: &Workers,
-) -> Result<Order, IndexError> {
-    loop {
-        let plain = Order::plain(segments);
-        if !mode.exhaustive && !fit(query, segments, plain.from(0), mode.window_size.first_bytes) {
-            return Order::by_prior(query, segments, workers);
-        }
-        let unread: Vec<_> = segments.iter().filter(|segment| segment.read().is_none()).collect();
-        if unread.is_empty() {
-            return Ok(plain);
-        }
-        let read = |(): &mut (), segment: &SegmentCandidates| segment.read_lists(query).map(drop);
-        workers.map(unread, 1, || (), read).into_iter().collect::<Result<(), IndexError>>()?;
-    }
-}
-
-/// Chooses the order for a search that shares the work with others, and the share that its cursors record.
-///
-/// The best candidates may all be in one search's shards, and a divided window would then lack results that a single
-/// server ranks first. So the windows stay divided only for a common word whose promising candidates fit into the first.
-pub(crate) fn shared_order(
-    query: &Compiled,
-    (mode, share): (&mut Mode, &mut u32),
-    segments: &[SegmentCandidates],
-    workers: &Workers,
-) -> Result<Order, IndexError> {
-    let undivided = mode.window_size.undivided(query);
-    if fit(query, segments, Order::plain(segments).from(0), undivided.first_bytes) {
-        (mode.window_size, *share) = (undivided, 1);
-        return order_of(query, mode, segments, workers);
-    }
-    // `order_of` chooses this order on later pages, with either share.
-    let mut order = Order::by_prior(query, segments, workers)?;
-    while order.may_promise_more() && order.read_more(query, segments, workers)? {
-        if !fit(query, segments, order.promising(), mode.window_size.first_bytes) {
-            (mode.window_size, *share) = (undivided, 1);
-            break;
-        }
-    }
-    Ok(order)
-}
-
-/// Enlarges the first window to hold all promising candidates, unless they are too many. The best results then do not
-/// depend on which of equally promising candidates are stored first. Returns whether the window has changed.
-pub(crate) fn include_promising(
-    query: &Compiled,
-    (mode, order): (&mut Mode, &mut Order),
-    segments: &[SegmentCandidates],
-    workers: &Workers,
-) -> Result<bool, IndexError> {
-    let reads = query.reads_content();
-    loop {
-        let mut bytes = 0;
-        let are_few = order.promising().all(|candidate| {
-            bytes += cost(segments, &candidate, reads);
-            bytes <= MAX_PROMISING_BYTES
-        });
-        if !are_few {
-            return Ok(false);
-        }
-        if !order.may_promise_more() || !order.read_more(query, segments, workers)? {
-            let first = &mut mode.window_size.first_bytes;
-            return Ok(std::mem::replace(first, bytes.max(*first)) < bytes);
-        }
-    }
-}
-
-fn fit(
-    query: &Compiled,
-    segments: &[SegmentCandidates],
-    mut candidates: impl Iterator<Item = Candidate>,
-    mut room: u64,
-) -> bool {
-    let reads = query.reads_content();
-    candidates.all(|candidate| {
-        room = room.saturating_sub(cost(segments, &candidate, reads));
-        room > 0
-    })
-}
-
-fn cost(segments: &[SegmentCandidates], candidate: &Candidate, reads: bool) -> u64 {
-    let segment = &segments[candidate.segment as usize];
-    let content = if reads { segment.blob_of(candidate.document).length } else { 0 };
-    CANDIDATE_COST + u64::from(content)
 }
