@@ -1,11 +1,15 @@
 //! Tests of access control: what callers may do, and that hidden repositories leave no trace.
 
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::harness::{Cluster, Git, Ran, Reply, Request, Server, ServerOptions, run};
+use crate::harness::{
+    Cluster, Database, Git, POSTGRES, Ran, Reply, Request, SETTLED, Server, ServerOptions,
+    TcpProxy, run, server,
+};
 
 pub const ADMINISTRATOR: &str = "0123456789abcdef0123456789abcdef";
 /// The tests add repositories from folders, which is forbidden by default if callers sign in.
@@ -306,6 +310,30 @@ fn policies_are_checked_versioned_and_rolled_back() {
     assert_eq!(check("operator").code, 0);
     let versions = guarded.cli(ADMINISTRATOR, &["policy", "versions"]);
     assert_eq!(versions.stdout.lines().count(), 2, "{versions:?}");
+}
+
+#[test]
+fn new_policies_arrive_while_another_table_is_unreadable() {
+    let [.., address, _] = server(POSTGRES);
+    let (database, proxy) = (Database::new(), TcpProxy::to(address.parse().unwrap()));
+    let guarded =
+        Guarded::start_with(&[LOCAL_PATHS, &format!("database_url={}", database.behind(&proxy))]);
+    let git = Git::with_files("shop", &[("a.txt", b"needle\n")]);
+    guarded.add(ADMINISTRATOR, &git.url());
+    let ann = guarded.token("default", "ann", "developer");
+    assert_eq!(guarded.found(&ann, "needle"), ["owner/shop"]);
+
+    let mut session = database.session();
+    session.execute("ALTER TABLE codesearch_alert_deliveries RENAME TO away".to_owned());
+    let documents = json!({"main": "permit (principal in Aeterna::Role::\"administrator\", action, resource);"});
+    session.execute(format!(
+        "INSERT INTO codesearch_policies VALUES (1, '{documents}', 1, 'root', '')"
+    ));
+    let until = Instant::now() + SETTLED;
+    while !guarded.found(&ann, "needle").is_empty() {
+        assert!(Instant::now() < until, "{}", guarded.server.log());
+        std::thread::sleep(Duration::from_millis(50));
+    }
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::policy::{PolicyError, PolicyEvaluator};
-use aeterna_repo::catalog::{Activity, Catalog, CatalogError, PolicyVersion};
+use aeterna_repo::catalog::{Catalog, CatalogError, PolicyVersion};
 use parking_lot::{Mutex, RwLock};
 
 use super::documents::may_be_incomplete;
@@ -237,11 +237,14 @@ fn files(path: &Path) -> Result<BTreeMap<String, String>, LoadError> {
 impl Control {
     /// Reloads the policies and the forges' permissions. A failure of one does not keep the other outdated.
     async fn refresh(&self, catalog: &Catalog) -> Result<(), LoadError> {
-        let activity = catalog.activity().await;
-        // Policies in files need no catalog.
-        let stored = activity.as_ref().map_or(0, Activity::policy_version);
-        let policies = self.policies.refresh_to(catalog, stored).await;
-        let readers = self.readers.refresh_to(catalog, activity?.readers_version()).await;
+        let (policies, readers) = match catalog.activity().await {
+            Ok(activity) => (
+                self.policies.refresh_to(catalog, activity.policy_version()).await,
+                self.readers.refresh_to(catalog, activity.readers_version()).await,
+            ),
+            // The statement reads many tables. The separate queries report the failure if it concerns them.
+            Err(_) => (self.policies.refresh(catalog).await, self.readers.refresh(catalog).await),
+        };
         policies.and(readers.map_err(LoadError::from))
     }
 }
