@@ -13,7 +13,7 @@ use super::{Added, FileContent, ListFilter, NotIndexed, RepoManager, TreeEntry, 
 use crate::ManagerError;
 use crate::catalog::{ForgeDescription, InsertOutcome, JobKind, NewRepository, Record};
 use crate::git::{Blame, FileLog, LineOrigins, PathLog, RemoteUrl};
-use crate::repository::{Event, EventKind, Repository, State};
+use crate::repository::{Event, EventKind, Repository, Revision, State};
 use crate::stage::Stage;
 
 /// Number of names tried if the default name is taken: `name-2` and so on.
@@ -265,7 +265,8 @@ impl<'a> Operations<'a> {
     }
 
     /// Prepares reading `path` at a revision. Waits for the mirror if it is being restored. The revisions come from
-    /// the catalog, so a copy that is behind allows the same commits as the owner.
+    /// the catalog, so a copy that is behind allows the same commits as the owner. A running job's commit can be read by
+    /// its id as soon as searches return it.
     pub(super) async fn prepare_read(
         &self,
         id: RepositoryId,
@@ -274,7 +275,14 @@ impl<'a> Operations<'a> {
     ) -> Result<ReadRequest, ManagerError> {
         let inner = &self.manager.inner;
         inner.check_readable(id)?;
-        let repository = self.existing(id).await?.repository;
+        let mut repository = self.existing(id).await?.repository;
+        if let Some(commit) = revision.filter(|_| repository.state == State::Indexing)
+            && !repository.revisions.iter().any(|recorded| recorded.commit == commit)
+            && let Some(held) = inner.index.shard_of(id).ok().and_then(|shard| shard.revisions(id))
+            && let Some((name, commit)) = held.into_iter().find(|(_, held)| held == commit)
+        {
+            repository.revisions.push(Revision { name, commit });
+        }
         let reading = ReadRequest::new(inner, repository, revision, path)?;
         inner.wait_for_mirror(reading.repository()).await?;
         Ok(reading)

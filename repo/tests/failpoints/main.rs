@@ -134,6 +134,29 @@ async fn a_step_that_fails_is_tried_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_commit_can_be_read_as_soon_as_it_is_searched() {
+    let scenario = FailScenario::setup();
+    let (data, origin) = (TempDir::new().unwrap(), origin());
+    let manager = open(&data).await;
+    let id = add(&manager, &origin).await;
+    let before = wait(&manager, id, |now| now.state == State::Ready).await;
+    push(&origin, "second");
+    fail::cfg("job-indexed", "pause").unwrap();
+    manager.sync(id).await.unwrap();
+    let shard = manager.index().shard_of(id).unwrap();
+    let searched = || shard.revisions(id).unwrap()["main"].clone();
+    let until = Instant::now() + TIMEOUT;
+    while searched() == before.revisions[0].commit && Instant::now() < until {
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    let file = manager.file(id, Some(&searched()), b"file").await;
+    fail::remove("job-indexed");
+    assert_eq!(file.unwrap().content, b"second");
+    manager.shutdown().await;
+    scenario.teardown();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_failed_sync_leaves_what_was_indexed() {
     // This failpoint is only reached for a new mirror, which a sync does not create.
     for step in STEPS.into_iter().filter(|step| *step != "fetch-rename") {
