@@ -79,15 +79,25 @@ fn write_document(
     running: Running,
     serializer: &Serializer,
     verifier: &mut Verifier,
-    verified: Verified,
+    mut verified: Verified,
 ) -> Result<Vec<Vec<u8>>, Interrupted> {
-    if let Some(written) = verified.written {
-        return Ok(vec![written]);
-    }
-    match running.results_of(verifier, &verified) {
-        Ok(results) => Ok(results.into_iter().map(|result| serializer.bytes_of(result)).collect()),
+    let mut write = || {
+        let written = match verified.written.take() {
+            None => running.lines_of(verifier, &verified)?,
+            written => written,
+        };
+        let Some(written) = written else {
+            let results = running.results_of(verifier, &verified)?.into_iter();
+            return Ok(results.map(|result| serializer.bytes_of(result)).collect());
+        };
+        if let Some(info) = running.info(running.repository_of(&verified)) {
+            serializer.add_repository(info);
+        }
+        Ok(vec![written])
+    };
+    match write() {
         Err(Interrupted::Budget) => Ok(Vec::new()),
-        Err(error) => Err(error),
+        written => written,
     }
 }
 

@@ -9,6 +9,7 @@ use rayon::{ThreadPool, ThreadPoolBuilder};
 use super::context::{Context, Planned, Task};
 use super::cursor::Cursor;
 use super::event::SearchEvent;
+use super::lines::WriteLines;
 use super::pager::Pager;
 use super::parsed::ParsedQuery;
 use super::response::{SearchError, SearchRequest, SearchResponse};
@@ -119,7 +120,16 @@ enum Stage {
     Failed,
 }
 
-impl Search<'_> {
+impl<'a> Search<'a> {
+    /// Serializes files with `write` if their matching lines are all there is to show, which takes much less time than
+    /// making a [`Match`](super::Match). Other results are serialized as usual, and the order is the same.
+    pub fn with_lines(mut self, write: WriteLines<'a>) -> Self {
+        if let Some(serializer) = &mut self.task.serializer {
+            serializer.write_lines = Some(write);
+        }
+        self
+    }
+
     /// Declares that the caller merges this search with those of other shards. The response then does not report the
     /// shards that are not open, and the results do not repeat the repositories of [`SearchEvent::InParts`].
     /// The search ranks more than its [share](SearchRequest::share) of candidates if the first results depend on them.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use super::lines::WriteLines;
 use super::response::Match;
 use crate::document::{RepositoryId, RepositoryInfo};
 
@@ -14,21 +15,25 @@ pub type WriteResult<'a> = &'a (dyn Fn(Match, &mut Vec<u8>) + Sync);
 
 pub(crate) struct Serializer<'a> {
     write: WriteResult<'a>,
+    pub(super) write_lines: Option<WriteLines<'a>>,
     /// Repositories of the results so far. One part stands for a repository that is indexed in parts.
     repositories: Mutex<HashMap<RepositoryId, Arc<RepositoryInfo>>>,
 }
 
 impl<'a> Serializer<'a> {
     pub(super) fn new(write: WriteResult<'a>) -> Self {
-        Self { write, repositories: Mutex::default() }
+        Self { write, write_lines: None, repositories: Mutex::default() }
     }
 
     pub(super) fn bytes_of(&self, result: Match) -> Vec<u8> {
-        let info = &result.repository;
-        self.repositories.lock().entry(info.whole()).or_insert_with(|| Arc::clone(info));
+        self.add_repository(&result.repository);
         let mut bytes = Vec::new();
         (self.write)(result, &mut bytes);
         bytes
+    }
+
+    pub(super) fn add_repository(&self, info: &Arc<RepositoryInfo>) {
+        self.repositories.lock().entry(info.whole()).or_insert_with(|| Arc::clone(info));
     }
 
     pub(super) fn repositories(&self) -> Vec<Arc<RepositoryInfo>> {

@@ -239,6 +239,11 @@ impl Windows {
     ) -> Result<Option<Verified>, Interrupted> {
         let Some(mut verified) = verifier.verify(segment, document)? else { return Ok(None) };
         let has_room = self.held.has_room(running.request.limits.held_bytes);
+        // Lines cost less than reading the units again, even if some of them are not on the page.
+        if has_room && let Some(written) = running.lines_of(verifier, &verified)? {
+            self.held.add(written.len());
+            return Ok(Some(Verified { hits: Vec::new(), written: Some(written), ..verified }));
+        }
         let returned = verified.count.min(running.request.limits.ranges_per_document as u64);
         let has_all_hits = returned <= RANKED_HITS as u64;
         match running.serializer {
