@@ -29,6 +29,10 @@ pub(super) fn hunks(
     after: &[u8],
     until: Instant,
 ) -> Option<Vec<Hunk>> {
+    // Most changes of a first commit are new files, whose lines need no comparison.
+    if before.is_empty() != after.is_empty() {
+        return Some(vec![Hunk { before: 0..count_lines(before), after: 0..count_lines(after) }]);
+    }
     let blocks = before.chunks_exact(BLOCK_BYTES).zip(after.chunks_exact(BLOCK_BYTES));
     let same =
         (blocks.take_while(|(a, b)| a == b).count() * BLOCK_BYTES).saturating_sub(MARGIN_BYTES);
@@ -45,6 +49,11 @@ pub(super) fn hunks(
 
     let hunks = hunks_in_parts(algorithm, texts, until)?;
     Some(hunks.into_iter().map(|hunk| moved(hunk, (skipped, skipped))).collect())
+}
+
+fn count_lines(text: &[u8]) -> u32 {
+    let is_open = text.last().is_some_and(|last| *last != b'\n');
+    memchr::memchr_iter(b'\n', text).count() as u32 + u32::from(is_open)
 }
 
 fn moved(Hunk { before, after }: Hunk, (old, new): (u32, u32)) -> Hunk {
@@ -235,6 +244,16 @@ mod tests {
             text((0..count).map(|line| if line % 1_000 == 9 { line + count } else { line }));
         let lines: Vec<u32> = (0..count as u32).filter(|line| line % 1_000 == 9).collect();
         assert_eq!(changed(&before, &scattered), (lines.clone(), lines));
+    }
+
+    #[test]
+    fn new_and_deleted_texts_have_the_hunks_of_a_comparison() {
+        for text in ["\n", "a", "a\n", "a\n\nb", "a\r\nb\r\n", "a\rb"].map(str::as_bytes) {
+            for (before, after) in [(&[][..], text), (text, &[][..])] {
+                let compared = hunks_in_parts(Algorithm::Myers, (before, after), soon());
+                assert_eq!(hunks(Algorithm::Myers, before, after, soon()), compared);
+            }
+        }
     }
 
     #[test]
