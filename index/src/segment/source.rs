@@ -1,4 +1,4 @@
-//! Reads the texts of a new segment from a repository, or from the segments that are merged.
+//! Reads the texts of a new segment from a repository, from memory, or from the segments that are merged.
 
 use std::collections::HashMap;
 
@@ -16,6 +16,8 @@ pub(crate) enum Source<'a> {
     Repository(&'a dyn ContentSource),
     /// Segments to merge. Each document has the location of its text in them.
     Segments(&'a [View<'a>], &'a Groups),
+    /// Texts of any repositories. Each document has the index of its text as the blob of its location.
+    Memory(&'a [&'a [u8]], &'a Groups),
 }
 
 impl<'a> Source<'a> {
@@ -23,13 +25,16 @@ impl<'a> Source<'a> {
         match self {
             Self::Repository(source) => source.reader().map(Reader::Repository),
             Self::Segments(segments, _) => Ok(Reader::Segments(segments, LastUnit::default())),
+            Self::Memory(texts, _) => Ok(Reader::Memory(texts)),
         }
     }
 
     /// Returns the same id for all repositories that may share contents.
     pub(crate) fn group_of(&self, repository: RepositoryId) -> RepositoryId {
         match self {
-            Self::Segments(_, groups) => groups.get(&repository).copied().unwrap_or(repository),
+            Self::Segments(_, groups) | Self::Memory(_, groups) => {
+                groups.get(&repository).copied().unwrap_or(repository)
+            }
             Self::Repository(_) => repository,
         }
     }
@@ -37,10 +42,10 @@ impl<'a> Source<'a> {
     /// Returns the position of a document's text. Texts are read in ascending order of it.
     pub(crate) fn locality(&self, document: &NewDocument) -> u64 {
         match (self, &document.known) {
-            (Self::Segments(..), Some(known)) => {
+            (Self::Segments(..) | Self::Memory(..), Some(known)) => {
                 (known.place.segment as u64) << 32 | u64::from(known.place.blob)
             }
-            (Self::Segments(..), None) => 0,
+            (Self::Segments(..) | Self::Memory(..), None) => 0,
             (Self::Repository(source), _) => source.locality(&document.entry.content),
         }
     }
@@ -49,6 +54,7 @@ impl<'a> Source<'a> {
 pub(crate) enum Reader<'a> {
     Repository(Box<dyn ContentReader + 'a>),
     Segments(&'a [View<'a>], LastUnit),
+    Memory(&'a [&'a [u8]]),
 }
 
 impl Reader<'_> {
@@ -59,15 +65,21 @@ impl Reader<'_> {
         limit: u64,
         into: &mut Vec<u8>,
     ) -> Result<(), ReadError> {
-        let (segments, last) = match self {
-            Self::Repository(reader) => return reader.read(&document.entry.content, limit, into),
-            Self::Segments(segments, last) => (segments, last),
-        };
         into.clear();
         let known = document.known.filter(|known| known.omitted.is_none());
-        let place = known.ok_or(ReadError::Missing)?.place;
-        segments[place.segment]
-            .read_next_blob(place.blob, last, into)
-            .map_err(|error| ReadError::Failed(error.to_string()))
+        let place = known.map(|known| known.place).ok_or(ReadError::Missing);
+        match self {
+            Self::Repository(reader) => reader.read(&document.entry.content, limit, into),
+            Self::Segments(segments, last) => {
+                let place = place?;
+                segments[place.segment]
+                    .read_next_blob(place.blob, last, into)
+                    .map_err(|error| ReadError::Failed(error.to_string()))
+            }
+            Self::Memory(texts) => {
+                into.extend_from_slice(texts[place?.blob as usize]);
+                Ok(())
+            }
+        }
     }
 }

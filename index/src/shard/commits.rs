@@ -3,6 +3,7 @@
 //! Its live sets have the commits that each revision reaches. It has its own manifest, so its updates do not affect
 //! searches of code. All documents of a commit are in one segment.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
 use std::ops::Range;
@@ -16,7 +17,7 @@ use super::commit_order::depths;
 use super::commit_views::CommitViews;
 use super::gate::UntilClosed;
 use super::live::Live;
-use super::manifest::{RepositoryState, RevisionState, sync_folder};
+use super::manifest::{Manifest, RepositoryState, RevisionState, sync_folder};
 use super::past::{Allowance, Refusal, Wanted};
 use super::sharing::Sharing;
 use super::snapshot::Loaded;
@@ -25,13 +26,13 @@ use crate::IndexError;
 use crate::allocator::release_memory_of;
 use crate::commit::{CommitKey, NewCommit, file_path};
 use crate::document::{
-    ContentId, ContentReader, ContentSource, FileEntry, FileKind, ForgeTexts, OmitReason,
-    PathAttributes, ReadError, RepositoryId, RepositoryInfo, RevisionName,
+    FileEntry, FileKind, ForgeTexts, OmitReason, PathAttributes, RepositoryId, RepositoryInfo,
+    RevisionName,
 };
 use crate::options::{NoProgress, ShardOptions};
 use crate::segment::Segment;
-use crate::segment::build::{Builder, Built, NewDocument};
-use crate::segment::source::Source;
+use crate::segment::build::{BlobLocation, Builder, Built, NewDocument, StoredFacts};
+use crate::segment::source::{Groups, Source};
 use crate::segment::tables::Layout;
 
 /// Segments with this much content are not merged. So the result of a merge always fits into one segment.
@@ -233,6 +234,26 @@ impl Shard {
     /// # Errors
     /// [`IndexError::Closed`], or the error of a failed step. An update that fails changes nothing.
     pub fn apply_commits(&self, update: &CommitUpdate) -> Result<Coverage, IndexError> {
+        let coverages =
+            self.apply_commit_batch(std::slice::from_ref(update), Sharing::default())?;
+        Ok(coverages.first().copied().unwrap_or_default())
+    }
+
+    /// Like [`Shard::apply_commits`], for updates of distinct repositories, which get one segment and one manifest.
+    /// `sharing` selects the repositories that may share contents. Returns the coverages in the order of the updates.
+    ///
+    /// # Errors
+    /// As [`Shard::apply_commits`]. No update is applied then.
+    pub fn apply_commit_batch(
+        &self,
+        updates: &[CommitUpdate],
+        sharing: Sharing,
+    ) -> Result<Vec<Coverage>, IndexError> {
+        let groups = match updates {
+            [] => return Ok(Vec::new()),
+            [_] => Arc::default(),
+            _ => self.groups.get(sharing, &self.snapshot()),
+        };
         let shard = self.commit_shard();
         let _writing = shard.writing()?;
         if !shard.folder.exists() {
@@ -240,14 +261,14 @@ impl Shard {
                 .map_err(IndexError::io("cannot create", &shard.folder))?;
             sync_folder(&self.folder)?;
         }
-        let built = shard.ended(shard.build_commits(update))?;
-        let coverage = shard.commit_commits(update, &built);
-        if let Err(error) = &coverage {
+        let built = shard.ended(shard.build_commits(updates, &groups))?;
+        let coverages = shard.commit_commits(updates, &built);
+        if let Err(error) = &coverages {
             shard.discard_unnamed(built.iter().map(|built| built.path.clone()));
             shard.report(error);
         }
         release_memory_of(built.iter().map(|built| built.content_bytes).sum());
-        coverage
+        coverages
     }
 
     /// Removes the history of a repository. Unknown repositories are no error.
@@ -301,79 +322,123 @@ impl Shard {
         (covered.map(|coverage| coverage.commits).sum(), bytes)
     }
 
-    fn build_commits(&self, update: &CommitUpdate) -> Result<Vec<Built>, IndexError> {
-        let stored = stored_places(&self.snapshot(), update.repository.id);
-        let depths = depths(update, &stored.inspect_err(|error| self.report(error))?);
-        let depth = |commit: &NewCommit| depths.get(&commit.key()).copied().unwrap_or(0);
-        let mut all: Vec<_> =
-            update.commits.iter().flat_map(|one| one.documents(depth(one))).collect();
-        // The changes of one file share lines, so as neighbours they compress well and have few distinct trigrams.
-        all.sort_by(|a, b| file_path(&a.path).cmp(&file_path(&b.path)));
-        let texts = Texts((0..).zip(&all).map(|(at, one)| (one.id, (at, one.text))).collect());
-        let documents = all.into_iter().map(|one| NewDocument {
-            repository: update.repository.id,
-            entry: FileEntry {
-                path: one.path,
-                content: one.id,
-                kind: FileKind::File,
-                attributes: PathAttributes::default(),
-            },
-            known: Some(one.facts),
-        });
+    fn build_commits(
+        &self,
+        updates: &[CommitUpdate],
+        groups: &Groups,
+    ) -> Result<Vec<Built>, IndexError> {
+        let (mut documents, mut texts) = (Vec::new(), Vec::new());
+        for update in updates {
+            let stored = stored_places(&self.snapshot(), update.repository.id);
+            let depths = depths(update, &stored.inspect_err(|error| self.report(error))?);
+            let depth = |commit: &NewCommit| depths.get(&commit.key()).copied().unwrap_or(0);
+            let mut all: Vec<_> =
+                update.commits.iter().flat_map(|one| one.documents(depth(one))).collect();
+            // The changes of one file share lines, so as neighbours they compress well and have few distinct trigrams.
+            all.sort_by(|a, b| file_path(&a.path).cmp(&file_path(&b.path)));
+            for one in all {
+                let place = BlobLocation { segment: 0, blob: texts.len() as u32 };
+                texts.push(one.text);
+                documents.push(NewDocument {
+                    repository: update.repository.id,
+                    entry: FileEntry {
+                        path: one.path,
+                        content: one.id,
+                        kind: FileKind::File,
+                        attributes: PathAttributes::default(),
+                    },
+                    known: Some(StoredFacts { place, ..one.facts }),
+                });
+            }
+        }
         let builder = Builder {
             folder: &self.folder,
             options: &self.options,
-            source: Source::Repository(&texts),
+            source: Source::Memory(&texts, groups),
             progress: &UntilClosed { gate: &self.gate, progress: &NoProgress },
-            repository: &update.repository.name,
+            repository: "a history",
             next_id: &self.next_id,
             own_contents: true,
             layout: Layout::History,
         };
-        builder.build(&documents.collect::<Vec<_>>())
+        builder.build(&documents)
     }
 
     fn commit_commits(
         &self,
-        update: &CommitUpdate,
+        updates: &[CommitUpdate],
         built: &[Built],
-    ) -> Result<Coverage, IndexError> {
-        let id = update.repository.id;
+    ) -> Result<Vec<Coverage>, IndexError> {
+        let open = |built: &Built| Ok((built.id, Segment::open(&built.path)?));
+        let segments = built.iter().map(open).collect::<Result<Vec<_>, IndexError>>()?;
         let _commit = self.commit.lock();
         let snapshot = self.snapshot();
-        let mut places = stored_places(&snapshot, id)?;
-        for built in built {
-            add_places(&mut places, (built.id, &Segment::open(&built.path)?), id, |_| true)?;
-        }
-        let mut lives = live_sets(&snapshot, update, &places);
-        let before = snapshot.manifest.repositories.get(&id).filter(|_| update.keep);
-        let coverage =
-            coverage_of(update, &places, &lives, before.and_then(|state| state.coverage));
-        let revision = |(name, (commit, _)): (&RevisionName, &(String, _))| {
-            (name.clone(), RevisionState { commit: commit.clone(), indexed_at: now_ms() })
-        };
-        let state = RepositoryState {
-            info: update.repository.clone(),
-            texts: ForgeTexts::default(),
-            revisions: update.tips.iter().map(revision).collect(),
-            damaged: before.is_some_and(|state| state.damaged),
-            own_contents: true,
-            history: None,
-            coverage: Some(coverage),
-        };
         let mut manifest = snapshot.manifest.clone();
-        manifest.repositories.insert(id, state);
-        manifest.lost.remove(&id);
+        let (mut changed, mut coverages) = (BTreeMap::new(), Vec::new());
+        for update in updates {
+            let id = update.repository.id;
+            let mut places = stored_places(&snapshot, id)?;
+            for (number, segment) in &segments {
+                add_places(&mut places, (*number, segment), id, |_| true)?;
+            }
+            let mut lives = live_sets(&snapshot, update, &places);
+            coverages.push(record_update(&mut manifest, update, &places, &lives));
+            lives.retain(|segment, live| {
+                snapshot.segment(*segment).is_none_or(|loaded| loaded.live.of(id) != live.of(id))
+            });
+            add_changes(&mut changed, id, lives);
+        }
         let written = built.iter().try_for_each(|built| {
-            let live = lives.remove(&built.id).unwrap_or_default();
+            let live = changed.remove(&built.id).unwrap_or_default();
             manifest.segments.push(self.entry_of(built, &live)?);
             Ok(())
         });
-        lives.retain(|segment, live| {
-            snapshot.segment(*segment).is_some_and(|loaded| loaded.live.of(id) != live.of(id))
-        });
-        let written = written.and_then(|()| self.write_live(&mut manifest, lives));
-        self.commit_or_discard(manifest, written).map(|()| coverage)
+        let written = written.and_then(|()| self.write_live(&mut manifest, changed));
+        self.commit_or_discard(manifest, written).map(|()| coverages)
+    }
+}
+
+/// Sets the revisions and the coverage of an update's repository, and returns the coverage.
+fn record_update(
+    manifest: &mut Manifest,
+    update: &CommitUpdate,
+    places: &Places,
+    lives: &BTreeMap<u64, Live>,
+) -> Coverage {
+    let id = update.repository.id;
+    let before = manifest.repositories.get(&id).filter(|_| update.keep);
+    let coverage = coverage_of(update, places, lives, before.and_then(|state| state.coverage));
+    let revision = |(name, (commit, _)): (&RevisionName, &(String, _))| {
+        (name.clone(), RevisionState { commit: commit.clone(), indexed_at: now_ms() })
+    };
+    let state = RepositoryState {
+        info: update.repository.clone(),
+        texts: ForgeTexts::default(),
+        revisions: update.tips.iter().map(revision).collect(),
+        damaged: before.is_some_and(|state| state.damaged),
+        own_contents: true,
+        history: None,
+        coverage: Some(coverage),
+    };
+    manifest.repositories.insert(id, state);
+    manifest.lost.remove(&id);
+    coverage
+}
+
+/// Adds the live sets that one repository has changed to those that others have changed.
+fn add_changes(changed: &mut BTreeMap<u64, Live>, id: RepositoryId, lives: BTreeMap<u64, Live>) {
+    for (segment, live) in lives {
+        match changed.entry(segment) {
+            Entry::Vacant(entry) => {
+                entry.insert(live);
+            }
+            Entry::Occupied(mut entry) => {
+                entry.get_mut().remove(id);
+                for (name, documents) in live.of(id).into_iter().flatten() {
+                    entry.get_mut().set(id, name, documents.clone());
+                }
+            }
+        }
     }
 }
 
@@ -483,27 +548,5 @@ fn coverage_of(
         unread: unread.max(kept.unread),
         cut: update.cut.or(kept.cut),
         is_current: places.values().filter(is_alive).all(|place| place.is_current),
-    }
-}
-
-/// Contents in memory, each with its position in the read order.
-struct Texts<'a>(HashMap<ContentId, (u64, &'a [u8])>);
-
-impl ContentSource for Texts<'_> {
-    fn reader(&self) -> Result<Box<dyn ContentReader + '_>, ReadError> {
-        Ok(Box::new(self))
-    }
-
-    fn locality(&self, id: &ContentId) -> u64 {
-        self.0.get(id).map_or(0, |(place, _)| *place)
-    }
-}
-
-impl ContentReader for &Texts<'_> {
-    fn read(&mut self, id: &ContentId, _: u64, into: &mut Vec<u8>) -> Result<(), ReadError> {
-        let (_, text) = self.0.get(id).ok_or(ReadError::Missing)?;
-        into.clear();
-        into.extend_from_slice(text);
-        Ok(())
     }
 }

@@ -281,28 +281,57 @@ impl Shard {
         update: &HistoryUpdate,
         gaps: Option<&HistoryGaps>,
     ) -> Result<(), IndexError> {
-        let authors = update.authors.len();
-        assert!(update.changes.iter().all(|change| (change.author as usize) < authors));
+        self.set_histories(&[(id, update, gaps)])
+    }
+
+    /// Like [`Shard::set_history_with_gaps`], for distinct repositories, with one manifest for all of them.
+    ///
+    /// # Errors
+    /// As [`Shard::set_history`].
+    ///
+    /// # Panics
+    /// As [`Shard::set_history`].
+    pub fn set_histories(
+        &self,
+        updates: &[(RepositoryId, &HistoryUpdate, Option<&HistoryGaps>)],
+    ) -> Result<(), IndexError> {
         let _writing = self.writing()?;
-        let before = self.history(id).filter(|_| update.keep);
-        let number = self.next_id.fetch_add(1, Ordering::Relaxed);
-        let path = self.folder.join(file_name(number));
-        write(&path, update, before.as_deref())?;
+        let mut entries = Vec::new();
+        let written = updates.iter().try_for_each(|(id, update, gaps)| {
+            entries.push((*id, self.write_history(*id, update, *gaps)?));
+            Ok(())
+        });
         fail::fail_point!("history-before-commit");
         let _commit = self.commit.lock();
         let mut manifest = self.snapshot().manifest.clone();
-        let Some(state) = manifest.repositories.get_mut(&id) else {
-            discard(&path);
-            return Ok(());
-        };
-        state.history = Some(HistoryEntry {
+        let mut is_changed = false;
+        for (id, entry) in entries {
+            match manifest.repositories.get_mut(&id) {
+                Some(state) => (state.history, is_changed) = (Some(entry), true),
+                None => discard(&self.folder.join(entry.file())),
+            }
+        }
+        if is_changed { self.commit_or_discard(manifest, written) } else { written }
+    }
+
+    fn write_history(
+        &self,
+        id: RepositoryId,
+        update: &HistoryUpdate,
+        gaps: Option<&HistoryGaps>,
+    ) -> Result<HistoryEntry, IndexError> {
+        let authors = update.authors.len();
+        assert!(update.changes.iter().all(|change| (change.author as usize) < authors));
+        let before = self.history(id).filter(|_| update.keep);
+        let number = self.next_id.fetch_add(1, Ordering::Relaxed);
+        write(&self.folder.join(file_name(number)), update, before.as_deref())?;
+        Ok(HistoryEntry {
             number,
             commits: update.commits.clone(),
             complete: update.complete,
             gaps: gaps.filter(|_| !update.complete).cloned(),
             decoded: true,
-        });
-        self.commit_or_discard(manifest, Ok(()))
+        })
     }
 
     /// The known last changes of a repository's files.

@@ -219,9 +219,9 @@ impl Shard {
         written.map(|()| number)
     }
 
-    /// Returns small segments to merge, once their number reaches the merge factor. The result is about as large as the
-    /// next class. They are merged before their symbols are extracted: thousands of new repositories would otherwise be
-    /// as many segments, each of which slows down every search.
+    /// Returns small segments to merge, once their number reaches the merge factor. The result may be as large as a
+    /// merge of the next class. They are merged before their symbols are extracted: thousands of new repositories would
+    /// otherwise be as many segments, each of which slows down every search.
     fn many_small(&self, snapshot: &Snapshot) -> Option<Vec<Loaded>> {
         let factor = self.options.merge_factor.max(2);
         let limit = self.small_limit();
@@ -232,9 +232,10 @@ impl Shard {
             return None;
         }
         small.sort_by_key(size);
+        let most = self.merge_limit().min(limit.saturating_mul(factor as u64));
         let mut together = 0;
         let of_one_merge = small.into_iter().enumerate().take_while(|(place, loaded)| {
-            let is_taken = *place < factor || together < limit;
+            let is_taken = *place < factor || together < most;
             together += size(loaded);
             is_taken
         });
