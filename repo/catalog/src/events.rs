@@ -18,31 +18,43 @@ impl Catalog {
         kind: EventKind,
         message: &str,
     ) -> Result<(), CatalogError> {
+        self.add_events(kind, &[(id, message)]).await
+    }
+
+    /// Like [`Catalog::add_event`], for several repositories in one transaction.
+    #[doc(hidden)]
+    pub async fn add_events(
+        &self,
+        kind: EventKind,
+        messages: &[(RepositoryId, &str)],
+    ) -> Result<(), CatalogError> {
         let failed = || CatalogError::database("recording an event");
-        let message: String = message.chars().take(MAX_MESSAGE_CHARS).collect();
         in_transaction!(self, "recording an event", tx => {
-            // Nothing is inserted if the repository was deleted meanwhile.
-            sqlx::query(
-                "INSERT INTO codesearch_events (repository_id, at, kind, message) \
-                 SELECT id, $2, $3, $4 FROM codesearch_repositories WHERE id = $1",
-            )
-            .bind(id.0)
-            .bind(now())
-            .bind(kind.as_str())
-            .bind(&message)
-            .execute(&mut *tx)
-            .await
-            .map_err(failed())?;
-            sqlx::query(
-                "DELETE FROM codesearch_events WHERE repository_id = $1 AND id <= \
-                 (SELECT id FROM codesearch_events WHERE repository_id = $1 \
-                  ORDER BY id DESC LIMIT 1 OFFSET $2)",
-            )
-            .bind(id.0)
-            .bind(i64::from(self.max_events))
-            .execute(&mut *tx)
-            .await
-            .map_err(failed())?;
+            for (id, message) in messages {
+                let message: String = message.chars().take(MAX_MESSAGE_CHARS).collect();
+                // Nothing is inserted if the repository was deleted meanwhile.
+                sqlx::query(
+                    "INSERT INTO codesearch_events (repository_id, at, kind, message) \
+                     SELECT id, $2, $3, $4 FROM codesearch_repositories WHERE id = $1",
+                )
+                .bind(id.0)
+                .bind(now())
+                .bind(kind.as_str())
+                .bind(&message)
+                .execute(&mut *tx)
+                .await
+                .map_err(failed())?;
+                sqlx::query(
+                    "DELETE FROM codesearch_events WHERE repository_id = $1 AND id <= \
+                     (SELECT id FROM codesearch_events WHERE repository_id = $1 \
+                      ORDER BY id DESC LIMIT 1 OFFSET $2)",
+                )
+                .bind(id.0)
+                .bind(i64::from(self.max_events))
+                .execute(&mut *tx)
+                .await
+                .map_err(failed())?;
+            }
         });
         Ok(())
     }

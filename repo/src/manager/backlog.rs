@@ -7,6 +7,8 @@ use aeterna_index::RepositoryId;
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
+use super::bulk::Bulk;
+
 /// One queue per background thread.
 #[derive(Default)]
 pub(crate) struct Backlog {
@@ -16,10 +18,13 @@ pub(crate) struct Backlog {
     pub(crate) history: WorkQueue<()>,
     /// Repositories whose commit index may be behind the indexed revisions.
     pub(crate) commits: WorkQueue<()>,
+    /// Repositories without indexed commits, which are read in batches. [`Self::commits`] wakes their thread.
+    pub(crate) first_commits: WorkQueue<()>,
     /// Notifies all waiters after each step that reads commits.
     pub(crate) commits_read: Notify,
     /// Holds no items; only wakes the thread that merges segments of commits.
     pub(crate) commit_merges: WorkQueue<()>,
+    pub(crate) bulk: Bulk,
 }
 
 impl Backlog {
@@ -34,6 +39,7 @@ impl Backlog {
         self.maintenance.pending.lock().retain(|id, _| !in_shard(id));
         self.history.pending.lock().retain(|id, _| !in_shard(id));
         self.commits.pending.lock().retain(|id, _| !in_shard(id));
+        self.first_commits.pending.lock().retain(|id, _| !in_shard(id));
     }
 }
 
@@ -62,6 +68,10 @@ impl<W> WorkQueue<W> {
 
     pub(crate) fn ids(&self) -> Vec<RepositoryId> {
         self.pending.lock().keys().copied().collect()
+    }
+
+    pub(crate) fn contains(&self, id: RepositoryId) -> bool {
+        self.pending.lock().contains_key(&id)
     }
 
     pub(crate) fn has(&self, is_ready: impl Fn(RepositoryId) -> bool) -> bool {

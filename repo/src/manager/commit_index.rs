@@ -2,7 +2,8 @@
 //!
 //! Each step compares the index with the mirror, reads the newest commits that the index lacks, and stores them
 //! atomically, so no other state has to survive a restart. A changed repository first gets a short step for its newest
-//! commits. Older commits are read in long steps, which yield when another repository changes.
+//! commits. Older commits are read in long steps, which yield when another repository changes. The first steps of a
+//! shard's new repositories are stored together, in one segment.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,6 +17,8 @@ use gix::hash::ObjectId;
 use tokio::runtime::Handle;
 
 use super::RepoManager;
+use super::backlog::Backlog;
+use super::bulk::{CHECK_INTERVAL, Deferral, HISTORY_DELAY};
 use super::inner::Inner;
 use crate::ManagerError;
 use crate::collection::is_of_documents;
@@ -26,7 +29,10 @@ const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// Minimum time for which a step reads commits before it yields to waiting repositories.
 const SHORT_STEP: Duration = Duration::from_millis(250);
 const LONG_STEP: Duration = Duration::from_secs(20);
+/// Limit on the changed lines of a step, and of a batch of steps.
 const STEP_BYTES: usize = 32 << 20;
+/// A batch takes no further repository after this time.
+const BATCH_TIME: Duration = Duration::from_secs(2);
 /// With more new commits than this, all commits are listed again.
 const MAX_PUSHED: usize = 5_000;
 /// How long a job waits for the pushed commits to be read. Later ones are uploaded after the code.
@@ -85,6 +91,9 @@ pub(super) async fn read_pushed(inner: &Inner, id: RepositoryId) {
     let Some(tips) = tips.filter(|_| shard.repository(id).as_ref().is_some_and(has_history)) else {
         return;
     };
+    if inner.backlog.bulk.defers_history() && inner.backlog.first_commits.contains(id) {
+        return;
+    }
     let until = tokio::time::Instant::now() + PUSH_WAIT;
     loop {
         let step = inner.backlog.commits_read.notified();
@@ -103,27 +112,84 @@ fn has_history(info: &RepositoryInfo) -> bool {
 
 pub(crate) fn read(inner: &Arc<Inner>, _: &Handle) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
-    let (queue, mut unfinished) = (&inner.backlog.commits, BTreeSet::new());
-    let mut swept = Instant::now();
+    let Backlog { commits: queue, first_commits, bulk, .. } = &inner.backlog;
+    let (mut unfinished, mut swept) = (BTreeSet::new(), Instant::now());
+    let mut deferral = Deferral::new(HISTORY_DELAY);
+    let is_owned = |id| inner.owns_repository(id);
     while !inner.stopping() {
+        let is_deferred = deferral.waits(bulk.defers_history(), Instant::now());
+        if !is_deferred && !first_commits.has(is_owned) {
+            deferral.done();
+        }
         let limit = inner.max_commits.get().filter(|_| inner.pauses.current().is_none());
-        let next = limit.and_then(|limit| match queue.take_first(|id| inner.owns_repository(id)) {
-            Some((id, ())) => Some((id, *limit, SHORT_STEP)),
-            None => Some((unfinished.pop_first()?, *limit, LONG_STEP)),
+        let next = limit.and_then(|limit| {
+            let changed = queue.take_first(is_owned).map(|(id, ())| (id, SHORT_STEP, false));
+            let new = || (!is_deferred).then(|| first_commits.take_first(is_owned)).flatten();
+            let (id, longest, is_batch) = changed
+                .or_else(|| new().map(|(id, ())| (id, SHORT_STEP, true)))
+                .or_else(|| Some((unfinished.pop_first()?, LONG_STEP, false)))?;
+            Some((Step { inner, id, limit: *limit, longest, room: STEP_BYTES }, is_batch))
         });
-        let Some((id, limit, longest)) = next else {
-            queue.wait(RETRY_DELAY.saturating_sub(swept.elapsed()));
+        let Some((step, is_batch)) = next else {
+            let rest = RETRY_DELAY.saturating_sub(swept.elapsed());
+            queue.wait(if is_deferred { rest.min(CHECK_INTERVAL) } else { rest });
             if swept.elapsed() >= RETRY_DELAY {
-                unfinished.extend(pending(inner));
+                let pending = pending(inner).into_iter();
+                unfinished.extend(pending.filter(|id| !first_commits.contains(*id)));
                 swept = Instant::now();
             }
             continue;
         };
-        match (Step { inner, id, limit, longest }).run() {
-            Ok(coverage) => unfinished.extend(coverage.filter(|one| !is_read(one)).map(|_| id)),
-            Err(error) => handle_failure(inner, Some(id), &error),
+        if let Ok(shard) = inner.index.shard_of(step.id) {
+            unfinished.extend(store(inner, &shard, &read_steps(&shard, step, is_batch)));
         }
         inner.backlog.commits_read.notify_waiters();
+    }
+}
+
+/// Runs a step. For a batch, also runs the first steps of other new repositories of the shard.
+fn read_steps(shard: &Shard, mut step: Step<'_>, is_batch: bool) -> Vec<CommitUpdate> {
+    let (inner, started) = (step.inner, Instant::now());
+    let in_shard = inner.in_shard(shard.number());
+    let mut updates: Vec<CommitUpdate> = Vec::new();
+    loop {
+        match step.run(shard) {
+            Ok(Some((update, bytes))) => {
+                updates.push(update);
+                step.room = step.room.saturating_sub(bytes);
+            }
+            Ok(None) => {}
+            Err(error) => handle_failure(inner, Some(step.id), &error),
+        }
+        let has_push = inner.backlog.commits.has(|id| inner.owns_repository(id));
+        if !is_batch || has_push || step.room == 0 || started.elapsed() >= BATCH_TIME {
+            return updates;
+        }
+        let fits = |id| in_shard(&id) && updates.iter().all(|update| update.repository.id != id);
+        match inner.backlog.first_commits.take_first(fits) {
+            Some((id, ())) => step.id = id,
+            None => return updates,
+        }
+    }
+}
+
+/// Stores the results of steps, and returns the repositories that need another step.
+fn store(inner: &Inner, shard: &Shard, updates: &[CommitUpdate]) -> Vec<RepositoryId> {
+    if updates.is_empty() {
+        return Vec::new();
+    }
+    let ids = updates.iter().map(|update| update.repository.id);
+    match shard.apply_commit_batch(updates, inner.sharing) {
+        Ok(coverages) => {
+            inner.backlog.commit_merges.wake();
+            ids.zip(coverages).filter(|(_, one)| !is_read(one)).map(|(id, _)| id).collect()
+        }
+        Err(error) => {
+            let only = (updates.len() == 1).then(|| updates[0].repository.id);
+            handle_failure(inner, only, &error.into());
+            // The repositories of a batch are tried again one by one, so that the failure of one spares the others.
+            ids.filter(|_| only.is_none()).collect()
+        }
     }
 }
 
@@ -162,14 +228,17 @@ struct Step<'a> {
     id: RepositoryId,
     limit: u64,
     longest: Duration,
+    /// The step ends once it has read this many bytes.
+    room: usize,
 }
 
 impl Step<'_> {
-    /// Returns the new coverage, or `None` if there was nothing to do.
-    fn run(&self) -> Result<Option<Coverage>, ManagerError> {
+    /// Returns the update with the size of its commits, or `None` if there is nothing to store.
+    fn run(&self, shard: &Shard) -> Result<Option<(CommitUpdate, usize)>, ManagerError> {
         let Self { inner, id, limit, .. } = *self;
-        let shard = inner.index.shard_of(id).ok().filter(|_| inner.owns_repository(id));
-        let Some(shard) = shard else { return Ok(None) };
+        if !inner.owns_repository(id) {
+            return Ok(None);
+        }
         if limit == 0 {
             return Ok(shard.remove_commits(id).map(|()| None)?);
         }
@@ -195,7 +264,7 @@ impl Step<'_> {
         let stop = || inner.stopping() || !inner.owns_repository(id);
         let mut reader = objects.reader();
         let mut trees = Trees::new(&mut reader, usize::MAX, &stop);
-        self.update(&shard, &mut trees, (repository, tips), known)
+        self.update(shard, &mut trees, (repository, tips), known)
     }
 
     fn update(
@@ -204,7 +273,7 @@ impl Step<'_> {
         trees: &mut Trees<'_, '_>,
         (repository, tips): (RepositoryInfo, Tips),
         known: Option<(Tips, Coverage)>,
-    ) -> Result<Option<Coverage>, ManagerError> {
+    ) -> Result<Option<(CommitUpdate, usize)>, ManagerError> {
         let started = Instant::now();
         let stored = shard.stored_commits(self.id)?;
         let pushed = match &known {
@@ -232,10 +301,9 @@ impl Step<'_> {
             let (commit, size) = read_commit(trees, id)?;
             commits.push(commit);
             bytes += size;
-            let others_wait =
-                || self.inner.backlog.commits.has(|id| self.inner.owns_repository(id));
             let spent = reading.elapsed();
-            if bytes >= STEP_BYTES || spent >= shortest && (spent >= self.longest || others_wait())
+            if bytes >= self.room
+                || spent >= shortest && (spent >= self.longest || self.others_wait())
             {
                 break;
             }
@@ -244,7 +312,7 @@ impl Step<'_> {
             let number = object_id(&commit).and_then(|id| graph.number_of(&id));
             (name, (commit, number))
         };
-        let coverage = shard.apply_commits(&CommitUpdate {
+        let update = CommitUpdate {
             repository,
             tips: tips.into_iter().map(tip).collect(),
             graph: graph.nodes(),
@@ -252,9 +320,14 @@ impl Step<'_> {
             commits,
             limit: self.limit,
             cut: graph.cut,
-        })?;
-        self.inner.backlog.commit_merges.wake();
-        Ok(Some(coverage))
+        };
+        Ok(Some((update, bytes)))
+    }
+
+    fn others_wait(&self) -> bool {
+        let Backlog { commits, first_commits, bulk, .. } = &self.inner.backlog;
+        let is_owned = |id| self.inner.owns_repository(id);
+        commits.has(is_owned) || !bulk.defers_history() && first_commits.has(is_owned)
     }
 
     /// Lists only the new commits, if every revision was fast-forwarded, deleted or left unchanged.

@@ -5,14 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aeterna_index::{
-    ContentId, FileEntry, History, HistoryGaps, HistoryUpdate, LastChange, RepositoryId,
+    ContentId, FileEntry, History, HistoryGaps, HistoryUpdate, LastChange, RepositoryId, Shard,
 };
 use gix::hash::ObjectId;
 use tokio::runtime::Handle;
 
+use super::bulk::{CHECK_INTERVAL, Deferral, HISTORY_DELAY};
 use super::documents;
 use super::inner::Inner;
 use super::mirrors::Needs;
@@ -27,44 +28,108 @@ use crate::repository::EventKind;
 const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// A history is rebuilt when it has more than `2 * documents + SPARE_ENTRIES` entries.
 const SPARE_ENTRIES: u64 = 1_000;
+/// Repositories with at most this many documents are read in batches, each of which is stored with one manifest.
+const SMALL_DOCUMENTS: u64 = 2_000;
+const BATCH_REPOSITORIES: usize = 64;
+/// A batch takes no further repository after this time.
+const BATCH_TIME: Duration = Duration::from_secs(1);
 
 pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
-    let mut failed = BTreeSet::new();
+    let (queue, mut failed) = (&inner.backlog.history, BTreeSet::new());
+    let mut deferral = Deferral::new(HISTORY_DELAY);
     while !inner.stopping() {
+        if deferral.waits(inner.backlog.bulk.defers_history(), Instant::now()) {
+            queue.wait(CHECK_INTERVAL);
+            continue;
+        }
         // Repositories wait in the queue until their shard is served.
-        let Some((id, ())) = inner.backlog.history.take_first(|id| inner.owns_repository(id))
-        else {
-            if !inner.backlog.history.wait(RETRY_DELAY) {
+        let Some((first, ())) = queue.take_first(|id| inner.owns_repository(id)) else {
+            deferral.done();
+            if !queue.wait(RETRY_DELAY) {
                 std::mem::take(&mut failed).into_iter().for_each(|id| inner.schedule_history(id));
             }
             continue;
         };
-        let reading = HistoryReader { inner, id };
-        match reading.run() {
-            Ok(Some(summary)) => {
-                runtime.block_on(inner.event(id, EventKind::HistoryReady, &summary));
-                if let Err(error) = runtime.block_on(inner.publish(id)) {
-                    tracing::warn!(repository = %id, %error, "cannot notify watchers");
-                }
-            }
-            Ok(None) => {}
-            // Retry later, because this node may serve the shard again.
-            Err(ManagerError::Git(GitError::Cancelled)) => {
-                failed.insert(id);
-            }
-            Err(error) => {
+        let Ok(shard) = inner.index.shard_of(first) else { continue };
+        let mut fail = |id, error: &ManagerError| {
+            // A cancelled reading is retried too, because this node may serve the shard again.
+            if !matches!(error, ManagerError::Git(GitError::Cancelled)) {
                 tracing::warn!(repository = %id, %error, "cannot read last changes; will retry");
-                failed.insert(id);
             }
+            failed.insert(id);
+        };
+        let (ids, updates) = read_batch(inner, &shard, first, &mut fail);
+        if let Err(error) = store(inner, runtime, &shard, &updates) {
+            updates.iter().for_each(|(id, ..)| fail(*id, &error));
         }
-        match documents::join_packs(inner, id, &|| reading.should_stop()) {
-            Ok(()) | Err(ManagerError::Git(GitError::Cancelled)) => {}
-            Err(error) => {
-                tracing::warn!(repository = %id, %error, "cannot join packs; will retry after the next change");
+        for id in ids {
+            match documents::join_packs(inner, id, &|| HistoryReader { inner, id }.should_stop()) {
+                Ok(()) | Err(ManagerError::Git(GitError::Cancelled)) => {}
+                Err(error) => {
+                    tracing::warn!(repository = %id, %error, "cannot join packs; will retry after the next change");
+                }
             }
         }
     }
+}
+
+type Update = (RepositoryId, HistoryUpdate, HistoryGaps);
+
+/// Reads a repository and, if it is small, other small ones that wait in its shard. Returns them with their updates.
+fn read_batch(
+    inner: &Inner,
+    shard: &Shard,
+    first: RepositoryId,
+    fail: &mut dyn FnMut(RepositoryId, &ManagerError),
+) -> (Vec<RepositoryId>, Vec<Update>) {
+    let (mut ids, mut updates, started) = (Vec::new(), Vec::new(), Instant::now());
+    let in_shard = inner.in_shard(shard.number());
+    let fits = |id| in_shard(&id) && shard.documents(id) <= SMALL_DOCUMENTS;
+    let mut next = Some(first);
+    while let Some(id) = next.take() {
+        ids.push(id);
+        match (HistoryReader { inner, id }).run(shard) {
+            Ok(update) => updates.extend(update),
+            Err(error) => fail(id, &error),
+        }
+        if fits(id) && ids.len() < BATCH_REPOSITORIES && started.elapsed() < BATCH_TIME {
+            let taken = inner.backlog.history.take_first(|id| fits(id) && !ids.contains(&id));
+            next = taken.map(|(id, ())| id);
+        }
+    }
+    (ids, updates)
+}
+
+fn store(
+    inner: &Inner,
+    runtime: &Handle,
+    shard: &Shard,
+    updates: &[Update],
+) -> Result<(), ManagerError> {
+    if updates.is_empty() {
+        return Ok(());
+    }
+    let histories: Vec<_> =
+        updates.iter().map(|(id, update, gaps)| (*id, update, Some(gaps))).collect();
+    shard.set_histories(&histories)?;
+    let summary = |update: &HistoryUpdate| match update.complete {
+        true => "authors and dates of last changes can be searched",
+        false => {
+            "authors and dates of last changes can be searched, but those of some files: \
+             commits that would tell are not there, or too many"
+        }
+    };
+    let events: Vec<_> = updates.iter().map(|(id, update, _)| (*id, summary(update))).collect();
+    runtime.block_on(inner.events(EventKind::HistoryReady, &events));
+    for (id, _) in events {
+        // The index may have changed meanwhile.
+        inner.schedule_history(id);
+        if let Err(error) = runtime.block_on(inner.publish(id)) {
+            tracing::warn!(repository = %id, %error, "cannot notify watchers");
+        }
+    }
+    Ok(())
 }
 
 type FindChanges = fn(&mut Trees, LastChangesQuery, &dyn Fn(u64)) -> Result<LastChanges, GitError>;
@@ -75,9 +140,8 @@ struct HistoryReader<'a> {
 }
 
 impl HistoryReader<'_> {
-    /// Returns a summary, or `None` if there was nothing to do.
-    fn run(&self) -> Result<Option<String>, ManagerError> {
-        let Ok(shard) = self.inner.index.shard_of(self.id) else { return Ok(None) };
+    /// Returns `None` if there is nothing to do.
+    fn run(&self, shard: &Shard) -> Result<Option<Update>, ManagerError> {
         let Some(commits) = shard.revisions(self.id) else { return Ok(None) };
         let is_pending = shard.history_pending(self.id);
         let known = shard.history(self.id);
@@ -107,16 +171,7 @@ impl HistoryReader<'_> {
             Some(before) if fills_gaps => self.read_all(&objects, &commits, Some(before))?,
             Some(before) => self.read_new(&objects, &commits, before)?,
         };
-        let complete = update.complete;
-        shard.set_history_with_gaps(self.id, &HistoryUpdate { commits, ..update }, Some(&gaps))?;
-        // The index may have changed meanwhile.
-        self.inner.schedule_history(self.id);
-        Ok(Some(match complete {
-            true => "authors and dates of last changes can be searched".to_owned(),
-            false => "authors and dates of last changes can be searched, but those of some files: \
-                      commits that would tell are not there, or too many"
-                .to_owned(),
-        }))
+        Ok(Some((self.id, HistoryUpdate { commits, ..update }, gaps)))
     }
 
     fn should_stop(&self) -> bool {

@@ -196,7 +196,10 @@ impl Inner {
     }
 
     pub(crate) fn schedule_commits(&self, id: RepositoryId) {
-        self.backlog.commits.insert(id, ());
+        match self.index.shard_of(id).is_ok_and(|shard| shard.coverage(id).is_none()) {
+            true => self.backlog.first_commits.insert(id, ()),
+            false => self.backlog.commits.insert(id, ()),
+        }
         self.backlog.commits.wake();
     }
 

@@ -1,12 +1,14 @@
 //! Low-priority background thread for index maintenance: extracts symbols, merges segments, requests reindexing after
 //! damage is detected, and returns free memory to the system.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_index::{IndexError, Maintenance};
+use aeterna_index::{IndexError, Maintenance, Shard};
 use tokio::runtime::Handle;
 
+use super::bulk::{CHECK_INTERVAL, Deferral, MAINTENANCE_DELAY, MAX_NEW_SEGMENTS};
 use super::content_check;
 use super::inner::Inner;
 use crate::ManagerError;
@@ -17,11 +19,17 @@ const DAMAGE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 const MEMORY_RELEASE_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(5);
+/// Number of successive steps for one shard during bulk indexing, so that it catches up before its next segment arrives.
+const BULK_STEPS: usize = 16;
+
+/// The deferrals of the shards that may have work, by number.
+type Deferrals = BTreeMap<u32, Deferral>;
 
 pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
     let mut swept = None::<Instant>;
     let mut released = Instant::now();
+    let mut deferrals = Deferrals::new();
     while !inner.stopping() {
         let woken = inner.backlog.maintenance.wait(if swept.is_none() {
             Duration::ZERO
@@ -31,8 +39,15 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
         if inner.stopping() {
             return;
         }
-        if woken || swept.is_none_or(|swept| swept.elapsed() >= SWEEP_INTERVAL) {
-            if let Err(error) = sweep(inner, runtime) {
+        let is_older = |age| swept.is_none_or(|swept| swept.elapsed() >= age);
+        let is_due = match deferrals.values().any(Deferral::has_waited) {
+            true => is_older(CHECK_INTERVAL) || !inner.backlog.bulk.is_running(),
+            false => woken || is_older(SWEEP_INTERVAL),
+        };
+        if is_due {
+            if let Err(error) = sweep(inner, runtime, &mut deferrals) {
+                deferrals.clear();
+                publish_deferrals(inner, &deferrals);
                 handle_failure(inner, &error);
             }
             swept = Some(Instant::now());
@@ -47,29 +62,65 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
     }
 }
 
-fn sweep(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {
+fn sweep(
+    inner: &Arc<Inner>,
+    runtime: &Handle,
+    deferrals: &mut Deferrals,
+) -> Result<(), ManagerError> {
     for shard in inner.owned_shards() {
         content_check::complete(inner, runtime, &shard)?;
     }
     let mut busy = true;
     while busy && !inner.stopping() {
         busy = false;
-        for shard in inner.owned_shards() {
-            if inner.stopping() || inner.pauses.current().is_some() {
-                return Ok(());
+        let shards = inner.owned_shards();
+        deferrals.retain(|number, _| shards.iter().any(|shard| shard.number() == *number));
+        let crowded = inner.backlog.bulk.is_running().then(|| most_crowded(&shards)).flatten();
+        for shard in shards {
+            let (number, is_bulk) = (shard.number(), inner.backlog.bulk.is_running());
+            let deferral =
+                deferrals.entry(number).or_insert_with(|| Deferral::new(MAINTENANCE_DELAY));
+            if deferral.waits(is_bulk && crowded != Some(number), Instant::now()) {
+                inner.backlog.bulk.set_deferred_maintenance(true);
+                continue;
             }
-            match shard.maintain_sharing(inner.sharing, &|| inner.stopping()) {
-                // `Closed` means that this node released the shard during the sweep.
-                Err(IndexError::Closed { .. }) | Ok(Maintenance::Idle) => {}
-                Err(error) => return Err(error.into()),
-                _ => {
-                    busy = true;
-                    report_ready_symbols(inner, runtime)?;
+            let steps = if is_bulk { BULK_STEPS } else { 1 };
+            for _ in 0..steps {
+                if inner.stopping() || inner.pauses.current().is_some() {
+                    return Ok(());
                 }
+                if !step(inner, runtime, &shard)? {
+                    deferrals.remove(&number);
+                    break;
+                }
+                busy = true;
             }
         }
+        publish_deferrals(inner, deferrals);
     }
     report_ready_symbols(inner, runtime)
+}
+
+/// Runs a step of a shard's maintenance. Returns whether one was due.
+fn step(inner: &Arc<Inner>, runtime: &Handle, shard: &Shard) -> Result<bool, ManagerError> {
+    match shard.maintain_sharing(inner.sharing, &|| inner.stopping()) {
+        // `Closed` means that this node released the shard during the sweep.
+        Err(IndexError::Closed { .. }) | Ok(Maintenance::Idle) => Ok(false),
+        Err(error) => Err(error.into()),
+        Ok(_) => report_ready_symbols(inner, runtime).map(|()| true),
+    }
+}
+
+fn publish_deferrals(inner: &Inner, deferrals: &Deferrals) {
+    inner.backlog.bulk.set_deferred_maintenance(deferrals.values().any(Deferral::has_waited));
+}
+
+/// Returns the shard with the most new segments, if the node has too many.
+fn most_crowded(shards: &[Arc<Shard>]) -> Option<u32> {
+    let count = |shard: &Arc<Shard>| (shard.stats().segments_without_symbols, shard.number());
+    let counts: Vec<(u64, u32)> = shards.iter().map(count).collect();
+    let total: u64 = counts.iter().map(|(count, _)| count).sum();
+    counts.into_iter().max().map(|(_, number)| number).filter(|_| total >= MAX_NEW_SEGMENTS)
 }
 
 fn handle_failure(inner: &Inner, error: &ManagerError) {
@@ -86,17 +137,24 @@ fn handle_failure(inner: &Inner, error: &ManagerError) {
 }
 
 fn report_ready_symbols(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {
+    let mut ready: BTreeMap<u32, Vec<_>> = BTreeMap::new();
     for id in inner.backlog.maintenance.ids() {
-        if inner.index.shard_of(id).is_ok_and(|shard| shard.symbols_pending(id)) {
-            continue;
+        if !inner.index.shard_of(id).is_ok_and(|shard| shard.symbols_pending(id)) {
+            inner.backlog.maintenance.remove(id);
+            let event = (id, "definitions can be searched");
+            ready.entry(inner.index.number_of(id)).or_default().push(event);
         }
-        inner.backlog.maintenance.remove(id);
-        runtime.block_on(async {
-            inner.event(id, EventKind::SymbolsReady, "definitions can be searched").await;
-            inner.publish(id).await
-        })?;
     }
-    Ok(())
+    runtime.block_on(async {
+        let mut published = Ok(());
+        for events in ready.values() {
+            inner.events(EventKind::SymbolsReady, events).await;
+            for (id, _) in events {
+                published = published.and(inner.publish(*id).await);
+            }
+        }
+        published
+    })
 }
 
 fn reindex_damaged(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {

@@ -7,6 +7,7 @@ mod archive_requests;
 mod archiving;
 mod backlog;
 mod browse;
+mod bulk;
 mod commit_index;
 mod commits;
 mod content_check;

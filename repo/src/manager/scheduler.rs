@@ -7,6 +7,7 @@ use tokio::task::JoinSet;
 use tracing::Instrument;
 use tracing::field::Empty;
 
+use super::bulk::BULK_JOBS;
 use super::inner::Inner;
 use super::job;
 use super::query_cache::CACHE_FACTOR;
@@ -91,7 +92,7 @@ async fn start_due(
     if let Some(wait) = planned.refresh(inner).await? {
         sleep = sleep.min(wait);
     }
-    let now = now();
+    let (now, before) = (now(), jobs.len());
     let (mut left, mut rest) = (Vec::new(), std::mem::take(&mut planned.jobs).into_iter());
     // Stops when all workers are busy. The end of a job wakes the scheduler, and the first waiting
     // job gets the free worker.
@@ -124,6 +125,11 @@ async fn start_due(
         let span = spans::begin_trace(span, kind);
         let inner = inner.clone();
         jobs.spawn(async move { job::run(inner, job, cancel).await }.instrument(span));
+    }
+    if jobs.len() > before {
+        let is_due = |(_, job): &&(_, Job)| job.delay_millis(now, inner.longest_wait()) == Some(0);
+        let waiting = rest.as_slice().iter().filter(is_due).take(BULK_JOBS).count();
+        inner.backlog.bulk.jobs_started(waiting, Instant::now());
     }
     left.extend(rest);
     planned.jobs = left;

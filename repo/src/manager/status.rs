@@ -15,6 +15,7 @@ use crate::repository::{
 /// With more planned jobs than this, a job missing from the cached list is assumed to be last in the queue. Reloading
 /// thousands of jobs for each added repository would take longer than adding it.
 const MAX_EXACT_POSITIONS: usize = 500;
+const EVENTS_PER_TRANSACTION: usize = 32;
 
 /// Number of jobs that run before the job of each repository.
 pub(crate) type QueuePositions = HashMap<RepositoryId, u32>;
@@ -170,13 +171,23 @@ impl Inner {
 
     /// Logs and records an event. A failure to record it does not stop the work.
     pub(crate) async fn event(&self, id: RepositoryId, kind: EventKind, message: &str) {
-        tracing::info!(repository = %id, event = kind.as_str(), "{message}");
-        let recorded = match self.catalog_of(id) {
-            Ok(catalog) => catalog.add_event(id, kind, message).await.map_err(ManagerError::from),
-            Err(error) => Err(error),
-        };
-        if let Err(error) = recorded {
-            tracing::warn!(repository = %id, %error, "cannot record an event");
+        self.events(kind, &[(id, message)]).await;
+    }
+
+    /// Like [`Self::event`], for repositories of one shard.
+    pub(crate) async fn events(&self, kind: EventKind, messages: &[(RepositoryId, &str)]) {
+        for (id, message) in messages {
+            tracing::info!(repository = %id, event = kind.as_str(), "{message}");
+        }
+        for messages in messages.chunks(EVENTS_PER_TRANSACTION) {
+            let (id, _) = messages[0];
+            let recorded = match self.catalog_of(id) {
+                Ok(catalog) => catalog.add_events(kind, messages).await.map_err(ManagerError::from),
+                Err(error) => Err(error),
+            };
+            if let Err(error) = recorded {
+                tracing::warn!(repository = %id, %error, "cannot record an event");
+            }
         }
     }
 
