@@ -71,6 +71,7 @@ mod readers;
 mod repositories;
 mod requests;
 mod restrictions;
+mod revisions;
 mod rows;
 pub mod saved;
 pub mod scip;

@@ -3,14 +3,13 @@
 //! A push is queued in the transaction that records the indexing, and dequeued in the transaction that records the
 //! resulting alert events. A failed evaluation is therefore retried, and a successful one is recorded exactly once.
 
-use std::collections::BTreeMap;
-
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
 use super::alerts::{NewAlertEvent, record_alert_events};
+use super::revisions::Revisions;
 use super::{Catalog, CatalogError, Fence, in_transaction, millis, on, time_of};
 
 /// Maximum number of queued pushes per revision. Further pushes are merged into the newest queued push.
@@ -38,9 +37,6 @@ impl Push {
     }
 }
 
-/// Maps revision names to commit ids.
-pub(super) type Revisions = BTreeMap<String, String>;
-
 /// Returns `(name, base, commit, is_new)` for each changed revision. If the repository's branch globs changed
 /// (`is_same_selection` is false), new revisions are skipped: they were selected, not pushed.
 pub(super) fn changes<'a>(
@@ -67,8 +63,9 @@ pub(super) fn changes<'a>(
 /// If `$is_fetched` is false, nothing is queued and the recorded revisions are kept, because a restored mirror may be
 /// older than the commits that alerts have already evaluated.
 macro_rules! queue_pushes {
-    ($tx:ident, $id:expr, $is_fetched:expr) => {{
-        use $crate::pushes::{MAX_QUEUED, Revisions, changes};
+    ($catalog:expr, $tx:ident, $id:expr, $is_fetched:expr) => {{
+        use $crate::pushes::{MAX_QUEUED, changes};
+        use $crate::revisions::{Revisions, stored_revisions};
         let failed = || CatalogError::database("queueing pushes for alerts");
         type Row = (String, String, Option<String>, i64, Option<String>, Option<String>);
         let row: Option<Row> = sqlx::query_as(
@@ -82,17 +79,11 @@ macro_rules! queue_pushes {
         .await
         .map_err(failed())?;
         if let Some((tenant, branches, default_branch, indexed_at, before, former_branches)) = row {
-            let indexed: Vec<(String, String)> = sqlx::query_as(
-                "SELECT name, commit_id FROM codesearch_revisions WHERE repository_id = $1",
-            )
-            .bind($id)
-            .fetch_all(&mut *$tx)
-            .await
-            .map_err(failed())?;
+            let indexed = stored_revisions!($catalog, $tx, $id);
             let before = before.and_then(|text| serde_json::from_str::<Revisions>(&text).ok());
             let (revisions, branches) = match (&before, &former_branches) {
                 (Some(before), Some(former)) if !$is_fetched => (before.clone(), former.clone()),
-                _ => (Revisions::from_iter(indexed), branches),
+                _ => (indexed, branches),
             };
             let is_same_selection = former_branches.as_ref() == Some(&branches);
             let pushes = before.iter().flat_map(|before| {
@@ -181,7 +172,7 @@ impl Catalog {
                     .execute(&mut *tx)
                     .await
                     .map_err(CatalogError::database("queueing pushes for alerts"))?;
-                queue_pushes!(tx, id, true);
+                queue_pushes!(self, tx, id, true);
             });
         }
         Ok(())

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, HashMap};
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
-use aeterna_repo_model::repository::{Revision, State};
+use aeterna_repo_model::repository::State;
 use aeterna_repo_model::stage::Stage;
 use sqlx::AssertSqlSafe;
 use uuid::Uuid;
 
 use super::parts::{PartLayout, set_parts};
 use super::pushes::queue_pushes;
+use super::revisions::{by_repository, listed, set_revisions};
 use super::rows::{Record, RepositoryRow, known_state, repository_columns};
 use super::stages::{archive_condition, record_transition, staged};
 use super::text::{MAX_IDS_PER_STATEMENT, escape_like, placeholders};
@@ -197,15 +198,11 @@ impl Catalog {
     ) -> Result<Option<Record>, CatalogError> {
         let row = row.map_err(CatalogError::database("reading a repository"))?;
         let Some(row) = row else { return Ok(None) };
-        let rows: Result<Vec<(String, String)>, _> = on!(self, pool => sqlx::query_as(
-            "SELECT name, commit_id FROM codesearch_revisions WHERE repository_id = $1",
-        )
-        .bind(row.id())
-        .fetch_all(pool)
-        .await);
-        let rows = rows.map_err(CatalogError::database("reading revisions"))?;
-        let revisions = rows.into_iter().map(|(name, commit)| Revision { name, commit });
-        let records = vec![row.into_record(revisions.collect())?];
+        let rows = on!(self, pool => {
+            sqlx::query_as(self.revisions_query(1)).bind(row.id()).fetch_all(pool).await
+        });
+        let revisions = listed(by_repository(rows)?.remove(&row.id()));
+        let records = vec![row.into_record(revisions)?];
         Ok(self.with_parts(records).await?.pop())
     }
 
@@ -318,28 +315,20 @@ impl Catalog {
         &self,
         rows: Vec<RepositoryRow>,
     ) -> Result<Vec<Record>, CatalogError> {
-        let mut revisions: HashMap<Uuid, Vec<Revision>> = HashMap::new();
+        let mut revisions = HashMap::new();
         for part in rows.chunks(MAX_IDS_PER_STATEMENT) {
-            let sql = format!(
-                "SELECT repository_id, name, commit_id FROM codesearch_revisions \
-                 WHERE repository_id IN ({})",
-                placeholders(part.len())
-            );
-            let found: Result<Vec<(Uuid, String, String)>, _> = read!(self, pool => {
-                // Safe: the statement contains numbered placeholders and no text from users.
-                let mut query = sqlx::query_as(AssertSqlSafe(sql.clone()));
+            let found: Result<Vec<(Uuid, String)>, _> = read!(self, pool => {
+                let mut query = sqlx::query_as(self.revisions_query(part.len()));
                 for row in part {
                     query = query.bind(row.id());
                 }
                 query.fetch_all(pool).await
             });
-            for (id, name, commit) in found.map_err(CatalogError::database("reading revisions"))? {
-                revisions.entry(id).or_default().push(Revision { name, commit });
-            }
+            revisions.extend(by_repository(found)?);
         }
         rows.into_iter()
             .map(|row| {
-                let own = revisions.remove(&row.id()).unwrap_or_default();
+                let own = listed(revisions.remove(&row.id()));
                 row.into_record(own)
             })
             .collect()
@@ -429,23 +418,7 @@ impl Catalog {
     ) -> Result<bool, CatalogError> {
         let failed = || CatalogError::database("recording an indexing");
         let done = in_transaction!(self, "recording an indexing", tx => {
-            sqlx::query("DELETE FROM codesearch_revisions WHERE repository_id = $1")
-                .bind(id.0)
-                .execute(&mut *tx)
-                .await
-                .map_err(failed())?;
-            for (name, commit) in &facts.revisions {
-                sqlx::query(
-                    "INSERT INTO codesearch_revisions (repository_id, name, commit_id) \
-                     VALUES ($1, $2, $3)",
-                )
-                .bind(id.0)
-                .bind(name)
-                .bind(commit)
-                .execute(&mut *tx)
-                .await
-                .map_err(failed())?;
-            }
+            set_revisions!(self, tx, id.0, facts.revisions);
             if let Some(before) = staged!(tx, id.0).filter(|one| one.state == State::Indexing) {
                 let after = StageColumns { state: State::Ready, ..before };
                 let stages = (before.stage(), after.stage());
@@ -471,7 +444,7 @@ impl Catalog {
             .await
             .map_err(failed())?;
             // A negative `request` means that the mirror was indexed without a fetch.
-            queue_pushes!(tx, id.0, request >= 0);
+            queue_pushes!(self, tx, id.0, request >= 0);
             if let Some(parts) = parts {
                 set_parts!(tx, id.0, parts);
             }

@@ -12,7 +12,7 @@ use time::OffsetDateTime;
 use uuid::Uuid;
 
 use super::events::{AlertEvent, EventRow, event_of};
-use crate::pushes::Revisions;
+use crate::revisions::Revisions;
 use crate::{Catalog, CatalogError, in_transaction, millis, on};
 
 /// Number of events that are read or changed at once.
