@@ -14,6 +14,7 @@ use roaring::RoaringBitmap;
 use serde::{Deserialize, Serialize};
 
 use super::commit_order::depths;
+use super::commit_reach::Reach;
 use super::commit_views::CommitViews;
 use super::gate::UntilClosed;
 use super::live::Live;
@@ -135,6 +136,7 @@ pub(super) struct Place {
     pub(super) is_current: bool,
 }
 
+type Bases = BTreeMap<RevisionName, RevisionName>;
 pub(super) type Places = HashMap<CommitKey, Place>;
 
 /// The indexed commits of a repository at one moment.
@@ -234,19 +236,26 @@ impl Shard {
     /// # Errors
     /// [`IndexError::Closed`], or the error of a failed step. An update that fails changes nothing.
     pub fn apply_commits(&self, update: &CommitUpdate) -> Result<Coverage, IndexError> {
-        let coverages =
-            self.apply_commit_batch(std::slice::from_ref(update), Sharing::default())?;
+        let coverages = self.apply_commit_batch(
+            std::slice::from_ref(update),
+            &BTreeMap::new(),
+            Sharing::default(),
+        )?;
         Ok(coverages.first().copied().unwrap_or_default())
     }
 
     /// Like [`Shard::apply_commits`], for updates of distinct repositories, which get one segment and one manifest.
     /// `sharing` selects the repositories that may share contents. Returns the coverages in the order of the updates.
     ///
+    /// `bases` maps new revisions of a repository to others, whose commits before the update they also get. The graph
+    /// can leave these out.
+    ///
     /// # Errors
     /// As [`Shard::apply_commits`]. No update is applied then.
     pub fn apply_commit_batch(
         &self,
         updates: &[CommitUpdate],
+        bases: &BTreeMap<RepositoryId, BTreeMap<RevisionName, RevisionName>>,
         sharing: Sharing,
     ) -> Result<Vec<Coverage>, IndexError> {
         let groups = match updates {
@@ -262,7 +271,7 @@ impl Shard {
             sync_folder(&self.folder)?;
         }
         let built = shard.ended(shard.build_commits(updates, &groups))?;
-        let coverages = shard.commit_commits(updates, &built);
+        let coverages = shard.commit_commits(updates, bases, &built);
         if let Err(error) = &coverages {
             shard.discard_unnamed(built.iter().map(|built| built.path.clone()));
             shard.report(error);
@@ -367,6 +376,7 @@ impl Shard {
     fn commit_commits(
         &self,
         updates: &[CommitUpdate],
+        bases: &BTreeMap<RepositoryId, Bases>,
         built: &[Built],
     ) -> Result<Vec<Coverage>, IndexError> {
         let open = |built: &Built| Ok((built.id, Segment::open(&built.path)?));
@@ -381,7 +391,7 @@ impl Shard {
             for (number, segment) in &segments {
                 add_places(&mut places, (*number, segment), id, |_| true)?;
             }
-            let mut lives = live_sets(&snapshot, update, &places);
+            let mut lives = live_sets(&snapshot, (update, bases.get(&id)), &places);
             coverages.push(record_update(&mut manifest, update, &places, &lives));
             lives.retain(|segment, live| {
                 snapshot.segment(*segment).is_none_or(|loaded| loaded.live.of(id) != live.of(id))
@@ -490,7 +500,11 @@ fn add_places(
 }
 
 /// Returns the live sets after an update, for all segments that have or had commits of its repository.
-fn live_sets(snapshot: &Snapshot, update: &CommitUpdate, places: &Places) -> BTreeMap<u64, Live> {
+fn live_sets(
+    snapshot: &Snapshot,
+    (update, bases): (&CommitUpdate, Option<&Bases>),
+    places: &Places,
+) -> BTreeMap<u64, Live> {
     let id = update.repository.id;
     let mut lives = BTreeMap::new();
     for loaded in &snapshot.segments {
@@ -500,21 +514,18 @@ fn live_sets(snapshot: &Snapshot, update: &CommitUpdate, places: &Places) -> BTr
         {
             live.set(id, name, RoaringBitmap::new());
         }
+        for (name, base) in bases.into_iter().flatten() {
+            live.set(id, name, revisions.get(base).cloned().unwrap_or_default());
+        }
         lives.insert(loaded.entry.id, live);
     }
-    let of_nodes: Vec<_> = update.graph.iter().map(|node| places.get(&node.key)).collect();
+    let stored = |node: &CommitNode| {
+        places.get(&node.key).map(|place| (place.segment, place.documents.clone()))
+    };
+    let tips = update.tips.values().filter_map(|(_, tip)| *tip);
+    let reach = Reach::new(&update.graph, &Vec::from_iter(update.graph.iter().map(stored)), tips);
     for (name, (_, tip)) in &update.tips {
-        let mut sets: BTreeMap<u64, RoaringBitmap> = BTreeMap::new();
-        let (mut is_seen, mut next) = (vec![false; update.graph.len()], Vec::from_iter(*tip));
-        while let Some(node) = next.pop().map(|node| node as usize) {
-            if is_seen.get_mut(node).is_some_and(|is_seen| !std::mem::replace(is_seen, true)) {
-                next.extend(&update.graph[node].parents);
-                if let Some(Place { segment, documents, .. }) = of_nodes[node] {
-                    sets.entry(*segment).or_default().insert_range(documents.clone());
-                }
-            }
-        }
-        for (segment, mut set) in sets {
+        for (segment, mut set) in tip.and_then(|tip| reach.of(tip)).cloned().unwrap_or_default() {
             let live: &mut Live = lives.entry(segment).or_default();
             if let Some(kept) = live.of(id).and_then(|revisions| revisions.get(name)) {
                 set |= kept;

@@ -67,6 +67,11 @@ impl Shard {
         self.snapshot().manifest.repositories.get(&id).map(|state| state.info.clone())
     }
 
+    /// Whether [`Shard::revisions`] knows the repository, without the cost of listing them.
+    pub fn is_indexed(&self, id: RepositoryId) -> bool {
+        self.snapshot().manifest.repositories.get(&id).is_some_and(|state| !state.damaged)
+    }
+
     /// The indexed revisions of a repository with their commits. `None` if the repository is not indexed, or was
     /// damaged and needs complete listings.
     pub fn revisions(&self, id: RepositoryId) -> Option<BTreeMap<RevisionName, String>> {

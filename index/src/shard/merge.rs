@@ -1,15 +1,13 @@
 //! Merges segments, keeping all their live documents.
 
-use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-
-use roaring::RoaringBitmap;
 
 use super::Shard;
 use super::apply::omitted_kind;
 use super::live::Live;
 use super::maintain::Maintenance;
 use super::manifest::SegmentEntry;
+use super::renumbering::{Location, Renumbering};
 use super::snapshot::Loaded;
 use crate::IndexError;
 use crate::document::{FileEntry, OmitReason, PathAttributes};
@@ -24,9 +22,6 @@ use crate::segment::{Segment, TextId, View};
 
 /// A text in a language, with the file that has its symbols and the text's number there.
 type SymbolsOfText = ((TextId, Language), (Arc<SymbolFile>, u32));
-
-/// Origin of a merged document: index of its segment among the inputs, and its number there.
-type Origin = (usize, u32);
 
 impl Shard {
     pub(super) fn merge(
@@ -82,12 +77,13 @@ impl Shard {
         built: &[Built],
         symbols: &[u64],
     ) -> Result<Maintenance, IndexError> {
-        let mut places: HashMap<Origin, (usize, u32)> = HashMap::new();
+        let mut moves = Vec::with_capacity(merge.origins.len());
         for (output, built) in built.iter().enumerate() {
             for (document, number) in built.order.iter().enumerate() {
-                places.insert(merge.origins[*number as usize], (output, document as u32));
+                moves.push((merge.origins[*number as usize], (output, document as u32)));
             }
         }
+        let renumbering = Renumbering::new(moves);
         let _commit = self.commit.lock();
         let current = self.snapshot();
         let mut lives: Vec<Live> = built.iter().map(|_| Live::default()).collect();
@@ -96,14 +92,10 @@ impl Shard {
                 return Ok(Maintenance::Idle);
             };
             for (repository, name, documents) in now.live.iter() {
-                let mut sets: BTreeMap<usize, RoaringBitmap> = BTreeMap::new();
-                for document in documents {
-                    // The document was restored after the merge began. The next merge will include it.
-                    let Some((output, place)) = places.get(&(input, document)) else {
-                        return Ok(Maintenance::Idle);
-                    };
-                    sets.entry(*output).or_default().insert(*place);
-                }
+                // A document was restored after the merge began. The next merge will include it.
+                let Some(sets) = renumbering.of(input, documents) else {
+                    return Ok(Maintenance::Idle);
+                };
                 for (output, mut set) in sets {
                     if let Some(before) = lives[output].of(repository).and_then(|of| of.get(name)) {
                         set |= before;
@@ -139,7 +131,7 @@ impl ProgressSink for CancelledBy<'_> {
 struct Merge<'a> {
     inputs: Vec<View<'a>>,
     documents: Vec<NewDocument>,
-    origins: Vec<Origin>,
+    origins: Vec<Location>,
     symbols: KnownSymbols,
     own_contents: bool,
 }

@@ -6,6 +6,7 @@
 
 mod apply;
 mod commit_order;
+mod commit_reach;
 mod commit_views;
 mod commits;
 mod contents;
@@ -20,6 +21,7 @@ pub(crate) mod manifest;
 mod merge;
 mod own_contents;
 pub(crate) mod past;
+mod renumbering;
 mod scratch;
 mod set;
 mod sharing;

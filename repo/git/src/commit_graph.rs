@@ -90,6 +90,26 @@ impl CommitGraph {
         Ok(seen.contains(&former))
     }
 
+    /// Follows first parents from `tip` to the nearest wanted commit, which may be `tip`. Returns `None` if there is none
+    /// within `limit` steps.
+    pub fn nearest(
+        trees: &mut Trees<'_, '_>,
+        mut tip: ObjectId,
+        is_wanted: impl Fn(&ObjectId) -> bool,
+        limit: usize,
+    ) -> Result<Option<ObjectId>, GitError> {
+        for _ in 0..limit {
+            if is_wanted(&tip) {
+                break;
+            }
+            match node(trees, tip)?.and_then(|commit| commit.parents.first().copied()) {
+                Some(parent) => tip = parent,
+                None => return Ok(None),
+            }
+        }
+        Ok(Some(tip).filter(is_wanted))
+    }
+
     fn push(&mut self, id: ObjectId, commit: Node) {
         self.numbers.entry(id).or_insert_with(|| {
             self.commits.push((id, commit));

@@ -5,7 +5,7 @@
 //! commits. Older commits are read in long steps, which yield when another repository changes. The first steps of a
 //! shard's new repositories are stored together, in one segment.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -39,6 +39,9 @@ const MAX_PUSHED: usize = 5_000;
 const PUSH_WAIT: Duration = Duration::from_secs(1);
 
 type Tips = BTreeMap<String, String>;
+/// For each new revision, an indexed one whose commit is its ancestor.
+type Bases = BTreeMap<String, String>;
+type Updates = (Vec<CommitUpdate>, BTreeMap<RepositoryId, Bases>);
 
 /// Size and progress of the index of commits, in the shards that a node owns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -148,13 +151,14 @@ pub(crate) fn read(inner: &Arc<Inner>, _: &Handle) {
 }
 
 /// Runs a step. For a batch, also runs the first steps of other new repositories of the shard.
-fn read_steps(shard: &Shard, mut step: Step<'_>, is_batch: bool) -> Vec<CommitUpdate> {
+fn read_steps(shard: &Shard, mut step: Step<'_>, is_batch: bool) -> Updates {
     let (inner, started) = (step.inner, Instant::now());
     let in_shard = inner.in_shard(shard.number());
-    let mut updates: Vec<CommitUpdate> = Vec::new();
+    let (mut updates, mut bases) = Updates::default();
     loop {
         match step.run(shard) {
-            Ok(Some((update, bytes))) => {
+            Ok(Some((update, its_bases, bytes))) => {
+                bases.insert(step.id, its_bases);
                 updates.push(update);
                 step.room = step.room.saturating_sub(bytes);
             }
@@ -163,23 +167,23 @@ fn read_steps(shard: &Shard, mut step: Step<'_>, is_batch: bool) -> Vec<CommitUp
         }
         let has_push = inner.backlog.commits.has(|id| inner.owns_repository(id));
         if !is_batch || has_push || step.room == 0 || started.elapsed() >= BATCH_TIME {
-            return updates;
+            return (updates, bases);
         }
         let fits = |id| in_shard(&id) && updates.iter().all(|update| update.repository.id != id);
         match inner.backlog.first_commits.take_first(fits) {
             Some((id, ())) => step.id = id,
-            None => return updates,
+            None => return (updates, bases),
         }
     }
 }
 
 /// Stores the results of steps, and returns the repositories that need another step.
-fn store(inner: &Inner, shard: &Shard, updates: &[CommitUpdate]) -> Vec<RepositoryId> {
+fn store(inner: &Inner, shard: &Shard, (updates, bases): &Updates) -> Vec<RepositoryId> {
     if updates.is_empty() {
         return Vec::new();
     }
     let ids = updates.iter().map(|update| update.repository.id);
-    match shard.apply_commit_batch(updates, inner.sharing) {
+    match shard.apply_commit_batch(updates, bases, inner.sharing) {
         Ok(coverages) => {
             inner.backlog.commit_merges.wake();
             ids.zip(coverages).filter(|(_, one)| !is_read(one)).map(|(id, _)| id).collect()
@@ -233,8 +237,8 @@ struct Step<'a> {
 }
 
 impl Step<'_> {
-    /// Returns the update with the size of its commits, or `None` if there is nothing to store.
-    fn run(&self, shard: &Shard) -> Result<Option<(CommitUpdate, usize)>, ManagerError> {
+    /// Returns the update with its bases and the size of its commits, or `None` if there is nothing to store.
+    fn run(&self, shard: &Shard) -> Result<Option<(CommitUpdate, Bases, usize)>, ManagerError> {
         let Self { inner, id, limit, .. } = *self;
         if !inner.owns_repository(id) {
             return Ok(None);
@@ -273,7 +277,7 @@ impl Step<'_> {
         trees: &mut Trees<'_, '_>,
         (repository, tips): (RepositoryInfo, Tips),
         known: Option<(Tips, Coverage)>,
-    ) -> Result<Option<(CommitUpdate, usize)>, ManagerError> {
+    ) -> Result<Option<(CommitUpdate, Bases, usize)>, ManagerError> {
         let started = Instant::now();
         let stored = shard.stored_commits(self.id)?;
         let pushed = match &known {
@@ -281,10 +285,12 @@ impl Step<'_> {
             None => None,
         };
         let keep = pushed.is_some();
-        let ids: Vec<ObjectId> = tips.values().filter_map(object_id).collect();
-        let graph = match pushed {
-            Some(graph) => graph,
-            None => CommitGraph::newest(trees, &ids, self.limit as usize)?,
+        let (graph, bases) = match pushed {
+            Some(pushed) => pushed,
+            None => {
+                let ids: Vec<ObjectId> = tips.values().filter_map(object_id).collect();
+                (CommitGraph::newest(trees, &ids, self.limit as usize)?, Bases::new())
+            }
         };
         let unread = graph.unread(|key| stored.has(key));
         let is_same = |(read, coverage): &(Tips, Coverage)| {
@@ -321,7 +327,7 @@ impl Step<'_> {
             limit: self.limit,
             cut: graph.cut,
         };
-        Ok(Some((update, bytes)))
+        Ok(Some((update, bases, bytes)))
     }
 
     fn others_wait(&self) -> bool {
@@ -330,14 +336,15 @@ impl Step<'_> {
         commits.has(is_owned) || !bulk.defers_history() && first_commits.has(is_owned)
     }
 
-    /// Lists only the new commits, if every revision was fast-forwarded, deleted or left unchanged.
+    /// Lists only the new commits, if every revision was fast-forwarded, deleted, left unchanged, or created at a
+    /// descendant of another.
     fn pushed(
         &self,
         trees: &mut Trees<'_, '_>,
         stored: &StoredCommits,
         (read, coverage): &(Tips, Coverage),
         tips: &Tips,
-    ) -> Result<Option<CommitGraph>, GitError> {
+    ) -> Result<Option<(CommitGraph, Bases)>, GitError> {
         // A commit that is read again must be replaced in all revisions at once.
         if read == tips || is_shallow(coverage) || !coverage.is_current {
             return Ok(None);
@@ -345,16 +352,25 @@ impl Step<'_> {
         // The commit index may exceed its limit by 10% before the oldest commits are dropped.
         let room = (self.limit + self.limit / 10).saturating_sub(coverage.commits);
         let room = MAX_PUSHED.min(room as usize);
-        let mut graph = CommitGraph::default();
+        let (mut graph, mut bases) = (CommitGraph::default(), Bases::new());
+        let names: HashMap<ObjectId, &String> =
+            read.iter().filter_map(|(name, commit)| Some((object_id(commit)?, name))).collect();
         for (name, tip) in tips.iter().filter(|(name, tip)| read.get(*name) != Some(*tip)) {
-            let Some(ends) = read.get(name).and_then(object_id).zip(object_id(tip)) else {
-                return Ok(None);
+            let Some(tip) = object_id(tip) else { return Ok(None) };
+            let former = match read.get(name) {
+                Some(former) => object_id(former).map(|former| (former, name)),
+                None => CommitGraph::nearest(trees, tip, |id| names.contains_key(id), room)?
+                    .and_then(|former| Some((former, *names.get(&former)?))),
             };
-            if !graph.extend(trees, ends, |key| stored.holds(name, key), room)? {
+            let Some((former, base)) = former else { return Ok(None) };
+            if !graph.extend(trees, (former, tip), |key| stored.holds(base, key), room)? {
                 return Ok(None);
             }
+            if base != name {
+                bases.insert(name.clone(), base.clone());
+            }
         }
-        Ok(Some(graph))
+        Ok(Some((graph, bases)))
     }
 }
 
