@@ -5,7 +5,7 @@
 //! branches introduced the same content, or if clocks ran backwards.
 
 use std::collections::hash_map::Entry as Slot;
-use std::collections::{BinaryHeap, HashMap};
+use std::collections::{BinaryHeap, HashMap, HashSet};
 use std::rc::Rc;
 
 use gix::hash::ObjectId;
@@ -14,6 +14,7 @@ use gix::objs::{CommitRef, Kind};
 
 use super::GitError;
 use super::commit::author_of;
+use super::tips::Tips;
 use super::tree::{Entries, Trees, file_kind, find_entry, join};
 
 /// Maximum number of cached trees. Each tree is needed twice: to compare it with its child, and later with its parents.
@@ -87,29 +88,32 @@ pub fn last_changes(
     wanted: LastChangesQuery,
     report: &dyn Fn(u64),
 ) -> Result<LastChanges, GitError> {
-    changes_in(trees, wanted, Vec::new(), report)
+    changes_in(trees, wanted, (Vec::new(), &Tips::default()), report)
 }
 
 /// Finds the last changes of the wanted files, and of all files in the tips that new commits changed. The cost depends
-/// on the number of new commits, not on the number of files.
+/// on the number of new commits, not on the number of files, nor on that of the known commits that are in `stored`.
 pub fn new_changes(
     trees: &mut Trees,
     wanted: LastChangesQuery,
+    stored: &Tips,
     report: &dyn Fn(u64),
 ) -> Result<LastChanges, GitError> {
     let roots = wanted.tips.iter().map(|tip| trees.tree_of(tip)).collect::<Result<_, _>>()?;
-    changes_in(trees, wanted, roots, report)
+    changes_in(trees, wanted, (roots, stored), report)
 }
 
 fn changes_in(
     trees: &mut Trees,
     wanted: LastChangesQuery,
-    roots: Vec<ObjectId>,
+    (roots, stored): (Vec<ObjectId>, &Tips),
     report: &dyn Fn(u64),
 ) -> Result<LastChanges, GitError> {
     let mut walk = Walk {
         trees,
         roots,
+        known: wanted.known.iter().copied().collect(),
+        deferred: BinaryHeap::new(),
         is_linear: false,
         kept: HashMap::new(),
         visited: HashMap::new(),
@@ -121,9 +125,12 @@ fn changes_in(
         changes: LastChanges::default(),
     };
     walk.want(wanted.files);
-    walk.is_linear = walk.is_linear_history(wanted.tips, wanted.known)?;
-    for id in wanted.known {
-        walk.visit(*id, true)?;
+    walk.is_linear = walk.is_linear_history(wanted.tips)?;
+    let times = stored.times();
+    // A commit without a stored time is queued at once.
+    let timed = |id: &ObjectId| (times.get(id).copied().unwrap_or(i64::MAX), *id);
+    if !walk.is_linear {
+        walk.deferred = wanted.known.iter().map(timed).collect();
     }
     for id in wanted.tips {
         walk.visit(*id, false)?;
@@ -139,6 +146,9 @@ struct Walk<'t, 'r, 'a> {
     trees: &'t mut Trees<'r, 'a>,
     /// Root trees of the tips. A changed file is recorded only if it is wanted or one of these trees contains it.
     roots: Vec<ObjectId>,
+    known: HashSet<ObjectId>,
+    /// Known commits with their times. Each is read and queued only when the walk gets to its time.
+    deferred: BinaryHeap<(i64, ObjectId)>,
     /// Whether every commit between the tips and the known commits has one parent.
     is_linear: bool,
     kept: HashMap<ObjectId, Rc<Entries>>,
@@ -170,6 +180,7 @@ impl Walk<'_, '_, '_> {
 
     /// Queues a commit unless it was queued before. Returns whether it can be read.
     fn visit(&mut self, id: ObjectId, is_known: bool) -> Result<bool, GitError> {
+        let is_known = is_known || self.known.contains(&id);
         if let Slot::Occupied(mut visited) = self.visited.entry(id) {
             let visited = visited.get_mut();
             if is_known && !visited.is_known {
@@ -188,17 +199,13 @@ impl Walk<'_, '_, '_> {
     /// Returns whether each tip reaches a known commit without passing a merge. In that case, ancestors of known
     /// commits are skipped even if their times are newer than the tips. Issues cause such times: they are imported
     /// newest first, and each commit has its issue's time.
-    fn is_linear_history(
-        &mut self,
-        tips: &[ObjectId],
-        known: &[ObjectId],
-    ) -> Result<bool, GitError> {
-        if known.is_empty() {
+    fn is_linear_history(&mut self, tips: &[ObjectId]) -> Result<bool, GitError> {
+        if self.known.is_empty() {
             return Ok(false);
         }
         for tip in tips {
             let mut at = *tip;
-            while !known.contains(&at) {
+            while !self.known.contains(&at) {
                 match self.read(at)?.as_ref().map(|commit| &*commit.parents) {
                     Some([parent]) => at = *parent,
                     _ => return Ok(false),
@@ -217,10 +224,20 @@ impl Walk<'_, '_, '_> {
         Ok(Some(Commit { id, tree, parents, seconds, author }))
     }
 
+    fn pop_newest(&mut self) -> Result<Option<Commit>, GitError> {
+        while let Some(&(seconds, id)) = self.deferred.peek()
+            && self.queue.peek().is_some_and(|next| next.seconds <= seconds)
+        {
+            self.deferred.pop();
+            self.visit(id, true)?;
+        }
+        Ok(self.queue.pop())
+    }
+
     fn run(&mut self, limit: u64, report: &dyn Fn(u64)) -> Result<(), GitError> {
         while self.unknown > 0
             && !(self.files.is_empty() && self.roots.is_empty())
-            && let Some(commit) = self.queue.pop()
+            && let Some(commit) = self.pop_newest()?
         {
             let Some(visited) = self.visited.get_mut(&commit.id) else { continue };
             visited.is_queued = false;

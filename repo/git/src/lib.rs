@@ -60,6 +60,7 @@ mod selection;
 mod source;
 mod ssh;
 mod ssh_agent;
+mod tips;
 mod tree;
 mod verify;
 mod wiki_pages;
@@ -102,7 +103,8 @@ pub use self::{
     patch::patch,
     refs::HEAD_REF,
     renames::find_renames,
-    selection::{committed_at, newest},
+    selection::newest,
+    tips::{Tip, Tips, committed_at},
     wiki_pages::{Page, read_pages},
 };
 

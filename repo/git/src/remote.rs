@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use aeterna_access::credential::{Login, LoginSecret};
 use gix::bstr::{BString, ByteSlice};
-use gix::hash::{Kind as HashKind, ObjectId};
+use gix::hash::{Kind as HashKind, ObjectId, oid};
+use gix::objs::Kind;
 use gix::protocol::handshake::Ref;
 use gix::protocol::transport::Protocol;
 use gix::protocol::transport::client::blocking_io::{Transport, http};
@@ -29,6 +30,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const LIST_TAGS: &str = "+refs/tags/*.aeterna-list-only:refs/tags/*.aeterna-list-only";
 /// Maximum number of unselected tags that a mirror records.
 pub const MAX_LISTED_TAGS: usize = 10_000;
+/// gix locks and rewrites every ref that a fetch matches, even an unchanged one. With more refs than this, those with
+/// new objects are fetched by name in a second request, unless these are too many as well.
+const MAX_FETCHED_REFS: usize = 200;
 
 /// Placeholder URL. gix requires a URL even for an existing connection, but does not use it. The real URL cannot be
 /// passed, because gix rejects some valid ssh addresses.
@@ -51,6 +55,24 @@ impl Received {
             }
         }
     }
+}
+
+#[derive(Clone, Copy)]
+enum Request<'a> {
+    /// Lists the refs that these globs select.
+    List(&'a [String]),
+    /// Also fetches their objects, except for those in [`Answer::unfetched`].
+    Fetch(&'a [String]),
+    /// Fetches HEAD and the refs with these full names.
+    FetchNamed(&'a [String]),
+}
+
+struct Answer {
+    received: Received,
+    /// All tags of the remote with their commits, after [`Request::Fetch`].
+    tags: Vec<(BString, ObjectId)>,
+    /// Full names of the refs whose objects are still to be fetched.
+    unfetched: Vec<String>,
 }
 
 /// Returns all branches and tags of a remote, without their objects.
@@ -76,7 +98,7 @@ pub(crate) fn list_selected(
     globs: &[String],
     context: &FetchContext<'_>,
 ) -> Result<Received, GitError> {
-    exchange(remote, mirror, (globs, false), context)
+    exchange(remote, mirror, Request::List(globs), context).map(|answer| answer.received)
 }
 
 /// Fetches the objects that `globs` select into the mirror, without changing its refs.
@@ -86,15 +108,36 @@ pub(crate) fn receive(
     globs: &[String],
     context: &FetchContext<'_>,
 ) -> Result<Received, GitError> {
-    exchange(remote, mirror, (globs, true), context)
+    let Answer { received, tags, unfetched } =
+        exchange(remote, mirror, Request::Fetch(globs), context)?;
+    let Received::Refs(mut refs) = received else { return Ok(received) };
+    if !unfetched.is_empty() {
+        // These refs may have moved or been deleted since the first request.
+        let answer = exchange(remote, mirror, Request::FetchNamed(&unfetched), context)?;
+        let named = answer.received.refs(context)?;
+        for name in &unfetched {
+            refs.refs.remove(name.as_bytes().as_bstr());
+        }
+        refs.refs.extend(named.refs);
+        (refs.head, refs.head_branch) = (named.head, named.head_branch);
+    }
+    // Tags in the fetched history can be read as revisions, even if they are not indexed.
+    let objects = mirror.objects(1)?;
+    let mut reader = objects.reader();
+    let mut is_fetched = |id: &ObjectId| matches!(reader.header(id), Ok((Kind::Commit, _)));
+    let tags = tags.into_iter().rev().filter(|(_, commit)| is_fetched(commit));
+    for (name, commit) in tags.take(MAX_LISTED_TAGS) {
+        refs.refs.entry(name).or_insert(commit);
+    }
+    Ok(Received::Refs(refs))
 }
 
 fn exchange(
     remote: &Remote<'_>,
     mirror: &Mirror,
-    (globs, with_objects): (&[String], bool),
+    request: Request<'_>,
     context: &FetchContext<'_>,
-) -> Result<Received, GitError> {
+) -> Result<Answer, GitError> {
     let location = remote.url.to_string();
     match remote.url {
         RemoteUrl::Http(address) => {
@@ -102,16 +145,14 @@ fn exchange(
             let transport = http::connect::<http::reqwest::Remote>(parsed, Protocol::V2, false);
             let (options, refused) = super::http::options(address, remote.public_only, context)?;
             let url = location.clone();
-            let fetch = Fetch { url, location, remote, mirror, globs, with_objects, context };
+            let fetch = Fetch { url, location, remote, mirror, request, context };
             let fetched = fetch.run(transport, Box::new(options), None);
             fetched.map_err(|failure| match refused.get() {
                 Some(refused) => address_guard::refused(failure.location, refused),
                 None => failure.classify("", remote),
             })
         }
-        RemoteUrl::Ssh(address) => {
-            over_ssh(address, remote, location, mirror, (globs, with_objects), context)
-        }
+        RemoteUrl::Ssh(address) => over_ssh(address, remote, location, mirror, request, context),
         RemoteUrl::Local(_) => Err(GitError::Fetch {
             location,
             detail: "a local repository is copied, not fetched".to_owned(),
@@ -124,9 +165,9 @@ fn over_ssh(
     remote: &Remote<'_>,
     location: String,
     mirror: &Mirror,
-    (globs, with_objects): (&[String], bool),
+    request: Request<'_>,
     context: &FetchContext<'_>,
-) -> Result<Received, GitError> {
+) -> Result<Answer, GitError> {
     let mut options = match remote.public_only {
         true => address_guard::ssh_options(address, context)?,
         false => Vec::new(),
@@ -141,7 +182,7 @@ fn over_ssh(
     options.extend(agent.iter().flat_map(Agent::options));
     let (ssh, connection) = Ssh::start(address, context.config, &options)?;
     let url = CONNECTED.to_owned();
-    let fetch = Fetch { url, location, remote, mirror, globs, with_objects, context };
+    let fetch = Fetch { url, location, remote, mirror, request, context };
     let killer = ssh.killer();
     match fetch.run(connection, Box::new(()), Some(killer)) {
         Ok(received) => {
@@ -167,8 +208,7 @@ struct Fetch<'a> {
     location: String,
     remote: &'a Remote<'a>,
     mirror: &'a Mirror,
-    globs: &'a [String],
-    with_objects: bool,
+    request: Request<'a>,
     context: &'a FetchContext<'a>,
 }
 
@@ -187,7 +227,7 @@ impl Fetch<'_> {
         transport: T,
         options: Box<dyn std::any::Any>,
         killer: Option<KillHandle>,
-    ) -> Result<Received, Failure> {
+    ) -> Result<Answer, Failure> {
         let watch = Watchdog::default();
         let connected = AtomicBool::new(false);
         let result = thread::scope(|scope| {
@@ -211,11 +251,16 @@ impl Fetch<'_> {
         options: Box<dyn std::any::Any>,
         watch: &Watchdog,
         connected: &AtomicBool,
-    ) -> Result<Received, gix::Error> {
+    ) -> Result<Answer, gix::Error> {
         let open = gix::open::Options::isolated().with(gix::sec::Trust::Full);
         let repository = gix::open_opts(self.mirror.path(), open)?;
-        let mut specs = Selector::new(self.globs).refspecs();
-        specs.extend(self.with_objects.then(|| LIST_TAGS.to_owned()));
+        let specs = match self.request {
+            Request::List(globs) => Selector::new(globs).refspecs(),
+            Request::Fetch(globs) => {
+                [Selector::new(globs).refspecs(), vec![LIST_TAGS.to_owned()]].concat()
+            }
+            Request::FetchNamed(names) => [names, &["HEAD".to_owned()]].concat(),
+        };
         let remote = repository
             .remote_at_without_url_rewrite(self.url.as_str())?
             .with_refspecs(specs.iter().map(String::as_str), gix::remote::Direction::Fetch)?
@@ -227,24 +272,40 @@ impl Fetch<'_> {
             .prepare_fetch(Meter::new(watch.counters.clone()), Default::default())?;
         connected.store(true, Ordering::Release);
         let map = prepared.ref_map();
+        let received = Received::OtherFormat(map.object_hash);
+        let mut answer = Answer { received, tags: Vec::new(), unfetched: Vec::new() };
         if map.object_hash != self.mirror.hash() {
-            return Ok(Received::OtherFormat(map.object_hash));
+            return Ok(answer);
         }
-        let mut refs = snapshot(map);
-        if self.with_objects && !map.mappings.is_empty() {
-            let tags = peeled_tags(map);
-            prepared
-                .with_write_packed_refs_only(true)
-                .receive(Meter::new(watch.counters.clone()), &watch.interrupt)?;
-            // Tags in the fetched history can be read as revisions, even if they are not indexed.
-            let is_fetched = |id: &ObjectId| matches!(repository.try_find_header(*id), Ok(Some(one)) if one.kind().is_commit());
-            let tags = tags.into_iter().rev().filter(|(_, commit)| is_fetched(commit));
-            for (name, commit) in tags.take(MAX_LISTED_TAGS) {
-                refs.refs.entry(name).or_insert(commit);
+        answer.received = Received::Refs(snapshot(map));
+        if matches!(self.request, Request::List(_)) || map.mappings.is_empty() {
+            return Ok(answer);
+        }
+        if let Request::Fetch(_) = self.request {
+            answer.tags = peeled_tags(map);
+            if let Some(unfetched) = few_of_many(map, |id| repository.has_object(id)) {
+                return Ok(Answer { unfetched, ..answer });
             }
         }
-        Ok(Received::Refs(refs))
+        prepared
+            .with_write_packed_refs_only(true)
+            .receive(Meter::new(watch.counters.clone()), &watch.interrupt)?;
+        Ok(answer)
     }
+}
+
+/// Returns the names of the refs whose objects are missing, if they are few among many.
+fn few_of_many(map: &RefMap, has_object: impl Fn(&oid) -> bool) -> Option<Vec<String>> {
+    if map.mappings.len() <= MAX_FETCHED_REFS {
+        return None;
+    }
+    let sources = map.mappings.iter().map(|mapping| &mapping.remote);
+    let missing = sources.filter(|source| source.as_id().is_some_and(|id| !has_object(id)));
+    let names = missing.take(MAX_FETCHED_REFS + 1).map(|source| {
+        let name = source.as_name().filter(|name| *name == "HEAD" || RefSnapshot::keeps(name))?;
+        name.to_str().ok().map(str::to_owned)
+    });
+    names.collect::<Option<Vec<_>>>().filter(|names| names.len() <= MAX_FETCHED_REFS)
 }
 
 fn peeled_tags(map: &RefMap) -> Vec<(BString, ObjectId)> {

@@ -4,20 +4,15 @@
 use std::cmp::Reverse;
 
 use gix::bstr::{BString, ByteSlice};
-use gix::hash::ObjectId;
-use gix::objs::{CommitRef, Kind, TagRefIter};
 
 use super::GitError;
-use super::objects::{ObjectDb, ObjectReader};
 use super::refs::{DETACHED_HEAD, HEADS, RefSnapshot, SelectedRevision, Selector, TAGS};
+use super::tips::Tips;
 
 /// Usual names of default branches, the most common first.
 const USUAL_BRANCHES: [&str; 2] = ["refs/heads/main", "refs/heads/master"];
 /// Minimum similarity, from 0 to 1, of a suggested name.
 const MIN_SIMILARITY: f64 = 0.7;
-/// Maximum size of a commit or tag that is read for its date, in bytes.
-const MAX_COMMIT: u64 = 1 << 20;
-const MAX_TAG_DEPTH: usize = 16;
 
 /// Whether the list of all branches and tags is needed, because HEAD has no commit or none of the
 /// fetched refs is selected.
@@ -111,36 +106,18 @@ fn short(name: &BString) -> String {
 /// result is sorted by name.
 pub fn newest(
     refs: &RefSnapshot,
-    objects: &ObjectDb,
+    tips: &Tips,
     mut selected: Vec<SelectedRevision>,
     most: usize,
 ) -> Vec<SelectedRevision> {
     let default = refs.default_branch().unwrap_or_else(|| DETACHED_HEAD.to_owned());
-    let mut reader = objects.reader();
     selected.sort_by_cached_key(|revision| {
-        let seconds = committed_at(&mut reader, revision.target);
+        let seconds = tips.get(&revision.target).map(|tip| tip.seconds);
         (revision.name != default, Reverse(seconds), revision.name.clone())
     });
     selected.truncate(most);
     selected.sort_by(|a, b| a.name.cmp(&b.name));
     selected
-}
-
-/// Returns the time of a commit, or of the commit that a tag leads to, in seconds since 1970;
-/// `None` if it cannot be read.
-pub fn committed_at(reader: &mut ObjectReader<'_>, mut id: ObjectId) -> Option<i64> {
-    let mut bytes = Vec::new();
-    for _ in 0..MAX_TAG_DEPTH {
-        match reader.read(&id, MAX_COMMIT, &mut bytes).ok()? {
-            Kind::Commit => {
-                let commit = CommitRef::from_bytes(&bytes, id.kind()).ok()?;
-                return Some(commit.committer().ok()?.seconds());
-            }
-            Kind::Tag => id = TagRefIter::from_bytes(&bytes, id.kind()).target_id().ok()?,
-            Kind::Tree | Kind::Blob => return None,
-        }
-    }
-    None
 }
 
 #[cfg(test)]

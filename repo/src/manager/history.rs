@@ -19,7 +19,7 @@ use super::inner::Inner;
 use super::mirrors::Needs;
 use crate::ManagerError;
 use crate::git::{
-    File, GitError, LastChanges, LastChangesQuery, Mirror, ObjectDb, Trees, committed_at,
+    File, GitError, LastChanges, LastChangesQuery, Mirror, ObjectDb, Tips, Trees, committed_at,
     last_changes, new_changes,
 };
 use crate::repository::EventKind;
@@ -132,8 +132,6 @@ fn store(
     Ok(())
 }
 
-type FindChanges = fn(&mut Trees, LastChangesQuery, &dyn Fn(u64)) -> Result<LastChanges, GitError>;
-
 struct HistoryReader<'a> {
     inner: &'a Inner,
     id: RepositoryId,
@@ -150,12 +148,11 @@ impl HistoryReader<'_> {
         }
         let Some(mirror) = Mirror::open(&self.inner.mirror_path(self.id))? else { return Ok(None) };
         let objects = mirror.objects(self.inner.config.git.delta_cache_bytes)?;
-        let mut reader = objects.reader();
         let fills_gaps = known.as_ref().is_some_and(|known| self.can_fill_gaps(&objects, known));
         if !is_pending && !fills_gaps {
             return Ok(None);
         }
-        if ids(commits.values()).iter().any(|commit| reader.header(commit).is_err()) {
+        if !ids(commits.values()).iter().all(|commit| objects.has(commit)) {
             // The history is read again once the mirror has caught up with the index.
             if is_pending {
                 self.inner.mirrors.request(self.id, Needs::default());
@@ -169,7 +166,7 @@ impl HistoryReader<'_> {
         let (update, gaps) = match before.as_deref() {
             None => self.read_all(&objects, &commits, None)?,
             Some(before) if fills_gaps => self.read_all(&objects, &commits, Some(before))?,
-            Some(before) => self.read_new(&objects, &commits, before)?,
+            Some(before) => self.read_new((&mirror, &objects), &commits, before)?,
         };
         Ok(Some((self.id, HistoryUpdate { commits, ..update }, gaps)))
     }
@@ -178,7 +175,7 @@ impl HistoryReader<'_> {
         let shard = self.inner.index.shard_of(self.id);
         self.inner.stopping()
             || !self.inner.owns_repository(self.id)
-            || !shard.is_ok_and(|shard| shard.revisions(self.id).is_some())
+            || !shard.is_ok_and(|shard| shard.is_indexed(self.id))
     }
 
     fn files(&self, objects: &ObjectDb, tips: &[ObjectId]) -> Result<Vec<File>, ManagerError> {
@@ -225,7 +222,7 @@ impl HistoryReader<'_> {
     /// `before`.
     fn read_new(
         &self,
-        objects: &ObjectDb,
+        (mirror, objects): (&Mirror, &ObjectDb),
         commits: &BTreeMap<String, String>,
         before: &History,
     ) -> Result<(HistoryUpdate, HistoryGaps), ManagerError> {
@@ -241,7 +238,10 @@ impl HistoryReader<'_> {
             files.extend(self.new_files(objects, base, commit)?);
         }
         let files = files.into_iter().collect();
-        let found = self.walk(objects, (&tips, &known), files, new_changes)?;
+        let stored = Tips::stored(mirror);
+        let found = self.walk(objects, (&tips, &known), files, |trees, wanted, report| {
+            new_changes(trees, wanted, &stored, report)
+        })?;
         let (mut left, mut gaps) = add(&mut update, found);
         left.retain(|file| is_unknown(before, file));
         match before.gaps() {
@@ -281,7 +281,7 @@ impl HistoryReader<'_> {
         objects: &ObjectDb,
         (tips, known): (&[ObjectId], &[ObjectId]),
         files: Vec<File>,
-        find: FindChanges,
+        find: impl FnOnce(&mut Trees, LastChangesQuery, &dyn Fn(u64)) -> Result<LastChanges, GitError>,
     ) -> Result<LastChanges, ManagerError> {
         let stop = || self.should_stop();
         let mut reader = objects.reader();

@@ -15,7 +15,7 @@ use super::inner::Inner;
 use super::parts::{self, IndexTarget};
 use crate::ManagerError;
 use crate::catalog::Record;
-use crate::git::{self, Fetched, GitError, MirrorSource, ObjectDb, SelectedRevision, Trees};
+use crate::git::{self, Fetched, GitError, MirrorSource, ObjectDb, SelectedRevision, Tips, Trees};
 use crate::license;
 use crate::repository::{Phase, Progress};
 
@@ -76,6 +76,9 @@ impl Indexer<'_> {
         let selected = self.wanted.selected();
         let of_branches = || self.fetched.refs.select(&self.record.repository.branches);
         let mut selected = selected.unwrap_or_else(of_branches);
+        let mirror = &self.fetched.mirror;
+        let stored = if whole { Tips::default() } else { Tips::stored(mirror) };
+        let tips = stored.updated((mirror, &objects), &selected);
         if selected.len() > self.inner.config.max_revisions {
             let limit = self.inner.config.max_revisions;
             notices.push(format!(
@@ -83,9 +86,13 @@ impl Indexer<'_> {
                  default branch and those with the newest commits are indexed",
                 selected.len()
             ));
-            selected = git::newest(&self.fetched.refs, &objects, selected, limit);
+            selected = git::newest(&self.fetched.refs, &tips, selected, limit);
         }
-        let part = self.part(&objects, &selected, &held)?;
+        let is_held = |revision: &SelectedRevision| {
+            let commit = held.get(&revision.name).map(|hex| ObjectId::from_hex(hex.as_bytes()));
+            matches!((commit, tips.get(&revision.target)), (Some(Ok(commit)), Some(tip)) if commit == tip.commit)
+        };
+        let part = self.part(&objects, &selected, selected.iter().all(is_held))?;
         // If the number of parts changes, files move between parts, so everything is listed.
         let whole = whole || shard.part(id) != part;
         let mut batch = Batch {
@@ -109,9 +116,12 @@ impl Indexer<'_> {
         let total = selected.len() as u64;
         let (mut unreadable, mut first_error) = (Vec::new(), None);
         for (number, revision) in selected.iter().enumerate() {
+            let is_compared = !whole && !again.contains(&revision.name);
+            if is_compared && is_held(revision) {
+                continue;
+            }
             let progress = Progress::new(Phase::Listing, number as u64, Some(total), 0);
             self.inner.report(id, progress);
-            let is_compared = !whole && !again.contains(&revision.name);
             let old = held.get(&revision.name).filter(|_| is_compared).map(String::as_str);
             match self.change(&objects, revision, old, &mut notices) {
                 Ok(Some(change)) => batch.push(change)?,
@@ -181,17 +191,12 @@ impl Indexer<'_> {
         &self,
         objects: &ObjectDb,
         selected: &[SelectedRevision],
-        held: &BTreeMap<String, String>,
+        is_unchanged: bool,
     ) -> Result<Option<Part>, GitError> {
         let stop = || self.cancel.load(Ordering::Acquire);
-        let is_held = |revision: &SelectedRevision| {
-            let commit =
-                held.get(&revision.name).map(|commit| ObjectId::from_hex(commit.as_bytes()));
-            matches!(commit, Some(Ok(commit)) if commit == revision.target)
-        };
         let needed = match self.wanted {
             // If no revision changed, skip the measurement: the number of parts stays the same.
-            IndexTarget::Whole { .. } if !self.whole && selected.iter().all(is_held) => 1,
+            IndexTarget::Whole { .. } if !self.whole && is_unchanged => 1,
             IndexTarget::Whole { parts } => {
                 let objects = (&self.fetched.mirror, objects);
                 parts::count_needed(self.inner, objects, (selected, *parts), &stop)?

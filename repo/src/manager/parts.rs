@@ -141,8 +141,11 @@ fn add_growth(
     size: &mut impl FnMut(&ObjectId) -> u64,
 ) -> Option<u64> {
     let mut bytes = known.bytes;
+    // The contents of any measured commit are counted, so a new revision can be compared with any of them.
+    let mut neighbour = known.commits.values().next_back();
     for revision in selected {
-        let before = ObjectId::from_hex(known.commits.get(&revision.name)?.as_bytes()).ok()?;
+        neighbour = known.commits.get(&revision.name).or(neighbour);
+        let before = ObjectId::from_hex(neighbour?.as_bytes()).ok()?;
         if before != revision.target {
             let (before, now) = (trees.peel(before).ok()??, trees.peel(revision.target).ok()??);
             let added = trees.diff(&before, &now).ok()??.added;

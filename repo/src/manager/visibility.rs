@@ -131,10 +131,8 @@ impl Visibility {
                 return self.forget_unindexed(id);
             }
         };
-        let is_held = || {
-            self.is_cluster
-                || self.index.shard_of(id).is_ok_and(|shard| shard.revisions(id).is_some())
-        };
+        let is_held =
+            || self.is_cluster || self.index.shard_of(id).is_ok_and(|shard| shard.is_indexed(id));
         let is_unindexed = !record.removed
             && !repository.is_further_part()
             && (why == NotInIndex::Archived || repository.indexed_at.is_none() || !is_held());

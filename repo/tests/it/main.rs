@@ -21,6 +21,7 @@ mod history;
 mod idle;
 mod late_contents;
 mod manager;
+mod many_tags;
 mod mirror_upkeep;
 mod mirrors;
 mod paging;

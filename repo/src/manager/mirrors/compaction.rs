@@ -93,9 +93,14 @@ impl Compaction<'_> {
         let Some(before) = marks::unreachable(self.mirror.path()) else { return Ok(0) };
         let objects = self.mirror.objects(1)?;
         let former = before.tips.iter().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok());
-        let former: Vec<_> =
-            former.filter(|id| tips.binary_search(id).is_err() && objects.has(id)).collect();
-        if former.is_empty() || !self.git.reaches_more(self.mirror, (&former, tips))? {
+        let mut former: Vec<_> = former.collect();
+        former.sort_unstable();
+        let new: Vec<_> =
+            tips.iter().copied().filter(|id| former.binary_search(id).is_err()).collect();
+        former.retain(|id| tips.binary_search(id).is_err() && objects.has(id));
+        let reaches_more = |tips: &[ObjectId]| self.git.reaches_more(self.mirror, (&former, tips));
+        // After a fast-forward the new tips settle it, and `git` need not read all others.
+        if former.is_empty() || !reaches_more(&new)? || !reaches_more(tips)? {
             return Ok(before.bytes);
         }
         Ok(before.bytes.saturating_add(self.copy(&former, tips)?.size()))

@@ -1,5 +1,6 @@
 //! Uploads a mirror as a bundle of what cold storage lacks, and removes superseded bundles.
 
+use std::cmp::Reverse;
 use std::fs;
 use std::path::Path;
 use std::time::Instant;
@@ -13,18 +14,21 @@ use super::{MirrorBackup, copy_metadata_files, discard_archive, files_of, refs_w
 use crate::ManagerError;
 use crate::catalog::ArchivePhase;
 use crate::cold_storage::ColdManifest;
-use crate::git::{BundleContents, GitError, Mirror, remove_folder};
+use crate::git::{BundleContents, GitError, Mirror, Tips, remove_folder};
 use crate::repository::Repository;
 
 const MAX_INCREMENTS: usize = 50;
 /// Incremental bundles are kept up to this total size, even if the full bundle is smaller.
 const SMALL_INCREMENTS: u64 = 1 << 20;
+/// Maximum number of unchanged revisions that an incremental bundle builds on.
+const MAX_OLD_TIPS: usize = 256;
 /// File with object ids. The bundles hold these objects and everything that they refer to.
 const TIPS_FILE: &str = "tips";
 
 struct BundlePlan {
     /// Stored bundles to keep, in the order of their names.
     kept: Files,
+    /// Objects that these bundles have with everything that they refer to, sorted.
     without: Vec<ObjectId>,
 }
 
@@ -81,13 +85,15 @@ impl MirrorBackup<'_> {
         let (mut indexed, objects) = (self.inner.indexed_commits(repository), mirror.objects(1)?);
         indexed.retain(|commit| tips.binary_search(commit).is_err() && objects.has(commit));
         let named = |id: ObjectId| (BString::from(format!("refs/aeterna/indexed/{id}")), id);
-        let all = refs.iter().cloned().chain(indexed.into_iter().map(named)).collect();
         let BundlePlan { mut kept, without } = self.plan(mirror, folder, before)?;
+        let all = refs.iter().cloned().chain(indexed.into_iter().map(named));
+        let new = all.filter(|(_, id)| without.binary_search(id).is_err()).collect();
+        let without = without_old_tips(mirror, without, &tips);
         let create = |number: usize, contents: BundleContents| {
             let into = folder.join(format!("{number:06}.bundle"));
             self.with_git(|git| git.create_bundle(mirror, &contents, &into))
         };
-        match create(kept.len(), BundleContents { refs: all, without }) {
+        match create(kept.len(), BundleContents { refs: new, without }) {
             // The mirror may lack objects of former commits. A full bundle of its refs needs none of them.
             Err(GitError::Bundle { .. }) => {
                 kept.clear();
@@ -147,6 +153,7 @@ impl MirrorBackup<'_> {
         let mut reader = objects.reader();
         let known = text.lines().filter_map(|line| ObjectId::from_hex(line.as_bytes()).ok());
         plan.without = known.filter(|id| reader.header(id).is_ok()).collect();
+        plan.without.sort_unstable();
         plan.kept = bundles;
         Ok(plan)
     }
@@ -166,6 +173,22 @@ impl MirrorBackup<'_> {
         queue.note(self.id, |notes| notes.collect_at = next.filter(|next| *next > now));
         Ok(())
     }
+}
+
+/// Drops the oldest of the stored tips that are still in the sorted `current`. `git` would read each of them, though new
+/// commits rarely build on them; a bundle that does repeats some objects.
+fn without_old_tips(mirror: &Mirror, stored: Vec<ObjectId>, current: &[ObjectId]) -> Vec<ObjectId> {
+    if stored.len() <= MAX_OLD_TIPS {
+        return stored;
+    }
+    let tips = Tips::stored(mirror);
+    let seconds = |id: &ObjectId| Some(tips.get(id)?.seconds);
+    let (mut old, mut kept): (Vec<_>, Vec<_>) = stored
+        .into_iter()
+        .partition(|id| seconds(id).is_some() && current.binary_search(id).is_ok());
+    old.sort_by_cached_key(|id| Reverse(seconds(id)));
+    kept.extend(old.into_iter().take(MAX_OLD_TIPS));
+    kept
 }
 
 /// Whether cold storage already has the state that the metadata files in `folder` describe.
