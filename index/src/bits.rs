@@ -109,6 +109,17 @@ impl Bits {
         self
     }
 
+    /// Copies the range `first..first + count` to a bitmap whose bit 0 stands for `first`.
+    pub(crate) fn copy_from(&self, first: u32, count: u32, into: &mut Vec<u64>) {
+        let word = |at: u32| u128::from(self.words.get(at as usize).copied().unwrap_or(0));
+        into.clear();
+        into.extend((0..count).step_by(64).map(|from| {
+            let at = (first + from) / 64;
+            let bits = ((word(at + 1) << 64 | word(at)) >> (first % 64)) as u64;
+            bits & !0 >> (64 - (count - from).min(64))
+        }));
+    }
+
     /// Intersects the range `first..first + count` with the bitmap `held`, whose bit 0 stands for `first`. Members
     /// outside the range are unchanged.
     pub(crate) fn keep_from(&mut self, first: u32, count: u32, held: &[u64]) {
@@ -250,6 +261,9 @@ mod tests {
                 .copied()
                 .filter(|at| !(first..end).contains(at) || (at - first) % 3 == 0);
             assert!(kept.iter().eq(wanted), "{first} {count}");
+            let mut copy = Bits::none(count);
+            kept.copy_from(first, count, &mut copy.words);
+            assert!(copy.iter().eq((0..count).step_by(3)), "{first} {count}");
         }
         assert!(!set(&[5]).any_in(5, 5));
     }

@@ -3,25 +3,34 @@
 use regex_syntax::hir::{Class, Hir, HirKind, Look};
 
 /// Returns whether a match can contain a line feed, or depends on text outside of its lines.
+pub(super) fn crosses(syntax: &Hir) -> bool {
+    line_feeds(syntax) > 0 || looks_outside(syntax)
+}
+
+/// Returns whether a match depends on text outside of its lines.
+pub(super) fn looks_outside(syntax: &Hir) -> bool {
+    // In invalid UTF-8, these Unicode assertions depend on up to four preceding bytes, even across lines
+    // (`regex_automata::util::utf8::decode_last`).
+    let in_invalid_text = [Look::WordUnicodeNegate, Look::WordStartHalfUnicode];
+    let looks = syntax.properties().look_set();
+    looks.contains_anchor_haystack() || in_invalid_text.into_iter().any(|look| looks.contains(look))
+}
+
+/// Returns the number of characters and classes in a pattern that match a line feed.
 ///
 /// The parser's limit on nesting also limits the recursion.
-pub(super) fn crosses(syntax: &Hir) -> bool {
+pub(super) fn line_feeds(syntax: &Hir) -> usize {
     match syntax.kind() {
-        HirKind::Empty => false,
-        HirKind::Literal(literal) => literal.0.contains(&b'\n'),
+        HirKind::Empty | HirKind::Look(_) => 0,
+        HirKind::Literal(literal) => literal.0.iter().filter(|byte| **byte == b'\n').count(),
         HirKind::Class(Class::Unicode(class)) => {
-            class.iter().any(|range| (range.start()..=range.end()).contains(&'\n'))
+            class.iter().any(|range| (range.start()..=range.end()).contains(&'\n')).into()
         }
         HirKind::Class(Class::Bytes(class)) => {
-            class.iter().any(|range| (range.start()..=range.end()).contains(&b'\n'))
+            class.iter().any(|range| (range.start()..=range.end()).contains(&b'\n')).into()
         }
-        // In invalid UTF-8, Unicode's `\B` depends on up to four preceding bytes, even across lines
-        // (`regex_automata::util::utf8::decode_last`).
-        HirKind::Look(look) => {
-            matches!(look, Look::Start | Look::End | Look::WordUnicodeNegate)
-        }
-        HirKind::Repetition(repetition) => crosses(&repetition.sub),
-        HirKind::Capture(capture) => crosses(&capture.sub),
-        HirKind::Concat(parts) | HirKind::Alternation(parts) => parts.iter().any(crosses),
+        HirKind::Repetition(repetition) => line_feeds(&repetition.sub),
+        HirKind::Capture(capture) => line_feeds(&capture.sub),
+        HirKind::Concat(parts) | HirKind::Alternation(parts) => parts.iter().map(line_feeds).sum(),
     }
 }

@@ -4,13 +4,21 @@
 //! [`crate::trigram`], so that one plan serves both case-sensitive and case-insensitive searches.
 
 mod analysis;
+mod borders;
 mod classes;
 mod expr;
 mod fours;
 mod lines;
+mod rows;
+mod runs;
 mod strings;
 
+use regex_syntax::hir::Hir;
+
+pub(crate) use borders::{Borders, States};
 pub use expr::{GramExpr, MAX_GRAMS};
+pub(crate) use rows::RowExpr;
+pub(crate) use runs::{RunExpr, RunSet, Runs};
 
 use crate::query::QueryError;
 use crate::query::regex::{needle, syntax};
@@ -44,17 +52,22 @@ pub struct Plan {
 ///
 /// Returns an error if the regular expression is invalid, which cannot happen after [`crate::query::parse`].
 pub fn plan(pattern: &Pattern) -> Result<Plan, QueryError> {
-    let syntax = syntax(pattern)?;
-    let properties = syntax.properties();
-    Ok(Plan {
-        expr: analysis::grams(&syntax),
-        rows: fours::rows(&syntax),
-        crosses_lines: lines::crosses(&syntax),
+    Ok(plan_with_rows(pattern, &syntax(pattern)?).0)
+}
+
+/// Also returns the whole condition on the sieve, of which the plan has only the rows that every match needs.
+pub(crate) fn plan_with_rows(pattern: &Pattern, syntax: &Hir) -> (Plan, RowExpr) {
+    let (properties, rows) = (syntax.properties(), fours::literals(syntax).rows);
+    let plan = Plan {
+        expr: analysis::grams(syntax),
+        rows: rows.required().to_vec(),
+        crosses_lines: lines::crosses(syntax),
         // A pattern that never matches has no shortest length.
         min_len: properties.minimum_len().unwrap_or(usize::MAX),
         max_len: properties.maximum_len(),
         literal: needle(pattern).map(|text| text.as_bytes().to_vec()),
-    })
+    };
+    (plan, rows)
 }
 
 #[cfg(test)]

@@ -11,12 +11,12 @@ use super::files_left_out::FilesLeftOut;
 use super::history::ScannedUnits;
 use super::pace::{Pace, Stopped};
 use super::response::{SKIPPED_ITEMS, SearchError, Visible};
-use super::units::{blocks_of_paths, units_of, visible_units};
+use super::units::{AtomUnits, blocks_of_paths, units_of_atom, units_of_text, visible_units};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{OmitReason, RepositoryId};
 use crate::languages::Language;
-use crate::plan::Plan;
+use crate::plan::{Plan, RunSet};
 use crate::query::Field;
 use crate::query::tree::Scope;
 use crate::segment::View;
@@ -68,7 +68,7 @@ pub(crate) struct Read {
     /// Documents to verify.
     pub(crate) may: Bits,
     /// Units to search, by atom.
-    units: Vec<Bits>,
+    units: Vec<AtomUnits>,
     /// Number of documents to verify that lack definitions, by reason, if the query asks for definitions.
     pub(crate) undefined: Vec<(OmitReason, u64)>,
     bytes: u64,
@@ -81,7 +81,7 @@ impl SegmentCandidates<'_> {
 
     /// Returns the documents whose text may match `plan`, which need not belong to an atom of the query.
     pub(crate) fn holding(&self, plan: &Plan) -> Result<Bits, IndexError> {
-        let (units, _) = units_of(self.loaded, &self.view, plan, self.seen.as_ref())?;
+        let units = units_of_text(self.loaded, &self.view, plan, self.seen.as_ref())?;
         let documents = self.loaded.segment.unit_documents(&self.view);
         let mut set = Bits::none(self.view.documents.len());
         for unit in units.iter() {
@@ -105,7 +105,7 @@ impl SegmentCandidates<'_> {
         let mut units = Vec::with_capacity(query.atoms.len());
         for atom in &query.atoms {
             units.push(match is_empty {
-                true => Bits::none(view.units.len()),
+                true => AtomUnits::none(view.units.len()),
                 false => finder.units(atom, self.seen.as_ref())?,
             });
         }
@@ -128,13 +128,20 @@ impl SegmentCandidates<'_> {
         self.read().is_some_and(|read| !read.may.is_empty())
     }
 
+    /// Returns whether a unit may have a match of an atom. A match that spans units needs only one such unit, unless a
+    /// line of its content is cut.
     pub(crate) fn may_hold(&self, atom: usize, unit: u32) -> bool {
-        self.read().is_some_and(|read| read.units[atom].contains(unit))
+        self.read().is_some_and(|read| read.units[atom].units.contains(unit))
+    }
+
+    /// Returns the runs by which the units of an atom were selected.
+    pub(crate) fn anchors(&self, atom: usize) -> RunSet {
+        self.read().map_or(0, |read| read.units[atom].anchors)
     }
 
     /// Returns the number of units to search for an atom; 0 until the lists are read.
     pub(crate) fn unit_count(&self, atom: usize) -> u32 {
-        self.read().map_or(0, |read| read.units[atom].count())
+        self.read().map_or(0, |read| read.units[atom].units.count())
     }
 
     pub(crate) fn posting_bytes(&self) -> u64 {
@@ -330,12 +337,12 @@ impl Finder<'_, '_> {
         counts.filter(|(_, count)| *count > 0).collect()
     }
 
-    fn units(&mut self, atom: &Atom, seen: Option<&Bits>) -> Result<Bits, IndexError> {
+    fn units(&mut self, atom: &Atom, seen: Option<&Bits>) -> Result<AtomUnits, IndexError> {
         let count = self.view.units.len();
         if !atom.in_content && atom.symbol.is_none() {
-            return Ok(Bits::none(count));
+            return Ok(AtomUnits::none(count));
         }
-        let (units, bytes) = units_of(self.loaded, &self.view, &atom.plan, seen)?;
+        let (units, bytes) = units_of_atom(self.loaded, &self.view, atom, seen)?;
         self.posting_bytes += bytes;
         Ok(units)
     }
@@ -406,7 +413,7 @@ impl Finder<'_, '_> {
         &self,
         expr: &Expr,
         filters: &[Bits],
-        (units, defining): (&[Bits], &[Option<Bits>]),
+        (units, defining): (&[AtomUnits], &[Option<Bits>]),
         paths: &[Bits],
     ) -> Sets {
         let count = self.documents();
@@ -417,7 +424,8 @@ impl Finder<'_, '_> {
             Expr::Filter(number) => Sets::exactly(filters[*number].clone()),
             Expr::Atom(number) => {
                 let atom = &self.query.atoms[*number];
-                let mut may = self.documents_of_units(&units[*number], atom.plan.min_len == 0);
+                let mut may =
+                    self.documents_of_units(&units[*number].units, atom.plan.min_len == 0);
                 if atom.field == Some(Field::Message) {
                     let commits = self.view.commits();
                     may.and(&commits.messages);

@@ -3,8 +3,9 @@
 use memchr::memmem::Finder;
 
 use crate::languages::Language;
-use crate::plan::{GramExpr, Plan, plan};
+use crate::plan::{GramExpr, Plan, RowExpr, Runs, plan_with_rows};
 use crate::query::question::question_text;
+use crate::query::regex::syntax;
 use crate::query::tree::{
     Case, Filter, Matcher, Node, Pattern, QueryOptions, ResultType, Scope, Select,
 };
@@ -125,6 +126,10 @@ impl Finds {
 pub(crate) struct Atom {
     pub(crate) pattern: Pattern,
     pub(crate) plan: Plan,
+    /// Condition on the sieve of a text with a whole match.
+    pub(crate) rows: RowExpr,
+    /// The parts within lines of a pattern that crosses lines, if they narrow the search.
+    pub(crate) runs: Option<Runs>,
     pub(crate) finds: Finds,
     pub(crate) in_content: bool,
     pub(crate) in_path: bool,
@@ -354,10 +359,12 @@ impl Compiled {
     }
 
     fn atom(&self, pattern: Pattern, positive: bool) -> Result<Atom, SearchError> {
-        let plan = plan(&pattern)?;
+        let syntax = syntax(&pattern)?;
+        let (plan, rows) = plan_with_rows(&pattern, &syntax);
+        let runs = if plan.crosses_lines { Runs::new(&syntax) } else { None };
         let finds = match &plan.literal {
             Some(text) => Finds::Needle(Box::new(Finder::new(text).into_owned())),
-            None => Finds::Regex(Box::new(Expression::new(&pattern)?)),
+            None => Finds::Regex(Box::new(Expression::new(&pattern, syntax)?)),
         };
         let wants_symbols = self.wants_symbols();
         let field = Field::of(&pattern.scope);
@@ -389,7 +396,19 @@ impl Compiled {
             Matcher::Literal(text) => Some(fold(text)),
             Matcher::Regex(_) => None,
         };
-        Ok(Atom { plan, finds, in_content, in_path, symbol, field, folded, positive, pattern })
+        Ok(Atom {
+            plan,
+            rows,
+            runs,
+            finds,
+            in_content,
+            in_path,
+            symbol,
+            field,
+            folded,
+            positive,
+            pattern,
+        })
     }
 
     pub(crate) fn plan_text(&self) -> String {

@@ -137,8 +137,7 @@ impl Planned {
         if !closed.is_empty() && !task.closed_elsewhere {
             report.skipped.insert(0, not_open(&closed));
         }
-        let plans = query.atoms.iter_mut().map(|atom| &mut atom.plan);
-        rarest_first(plans.chain(&mut query.wording.texts), &snapshots, &request.visible)?;
+        rarest_first(&mut query, &snapshots, &request.visible)?;
         let segments = Segments::try_new(snapshots, |snapshots| {
             let (states, limits) = ((&shards[..], &snapshots[..]), (workers, &budget));
             all_candidates(&query, &mode, states, request, limits, &mut report.skipped)

@@ -9,7 +9,7 @@ use regex_syntax::hir::{Hir, HirKind};
 use super::interruptible::Interruptible;
 use super::pace::{Pace, Stopped};
 use crate::query::QueryError;
-use crate::query::regex::{compile_syntax, syntax};
+use crate::query::regex::compile_syntax;
 use crate::query::tree::Pattern;
 
 /// Maximum work, in bytes times [`weight`], between two checks of the clock. In the worst case, it takes some tenths of
@@ -29,8 +29,7 @@ pub(crate) struct Expression {
 }
 
 impl Expression {
-    pub(crate) fn new(pattern: &Pattern) -> Result<Self, QueryError> {
-        let syntax = syntax(pattern)?;
+    pub(crate) fn new(pattern: &Pattern, syntax: Hir) -> Result<Self, QueryError> {
         let regex = compile_syntax(&syntax, pattern.position.clone())?;
         Ok(Self { regex, weight: weight(&syntax), syntax, interruptible: OnceLock::new() })
     }

@@ -47,6 +47,7 @@ mod running;
 mod selection;
 mod serializer;
 mod simulation;
+mod spans;
 mod steps;
 mod summary;
 mod turns;

@@ -1,12 +1,14 @@
 //! Finds the units of a segment that contain the trigrams of a pattern.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
+use super::compile::{Atom, Compiled};
 use super::response::Visible;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::RepositoryId;
-use crate::plan::{GramExpr, Plan};
+use crate::plan::{GramExpr, Plan, RowExpr, RunExpr, RunSet, Runs};
 use crate::segment::View;
 use crate::segment::postings::{ListLocation, ListReader};
 use crate::segment::tables::{Layout, PATH_BLOCK};
@@ -22,6 +24,25 @@ const MANY_ROWS: usize = 8;
 /// Number of lists that are read if a plan has [`MANY_ROWS`] sieve rows.
 const FEW_LISTS: usize = 3;
 
+/// With more anchors than this, it pays to read the lists of the grams between the runs of a pattern.
+const MANY_ANCHORS: u32 = 64;
+
+/// Looking up the range of one unit takes as long as testing this many ranges.
+const LOOKUP_COST: usize = 8;
+
+/// The units in which to search for an atom.
+pub(super) struct AtomUnits {
+    pub(super) units: Bits,
+    /// If the atom has runs, those that the units may contain.
+    pub(super) anchors: RunSet,
+}
+
+impl AtomUnits {
+    pub(super) fn none(units: u32) -> Self {
+        Self { units: Bits::none(units), anchors: 0 }
+    }
+}
+
 /// Returns the units with texts of visible repositories, or `None` if all are visible.
 pub(super) fn visible_units(
     snapshot: &Snapshot,
@@ -33,9 +54,9 @@ pub(super) fn visible_units(
     loaded.segment.units_of(view, is_visible)
 }
 
-/// Sorts the grams of plans by the number of visible units that contain them in the largest segment.
-pub(super) fn rarest_first<'a>(
-    plans: impl Iterator<Item = &'a mut Plan>,
+/// Sorts the grams of a query by the number of visible units that contain them in the largest segment.
+pub(super) fn rarest_first(
+    query: &mut Compiled,
     snapshots: &[Arc<Snapshot>],
     visible: &Visible,
 ) -> Result<(), IndexError> {
@@ -54,37 +75,45 @@ pub(super) fn rarest_first<'a>(
         units.and(seen);
         Ok::<_, IndexError>(units.count())
     };
-    for plan in plans {
-        plan.expr.rarest_first(&|gram| lists.find(gram.number())?.map_or(Ok(0), count))?;
+    let sort = |expr: &mut GramExpr| {
+        expr.rarest_first(&|gram| lists.find(gram.number())?.map_or(Ok(0), count))
+    };
+    for atom in &mut query.atoms {
+        sort(&mut atom.plan.expr)?;
+        atom.runs.iter_mut().try_for_each(|runs| runs.rarest_first(sort))?;
     }
-    Ok(())
+    query.wording.texts.iter_mut().try_for_each(|plan| sort(&mut plan.expr).map(drop))
 }
 
-/// Returns the visible units that may have a match, and the number of bytes read from lists.
-pub(super) fn units_of(
+/// Returns the visible units that may have a match of a plain text.
+pub(super) fn units_of_text(
     loaded: &Loaded,
     view: &View,
     plan: &Plan,
     seen: Option<&Bits>,
-) -> Result<(Bits, u64), IndexError> {
-    let units = view.units.len();
-    let wide = loaded.segment.wide(view, plan.crosses_lines);
+) -> Result<Bits, IndexError> {
     let lists = loaded.segment.content_lists()?;
-    let mut always = Bits::none(units);
-    (0..view.unlisted.len()).for_each(|at| always.insert(view.unlisted.get(at)));
-    let mut reader = UnitReader { lists: &lists, wide, units, bytes: 0, always, seen };
-    // The sieves of the history are too narrow to replace lists.
-    let has_full_sieves = view.has_sieves() && loaded.segment.meta.layout == Layout::Code;
-    let is_sifted = !plan.crosses_lines && plan.rows.len() >= MANY_ROWS && has_full_sieves;
-    let expr = match &plan.expr {
-        GramExpr::And(grams) if is_sifted && grams.len() > FEW_LISTS => {
-            &GramExpr::And(grams[..FEW_LISTS].to_vec())
-        }
-        expr => expr,
+    let mut reader = UnitReader::of_contents(&lists, view, seen);
+    reader.matching(view, plan, &RowExpr::all_of(plan.rows.clone()))
+}
+
+/// Returns the visible units to search for an atom, and the number of bytes read from lists.
+pub(super) fn units_of_atom(
+    loaded: &Loaded,
+    view: &View,
+    atom: &Atom,
+    seen: Option<&Bits>,
+) -> Result<(AtomUnits, u64), IndexError> {
+    let lists = loaded.segment.content_lists()?;
+    let mut reader = UnitReader::of_contents(&lists, view, seen);
+    let Some(runs) = &atom.runs else {
+        let units = reader.matching(view, &atom.plan, &atom.rows)?;
+        return Ok((AtomUnits { units, anchors: 0 }, reader.bytes));
     };
-    let mut found = reader.read(expr, |units| view.sift(&plan.rows, units))?;
-    if let Some(seen) = seen {
-        found.and(seen);
+    let mut found = reader.anchors(view, runs, &runs.needed, reader.visible())?;
+    if found.units.count() > MANY_ANCHORS {
+        reader.wide = touched(view.segment.wide(view, true), &found.units).into();
+        found.units.and(&reader.read(&atom.plan.expr, |_| Ok(()))?);
     }
     Ok((found, reader.bytes))
 }
@@ -97,9 +126,9 @@ pub(super) fn blocks_of_paths(
 ) -> Result<(Bits, u64), IndexError> {
     let blocks = documents.div_ceil(PATH_BLOCK);
     let lists = loaded.segment.path_lists()?;
-    let always = Bits::none(blocks);
+    let (always, wide) = (Bits::none(blocks), Cow::default());
     let mut reader =
-        UnitReader { lists: &lists, wide: &[], units: blocks, bytes: 0, always, seen: None };
+        UnitReader { lists: &lists, wide, units: blocks, bytes: 0, always, seen: None };
     let found = reader.read(&plan.expr, |_| Ok(()))?;
     Ok((found, reader.bytes))
 }
@@ -107,7 +136,7 @@ pub(super) fn blocks_of_paths(
 struct UnitReader<'a> {
     lists: &'a ListReader<'a>,
     /// Ranges of units that contain one text: a gram in any unit of a range counts for all of them.
-    wide: &'a [(u32, u32)],
+    wide: Cow<'a, [(u32, u32)]>,
     units: u32,
     bytes: u64,
     /// Units without lists, which always remain candidates.
@@ -117,7 +146,95 @@ struct UnitReader<'a> {
     seen: Option<&'a Bits>,
 }
 
-impl UnitReader<'_> {
+impl<'a> UnitReader<'a> {
+    /// Creates a reader for patterns within a line.
+    fn of_contents(lists: &'a ListReader<'a>, view: &View<'a>, seen: Option<&'a Bits>) -> Self {
+        let (units, wide) = (view.units.len(), view.segment.wide(view, false).into());
+        let mut always = Bits::none(units);
+        (0..view.unlisted.len()).for_each(|at| always.insert(view.unlisted.get(at)));
+        Self { lists, wide, units, bytes: 0, always, seen }
+    }
+
+    fn visible(&self) -> Bits {
+        self.seen.cloned().unwrap_or_else(|| Bits::all(self.units))
+    }
+
+    /// Returns the units of a pattern without runs. If it crosses lines, these are all units of their texts.
+    fn matching(
+        &mut self,
+        view: &View<'a>,
+        plan: &Plan,
+        rows: &RowExpr,
+    ) -> Result<Bits, IndexError> {
+        if !plan.crosses_lines {
+            return self.in_lines(view, &plan.expr, rows, &self.visible());
+        }
+        self.wide = view.segment.wide(view, true).into();
+        let mut units = self.read(&plan.expr, |units| view.sift(rows, units))?;
+        units.and(&self.visible());
+        Ok(units)
+    }
+
+    /// Returns the units of `within` that may have a line with these grams and rows.
+    fn in_lines(
+        &mut self,
+        view: &View,
+        expr: &GramExpr,
+        rows: &RowExpr,
+        within: &Bits,
+    ) -> Result<Bits, IndexError> {
+        // The sieves of the history are too narrow to replace lists.
+        let has_full_sieves = view.has_sieves() && view.segment.meta.layout == Layout::Code;
+        let is_sifted = has_full_sieves && rows.least_rows() >= MANY_ROWS;
+        let expr = if is_sifted { &rarest_grams(expr) } else { expr };
+        let mut units = self.read(expr, |units| {
+            units.and(within);
+            view.sift(rows, units)
+        })?;
+        units.and(within);
+        Ok(units)
+    }
+
+    /// Returns units of `within` of which every match touches one: those with its rarest run, in the texts that also
+    /// have the other runs.
+    fn anchors(
+        &mut self,
+        view: &View,
+        runs: &Runs,
+        needed: &RunExpr,
+        mut within: Bits,
+    ) -> Result<AtomUnits, IndexError> {
+        match needed {
+            RunExpr::Run(number) => {
+                let run = &runs.runs[*number];
+                let units = self.in_lines(view, &run.expr, &run.rows, &within)?;
+                Ok(AtomUnits { units, anchors: 1 << number })
+            }
+            RunExpr::Or(branches) => {
+                let mut all = AtomUnits::none(self.units);
+                for branch in branches {
+                    let found = self.anchors(view, runs, branch, within.clone())?;
+                    all.units.or(&found.units);
+                    all.anchors |= found.anchors;
+                }
+                Ok(all)
+            }
+            RunExpr::And(parts) => {
+                let mut rarest: Option<AtomUnits> = None;
+                for part in parts {
+                    let found = self.anchors(view, runs, part, within.clone())?;
+                    within.and(&spread(view.segment.wide(view, true), found.units.clone()));
+                    rarest.iter_mut().for_each(|rarest| rarest.units.and(&within));
+                    rarest = rarest.into_iter().chain([found]).min_by_key(|it| it.units.count());
+                    if rarest.as_ref().is_some_and(|rarest| rarest.units.count() <= FEW_UNITS) {
+                        break;
+                    }
+                }
+                Ok(rarest.unwrap_or(AtomUnits { units: within, anchors: RunSet::MAX }))
+            }
+        }
+    }
+
     /// Returns the units that remain after the lists and `sift`. The sieve does not apply to texts that span several
     /// units.
     fn read(
@@ -127,14 +244,14 @@ impl UnitReader<'_> {
     ) -> Result<Bits, IndexError> {
         let mut units = self.evaluate(expr)?;
         if !units.is_empty() {
-            let wide = self.wide.iter().filter(|(first, _)| units.contains(*first));
-            let wide: Vec<(u32, u32)> = wide.copied().collect();
+            let mut wide = touched(&self.wide, &units);
+            wide.retain(|(first, _)| units.contains(*first));
             sift(&mut units)?;
             wide.into_iter().for_each(|(first, end)| units.insert_range(first, end));
         }
         if !matches!(expr, GramExpr::Nothing) {
-            let always = self.always.clone();
-            units.or(&self.spread(always));
+            // A unit without lists makes its whole text a candidate.
+            units.or(&spread(&self.wide, self.always.clone()));
         }
         Ok(units)
     }
@@ -143,17 +260,8 @@ impl UnitReader<'_> {
         match expr {
             GramExpr::All => Ok(Bits::all(self.units)),
             GramExpr::Nothing => Ok(Bits::none(self.units)),
-            GramExpr::Gram(gram) => match self.lists.find(gram.number())? {
-                Some(place) => self.list(place),
-                None => Ok(Bits::none(self.units)),
-            },
-            GramExpr::Or(children) => {
-                let mut units = Bits::none(self.units);
-                for child in children {
-                    units.or(&self.evaluate(child)?);
-                }
-                Ok(units)
-            }
+            GramExpr::Gram(_) => self.or(std::slice::from_ref(expr)),
+            GramExpr::Or(children) => self.or(children),
             GramExpr::And(children) => self.and(children),
         }
     }
@@ -171,23 +279,51 @@ impl UnitReader<'_> {
         Ok(left.unwrap_or_else(|| Bits::all(self.units)))
     }
 
-    fn list(&mut self, place: ListLocation) -> Result<Bits, IndexError> {
+    fn or(&mut self, children: &[GramExpr]) -> Result<Bits, IndexError> {
         let mut units = Bits::none(self.units);
-        self.bytes += self.lists.read(place, &mut units)? as u64;
-        let mut units = self.spread(units);
+        for child in children {
+            let GramExpr::Gram(gram) = child else { continue };
+            if let Some(place) = self.lists.find(gram.number())? {
+                self.bytes += self.lists.read(place, &mut units)? as u64;
+            }
+        }
+        let mut units = spread(&self.wide, units);
         if let Some(seen) = self.seen {
             units.and(seen);
         }
+        for child in children.iter().filter(|child| !matches!(child, GramExpr::Gram(_))) {
+            units.or(&self.evaluate(child)?);
+        }
         Ok(units)
     }
+}
 
-    /// Extends a candidate unit to all units of its text. A unit without lists makes its whole text a candidate.
-    fn spread(&self, mut units: Bits) -> Bits {
-        for (first, end) in self.wide {
-            if units.any_in(*first, *end) || self.always.any_in(*first, *end) {
-                units.insert_range(*first, *end);
-            }
-        }
-        units
+/// Keeps the first [`FEW_LISTS`] conditions of each AND.
+fn rarest_grams(expr: &GramExpr) -> GramExpr {
+    match expr {
+        GramExpr::And(all) => GramExpr::And(all.iter().take(FEW_LISTS).map(rarest_grams).collect()),
+        GramExpr::Or(any) => GramExpr::Or(any.iter().map(rarest_grams).collect()),
+        other => other.clone(),
     }
+}
+
+/// Extends each unit to all units of its text.
+fn spread(wide: &[(u32, u32)], mut units: Bits) -> Bits {
+    touched(wide, &units).into_iter().for_each(|(first, end)| units.insert_range(first, end));
+    units
+}
+
+/// Returns those of the ascending ranges that contain one of the units.
+fn touched(wide: &[(u32, u32)], units: &Bits) -> Vec<(u32, u32)> {
+    if wide.len() <= LOOKUP_COST || wide.len() <= units.count() as usize * LOOKUP_COST {
+        return wide.iter().copied().filter(|(first, end)| units.any_in(*first, *end)).collect();
+    }
+    let (mut found, mut rest) = (Vec::new(), wide);
+    for unit in units.iter() {
+        rest = &rest[rest.partition_point(|(_, end)| *end <= unit)..];
+        let count = rest.iter().take_while(|(first, _)| *first <= unit).count();
+        found.extend(&rest[..count]);
+        rest = &rest[count..];
+    }
+    found
 }

@@ -273,8 +273,11 @@ impl<'a> Verifier<'a> {
         if record.omitted != 0 {
             return Ok(found);
         }
-        if record.pieces != 1 && (record.pieces == 0 || atom.plan.crosses_lines || record.cut_line)
-        {
+        if record.pieces > 1 && atom.plan.crosses_lines && !record.cut_line {
+            self.scan_spans(number, segment, blob, &mut found)?;
+            return Ok(found);
+        }
+        if record.pieces == 0 || record.cut_line {
             let first =
                 record.piece_range().next().map(|piece| candidates.view.pieces.get(piece).unit);
             if first.is_some_and(|unit| !candidates.may_hold(number, unit)) {

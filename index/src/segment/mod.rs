@@ -53,6 +53,7 @@ use crate::bits::Bits;
 use crate::document::{ContentId, OmitReason, RepositoryId};
 use crate::encoding::{Encoding, has_notebook_name, is_plain};
 use crate::languages::Language;
+use crate::plan::RowExpr;
 use crate::trigram::FOLD_VERSION;
 
 /// Size limit of a unit in all versions, before compression.
@@ -340,8 +341,11 @@ impl<'a> View<'a> {
         self.sieves.iter().any(|sieves| sieves.len() > 0)
     }
 
-    /// Removes the units whose sieve bit is zero in any of `rows`.
-    pub(crate) fn sift(&self, rows: &[u32], units: &mut Bits) -> Result<(), IndexError> {
+    /// Removes the units whose sieve bits do not satisfy `rows`.
+    pub(crate) fn sift(&self, rows: &RowExpr, units: &mut Bits) -> Result<(), IndexError> {
+        if rows.is_always() {
+            return Ok(());
+        }
         let mut held = Vec::new();
         let all = self.sieves.iter().enumerate();
         let all = all.flat_map(|(narrowing, sieves)| {
@@ -352,18 +356,15 @@ impl<'a> View<'a> {
                 continue;
             }
             let start = self.content.start + sieve.offset as usize;
-            held.clear();
-            held.resize(sieve.stride() / 8, u64::MAX);
-            for row in rows {
-                let at = start + (*row as usize >> narrowing) * sieve.stride();
+            units.copy_from(sieve.first, sieve.units, &mut held);
+            rows.narrow(&mut held, &|row, held| {
+                let at = start + (row as usize >> narrowing) * sieve.stride();
                 let bytes = self.segment.file.bytes(at..at + sieve.stride())?;
                 for (held, word) in held.iter_mut().zip(bytes.chunks_exact(8)) {
                     *held &= word.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte));
                 }
-                if held.iter().all(|held| *held == 0) {
-                    break;
-                }
-            }
+                Ok::<_, IndexError>(())
+            })?;
             units.keep_from(sieve.first, sieve.units, &held);
         }
         Ok(())
