@@ -3,11 +3,13 @@
 use std::collections::HashSet;
 
 use proptest::prelude::*;
+use regex_syntax::hir::{Class, HirKind};
 
 use super::*;
+use crate::fourgram::{folded_row, folded_slots, written_row};
 use crate::query::regex::compile;
 use crate::query::tree::{Case, Matcher, Scope};
-use crate::trigram::{Gram, fold_text, gram};
+use crate::trigram::{Gram, fold_text, forms, gram};
 
 fn pattern(matcher: Matcher, case: Case) -> Pattern {
     Pattern { matcher, case, scope: Scope::Either, position: 0..0 }
@@ -31,6 +33,52 @@ fn grams_of(text: &[u8]) -> HashSet<Gram> {
     grams
 }
 
+/// Returns whether the sieve of a unit with this text satisfies a condition.
+fn passes(rows: &RowExpr, text: &[u8]) -> bool {
+    let mut set = HashSet::new();
+    forms(text, &mut Vec::new(), |form| {
+        set.extend(form.array_windows().map(|four| folded_row(folded_slots(*four))));
+        set.extend(form.array_windows().filter_map(|four| written_row(*four)));
+        set.extend(form.array_windows().filter_map(|[a, b, c]| written_row([0, *a, *b, *c])));
+    });
+    let mut held = [1];
+    let Ok(()) = rows.narrow::<std::convert::Infallible>(&mut held, &|row, held| {
+        held[0] &= u64::from(set.contains(&(row as usize)));
+        Ok(())
+    });
+    held == [1]
+}
+
+/// Returns whether the lines of a text, each as a unit, contain the needed runs.
+fn has_runs(runs: &Runs, needed: &RunExpr, text: &[u8]) -> bool {
+    match needed {
+        RunExpr::And(parts) => parts.iter().all(|part| has_runs(runs, part, text)),
+        RunExpr::Or(branches) => branches.iter().any(|branch| has_runs(runs, branch, text)),
+        RunExpr::Run(number) => text.split(|byte| *byte == b'\n').any(|line| {
+            let (run, grams) = (&runs.runs[*number], grams_of(line));
+            run.expr.matches(&|gram| grams.contains(&gram))
+                && passes(&run.rows, line)
+                && runs.may_be_in(1 << number, line)
+        }),
+    }
+}
+
+#[track_caller]
+fn assert_sifted_soundly(pattern: &Pattern, text: &[u8], found: std::ops::Range<usize>) {
+    let syntax = syntax(pattern).unwrap();
+    let shown = format!("{pattern} in {:?}", String::from_utf8_lossy(text));
+    assert!(passes(&plan_with_rows(pattern, &syntax).1, text), "rows of {shown}");
+    if let Some(runs) = Runs::new(&syntax) {
+        assert!(has_runs(&runs, &runs.needed, text), "runs of {shown}");
+    }
+    let Some(borders) = Borders::new(&syntax) else { return };
+    let all = borders.line_feeds(0..usize::MAX);
+    for at in found.filter(|at| text[*at] == b'\n') {
+        let (before, after) = text.split_at(at + 1);
+        assert!(borders.may_leave(before, all) && borders.may_enter(after, all), "{at} of {shown}");
+    }
+}
+
 #[track_caller]
 fn assert_sound(pattern: &Pattern, text: &[u8]) {
     let Ok(plan) = plan(pattern) else { return };
@@ -52,6 +100,7 @@ fn assert_sound(pattern: &Pattern, text: &[u8]) {
         "{pattern} crosses a line end"
     );
     assert!(plan.expr.gram_count() <= MAX_GRAMS);
+    assert_sifted_soundly(pattern, text, found.range());
 }
 
 /// Returns an OR of one gram for each character of the range, between two texts.
@@ -348,16 +397,44 @@ fn near_texts(source: String) -> impl Strategy<Value = (String, Vec<u8>)> {
     })
 }
 
+/// Appends a text that matches, apart from assertions. `pick` returns a number below its argument.
+fn example(part: &Hir, pick: &mut impl FnMut(usize) -> usize, text: &mut Vec<u8>) {
+    match part.kind() {
+        HirKind::Empty | HirKind::Look(_) => {}
+        HirKind::Literal(literal) => text.extend(&literal.0),
+        HirKind::Class(Class::Unicode(class)) => {
+            let members = class.iter().flat_map(|range| range.start()..=range.end());
+            let members = Vec::from_iter(members.take(12));
+            text.extend(members[pick(members.len())].to_string().bytes());
+        }
+        HirKind::Class(Class::Bytes(class)) => text.extend(class.iter().map(|it| it.end()).next()),
+        HirKind::Capture(capture) => example(&capture.sub, pick, text),
+        HirKind::Concat(parts) => parts.iter().for_each(|part| example(part, pick, text)),
+        HirKind::Alternation(parts) => example(&parts[pick(parts.len())], pick, text),
+        HirKind::Repetition(repetition) => {
+            let copies = (repetition.min + pick(3) as u32).min(repetition.max.unwrap_or(u32::MAX));
+            (0..copies).for_each(|_| example(&repetition.sub, pick, text));
+        }
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(3000))]
 
     #[test]
     fn a_plan_never_excludes_a_match(
         (source, text) in regexes().prop_flat_map(near_texts),
+        picks in any::<[prop::sample::Index; 16]>(),
         sensitive in any::<bool>(),
     ) {
         let case = if sensitive { Case::Sensitive } else { Case::Insensitive };
-        assert_sound(&pattern(Matcher::Regex(source), case), &text);
+        let pattern = pattern(Matcher::Regex(source), case);
+        assert_sound(&pattern, &text);
+        if let Ok(syntax) = syntax(&pattern) {
+            let (mut matching, mut picks) = (Vec::new(), picks.iter().cycle());
+            example(&syntax, &mut |count| picks.next().unwrap().index(count), &mut matching);
+            assert_sound(&pattern, &matching);
+        }
     }
 
     #[test]

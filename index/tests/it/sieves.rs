@@ -45,3 +45,44 @@ fn a_sieve_excludes_units_without_a_match() {
     let candidates = search(&set, &explained).unwrap().explain.unwrap().candidates;
     assert!(candidates < 10, "{candidates} of 105 files are looked at");
 }
+
+#[test]
+fn a_regular_expression_reads_only_the_units_near_its_matches() {
+    // Every unit is full, and has `struct` and all trigrams of the rarer words.
+    let unit = |start: &str, end: &str| {
+        let line = format!("struct x(y); {TRIGRAMS}");
+        let filler = line.repeat((UNIT - 100) / line.len());
+        let padding = ";".repeat(UNIT - start.len() - filler.len() - end.len() - 1);
+        format!("{start}{filler}{padding}{end}\n")
+    };
+    let with_units = |name: &str, special: &[String]| {
+        let plain = unit(name, "").repeat(10);
+        (name.to_owned(), [&*plain, &special.concat(), &plain].concat())
+    };
+    let files = [
+        with_units("none", &[]),
+        with_units("inside", &[unit(";struct \t te_stati(a,\n b);", "")]),
+        with_units("across", &[unit("", "struct\r"), unit("\tte_stati;", "")]),
+        with_units("arguments", &[unit("", "te_staki(a,"), unit("b)", "")]),
+    ];
+    let files: Vec<(&str, &[u8])> =
+        files.iter().map(|(path, text)| (&**path, text.as_bytes())).collect();
+    let (_folder, set) = indexed(&files);
+    for (regex, wanted, units) in [
+        (r"struct\s+te_stati", &["across", "inside"][..], 3),
+        (r"^\s*te_stati", &["across"], 3),
+        (r"te_sta[kt]i\([^)]*\)", &["arguments", "inside"], 4),
+        (r"struct\s+te_staki|te_stati\s*;", &["across"], 3),
+        (r"(te_stati|te_staki)", &["across", "arguments", "inside"], 3),
+        (r"te_(stati|staki)\(", &["arguments", "inside"], 2),
+        (r"te_sta[kt]i;", &["across"], 1),
+        (r"(?s)te_staki.*across", &[], 0),
+    ] {
+        let query = format!("content:/{regex}/ count:all");
+        let found = search(&set, &SearchRequest { explain: true, ..request(&query) }).unwrap();
+        assert_eq!(paths(&found), wanted, "{regex}");
+        // Showing a match may read its units again.
+        let read = found.explain.unwrap().bytes_read as usize;
+        assert!(read <= 2 * units * UNIT, "{regex} reads {} of 85 units", read / UNIT);
+    }
+}
