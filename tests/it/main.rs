@@ -44,6 +44,7 @@ mod odd_names;
 mod one_server;
 mod parts;
 mod past;
+mod pipes;
 mod policies;
 mod questions;
 mod redis;

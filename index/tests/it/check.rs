@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use aeterna_index::ShardSet;
 use aeterna_index::search::{
-    Chunk, Match, MatchKind, Position, Relation, SearchRequest, SearchResponse,
+    Chunk, FileLines, Match, MatchKind, Position, Relation, SearchEvent, SearchRequest,
+    SearchResponse,
 };
 
 use crate::naive::{Expected, Naive};
@@ -56,7 +57,49 @@ pub fn check(set: &ShardSet, docs: &[Doc], query: &str, page_size: usize) -> Opt
     let order = |results: &[Match]| results.iter().map(key_of_result).collect::<Vec<_>>();
     let larger = all_pages(set, &expected, &SearchRequest { page_size: 1_000, ..request(query) });
     assert_eq!(order(&pages), order(&larger), "{query}: pages of {page_size} have another order");
+    check_lines(set, &expected, query, &pages);
     Some(expected.len())
+}
+
+/// Checks that a search for lines has the order of `results`, and that it lists the lines that the scan found.
+fn check_lines(
+    set: &ShardSet,
+    expected: &BTreeMap<Key, (&Doc, Expected)>,
+    query: &str,
+    results: &[Match],
+) {
+    let write = |found: Match, into: &mut Vec<u8>| into.extend(found.path);
+    let write_lines = |file: FileLines<'_>, into: &mut Vec<u8>| {
+        into.extend([file.repository.as_bytes(), file.path, file.text].join(&0));
+    };
+    let mut request = SearchRequest { page_size: results.len() + 1, ..request(query) };
+    // Without memory, the lines are listed after the verification.
+    request.limits.held_bytes = [usize::MAX, 0][query.len() % 2];
+    let mut written = Vec::new();
+    for event in set.start(&request, &write).with_lines(&write_lines) {
+        if let SearchEvent::Results(ranked) = event.unwrap() {
+            written.extend(ranked.into_iter().flat_map(|one| one.results));
+        }
+    }
+    assert_eq!(written.len(), results.len(), "{query}: files with lines");
+    // A file that needs chunks has only its path here.
+    for (written, result) in written.iter().zip(results).filter(|(one, of)| **one != of.path) {
+        let (doc, wanted) = &expected[&key_of_result(result)];
+        let lines = Lines::of(doc.text.as_deref().unwrap());
+        let spans =
+            wanted.hits.iter().flat_map(|(start, end)| lines.at(*start)..=lines.at(end - 1));
+        let mut numbers: Vec<usize> = spans.collect();
+        numbers.dedup();
+        let mut listed = [doc.info.name.as_bytes(), &doc.path[..], &[]].join(&0);
+        for number in numbers {
+            let line = &lines.text[lines.start(number)..lines.start(number + 1)];
+            let line = line.strip_suffix(b"\n").unwrap_or(line);
+            listed.extend(format!("{}:", number + 1).bytes());
+            listed.extend(line.strip_suffix(b"\r").unwrap_or(line));
+            listed.push(b'\n');
+        }
+        assert!(*written == listed, "{query}: lines of {}", String::from_utf8_lossy(&doc.path));
+    }
 }
 
 fn all_pages(

@@ -35,6 +35,7 @@ pub mod connections;
 pub mod credentials;
 mod decoded;
 pub mod history;
+pub mod lines;
 pub mod links;
 pub mod navigation;
 pub mod problem;

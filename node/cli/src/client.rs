@@ -9,6 +9,7 @@ use aeterna_access::token::Secret;
 use aeterna_node_api::access::{Credential, LoginSession};
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody};
 use parking_lot::Mutex;
+use reqwest::header::{CONTENT_TYPE, HeaderValue};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use rustls::CertificateError;
 use serde::Serialize;
@@ -128,18 +129,18 @@ impl Client {
         self.bytes(self.request(Method::POST, segments).json(body)).await
     }
 
-    /// Posts JSON. A response larger than `IN_MEMORY` is written to a temporary file.
-    pub async fn post_for_file(
+    /// Returns the body of a successful response, and its media type. A body larger than `IN_MEMORY` is written to a
+    /// temporary file.
+    pub async fn file(
         &self,
-        segments: &[&str],
-        body: &impl Serialize,
-    ) -> Result<SpooledTempFile, ClientError> {
-        let mut response = self.answer(self.request(Method::POST, segments).json(body)).await?;
+        request: RequestBuilder,
+    ) -> Result<(SpooledTempFile, Option<HeaderValue>), ClientError> {
+        let mut response = self.answer(request).await?;
         let mut file = spooled_tempfile(IN_MEMORY);
         while let Some(part) = response.chunk().await.map_err(|error| self.failed(&error))? {
             file.write_all(&part).map_err(ClientError::File)?;
         }
-        Ok(file)
+        Ok((file, response.headers_mut().remove(CONTENT_TYPE)))
     }
 
     /// Sends a request, and returns the body of a successful response.
@@ -219,7 +220,7 @@ impl Client {
     async fn refused(&self, status: StatusCode, response: Response) -> ClientError {
         let is_problem = response
             .headers()
-            .get(reqwest::header::CONTENT_TYPE)
+            .get(CONTENT_TYPE)
             .is_some_and(|value| value.as_bytes().starts_with(PROBLEM_TYPE.as_bytes()));
         let body = response.bytes().await.unwrap_or_default();
         match serde_json::from_slice::<ProblemBody>(&body) {

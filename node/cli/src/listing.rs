@@ -1,7 +1,7 @@
 //! Prints the results of a search, and a summary after them.
 
 use std::collections::BTreeSet;
-use std::io::{self, BufWriter, IsTerminal, StdoutLock};
+use std::io::{self, BufWriter, IsTerminal, Stdout};
 
 use aeterna_index::query::About;
 use aeterna_index::search::about;
@@ -11,14 +11,16 @@ use super::CommandError;
 use super::grep_args::GrepArgs;
 use super::print::{Form, Lines, Printer};
 use super::search_args::SearchArgs;
-use super::spool::SpooledAnswer;
+use super::spool::{Entry, SpooledAnswer};
 use super::terminal::{printable, use_colors};
 
 /// Page size of search requests.
 pub const PAGE: u64 = 1000;
+/// Size of the output buffer: the usual capacity of a pipe.
+const OUTPUT_BYTES: usize = 64 << 10;
 
 pub struct Listing {
-    printer: Printer<BufWriter<StdoutLock<'static>>>,
+    printer: Printer<BufWriter<Stdout>>,
     form: Form,
     limit: Option<u64>,
     shown: u64,
@@ -41,7 +43,7 @@ impl Listing {
             (_, _, true) => Form::Grouped,
             (_, _, false) => Form::Plain,
         };
-        let out = BufWriter::new(io::stdout().lock());
+        let out = BufWriter::with_capacity(OUTPUT_BYTES, io::stdout());
         let colors = use_colors(args.color);
         Self {
             printer: Printer::new(out, (form, lines(args, form)), colors, terminal),
@@ -76,7 +78,12 @@ impl Listing {
         if self.shown == 0 && found.results == 1 {
             self.printer.show_whole_files();
         }
-        found.each(|result: SearchResult| self.add(&result))
+        found.entries(|entry| match entry {
+            Entry::File(file) => self.add_file(file),
+            Entry::Result(result) => self.add(result),
+        })?;
+        // The next page may take a while.
+        Ok(self.printer.flush()?)
     }
 
     /// Prints related results, whose passages are never shortened.
@@ -88,6 +95,16 @@ impl Listing {
     /// Ends the output without reporting omitted results.
     pub fn finish(self) -> Result<(), CommandError> {
         self.printer.finish()?;
+        Ok(())
+    }
+
+    fn add_file(&mut self, file: [&[u8]; 3]) -> Result<(), CommandError> {
+        self.kind.get_or_insert(ResultType::Content);
+        self.is_full |= self.limit == Some(self.shown);
+        if !self.is_full {
+            self.printer.file(file)?;
+            self.shown += 1;
+        }
         Ok(())
     }
 

@@ -3,7 +3,7 @@
 mod history;
 
 use std::collections::HashSet;
-use std::io::{self, Write};
+use std::io::{self, BufRead, Write};
 
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::change_lines::short_commit;
@@ -134,6 +134,23 @@ impl<W: Write> Printer<W> {
         Ok(true)
     }
 
+    /// Writes a file of the lines format in `Form::Plain`, without colours.
+    pub fn file(&mut self, [repository, path, mut text]: [&[u8]; 3]) -> io::Result<()> {
+        let title = [repository, path].join(&b':');
+        let mut prefix = if self.lines.null { title } else { one_line(&title) };
+        prefix.push(if self.lines.null { 0 } else { b':' });
+        for _ in 0..self.lines.most.unwrap_or(u64::MAX) {
+            let line = text;
+            let length = text.skip_until(b'\n')?;
+            if length == 0 {
+                break;
+            }
+            self.out.write_all(&prefix)?;
+            self.out.write_all(&line[..length])?;
+        }
+        Ok(())
+    }
+
     /// Returns whether the result's file has already been printed.
     pub fn has(&self, result: &SearchResult) -> bool {
         match self.form {
@@ -155,6 +172,10 @@ impl<W: Write> Printer<W> {
             }
             None => Ok(()),
         }
+    }
+
+    pub fn flush(&mut self) -> io::Result<()> {
+        self.out.flush()
     }
 
     pub fn finish(mut self) -> io::Result<W> {

@@ -1,5 +1,6 @@
 //! `aeterna search`: builds the query, fetches the pages of results, and prints notices about the answer.
 
+mod pipe;
 mod related;
 
 use std::io::{self, BufWriter, IsTerminal, Write};
@@ -11,18 +12,21 @@ use aeterna_index::query::{
 };
 use aeterna_index::search::{self as engine, Intent, SkipReason};
 use aeterna_node_api::json as api_json;
+use aeterna_node_api::lines::LINES_TYPE;
 use aeterna_node_api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
 use aeterna_node_api::search::{MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped};
+use reqwest::Method;
+use reqwest::header::ACCEPT;
 use serde_json::Value;
-use tempfile::SpooledTempFile;
 
+use self::pipe::Pipe;
 use super::client::{Client, ClientError};
 use super::grep_args::GrepArgs;
-use super::listing::{Listing, PAGE, total};
+use super::listing::{Listing, total};
 use super::saved::find_search;
 use super::search_args::SearchArgs;
 use super::spool::SpooledAnswer;
-use super::terminal::printable;
+use super::terminal::{printable, use_colors};
 use super::{CommandError, Exit, print};
 
 pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
@@ -127,6 +131,18 @@ impl Search<'_> {
         has_lines && (!io::stdout().is_terminal() || wants_all(query, None))
     }
 
+    /// Returns whether the output consists of whole matching lines, so that the positions of matches are not needed.
+    fn takes_lines(&self, body: &SearchParameters) -> bool {
+        let args = self.args;
+        let needs_more = args.json
+            || args.vimgrep
+            || args.grep.only_matching
+            || self.is_question
+            || body.context.is_some()
+            || body.chunks == Some(false);
+        !needs_more && !io::stdout().is_terminal() && !use_colors(args.color)
+    }
+
     async fn ask(
         &self,
         query: &str,
@@ -142,23 +158,8 @@ impl Search<'_> {
         if !wants_related && engine::intent(query) == Intent::Either {
             body.mode = Some(SearchMode::Exact);
         }
-        SpooledAnswer::read(post(self.client, body).await?)
-    }
-
-    /// Asks for a large page, or for the usual one if `search.max_page_size` is lower.
-    async fn ask_for_large_page(
-        &self,
-        query: &str,
-        cursor: String,
-    ) -> Result<SpooledAnswer, CommandError> {
-        match self.ask(query, Some(PAGE), Some(cursor.clone())).await {
-            Err(CommandError::Client(ClientError::Problem(problem)))
-                if problem.detail.contains("`pageSize`") =>
-            {
-                self.ask(query, None, Some(cursor)).await
-            }
-            answer => answer,
-        }
+        let takes_lines = self.takes_lines(&body);
+        post(self.client, body, takes_lines).await
     }
 
     /// Prints the server's JSON. With `count:all`, the results of all pages are joined into one
@@ -216,11 +217,15 @@ impl Search<'_> {
         };
         let (mut is_first, mut is_cut, mut related) = (true, false, Vec::new());
         let mut first_count = None;
+        let (mut pipe, mut fetched) = (Pipe::new(self), None);
         loop {
-            let mut found = match cursor.take() {
-                Some(cursor) if is_piped_whole => self.ask_for_large_page(&query, cursor).await?,
-                cursor => self.ask(&query, listing.left(), cursor).await?,
+            let mut found = match fetched.take() {
+                Some(found) => found,
+                None => self.ask(&query, listing.left(), cursor.take()).await?,
             };
+            if !is_first && !is_cut && is_cut_short(&found.rest) {
+                print_gaps(&found.rest);
+            }
             is_cut |= is_cut_short(&found.rest);
             if std::mem::take(&mut is_first) {
                 print_notices(&found.rest);
@@ -239,6 +244,13 @@ impl Search<'_> {
             }
             // The counts of later pages leave out the results before them.
             let count = *first_count.get_or_insert(found.rest.stats.document_count);
+            if let Some(next) =
+                found.rest.next_cursor.take_if(|_| is_piped_whole && found.results > 0)
+            {
+                let (printed, next) = pipe.advance(listing, found, &query, next).await?;
+                (listing, fetched) = (printed, Some(next));
+                continue;
+            }
             listing.page(&mut found)?;
             let wants_more = wants_all || listing.left().is_some_and(|left| left > 0);
             cursor = found.rest.next_cursor.take();
@@ -285,17 +297,30 @@ impl Search<'_> {
 }
 
 /// Posts a search. It is repeated without the fields that a server of an earlier release refuses. A server without
-/// `mode` always searches exactly.
-async fn post(client: &Client, mut body: SearchParameters) -> Result<SpooledTempFile, ClientError> {
-    const PATH: [&str; 3] = ["api", "v1", "search"];
+/// `mode` always searches exactly, and one without the lines format answers in JSON.
+async fn post(
+    client: &Client,
+    mut body: SearchParameters,
+    takes_lines: bool,
+) -> Result<SpooledAnswer, CommandError> {
     loop {
-        let answer = client.post_for_file(&PATH, &body).await;
-        let Err(ClientError::Problem(problem)) = &answer else { return answer };
+        let mut request = client.request(Method::POST, &["api", "v1", "search"]).json(&body);
+        if takes_lines {
+            request = request.header(ACCEPT, format!("{LINES_TYPE}, application/json"));
+        }
+        let problem = match client.file(request).await {
+            Ok((file, Some(media_type))) if takes_lines && media_type == LINES_TYPE => {
+                return SpooledAnswer::read_frames(file);
+            }
+            Ok((file, _)) => return SpooledAnswer::read(file),
+            Err(ClientError::Problem(problem)) => problem,
+            Err(error) => return Err(error.into()),
+        };
         let refuses = |field: &str| problem.detail.contains(&format!("unknown field `{field}`"));
         let is_removed = refuses("mode") && body.mode.take().is_some()
             || refuses("rangesPerFile") && body.ranges_per_file.take().is_some();
         if !is_removed {
-            return answer;
+            return Err(ClientError::Problem(problem).into());
         }
     }
 }
@@ -375,6 +400,10 @@ fn print_notices(answer: &SearchAnswer) {
             eprintln!("  try: {}", printable(rewrite.as_bytes()));
         }
     }
+    print_gaps(answer);
+}
+
+fn print_gaps(answer: &SearchAnswer) {
     for skipped in &answer.skipped {
         eprintln!("{}", skipped_line(skipped));
     }

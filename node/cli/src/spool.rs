@@ -2,9 +2,10 @@
 //! than memory.
 
 use std::fmt;
-use std::io::{self, BufReader, Seek, Write};
+use std::io::{self, BufReader, Read, Seek, Write};
 
-use aeterna_node_api::search::SearchAnswer;
+use aeterna_node_api::lines::{END, FILE, RESULT, read_header, split_file};
+use aeterna_node_api::search::{SearchAnswer, SearchResult};
 use serde::de::{
     DeserializeOwned, DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor,
 };
@@ -14,13 +15,26 @@ use tempfile::SpooledTempFile;
 
 use super::CommandError;
 
+/// Size of the buffer through which frames are read.
+const BUFFER_BYTES: usize = 128 << 10;
+
+pub enum Entry<'a> {
+    /// Repository, path and matching lines of a file.
+    File([&'a [u8]; 3]),
+    Result(&'a SearchResult),
+}
+
 /// A buffered search response whose results have not been parsed yet.
 #[derive(Debug)]
 pub struct SpooledAnswer {
     body: SpooledTempFile,
+    /// Whether the body is in the lines format, and not JSON.
+    is_framed: bool,
     /// All fields except the results.
     pub rest: SearchAnswer,
     pub results: u64,
+    /// Whether any result is an [`Entry::File`].
+    pub has_lines: bool,
 }
 
 impl SpooledAnswer {
@@ -32,9 +46,42 @@ impl SpooledAnswer {
             Ok(())
         };
         let rest = parse(&mut body, count)?;
-        Ok(Self { body, rest, results })
+        Ok(Self { body, is_framed: false, rest, results, has_lines: false })
     }
 
+    /// Like [`read`](Self::read), for the lines format. It fails unless the answer is whole.
+    pub fn read_frames(mut body: SpooledTempFile) -> Result<Self, CommandError> {
+        let (mut results, mut has_lines) = (0, false);
+        let end = frames(&mut body, |kind, _| {
+            results += u64::from(matches!(kind, FILE | RESULT));
+            has_lines |= kind == FILE;
+            Ok(())
+        })?;
+        let rest = serde_json::from_slice(&end).map_err(unreadable)?;
+        Ok(Self { body, is_framed: true, rest, results, has_lines })
+    }
+
+    /// Passes on the results of an answer in either format.
+    pub fn entries(
+        &mut self,
+        mut take: impl FnMut(Entry<'_>) -> Result<(), CommandError>,
+    ) -> Result<(), CommandError> {
+        if !self.is_framed {
+            return self.each(|result: SearchResult| take(Entry::Result(&result)));
+        }
+        let end = frames(&mut self.body, |kind, payload| match kind {
+            FILE => {
+                let file = split_file(payload).ok_or_else(|| unreadable("a file has no path"))?;
+                take(Entry::File(file))
+            }
+            RESULT => take(Entry::Result(&serde_json::from_slice(payload).map_err(unreadable)?)),
+            // Later releases may add kinds, which are no results.
+            _ => Ok(()),
+        });
+        end.map(drop)
+    }
+
+    /// Passes on the results of an answer in JSON.
     pub fn each<T: DeserializeOwned>(
         &mut self,
         take: impl FnMut(T) -> Result<(), CommandError>,
@@ -47,6 +94,35 @@ impl SpooledAnswer {
         self.body.rewind()?;
         io::copy(&mut self.body, out).map(drop)
     }
+}
+
+/// Passes on the kind and payload of each frame before the last one, whose payload it returns.
+fn frames(
+    body: &mut SpooledTempFile,
+    mut take: impl FnMut(u8, &[u8]) -> Result<(), CommandError>,
+) -> Result<Vec<u8>, CommandError> {
+    let failed = |error: io::Error| match error.kind() {
+        io::ErrorKind::UnexpectedEof => unreadable("it ends early; search again"),
+        _ => unreadable(error),
+    };
+    body.rewind().map_err(failed)?;
+    let mut body = BufReader::with_capacity(BUFFER_BYTES, body);
+    let mut payload = Vec::new();
+    loop {
+        let (kind, length) = read_header(&mut body).map_err(failed)?;
+        payload.clear();
+        if body.by_ref().take(length).read_to_end(&mut payload).map_err(failed)? as u64 != length {
+            return Err(failed(io::ErrorKind::UnexpectedEof.into()));
+        }
+        if kind == END {
+            return Ok(payload);
+        }
+        take(kind, &payload)?;
+    }
+}
+
+fn unreadable(reason: impl fmt::Display) -> CommandError {
+    CommandError::Other(format!("the server's answer cannot be read: {reason}"))
 }
 
 fn parse<T: DeserializeOwned>(
@@ -67,9 +143,7 @@ fn parse<T: DeserializeOwned>(
     let answer = rest.and_then(|rest| serde_json::from_value(Value::Object(rest)));
     match failure {
         Some(error) => Err(error),
-        None => answer.map_err(|error| {
-            CommandError::Other(format!("the server's answer cannot be read: {error}"))
-        }),
+        None => answer.map_err(unreadable),
     }
 }
 

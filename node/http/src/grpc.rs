@@ -13,6 +13,7 @@ use aeterna_node_api::json;
 use aeterna_node_api::search::MAX_RANGES_PER_FILE;
 use aeterna_node_search::execute::{number_of, permit_of};
 use aeterna_node_search::gather::{self, PartFailure, PartSlot, ShardEpochs};
+use aeterna_node_search::lines;
 use aeterna_node_search::request::parsed::ParsedRequest;
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
@@ -142,8 +143,10 @@ impl Node for NodeService {
         );
         let by = state.access.decode_caller(&message.caller, &message.request_id)?;
         let key = (node, message.search);
-        let mut request =
-            SearchRequest { caller: number_of(&by), ..engine_request(state, message) };
+        let takes_lines = metadata.contains_key(gather::LINES_METADATA);
+        let mut request = ParsedRequest::new(engine_request(state, message, takes_lines));
+        request.caller = number_of(&by);
+        request.takes_lines = takes_lines;
         let ranges = metadata.get(gather::RANGES_METADATA).and_then(|value| value.to_str().ok());
         if let Some(ranges) = ranges.and_then(|text| text.parse::<u32>().ok()) {
             request.limits.ranges_per_document = ranges.min(MAX_RANGES_PER_FILE) as usize;
@@ -152,7 +155,7 @@ impl Node for NodeService {
         let pauses = request.first.is_some();
         let start = || {
             let here = (&*self.cluster, &state.access, &state.pages);
-            gather::start_part(here, &by, ParsedRequest::new(request), &wanted, Some(running))
+            gather::start_part(here, &by, request, &wanted, Some(running))
         };
         let parts = span.in_scope(start);
         let may_resume = pauses.then(|| ResumeGuard::new(&self.searches, key, parts.more.clone()));
@@ -200,13 +203,17 @@ impl Node for NodeService {
     }
 }
 
-fn engine_request(state: &ServerState, message: proto::SearchRequest) -> SearchRequest {
+fn engine_request(
+    state: &ServerState,
+    message: proto::SearchRequest,
+    takes_lines: bool,
+) -> SearchRequest {
     let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
     let config = &state.config;
     let longest = Duration::from_secs(config.max_search_timeout_seconds);
     SearchRequest {
         // The calling node has applied its limits, but this node's limits may be lower.
-        page_size: size(message.page_size.min(config.max_page_size)),
+        page_size: size(message.page_size.min(lines::max_page_size(config, takes_lines))),
         context_lines: size(message.context_lines.min(config.max_context_lines)),
         chunks: message.chunks,
         facets: message.facets,

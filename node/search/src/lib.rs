@@ -56,6 +56,7 @@ pub mod body;
 pub mod execute;
 pub mod first_pages;
 pub mod gather;
+pub mod lines;
 mod missing;
 mod mixed;
 pub mod related;

@@ -4,16 +4,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::Caller;
+use aeterna_index::search::Intent;
+use aeterna_node_api::lines::LINES_TYPE;
+use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters};
 use axum::Extension;
 use axum::extract::State;
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{HeaderMap, HeaderValue};
 use axum::response::Response;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::answer::Answer;
 use crate::body::{self, Writer};
-use crate::execute::{request_of, start};
+use crate::execute::{request_of, start, within};
+use crate::lines::{self, Frames};
 use crate::request::access::Authorized;
 use crate::request::extract::{JsonBody, Parameters};
 use crate::request::in_process::WithoutDefaultSet;
@@ -30,7 +36,7 @@ pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
 
 /// Searches the repositories that the caller may find.
 #[utoipa::path(get, path = "/api/v1/search", tag = "search", params(SearchParameters), responses(
-    (status = 200, body = SearchAnswer),
+    (status = 200, content((SearchAnswer = "application/json"), (String = "application/vnd.aeterna.lines"))),
     (status = 400, description = "The query or a parameter is wrong"),
     (status = 410, description = "The cursor has expired"),
     (status = 429, description = "Too many searches run; try again after `Retry-After` seconds"),
@@ -39,14 +45,15 @@ pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
 async fn get_search(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
+    headers: HeaderMap,
     Parameters(parameters): Parameters<SearchParameters>,
 ) -> Result<Response, Problem> {
-    answer(&state, caller, parameters, None).await
+    answer(&state, caller, &headers, parameters, None).await
 }
 
 /// Searches with the parameters in a body, which suits long queries.
 #[utoipa::path(post, path = "/api/v1/search", tag = "search", request_body = SearchParameters, responses(
-    (status = 200, body = SearchAnswer),
+    (status = 200, content((SearchAnswer = "application/json"), (String = "application/vnd.aeterna.lines"))),
     (status = 400, description = "The query or a parameter is wrong"),
     (status = 410, description = "The cursor has expired"),
     (status = 413, description = "The body is too large"),
@@ -58,26 +65,48 @@ async fn post_search(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
     everywhere: Option<Extension<WithoutDefaultSet>>,
+    headers: HeaderMap,
     JsonBody(parameters): JsonBody<SearchParameters>,
 ) -> Result<Response, Problem> {
-    answer(&state, caller, parameters, everywhere).await
+    answer(&state, caller, &headers, parameters, everywhere).await
 }
 
 async fn answer(
     state: &Arc<ServerState>,
     caller: Arc<Caller>,
-    parameters: SearchParameters,
+    headers: &HeaderMap,
+    mut parameters: SearchParameters,
     everywhere: Option<Extension<WithoutDefaultSet>>,
 ) -> Result<Response, Problem> {
-    let mode = parameters.mode.unwrap_or_default();
+    let is_framed = lines::is_preferred(headers);
+    let default_mode = if is_framed { SearchMode::Exact } else { SearchMode::Auto };
+    let mode = parameters.mode.unwrap_or(default_mode);
+    let page_of_lines = parameters.page_size.take_if(|_| is_framed);
     let mut request = request_of(state, &caller, parameters)?;
+    // The search for related results reads the JSON of the matches.
+    request.takes_lines = is_framed && mode.intent(&request.query) == Intent::Exact;
+    if let Some(size) = page_of_lines {
+        let largest = lines::max_page_size(&state.config, request.takes_lines);
+        request.page_size = within("pageSize", size, 1, largest)? as usize;
+    }
     request.ignores_default_set = everywhere.is_some();
     let (sender, body) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let search = start(state, caller, request, move |state, caller, request| {
-        let mut answer = Answer::new(Writer::new(sender.with_slot(&state.searches)));
-        let rest = related::answer(state, caller, request, mode, &mut answer)?;
-        answer.end(rest);
+        let writer = Writer::new(sender.with_slot(&state.searches));
+        if is_framed {
+            let mut frames = Frames(writer);
+            let rest = related::answer(state, caller, request, mode, &mut frames)?;
+            frames.end(&rest);
+        } else {
+            let mut answer = Answer::new(writer);
+            let rest = related::answer(state, caller, request, mode, &mut answer)?;
+            answer.end(rest);
+        }
         Ok(())
     })?;
-    body.response(search).await
+    let mut response = body.response(search).await?;
+    if is_framed {
+        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(LINES_TYPE));
+    }
+    Ok(response)
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::give;
-use crate::harness::{Cluster, Git, Reply, Server, escape};
+use crate::harness::{Cluster, Git, Ran, Reply, Server, escape};
 
 const REPOSITORIES: usize = 6;
 
@@ -106,6 +106,16 @@ fn a_cluster_answers_as_one_server_does_or_names_the_missing_repositories() {
     let wanted = all_pages(|parameters| server.search("config", parameters));
     assert_eq!(wanted.len(), 60 * REPOSITORIES);
     assert_eq!(all_pages(|parameters| cluster.search(2, "config", parameters)), wanted);
+    let piped = |ran: Ran| {
+        assert_eq!((ran.code, ran.stderr.as_str()), (0, ""));
+        let mut lines: Vec<String> = ran.stdout.lines().map(str::to_owned).collect();
+        lines.sort();
+        lines
+    };
+    let command = ["search", "config OR newword"];
+    assert_eq!(piped(cluster.cli(2, &command)), piped(server.cli(&command)));
+    let of_another_node = json!({"q": "repo:owner/r0 path:f1.py config"});
+    assert_eq!(crate::pipes::kinds(cluster.nodes[0].http, &of_another_node), "FE");
 
     let mut lost: Vec<String> =
         (0..REPOSITORIES).map(|number| format!("owner/r{number}")).collect();

@@ -8,6 +8,7 @@ use aeterna_index::search::{
     Match, Ranked, Search, SearchError, SearchEvent, SearchRequest, SearchResponse,
 };
 use aeterna_index::{IndexError, RepositoryId};
+use aeterna_node_api::lines::write_file;
 use aeterna_node_api::result::write_result;
 use aeterna_node_service::cache::Lookup;
 
@@ -106,6 +107,7 @@ impl<'a> LocalSearch<'a> {
     fn search_index(&mut self, request: &SearchRequest) {
         let search =
             self.pages.manager.index().start(request, &write).with_parsed(&self.request.parsed());
+        let search = if self.request.takes_lines { search.with_lines(&write_file) } else { search };
         self.search = Some(if self.reader == Reader::Merger { search.merged() } else { search });
     }
 

@@ -35,6 +35,8 @@ pub const WITHOUT_ACCESS: &str =
 /// Metadata of a search call with the maximum number of matches per result. Earlier releases return at most 1,000, and
 /// mark the results that have more.
 pub const RANGES_METADATA: &str = "aeterna-ranges-per-file";
+/// Metadata of a search call whose results may be frames of the lines format. Earlier releases send JSON regardless.
+pub const LINES_METADATA: &str = "aeterna-lines";
 /// Capacity of the channel, in messages.
 const PARTS_AHEAD: usize = 4;
 
@@ -52,7 +54,8 @@ pub fn start(
     let client = cluster.client(&assignment.node, &assignment.address);
     let left = until.saturating_duration_since(Instant::now());
     let message = message(caller, &request, assignment, left);
-    let ranges = request.limits.ranges_per_document as u64;
+    let mut metadata = vec![(RANGES_METADATA, request.limits.ranges_per_document as u64)];
+    metadata.extend(request.takes_lines.then_some((LINES_METADATA, 1)));
     let has_signed_in = caller.sign_in != SignIn::Local;
     let peer_timeout = cluster.peer_timeout();
     let responded = Arc::new(AtomicBool::new(false));
@@ -72,7 +75,7 @@ pub fn start(
     let call = async move {
         let call = async {
             let to = (&sender, wanted_more);
-            match ask_node(client, (message, ranges), (left, peer_timeout), &timer, to).await {
+            match ask_node(client, (message, metadata), (left, peer_timeout), &timer, to).await {
                 Ok(()) => {}
                 Err(failed) => {
                     traces::failed(|| match &failed {
@@ -175,7 +178,7 @@ pub fn traced_request<T>(message: T) -> tonic::Request<T> {
 
 async fn ask_node(
     client: Result<NodeClient, Status>,
-    (message, ranges): (proto::SearchRequest, u64),
+    (message, metadata): (proto::SearchRequest, Vec<(&'static str, u64)>),
     (left, peer_timeout): (Duration, Duration),
     timer: &LatencyTimer,
     (sender, mut wanted_more): (&mpsc::Sender<Message>, mpsc::Receiver<()>),
@@ -183,7 +186,9 @@ async fn ask_node(
     let mut client = client.map_err(failed)?;
     let search = message.search;
     let mut request = traced_request(message);
-    request.metadata_mut().insert(RANGES_METADATA, ranges.into());
+    for (name, value) in metadata {
+        request.metadata_mut().insert(name, value.into());
+    }
     request.set_timeout(left);
     let peer_timeout = peer_timeout.min(left);
     let answered =

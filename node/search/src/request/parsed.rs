@@ -11,6 +11,9 @@ pub struct ParsedRequest {
     parsed: ParsedQuery,
     /// Whether to search all repositories even if the caller has a default set. Sets that the query names still apply.
     pub ignores_default_set: bool,
+    /// Whether results may be frames of the [lines format](aeterna_node_api::lines) instead of JSON. Requests for other
+    /// queries do not inherit this, as the node itself reads their results.
+    pub takes_lines: bool,
 }
 
 impl ParsedRequest {
@@ -21,7 +24,7 @@ impl ParsedRequest {
 
     /// `parsed` is used only while the request has the same text.
     pub fn with_parse(request: SearchRequest, parsed: ParsedQuery) -> Self {
-        Self { request, parsed, ignores_default_set: false }
+        Self { request, parsed, ignores_default_set: false, takes_lines: false }
     }
 
     /// Returns the parse of the request's current text.
@@ -37,7 +40,7 @@ impl ParsedRequest {
     /// Returns a request with the same options for another query.
     pub fn with_query(&self, parsed: ParsedQuery) -> Self {
         let request = SearchRequest { query: parsed.text().to_owned(), ..self.request.clone() };
-        Self { request, parsed, ignores_default_set: self.ignores_default_set }
+        Self { request, parsed, ignores_default_set: self.ignores_default_set, takes_lines: false }
     }
 
     /// Returns the number of results per page, or the error of an invalid query.

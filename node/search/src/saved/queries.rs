@@ -204,7 +204,9 @@ pub fn with_sets(
     if !typed.text().starts_with(GLOBAL_PREFIX) {
         state.metrics.usage(&caller.tenant, "set_search");
     }
-    match search(&request.with_query(query)) {
+    let mut resolved = request.with_query(query);
+    resolved.takes_lines = request.takes_lines;
+    match search(&resolved) {
         Ok(mut response) => {
             as_typed(&mut response, original.clone());
             Ok(response)

@@ -345,7 +345,7 @@ settings! {
 
     /// Default number of results per page.
     page_size: u64 = 50, "search.page_size", "AETERNA_SEARCH_PAGE_SIZE", Some((1, 10_000));
-    /// Maximum number of results per page.
+    /// Maximum number of results per page. A page of lines for a pipe may be ten times as large, up to 10,000.
     max_page_size: u64 = 1000, "search.max_page_size", "AETERNA_SEARCH_MAX_PAGE_SIZE", Some((1, 10_000));
     /// Maximum number of results of a search with `count:all`.
     max_results: u64 = 100_000, "search.max_results", "AETERNA_SEARCH_MAX_RESULTS", Some((1, 10_000_000));

@@ -1,0 +1,58 @@
+//! Writes the response of a search in the [lines format](aeterna_node_api::lines).
+
+use std::ops::ControlFlow;
+
+use aeterna_index::search::Ranked;
+use aeterna_node_api::json;
+use aeterna_node_api::lines::{END, FILE, LINES_TYPE, MAX_LINES_PAGE, RESULT, header};
+use aeterna_node_api::search::SearchAnswer;
+use aeterna_node_service::config::Config;
+use axum::http::HeaderMap;
+use axum::http::header::ACCEPT;
+
+use crate::body::Writer;
+use crate::sink::Sink;
+
+/// A page of lines may be this many times larger than other pages, as its results are that much cheaper.
+const PAGE_FACTOR: u64 = 10;
+
+/// Returns the largest `pageSize` of a search.
+pub fn max_page_size(config: &Config, takes_lines: bool) -> u64 {
+    match takes_lines {
+        true => config.max_page_size.saturating_mul(PAGE_FACTOR).min(MAX_LINES_PAGE),
+        false => config.max_page_size,
+    }
+}
+
+/// Returns whether this format is the first that the client accepts.
+pub(crate) fn is_preferred(headers: &HeaderMap) -> bool {
+    let accepted = headers.get(ACCEPT).and_then(|value| value.to_str().ok());
+    let first = accepted.and_then(|types| types.split(',').next());
+    first.is_some_and(|first| first.trim().eq_ignore_ascii_case(LINES_TYPE))
+}
+
+pub(crate) struct Frames(pub Writer);
+
+impl Frames {
+    pub fn end(mut self, rest: &SearchAnswer) {
+        // Errors are ignored, as they only mean that the client has disconnected.
+        let _ = self.frame(END, &json(rest)).is_continue() && self.0.flush().is_continue();
+    }
+
+    fn frame(&mut self, kind: u8, payload: &[u8]) -> ControlFlow<()> {
+        self.0.write(&header(kind, payload.len()))?;
+        self.0.write(payload)
+    }
+}
+
+impl Sink for Frames {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+        let results = || ranked.iter().flat_map(|one| &one.results);
+        self.0.expect(results().map(Vec::len).sum());
+        // A result is a whole frame already, or JSON. Nodes of earlier releases send only JSON.
+        results().try_for_each(|result| match result.first() {
+            Some(&FILE) => self.0.write(result),
+            _ => self.frame(RESULT, result),
+        })
+    }
+}
