@@ -124,7 +124,7 @@ pub fn check(
     if let RemoteUrl::Local(path) = remote.url {
         return LocalSource::open(path).map(drop);
     }
-    let checked = Mirror::create(temporary, HashKind::Sha1)
+    let checked = Mirror::create_unsynced(temporary, HashKind::Sha1)
         .and_then(|mirror| remote::check(remote, &mirror, context));
     remove_folder(temporary)?;
     checked
@@ -268,15 +268,16 @@ impl Target {
             return Ok(Self { mirror, fresh: false });
         }
         remove_folder(place.temporary)?;
-        Ok(Self { mirror: Mirror::create(place.temporary, hash)?, fresh: true })
+        Ok(Self { mirror: Mirror::create_unsynced(place.temporary, hash)?, fresh: true })
     }
 
     fn finish(self, place: MirrorPaths<'_>, refs: &RefSnapshot) -> Result<Mirror, GitError> {
         failpoint!("fetch-refs");
-        self.mirror.write_refs(refs)?;
         if !self.fresh {
+            self.mirror.write_refs(refs)?;
             return Ok(self.mirror);
         }
+        self.mirror.write_first_refs(refs)?;
         failpoint!("fetch-rename");
         let gone = place.temporary.with_extension("old");
         if place.home.exists() {

@@ -13,6 +13,8 @@ use super::GitError;
 use super::objects::ObjectDb;
 use super::refs::RefSnapshot;
 
+const DEFAULT_HEAD: &[u8] = b"ref: refs/heads/main\n";
+
 #[derive(Clone, Debug)]
 pub struct Mirror {
     path: PathBuf,
@@ -21,6 +23,13 @@ pub struct Mirror {
 
 impl Mirror {
     pub fn create(path: &Path, hash: HashKind) -> Result<Self, GitError> {
+        let mirror = Self::create_unsynced(path, hash)?;
+        mirror.write_first_refs(&RefSnapshot::default())?;
+        Ok(mirror)
+    }
+
+    /// Creates a mirror that is durable only after [`Self::write_first_refs`].
+    pub(crate) fn create_unsynced(path: &Path, hash: HashKind) -> Result<Self, GitError> {
         for folder in ["objects/pack", "objects/info", "refs"] {
             let folder = path.join(folder);
             fs::create_dir_all(&folder).map_err(GitError::io("cannot create", &folder))?;
@@ -31,10 +40,21 @@ impl Mirror {
             }
             _ => "[core]\n\trepositoryformatversion = 0\n\tbare = true\n",
         };
-        let mirror = Self { path: path.to_owned(), hash };
-        write_durably(&path.join("config"), config.as_bytes())?;
-        mirror.write_refs(&RefSnapshot::default())?;
-        Ok(mirror)
+        let refs = RefSnapshot::default().packed();
+        // The configuration comes last, as it makes the folder a mirror.
+        for (name, bytes) in
+            [("packed-refs", &*refs), ("HEAD", DEFAULT_HEAD), ("config", config.as_bytes())]
+        {
+            let path = path.join(name);
+            fs::write(&path, bytes).map_err(GitError::io("cannot write", path))?;
+        }
+        Ok(Self { path: path.to_owned(), hash })
+    }
+
+    pub(crate) fn write_first_refs(&self, refs: &RefSnapshot) -> Result<(), GitError> {
+        sync_file(&self.path.join("config"))?;
+        sync_file(&self.path.join("HEAD"))?;
+        self.write_refs(refs)
     }
 
     /// Creates a mirror without objects in a new folder. `small` is a folder with the metadata files of another mirror,
@@ -68,9 +88,7 @@ impl Mirror {
             if before.contains(&path) && modified(&path) < refs {
                 continue;
             }
-            File::open(&path)
-                .and_then(|file| file.sync_all())
-                .map_err(GitError::io("cannot sync", path))?;
+            sync_file(&path)?;
         }
         sync_folder(&self.objects_path().join("pack"))?;
         sync_folder(&self.path)
@@ -125,7 +143,7 @@ impl Mirror {
         let head = match (&refs.head_branch, refs.head) {
             (Some(branch), _) => [b"ref: ".as_slice(), branch, b"\n"].concat(),
             (None, Some(id)) => format!("{id}\n").into_bytes(),
-            (None, None) => b"ref: refs/heads/main\n".to_vec(),
+            (None, None) => DEFAULT_HEAD.to_vec(),
         };
         write_durably(&self.path.join("packed-refs"), &refs.packed())?;
         let path = self.path.join("HEAD");
@@ -194,6 +212,10 @@ pub fn write_durably(path: &Path, bytes: &[u8]) -> Result<(), GitError> {
     aeterna_files::write_and_rename(&temporary, path, aeterna_files::DEFAULT_MODE, bytes)
         .map_err(GitError::io("cannot write", path))?;
     sync_folder(path.parent().unwrap_or(path))
+}
+
+fn sync_file(path: &Path) -> Result<(), GitError> {
+    File::open(path).and_then(|file| file.sync_all()).map_err(GitError::io("cannot sync", path))
 }
 
 /// Syncs a folder, so that new and renamed files in it survive a crash.
