@@ -112,6 +112,15 @@ struct BuildOutput {
 
 impl Builder<'_> {
     pub(crate) fn build(&self, documents: &[NewDocument]) -> Result<Vec<Built>, IndexError> {
+        self.build_new(documents, false)
+    }
+
+    /// Like [`Self::build`]. With `is_merged_soon`, a few new contents are compressed as quickly as many.
+    pub(crate) fn build_new(
+        &self,
+        documents: &[NewDocument],
+        is_merged_soon: bool,
+    ) -> Result<Vec<Built>, IndexError> {
         if documents.is_empty() {
             return Ok(Vec::new());
         }
@@ -126,8 +135,9 @@ impl Builder<'_> {
         let batches = batches(&order, &owners);
         let is_large = contents.len() >= SAMPLED_TEXTS;
         // Compress new code quickly, so that it is searchable sooner. It is recompressed later.
-        let is_quick =
-            is_large && self.layout == Layout::Code && matches!(self.source, Source::Repository(_));
+        let is_quick = (is_large || is_merged_soon)
+            && self.layout == Layout::Code
+            && matches!(self.source, Source::Repository(_));
         let dictionary = match is_large && !is_quick {
             true => self.dictionary(documents, &contents, &by_content, &order)?,
             false => Vec::new(),

@@ -223,14 +223,14 @@ impl Shard {
     /// merge of the next class. They are merged before their symbols are extracted: thousands of new repositories would
     /// otherwise be as many segments, each of which slows down every search.
     fn many_small(&self, snapshot: &Snapshot) -> Option<Vec<Loaded>> {
+        if !self.has_many_small(snapshot) {
+            return None;
+        }
         let factor = self.options.merge_factor.max(2);
         let limit = self.small_limit();
         let size = |loaded: &&Loaded| loaded.entry.content_bytes;
         let mut small: Vec<&Loaded> =
             snapshot.segments.iter().filter(|loaded| size(loaded) < limit).collect();
-        if small.len() < factor {
-            return None;
-        }
         small.sort_by_key(size);
         let most = self.merge_limit().min(limit.saturating_mul(factor as u64));
         let mut together = 0;
@@ -240,6 +240,12 @@ impl Shard {
             is_taken
         });
         Some(of_one_merge.map(|(_, loaded)| loaded.clone()).collect())
+    }
+
+    pub(super) fn has_many_small(&self, snapshot: &Snapshot) -> bool {
+        let limit = self.small_limit();
+        let small = snapshot.segments.iter().filter(|loaded| loaded.entry.content_bytes < limit);
+        small.count() >= self.options.merge_factor.max(2)
     }
 
     /// Segments with less content than this are small.

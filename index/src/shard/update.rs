@@ -123,7 +123,7 @@ impl Shard {
             own_contents: true,
             layout: Layout::Code,
         };
-        let built = builder.build(&documents)?;
+        let built = builder.build_new(&documents, self.has_many_small(&snapshot))?;
         fail::fail_point!("apply-after-build");
         Ok(built
             .into_iter()

@@ -117,7 +117,13 @@ fn many_small_segments_are_merged_before_their_symbols_are_read() {
     for number in 1..=3 * factor {
         add(&set, number);
     }
+    let quick = || {
+        let segments = &shard.snapshot().segments;
+        segments.iter().filter(|loaded| loaded.segment.meta.is_quick).count() as u128
+    };
+    assert_eq!(quick(), 2 * factor, "those that arrived when a merge was due");
     assert_eq!(step(), Maintenance::Merged);
+    assert_eq!(quick(), 0);
     assert_eq!(shard.stats().segments, 1, "all of them at once");
     assert_eq!(found(&set), (3 * factor as usize, true, 0));
     assert_eq!(step(), Maintenance::Idle);
