@@ -2,11 +2,13 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
+mod batches;
 mod before_encodings;
 mod before_notebooks;
 mod changes;
 mod check;
 mod content;
+mod crossing;
 mod damage;
 mod definitions;
 mod definitions_in_packages;

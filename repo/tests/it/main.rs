@@ -4,6 +4,7 @@
 mod access;
 mod boxed;
 mod browse;
+mod bulk;
 mod catalog;
 mod catalog_outage;
 mod clock;
