@@ -5,7 +5,9 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use aeterna_xtask::http::{Answer, Client};
+use aeterna_xtask::processes::process_state;
 use anyhow::{Result, anyhow};
+use nix::unistd::Pid;
 
 use super::measure::{Distribution, to_f64};
 use super::patterns::Pattern;
@@ -25,27 +27,39 @@ pub(super) fn measure(
     patterns: &[Pattern],
     ask: Ask<'_>,
 ) -> Result<Vec<Throughput>> {
-    let rows = CLIENTS.map(|clients| {
-        let (times, refused) = run_clients(clients, address, patterns, ask)?;
-        let times = Distribution::of(&times);
-        let per_second = to_f64(times.count as u64) / TIME.as_secs_f64();
-        println!(
-            "{engine}, {clients} clients: {per_second:.0} a second, p50 {:.1} ms, p99 {:.1} ms, {refused} refused",
-            times.p50, times.p99
-        );
-        Ok(Throughput { engine: engine.to_owned(), clients, per_second, refused, times })
-    });
-    rows.into_iter().collect()
+    let measure = |clients| measure_clients(engine, address, patterns, ask, clients, TIME);
+    CLIENTS.into_iter().map(measure).collect()
+}
+
+pub(super) fn measure_clients(
+    engine: &str,
+    address: SocketAddr,
+    patterns: &[Pattern],
+    ask: Ask<'_>,
+    clients: usize,
+    time: Duration,
+) -> Result<Throughput> {
+    let before = process_state(Pid::this())?.cpu;
+    let (times, refused) = run_clients(clients, time, address, patterns, ask)?;
+    let own = process_state(Pid::this())?.cpu - before;
+    let times = Distribution::of(&times);
+    let per_second = to_f64(times.count as u64) / time.as_secs_f64();
+    println!(
+        "{engine}, {clients} clients: {per_second:.0} a second, p50 {:.1} ms, p99 {:.1} ms, {refused} refused; the clients used {own:.1} processor seconds",
+        times.p50, times.p99
+    );
+    Ok(Throughput { engine: engine.to_owned(), clients, per_second, refused, times })
 }
 
 /// Returns the times of all answers, and the number of refused searches.
 fn run_clients(
     clients: usize,
+    time: Duration,
     address: SocketAddr,
     patterns: &[Pattern],
     ask: Ask<'_>,
 ) -> Result<(Vec<Duration>, usize)> {
-    let end = Instant::now() + TIME;
+    let end = Instant::now() + time;
     let client = |number: usize| {
         let client = Client::new(address);
         let (mut times, mut refused) = (Vec::new(), 0);

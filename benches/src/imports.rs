@@ -81,14 +81,18 @@ pub(crate) fn make_copy(corpus: &Corpus, number: usize, folder: &Path) -> Result
     made_once(folder, || import_copy(corpus, number, folder))
 }
 
-/// Creates a bare repository for each folder of the corpus that has files.
-pub(crate) fn make_folders(corpus: &Corpus, folder: &Path) -> Result<Vec<PathBuf>> {
+pub(crate) fn files_by_folder(corpus: &Corpus) -> BTreeMap<&Path, Vec<&Path>> {
     let mut folders: BTreeMap<&Path, Vec<&Path>> = BTreeMap::new();
     for file in &corpus.files {
         folders.entry(file.parent().unwrap_or(Path::new(""))).or_default().push(file);
     }
+    folders
+}
+
+/// Creates a bare repository for each folder of the corpus that has files.
+pub(crate) fn make_folders(corpus: &Corpus, folder: &Path) -> Result<Vec<PathBuf>> {
     made_once(folder, || {
-        folders.iter().zip(1..).try_for_each(|((inside, files), number)| {
+        files_by_folder(corpus).iter().zip(1..).try_for_each(|((inside, files), number)| {
             make_part(&corpus.tree, inside, files, &folder.join(format!("{number}.git")))
         })
     })
@@ -229,6 +233,11 @@ impl FastImport {
         self.input.write_all(content)?;
         writeln!(self.input)?;
         Ok(())
+    }
+
+    /// Tags the newest commit of a branch.
+    pub(super) fn tag(&mut self, name: &str, branch: &str) -> Result<()> {
+        Ok(writeln!(self.input, "reset refs/tags/{name}\nfrom {branch}\n")?)
     }
 
     pub(super) fn finish(self) -> Result<()> {

@@ -21,7 +21,7 @@ const MIRRORS: [&str; 1] = ["repositories"];
 
 pub(super) fn measure(bench: &Bench<'_>, run: &mut Run) -> Result<()> {
     let corpus = &bench.corpus;
-    warm_page_cache(&corpus.tree, &corpus.git_dir)?;
+    warm_page_cache(&[&corpus.tree, &corpus.git_dir])?;
     run.indexing.clear();
     run.commands = vec![("ripgrep".to_owned(), Ripgrep::command_line())];
     let mut command = |name: &str, line: &str| run.commands.push((name.into(), line.into()));
@@ -70,7 +70,7 @@ fn row(name: &str, usage: Usage, index_size: u64) -> Indexing {
 }
 
 /// Returns a row for each stage of one run. All rows have the final size of the index.
-fn aeterna(bench: &Bench<'_>, binary: &Path) -> Result<Vec<Indexing>> {
+pub(super) fn aeterna(bench: &Bench<'_>, binary: &Path) -> Result<Vec<Indexing>> {
     let section = children::section("bench: indexing with Aeterna");
     let data = bench.aeterna_data();
     empty(&data)?;
@@ -124,9 +124,9 @@ pub(super) fn empty(folder: &Path) -> Result<()> {
 }
 
 /// Reads all files once, so that the first engine does not have to wait for the disk.
-fn warm_page_cache(tree: &Path, git_dir: &Path) -> Result<()> {
-    let script = r#"find "$0" "$1" -type f -print0 | xargs -0 cat > /dev/null"#;
-    children::run(std::process::Command::new("sh").args(["-c", script]).arg(tree).arg(git_dir))
+pub(super) fn warm_page_cache(folders: &[&Path]) -> Result<()> {
+    let script = r#"find "$0" "$@" -type f -print0 | xargs -0 cat > /dev/null"#;
+    children::run(std::process::Command::new("sh").args(["-c", script]).args(folders))
 }
 
 #[cfg(test)]

@@ -13,21 +13,26 @@ use super::patterns::Pattern;
 use super::results::{AgainstScan, Agreement, Latency};
 
 const SLOWEST_SHOWN: usize = 5;
+const NO_TRIGRAM: &str = "no trigram";
 
 pub(crate) struct Sets {
     pub(crate) literals: Vec<Pattern>,
     pub(crate) regexes: Vec<Pattern>,
+    /// Regexes as people type them, which may span lines.
+    pub(crate) typed: Vec<Pattern>,
     pub(crate) without_trigrams: Vec<Pattern>,
 }
 
 impl Sets {
     /// Returns each set as (name, patterns, whether to request all matches too).
-    fn all(&self) -> [(&'static str, &[Pattern], bool); 3] {
+    fn all(&self) -> [(&'static str, &[Pattern], bool); 4] {
         [
             ("literals", &self.literals, true),
             ("regexes", &self.regexes, true),
+            // The engines count the lines of a match that spans several in different ways.
+            ("typed regexes", &self.typed, false),
             // These patterns have millions of matches, so no user would request all of them.
-            ("no trigram", &self.without_trigrams, false),
+            (NO_TRIGRAM, &self.without_trigrams, false),
         ]
     }
 }
@@ -86,7 +91,8 @@ pub(crate) fn measure(
             let mut asked: Vec<_> = all.filter(|(engine, _)| is_asked(&***engine)).collect();
             let keep = if all_too { Some(&mut *paths) } else { None };
             // The other searches take so long that noise hardly matters.
-            let passes = if want == Want::FirstPage && all_too { repetitions.max(1) } else { 1 };
+            let is_repeated = want == Want::FirstPage && set != NO_TRIGRAM;
+            let passes = if is_repeated { repetitions.max(1) } else { 1 };
             take_turns(&mut asked, set, patterns, want, passes, keep)?;
         }
     }
@@ -322,6 +328,7 @@ mod tests {
         Sets {
             literals: vec![literal("one"), literal("two")],
             regexes: Vec::new(),
+            typed: Vec::new(),
             without_trigrams: Vec::new(),
         }
     }

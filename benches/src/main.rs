@@ -26,6 +26,7 @@ mod patterns;
 mod plot;
 mod push;
 mod questions;
+mod quick;
 mod relevance;
 mod report;
 mod results;
@@ -36,7 +37,7 @@ mod web;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use aeterna_xtask::{build, children, http, paths, processes};
+use aeterna_xtask::{build, children, paths, processes};
 use anyhow::{Result, bail};
 use clap::{Parser, Subcommand, ValueEnum};
 
@@ -155,6 +156,8 @@ struct Measure {
     /// Size of the largest generated corpus, as a multiple of the corpus
     #[arg(long, default_value_t = 10)]
     times: usize,
+    #[command(flatten)]
+    quick: quick::Options,
 }
 
 struct Bench<'a> {
@@ -198,6 +201,7 @@ fn run(options: &Options) -> Result<()> {
         Some(Instead::Traces(options)) => traces::run(options),
         Some(Instead::Web(options)) => web::run(options),
         Some(Instead::Measured(measured)) => measured.run(),
+        None if options.measure.quick.quick => quick::run(&options.measure),
         None => measure(&options.measure),
     }
 }
@@ -303,6 +307,7 @@ impl Bench<'_> {
         Ok(Sets {
             literals: sampler.literals(self.options.literals)?,
             regexes: sampler.regexes(self.options.regexes)?,
+            typed: sampler.typed_regexes()?,
             without_trigrams: patterns::without_trigrams(),
         })
     }
@@ -386,15 +391,11 @@ impl Bench<'_> {
         let patterns = [sets.literals, sets.regexes].concat();
         let mut all = Vec::new();
         if let Some(zoekt) = zoekt {
-            let ask = |client: &http::Client, pattern: &patterns::Pattern| {
-                client.post("/api/search", &zoekt::request(pattern, Want::FirstPage))
-            };
+            let ask = zoekt::first_page;
             all.extend(concurrency::measure("Zoekt", zoekt.address(), &patterns, &ask)?);
         }
         if let Some(aeterna) = aeterna {
-            let ask = |client: &http::Client, pattern: &patterns::Pattern| {
-                aeterna::search(client, pattern, Want::FirstPage, None)
-            };
+            let ask = aeterna::first_page;
             all.extend(concurrency::measure("Aeterna", aeterna.address(), &patterns, &ask)?);
         }
         section.done();

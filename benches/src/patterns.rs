@@ -51,6 +51,13 @@ const FIXED: [&str; 6] = [
     "0x[0-9a-f]{8}, 0x[0-9a-f]{8}",
 ];
 
+/// Number of regexes as people type them.
+const TYPED: usize = 40;
+/// Number of shapes that [`typed_regex`] knows.
+const TYPED_SHAPES: usize = 10;
+/// Number of lines that are tried for one shape before the next shape gets its turn.
+const TRIES_PER_SHAPE: usize = 300;
+
 pub(crate) struct Sampler<'a> {
     root: &'a Path,
     files: &'a [PathBuf],
@@ -79,11 +86,29 @@ impl<'a> Sampler<'a> {
         Ok(patterns)
     }
 
+    /// Returns regexes as people type them, with `\s`, groups and classes. The shapes take turns, and each regex matches
+    /// the line that it was derived from.
+    pub(crate) fn typed_regexes(&mut self) -> Result<Vec<Pattern>> {
+        let mut tries = 0;
+        self.distinct(TYPED, Kind::Regex, |sampler| {
+            let shape = tries / TRIES_PER_SHAPE % TYPED_SHAPES;
+            tries += 1;
+            let (Some(line), Some(other)) = (sampler.line()?, sampler.name()?) else {
+                return Ok(None);
+            };
+            let regex = typed_regex(shape, &line, &other);
+            if regex.is_some() {
+                tries = tries.next_multiple_of(TRIES_PER_SHAPE);
+            }
+            Ok(regex)
+        })
+    }
+
     fn distinct(
         &mut self,
         count: usize,
         kind: Kind,
-        draw: impl Fn(&mut Self) -> Result<Option<String>>,
+        mut draw: impl FnMut(&mut Self) -> Result<Option<String>>,
     ) -> Result<Vec<Pattern>> {
         let mut seen = BTreeSet::new();
         let mut patterns = Vec::new();
@@ -201,6 +226,63 @@ impl<'a> Sampler<'a> {
     }
 }
 
+/// Returns a regex of a shape that matches `line`, if the line has that shape. `other` is a name for alternatives.
+fn typed_regex(shape: usize, line: &str, other: &str) -> Option<String> {
+    let tokens = tokens(line);
+    let names = || tokens.iter().map(|&(start, end)| &line[start..end]);
+    // The last two neighbouring names with one of these texts between them. The first are often keywords.
+    let pair = |between: &[&str]| {
+        let mut pairs = tokens.windows(2).rev();
+        let pair = pairs.find(|pair| between.contains(&line[pair[0].1..pair[1].0].trim()))?;
+        Some((&line[pair[0].0..pair[0].1], &line[pair[1].0..pair[1].1]))
+    };
+    let call = || {
+        let &(start, end) = tokens.iter().find(|(_, end)| line[*end..].starts_with('('))?;
+        Some((&line[start..end], line[end..].split(')').next()?))
+    };
+    // The first and the last word of a name that has at least three.
+    let words = || {
+        names().find_map(|name| {
+            let (first, rest) = name.split_once('_')?;
+            let (middle, last) = rest.rsplit_once('_')?;
+            [first, middle, last]
+                .iter()
+                .all(|word| word.len() >= 2)
+                .then_some((first, middle, last))
+        })
+    };
+    let other_word = other.rsplit('_').find(|word| word.len() >= 3)?;
+    match shape {
+        0 => pair(&[""]).map(|(one, next)| format!(r"{one}\s+{next}")),
+        1 => call().map(|(name, _)| format!(r"\b{name}\s*\(")),
+        2 => call().and_then(|(name, arguments)| {
+            let &(start, end) = self::tokens(arguments).last()?;
+            Some(format!(r"{name}\([^)]*{}", &arguments[start..end]))
+        }),
+        3 => pair(&["="]).map(|(name, value)| format!(r"{name}\s*=\s*{value}")),
+        4 => pair(&[".", "->"]).map(|(name, field)| format!(r"{name}\s*(->|\.)\s*{field}")),
+        5 => pair(&[""]).map(|(one, next)| format!(r"({one}|{other})\s+{next}\b")),
+        6 => words().map(|(first, middle, last)| format!("{first}_{middle}_({last}|{other_word})")),
+        7 => words().map(|(first, _, last)| format!(r"{first}_\w+_{last}")),
+        8 => words().map(|(first, middle, last)| {
+            format!("{}_?{}_?{}", either_case(first), either_case(middle), either_case(last))
+        }),
+        _ => names().find_map(|name| {
+            let (before, after) = name.split_once(|c: char| c.is_ascii_digit())?;
+            let after = after.trim_start_matches(|c: char| c.is_ascii_digit());
+            (before.len() >= 3).then(|| format!(r"{before}\d+{after}"))
+        }),
+    }
+}
+
+/// Returns a regex for a word whose first letter has either case.
+fn either_case(word: &str) -> String {
+    match word.split_at_checked(1) {
+        Some((first, rest)) => format!("[{}{}]{rest}", first.to_uppercase(), first.to_lowercase()),
+        None => String::new(),
+    }
+}
+
 /// Returns the ranges of all identifiers in `line` with at least three characters.
 fn tokens(line: &str) -> Vec<(usize, usize)> {
     let mut tokens = Vec::new();
@@ -248,6 +330,25 @@ mod tests {
         assert_ne!(literals, sample(2).0);
         assert!(literals.iter().all(|pattern| text.contains(&pattern.text)));
         assert_eq!((literals.len(), regexes.len()), (40, 30));
+    }
+
+    #[test]
+    fn typed_regexes_have_every_shape() {
+        let line = "struct page2k = get_free_page(zone->size, GFP);";
+        let shapes = (0..TYPED_SHAPES).map(|shape| typed_regex(shape, line, "enum_list").unwrap());
+        let expected = [
+            r"struct\s+page2k",
+            r"\bget_free_page\s*\(",
+            r"get_free_page\([^)]*GFP",
+            r"page2k\s*=\s*get_free_page",
+            r"zone\s*(->|\.)\s*size",
+            r"(struct|enum_list)\s+page2k\b",
+            "get_free_(page|list)",
+            r"get_\w+_page",
+            "[Gg]et_?[Ff]ree_?[Pp]age",
+            r"page\d+k",
+        ];
+        assert_eq!(shapes.collect::<Vec<_>>(), expected);
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! Writes the tables of the last run into `docs/benchmarks.md`, between two marks. The text around them is written by
-//! hand and stays.
+//! Writes all tables of the last full run beside its results, and those that the quick run lacks into
+//! `docs/benchmarks.md`, between two marks. The text around them is written by hand and stays.
 
 use std::fmt::Write;
 use std::fs;
@@ -16,24 +16,20 @@ use super::plot;
 use super::results::{Indexing, Latency, Run, Scale};
 
 pub(super) const DOCUMENT: &str = "docs/benchmarks.md";
-const PLOT: &str = "docs/benchmarks.svg";
+const DETAILS: &str = "run.md";
+const PLOT: &str = "run.svg";
 const BEGIN: &str = "<!-- written by `cargo xtask bench`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench`: end -->";
 const OURS: &str = "Aeterna";
 
 pub(super) fn write(run: &Run) -> Result<()> {
-    let root = paths::workspace()?;
-    let document = root.join(DOCUMENT);
-    let text = match fs::read_to_string(&document) {
-        Ok(text) => text,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            format!("# Benchmarks\n\n{BEGIN}\n{END}\n")
-        }
-        Err(error) => return Err(error).with_context(|| format!("cannot read {DOCUMENT}")),
-    };
-    fs::write(&document, replaced(&text, &tables(run)?, (BEGIN, END))?)?;
-    fs::write(root.join(PLOT), plot::latencies(&run.latencies))?;
-    println!("\n{DOCUMENT} and {PLOT} are written");
+    let folder = paths::cache()?.join("bench");
+    fs::write(folder.join(DETAILS), details(run)?)?;
+    fs::write(folder.join(PLOT), plot::latencies(&run.latencies))?;
+    let document = paths::workspace()?.join(DOCUMENT);
+    let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
+    fs::write(&document, replaced(&text, &manual(run)?, (BEGIN, END))?)?;
+    println!("\n{DOCUMENT} is written; all tables are in {}", folder.join(DETAILS).display());
     Ok(())
 }
 
@@ -54,7 +50,20 @@ pub(super) fn print_verdict(wanted: &str, measured: &str, is_met: bool) {
     println!("{word}: {wanted}; measured: {measured}");
 }
 
-fn tables(run: &Run) -> Result<String> {
+/// Returns the tables whose figures the quick run does not have.
+fn manual(run: &Run) -> Result<String> {
+    let Run { machine, corpus, .. } = run;
+    let mut text = format!(
+        "{}, {} cores, {}. Corpus: {}. {} literals, seed {}.\n",
+        machine.processor, machine.cores, machine.date, corpus.name, corpus.literals, corpus.seed
+    );
+    let copies = run.scale.split_last().map_or(&[][..], |(_folders, copies)| copies);
+    growth(&mut text, run, copies)?;
+    Ok(text)
+}
+
+/// Returns all tables.
+fn details(run: &Run) -> Result<String> {
     let mut text = String::new();
     machine(&mut text, run)?;
     if !run.indexing.is_empty() {
@@ -65,21 +74,31 @@ fn tables(run: &Run) -> Result<String> {
         latencies(&mut text, run)?;
     }
     agreement(&mut text, run)?;
-    if !run.push.is_empty() {
-        push(&mut text, run)?;
-    }
     throughput(&mut text, run)?;
-    load(&mut text, run)?;
-    if !run.scale.is_empty() {
-        scale(&mut text, run)?;
-    }
-    if let [one, all] = run.forks.as_slice() {
-        forks(&mut text, one, all)?;
-    }
     if !run.relevance.is_empty() {
         relevance(&mut text, run)?;
     }
+    writeln!(text, "\n## Changes and growth")?;
+    writeln!(
+        text,
+        "\nIn the last row of many times the corpus, each folder with files is a repository."
+    )?;
+    growth(&mut text, run, &run.scale)?;
     Ok(text)
+}
+
+fn growth(text: &mut String, run: &Run, points: &[Scale]) -> Result<()> {
+    if !run.push.is_empty() {
+        push(text, run)?;
+    }
+    load(text, run)?;
+    if !points.is_empty() {
+        scale(text, points)?;
+    }
+    if let [one, all] = run.forks.as_slice() {
+        forks(text, one, all)?;
+    }
+    Ok(())
 }
 
 fn machine(text: &mut String, run: &Run) -> Result<()> {
@@ -115,7 +134,7 @@ fn machine(text: &mut String, run: &Run) -> Result<()> {
         writeln!(text, "| {name} | {} |", code(command))?;
     }
     if run.commands.iter().any(|(name, _)| name == "Zoekt") {
-        let (every, seconds) = (grouped(EVERY), WALL_TIME / 1_000_000_000);
+        let (every, seconds) = (grouped(EVERY), WALL_TIME.as_secs());
         writeln!(
             text,
             "| Zoekt, first page | `MaxDocDisplayCount` {PAGE}, `ChunkMatches`, `NumContextLines` 1, `MaxWallTime` {seconds} s |\n\
@@ -190,7 +209,7 @@ fn latencies(text: &mut String, run: &Run) -> Result<()> {
         "Times are in milliseconds, from the fastest repetition. A first page has 50 files with their lines and one line of \
          context. False candidates are files that were read but have no match: their mean and maximum per search.\n"
     )?;
-    writeln!(text, "![Latencies](benchmarks.svg)\n")?;
+    writeln!(text, "![Latencies]({PLOT})\n")?;
     writeln!(
         text,
         "| patterns, results | engine | searches | p50 | p95 | p99 | max | mean | p50, p95 ÷ Zoekt's | false candidates |"
@@ -275,7 +294,7 @@ fn agreement(text: &mut String, run: &Run) -> Result<()> {
 }
 
 fn push(text: &mut String, run: &Run) -> Result<()> {
-    writeln!(text, "\n## A push\n")?;
+    writeln!(text, "\n### A push\n")?;
     writeln!(
         text,
         "Milliseconds from the request to update the index until all changed files are found; the median of several pushes. \
@@ -329,7 +348,7 @@ fn throughput(text: &mut String, run: &Run) -> Result<()> {
 
 fn load(text: &mut String, run: &Run) -> Result<()> {
     let Some(load) = &run.load else { return Ok(()) };
-    writeln!(text, "\n## {} clients during indexing\n", load.clients)?;
+    writeln!(text, "\n### {} clients during indexing\n", load.clients)?;
     writeln!(
         text,
         "First pages of one repository; each client asks ten times a second, or as fast as it is answered.\n"
@@ -357,20 +376,19 @@ fn load(text: &mut String, run: &Run) -> Result<()> {
     Ok(())
 }
 
-fn scale(text: &mut String, run: &Run) -> Result<()> {
-    writeln!(text, "\n## Many times the corpus\n")?;
+fn scale(text: &mut String, points: &[Scale]) -> Result<()> {
+    writeln!(text, "\n### Many times the corpus\n")?;
     writeln!(
         text,
         "Each top-level folder of the corpus is a repository. Every copy of the corpus has different content, and all copies are \
-         on one server. In the last row, a second server has the corpus once, and each folder with files is a repository. \
-         Searches begin when the server has merged its segments. Peak memory includes the pages of mapped files, which the \
+         on one server. Searches begin when the server has merged its segments. Peak memory includes the pages of mapped files, which the \
          system can reclaim; own memory does not.\n"
     )?;
     writeln!(
         text,
         "| times | repositories | size | wall s | s ÷ GB | CPU s | peak memory | own memory | index ÷ size | first page p50 | p95 | max | question p50 | p95 |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|---|"
     )?;
-    for row in &run.scale {
+    for row in points {
         let gigabytes = to_f64(row.bytes) / 1e9;
         writeln!(
             text,
@@ -397,7 +415,7 @@ fn scale(text: &mut String, run: &Run) -> Result<()> {
 fn forks(text: &mut String, one: &Scale, all: &Scale) -> Result<()> {
     writeln!(
         text,
-        "\n## Forks\n\nEach fork is the corpus with {CHANGED_FILES} changed files. The first is added alone, and the others \
+        "\n### Forks\n\nEach fork is the corpus with {CHANGED_FILES} changed files. The first is added alone, and the others \
          at once.\n"
     )?;
     writeln!(
@@ -424,8 +442,7 @@ fn relevance(text: &mut String, run: &Run) -> Result<()> {
     writeln!(text, "\n## Relevance\n")?;
     writeln!(
         text,
-        "Labelled queries over public repositories; [the rule, and Zoekt's figures on the same]\
-         (../benches/relevance/README.md).\n"
+        "Labelled queries over public repositories; `benches/relevance/README.md` has the rule, and Zoekt's figures.\n"
     )?;
     writeln!(
         text,
@@ -466,7 +483,7 @@ pub(super) fn ratio(one: f64, other: f64) -> String {
     if other <= 0.0 { "—".to_owned() } else { format!("{:.2}", one / other) }
 }
 
-fn median(numbers: &[f64]) -> Option<f64> {
+pub(super) fn median(numbers: &[f64]) -> Option<f64> {
     let mut sorted = numbers.to_vec();
     sorted.sort_by(f64::total_cmp);
     sorted.get(sorted.len() / 2).copied()
@@ -503,6 +520,7 @@ mod tests {
 
     #[test]
     fn a_run_without_some_parts_is_still_a_report() {
-        assert!(tables(&Run::default()).unwrap().contains("## Machine"));
+        assert!(details(&Run::default()).unwrap().contains("## Machine"));
+        assert!(!manual(&Run::default()).unwrap().contains('#'));
     }
 }

@@ -104,7 +104,12 @@ impl Aeterna {
 
     /// Adds a repository without waiting until it is indexed.
     pub(crate) fn add(&self, git_dir: &Path, name: &str) -> Result<()> {
-        let body = json!({"url": git_dir, "name": name});
+        self.add_revisions(git_dir, name, &[])
+    }
+
+    /// Like [`Self::add`], with globs of the branches and tags to index.
+    pub(crate) fn add_revisions(&self, git_dir: &Path, name: &str, globs: &[&str]) -> Result<()> {
+        let body = json!({"url": git_dir, "name": name, "branches": globs});
         self.client.post("/api/v1/repos", &body)?.json()?;
         Ok(())
     }
@@ -222,6 +227,10 @@ pub(crate) fn search(
         Want::Counts => parameters.push(("chunks", "false")),
     }
     client.get("/api/v1/search", &parameters)
+}
+
+pub(crate) fn first_page(client: &Client, pattern: &Pattern) -> Result<http::Answer> {
+    search(client, pattern, Want::FirstPage, None)
 }
 
 #[derive(Debug, Default, PartialEq)]

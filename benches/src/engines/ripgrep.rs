@@ -12,15 +12,9 @@ use super::{Engine, Found, Want, parse_counts};
 use crate::patterns::{Kind, Pattern};
 
 /// Hidden and ignored files are searched, because the other engines index them. Binary files are skipped.
-const FLAGS: [&str; 7] = [
-    "--no-config",
-    "--no-ignore",
-    "--hidden",
-    "--case-sensitive",
-    "--no-messages",
-    "--count",
-    "--null",
-];
+const FLAGS: [&str; 5] =
+    ["--no-config", "--no-ignore", "--hidden", "--case-sensitive", "--no-messages"];
+const COUNT: [&str; 2] = ["--count", "--null"];
 
 pub(crate) struct Ripgrep {
     program: PathBuf,
@@ -42,7 +36,25 @@ impl Ripgrep {
     }
 
     pub(crate) fn command_line() -> String {
-        format!("rg {} -e PATTERN .", FLAGS.join(" "))
+        format!("rg {} {} -e PATTERN .", FLAGS.join(" "), COUNT.join(" "))
+    }
+
+    /// Returns a command that prints each matching line as `./path:line:text`. As in Aeterna, a regex can span lines.
+    pub(crate) fn lines(&self, pattern: &Pattern) -> Command {
+        match pattern.kind {
+            Kind::Literal => self.command(pattern, &["--line-number"]),
+            Kind::Regex => self.command(pattern, &["--line-number", "--multiline"]),
+        }
+    }
+
+    fn command(&self, pattern: &Pattern, options: &[&str]) -> Command {
+        let mut command = Command::new(&self.program);
+        command.current_dir(&self.tree).args(FLAGS).args(options);
+        if pattern.kind == Kind::Literal {
+            command.arg("--fixed-strings");
+        }
+        command.arg("-e").arg(&pattern.text).arg(".");
+        command
     }
 }
 
@@ -56,12 +68,7 @@ impl Engine for Ripgrep {
     }
 
     fn search(&mut self, pattern: &Pattern, _want: Want) -> Result<Found> {
-        let mut command = Command::new(&self.program);
-        command.current_dir(&self.tree).args(FLAGS);
-        if pattern.kind == Kind::Literal {
-            command.arg("--fixed-strings");
-        }
-        command.arg("-e").arg(&pattern.text).arg(".");
+        let mut command = self.command(pattern, &COUNT);
         let started = Instant::now();
         let output = children::any_output(&mut command)?;
         let elapsed = started.elapsed();

@@ -22,8 +22,8 @@ use crate::patterns::{Kind, Pattern};
 /// Larger than any number of matches, so that none are omitted.
 pub(crate) const EVERY: u64 = 1_000_000_000;
 const START_DEADLINE: Duration = Duration::from_secs(120);
-/// Time limit of a search in nanoseconds, which is how Go writes a `time.Duration` as JSON.
-pub(crate) const WALL_TIME: u64 = 100_000_000_000;
+/// Time limit of a search.
+pub(crate) const WALL_TIME: Duration = Duration::from_secs(100);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Symbols {
@@ -93,7 +93,18 @@ impl Zoekt {
     }
 }
 
-pub(crate) fn request(pattern: &Pattern, want: Want) -> serde_json::Value {
+pub(crate) fn first_page(client: &Client, pattern: &Pattern) -> Result<http::Answer> {
+    client.post("/api/search", &request(pattern, Want::FirstPage))
+}
+
+fn request(pattern: &Pattern, want: Want) -> serde_json::Value {
+    request_within(pattern, want, WALL_TIME)
+}
+
+/// Returns a request that Zoekt answers with the results so far when it reaches `limit`.
+pub(crate) fn request_within(pattern: &Pattern, want: Want, limit: Duration) -> serde_json::Value {
+    // Go writes a `time.Duration` as nanoseconds.
+    let limit = u64::try_from(limit.as_nanos()).unwrap_or(u64::MAX);
     let regex = match pattern.kind {
         Kind::Literal => super::escaped(&pattern.text),
         // Inside quotes, Zoekt's query parser only treats these two characters specially.
@@ -108,12 +119,12 @@ pub(crate) fn request(pattern: &Pattern, want: Want) -> serde_json::Value {
             "MaxDocDisplayCount": PAGE,
             "ChunkMatches": true,
             "NumContextLines": 1,
-            "MaxWallTime": WALL_TIME,
+            "MaxWallTime": limit,
         }),
         Want::Every | Want::Counts => json!({
             "ShardMaxMatchCount": EVERY,
             "TotalMaxMatchCount": EVERY,
-            "MaxWallTime": WALL_TIME,
+            "MaxWallTime": limit,
         }),
     };
     json!({"Q": query, "Opts": options})

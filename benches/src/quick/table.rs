@@ -1,0 +1,130 @@
+//! The table of a quick run, and its method.
+
+use std::fmt::{self, Display};
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result};
+
+use crate::measure::to_f64;
+use crate::report::{DOCUMENT, bytes, grouped, replaced};
+use crate::results::{CorpusFacts, Machine};
+
+const BEGIN: &str = "<!-- written by `cargo xtask bench --quick`: begin -->";
+const END: &str = "<!-- written by `cargo xtask bench --quick`: end -->";
+/// Programs whose versions are listed.
+const PROGRAMS: [&str; 3] = ["aeterna", "Zoekt", "ripgrep"];
+
+#[derive(Clone, Copy)]
+pub(super) enum Figure {
+    Milliseconds(f64),
+    Seconds(f64),
+    PerSecond(f64),
+    Bytes(u64),
+}
+
+impl Figure {
+    fn value(self) -> f64 {
+        match self {
+            Self::Milliseconds(value) | Self::Seconds(value) | Self::PerSecond(value) => value,
+            Self::Bytes(count) => to_f64(count),
+        }
+    }
+}
+
+impl Display for Figure {
+    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Milliseconds(time) => write!(to, "{} ms", rounded(time)),
+            Self::Seconds(time) => write!(to, "{} s", rounded(time)),
+            Self::PerSecond(rate) => write!(to, "{}", rounded(rate)),
+            Self::Bytes(count) => write!(to, "{}", bytes(count)),
+        }
+    }
+}
+
+/// Formats a number with at least two significant digits, and at most three decimals.
+fn rounded(number: f64) -> String {
+    let decimals = [100.0, 10.0, 0.1].iter().filter(|limit| number < **limit).count();
+    format!("{number:.decimals$}")
+}
+
+pub(super) struct Table {
+    machine: Machine,
+    corpus: CorpusFacts,
+    rows: Vec<String>,
+    method: Vec<String>,
+}
+
+impl Table {
+    pub(super) fn new(machine: Machine, corpus: CorpusFacts) -> Self {
+        Self { machine, corpus, rows: Vec::new(), method: Vec::new() }
+    }
+
+    /// Adds a row with Aeterna's figure, the figure of a baseline in the same unit, and their ratio.
+    pub(super) fn compare(&mut self, what: &str, ours: Figure, baseline: &str, theirs: Figure) {
+        let ratio = match theirs.value() > 0.0 {
+            true => rounded(ours.value() / theirs.value()),
+            false => "—".to_owned(),
+        };
+        self.add(format!("| {what} | {ours} | {baseline}: {theirs} | {ratio} |"));
+    }
+
+    /// Adds a row without a baseline.
+    pub(super) fn state(&mut self, what: &str, ours: impl Display) {
+        self.add(format!("| {what} | {ours} | | |"));
+    }
+
+    /// Also prints the row, so that a later failure does not lose it.
+    fn add(&mut self, row: String) {
+        println!("{row}");
+        self.rows.push(row);
+    }
+
+    /// Adds a paragraph to the method, unless it is there.
+    pub(super) fn explain(&mut self, text: impl Into<String>) {
+        let text = text.into();
+        if !self.method.contains(&text) {
+            self.method.push(text);
+        }
+    }
+
+    pub(super) fn write(&self, root: &Path) -> Result<()> {
+        let file = root.join(DOCUMENT);
+        let text = fs::read_to_string(&file).with_context(|| format!("cannot read {DOCUMENT}"))?;
+        fs::write(&file, replaced(&text, &self.to_string(), (BEGIN, END))?)?;
+        println!("{DOCUMENT} is written");
+        Ok(())
+    }
+}
+
+impl Display for Table {
+    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { machine, corpus, rows, method } = self;
+        let versions = machine.versions.iter().filter(|(name, _)| PROGRAMS.contains(&&**name));
+        let versions: Vec<&str> = versions.map(|(_, version)| version.as_str()).collect();
+        let Machine { processor, cores, date, .. } = machine;
+        writeln!(to, "{processor}, {cores} cores, {date}. {}.", versions.join("; "))?;
+        let files = grouped(corpus.files as u64);
+        writeln!(to, "Corpus: {}, {files} files. Seed {}.\n", corpus.name, corpus.seed)?;
+        writeln!(to, "| | Aeterna | baseline | ÷ baseline |\n|---|---|---|---|")?;
+        writeln!(to, "{}\n", rows.join("\n"))?;
+        method.iter().try_for_each(|text| writeln!(to, "- {text}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_manual_has_a_place_for_the_table() {
+        let mut table = Table::new(Machine::default(), CorpusFacts::default());
+        table.compare("a", Figure::Seconds(38.84), "Zoekt", Figure::Seconds(776.0));
+        table.compare("b", Figure::Milliseconds(4.0), "Zoekt", Figure::Milliseconds(0.0));
+        let manual = include_str!("../../../docs/benchmarks.md");
+        let text = replaced(manual, &table.to_string(), (BEGIN, END)).unwrap();
+        assert!(text.contains("| a | 38.8 s | Zoekt: 776 s | 0.050 |\n| b | 4.00 ms |"), "{text}");
+        assert!(text.contains("0.000 ms | — |"), "{text}");
+    }
+}
