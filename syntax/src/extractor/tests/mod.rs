@@ -52,29 +52,24 @@ fn every_grammar_has_a_linguist_language() {
     }
 }
 
-/// Compares the table with the code. A failure names the lines to add and to remove.
 #[test]
 fn the_documentation_lists_every_language() {
     let page = include_str!("../../../../docs/languages.md");
-    let (_, table) = page.split_once("| language | definitions by |\n|---|---|\n").unwrap();
-    let listed: Vec<&str> = table.lines().take_while(|line| line.starts_with('|')).collect();
-    let lines = Language::all().filter_map(|language| {
-        let source = match Backend::of(language)? {
-            Backend::Grammar(_) => "grammar",
-            Backend::Scripts => "scripts",
-            Backend::Patterns => "patterns",
-        };
-        Some(format!("| {language} | {source} |"))
-    });
-    let supported: Vec<String> = lines.collect();
-    let missing: Vec<_> = supported.iter().filter(|line| !listed.contains(&&***line)).collect();
-    let is_wrong = |line: &&&str| !supported.iter().any(|known| known == **line);
-    let wrong: Vec<_> = listed.iter().filter(is_wrong).collect();
-    assert!(
-        missing.is_empty() && wrong.is_empty(),
-        "docs/languages.md: add {missing:#?}, remove {wrong:#?}"
-    );
-    assert_eq!(listed, supported, "the languages are in linguist's order");
+    for method in ["grammar", "scripts", "patterns"] {
+        let (_, section) = page.split_once(&format!("\n### By {method}\n")).unwrap();
+        let (_, list) = section.split_once("\nLanguages: ").unwrap();
+        let (list, _) = list.split_once(".\n\n").unwrap();
+        let names = Language::all().filter_map(|language| {
+            let source = match Backend::of(language)? {
+                Backend::Grammar(_) => "grammar",
+                Backend::Scripts => "scripts",
+                Backend::Patterns => "patterns",
+            };
+            (source == method).then(|| language.to_string())
+        });
+        let supported: Vec<String> = names.collect();
+        assert_eq!(list.replace('\n', " "), supported.join(", "), "docs/languages.md: by {method}");
+    }
 }
 
 #[test]
