@@ -65,7 +65,7 @@ fn words(random: &mut Random) -> String {
 fn unit(random: &mut Random, has_lines: bool) -> String {
     let head = [random.pick(&["", "", " ", "\n"]), &words(random)].concat();
     let middle = if random.once_in(3) { words(random) } else { String::new() };
-    let tail = [&words(random), random.pick(&["\n", "\n", "\r\n"])].concat();
+    let tail = words(random) + random.pick(&["\n", "\n", "\r\n"]);
     let line = random.pick(&[" ", " ", "-", "-", "-);"]).repeat(90) + "\n";
     let half = |length: usize| line.chars().cycle().take(length).collect::<String>();
     let left = UNIT - head.len() - middle.len() - tail.len();
