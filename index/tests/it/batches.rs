@@ -1,5 +1,6 @@
 //! Tests that histories which are stored together give the answers of histories that are stored one by one.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aeterna_index::search::{SearchRequest, Visible};
@@ -98,7 +99,10 @@ fn commits_of_a_batch_are_found_as_those_of_single_updates() {
         let updates = forks().map(|fork| history(&fork, own, round));
         let apply = |update| singly.shards()[0].apply_commits(update).unwrap();
         let wanted: Vec<_> = updates.iter().map(apply).collect();
-        assert_eq!(shard.apply_commit_batch(&updates, Sharing::Public).unwrap(), wanted);
+        assert_eq!(
+            shard.apply_commit_batch(&updates, &BTreeMap::new(), Sharing::Public).unwrap(),
+            wanted
+        );
         assert_eq!(answers(&together), answers(&singly));
         assert_eq!(answers(&together).iter().map(Vec::len).collect::<Vec<_>>(), counts);
         let commits = together.folder_of(0).join(Shard::COMMITS_FOLDER);
@@ -125,7 +129,7 @@ fn only_repositories_that_may_share_contents_do_so_in_a_batch() {
     let contents = |sharing| {
         let (_folder, set) = open();
         let updates = forks().map(|fork| history(&fork, "first", 0));
-        set.shards()[0].apply_commit_batch(&updates, sharing).unwrap();
+        set.shards()[0].apply_commit_batch(&updates, &BTreeMap::new(), sharing).unwrap();
         let folder = set.folder_of(0).join(Shard::COMMITS_FOLDER);
         let manifest = &files_of(&folder)[aeterna_index::MANIFEST_FILE];
         let json = manifest.splitn(2, |byte| *byte == b'\n').nth(1).unwrap();
