@@ -7,6 +7,7 @@ mod about;
 mod alternatives;
 mod any;
 mod case;
+mod caseless;
 mod command_line;
 mod conditions;
 pub(crate) mod dates;

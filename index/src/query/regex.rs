@@ -5,10 +5,12 @@ use std::ops::Range;
 
 use regex_automata::meta::{BuildError, Config, Regex};
 use regex_automata::nfa::thompson::WhichCaptures;
-use regex_syntax::ast;
+use regex_syntax::ast::parse::ParserBuilder;
 use regex_syntax::hir::Hir;
-use regex_syntax::{Error, ParserBuilder};
+use regex_syntax::hir::translate::TranslatorBuilder;
+use regex_syntax::{Error, ast};
 
+use super::caseless::exempt_classes;
 use super::error::{ErrorCode, QueryError};
 use super::lenient::{is_about_braces, with_either_line_end, with_literal_braces};
 use super::tree::{Case, Matcher, Pattern};
@@ -117,17 +119,19 @@ fn source(matcher: &Matcher) -> Cow<'_, str> {
 }
 
 fn syntax_of_source(source: &str, case: Case, position: &Range<usize>) -> Result<Hir, QueryError> {
-    let parse = |source: &str| {
-        ParserBuilder::new()
+    let parse = |source: &str| -> Result<Hir, Box<Error>> {
+        let mut parser = ParserBuilder::new().nest_limit(NEST_LIMIT).build();
+        let mut tree = parser.parse(source).map_err(Error::from)?;
+        exempt_classes(&mut tree);
+        let syntax = TranslatorBuilder::new()
             .utf8(false)
             .unicode(true)
             .multi_line(true)
             .crlf(true)
             .case_insensitive(case == Case::Insensitive)
-            .nest_limit(NEST_LIMIT)
             .build()
-            .parse(source)
-            .map_err(Box::new)
+            .translate(source, &tree);
+        Ok(syntax.map_err(Error::from)?)
     };
     let error = match parse(source) {
         Ok(syntax) => return Ok(with_either_line_end(syntax)),
