@@ -40,7 +40,10 @@ impl Collector {
                 self.count_attributes(running, verified, repository)?;
             }
         }
-        window.sort_by(|a, b| compare(running, a, b));
+        // Repositories are ranked by their number of documents.
+        if !running.mode.repositories {
+            window.sort_unstable_by(|a, b| compare(running, a, b));
+        }
         Ok(window)
     }
 

@@ -95,9 +95,15 @@ impl Verifier<'_> {
     fn best_hit(&self, number: usize, found: &AtomMatches, symbols: &[StoredSymbol]) -> f32 {
         let weights = &self.query.weights;
         let mut best = 0f32;
+        // Number of symbols that start before the hit. Hits ascend, so one pass over the symbols serves all of them.
+        let mut before = 0;
         for hit in found.hits.iter().take(WEIGHED_HITS) {
             let mut value = word(hit, weights);
-            if let Some(symbol) = symbol_at(symbols, hit.start, hit.end) {
+            before += symbols[before..].iter().take_while(|one| one.start < hit.start).count();
+            let at_start =
+                symbols[before..].iter().take_while(|one| one.start == hit.start).count();
+            let last = symbols[..before + at_start].last();
+            if let Some(symbol) = last.filter(|one| hit.end <= one.start + one.length) {
                 let end = symbol.start + symbol.length;
                 let defines = match (symbol.start == hit.start, end == hit.end) {
                     (true, true) => weights.definition,
@@ -108,8 +114,7 @@ impl Verifier<'_> {
                 if symbol.start == hit.start {
                     value += self.containers(number, symbol, symbols);
                 }
-            } else if let Some(symbol) =
-                symbols.get(symbols.partition_point(|symbol| symbol.start < hit.start))
+            } else if let Some(symbol) = symbols.get(before)
                 && symbol.start + symbol.length <= hit.end
             {
                 // An expression such as `fn \w+` matches more than the name.

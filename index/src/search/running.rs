@@ -163,7 +163,9 @@ impl<'a> Running<'a> {
     ) -> Result<Vec<Match>, Interrupted> {
         let Some(mut result) = self.describe(verified)? else { return Ok(Vec::new()) };
         let kept = verified.hits.len() as u64;
-        let again = if kept < verified.count && verified.hits.len() < verifier.keep_hits {
+        let needs_hits = self.request.chunks || self.mode.symbols || self.query.history.is_some();
+        let lacks_hits = kept < verified.count && verified.hits.len() < verifier.keep_hits;
+        let again = if needs_hits && lacks_hits {
             verifier.verify(verified.segment, verified.document)?
         } else {
             None

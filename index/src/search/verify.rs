@@ -149,8 +149,18 @@ impl<'a> Verifier<'a> {
         }
     }
 
-    /// Returns the matches of a document, or `None` if it does not satisfy the query.
+    /// Returns the matches and the score of a document, or `None` if it does not satisfy the query.
     pub(crate) fn verify(
+        &mut self,
+        segment: u32,
+        document: u32,
+    ) -> Result<Option<Verified>, Interrupted> {
+        let Some(verified) = self.count(segment, document)? else { return Ok(None) };
+        Ok(Some(Verified { score: self.score(&verified)?, ..verified }))
+    }
+
+    /// Like [`verify`](Self::verify), without a score.
+    pub(super) fn count(
         &mut self,
         segment: u32,
         document: u32,
@@ -175,7 +185,6 @@ impl<'a> Verifier<'a> {
             written: None,
         };
         self.merge_hits(&mut verified)?;
-        verified.score = self.score(&verified)?;
         Ok(Some(verified))
     }
 
@@ -545,21 +554,24 @@ impl Scan<'_> {
     ) -> Result<(), Interrupted> {
         let mut counted = 0;
         let mut line = self.line;
-        let mut last_line = None;
+        let mut is_first = true;
         let mut unchecked = 0;
         for (start, end) in Matches::new(self.atom, text, pace) {
             // An empty match at the end of a piece belongs to the next piece.
             if start == end && end == text.len() && !self.last && !text.is_empty() {
                 break;
             }
-            line += count_line_feeds(&text[counted..start]);
+            let (between, is_kept) = (&text[counted..start], found.hits.len() < keep);
             counted = start;
-            if last_line != Some(line) {
-                found.lines += 1;
-                last_line = Some(line);
-            }
+            // Only hits have a line number. For a count, the first line feed suffices.
+            let feeds = match is_kept {
+                true => count_line_feeds(between),
+                false => u32::from(memchr::memchr(b'\n', between).is_some()),
+            };
+            line += feeds;
+            found.lines += u64::from(std::mem::take(&mut is_first) || feeds > 0);
             found.count += 1;
-            if found.hits.len() < keep {
+            if is_kept {
                 found.hits.push(Hit {
                     start: self.offset + start as u32,
                     end: self.offset + end as u32,

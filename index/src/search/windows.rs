@@ -6,7 +6,6 @@ use super::collect::Collector;
 use super::cursor::Cursor;
 use super::first_window::cost;
 use super::held::Held;
-use super::mode::Mode;
 use super::order::{Candidate, Order};
 use super::response::Progress;
 use super::running::Running;
@@ -207,10 +206,13 @@ impl Windows {
             })
             .collect();
         by_place.sort_unstable();
+        // The matches of several patterns may overlap, and are merged to be counted.
+        let is_single = running.query.atoms.iter().filter(|atom| atom.positive).count() <= 1;
+        let keep = if running.mode.repositories && is_single { 0 } else { RANKED_HITS };
         let parts: Vec<Result<Vec<Verified>, IndexError>> = running.workers.map(
             by_place.chunks(BATCH).collect(),
             1,
-            || running.verifier(RANKED_HITS),
+            || running.verifier(keep),
             |verifier, batch| {
                 let mut found = Vec::new();
                 for (segment, _, document) in batch {
@@ -237,6 +239,10 @@ impl Windows {
         segment: u32,
         document: u32,
     ) -> Result<Option<Verified>, Interrupted> {
+        if running.mode.repositories {
+            let counted = verifier.count(segment, document)?;
+            return Ok(counted.map(|counted| Verified { hits: Vec::new(), ..counted }));
+        }
         let Some(mut verified) = verifier.verify(segment, document)? else { return Ok(None) };
         let has_room = self.held.has_room(running.request.limits.held_bytes);
         // Lines cost less than reading the units again, even if some of them are not on the page.

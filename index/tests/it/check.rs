@@ -51,6 +51,7 @@ pub fn check(set: &ShardSet, docs: &[Doc], query: &str, page_size: usize) -> Opt
     compare(query, &expected, &every.results, 2);
     check_totals(query, &expected, &every);
     check_facets(query, &expected, &every);
+    check_counting(set, &all, &expected, &every);
 
     let pages = all_pages(set, &expected, &SearchRequest { page_size, ..request(query) });
     compare(query, &expected, &pages, 0);
@@ -99,6 +100,26 @@ fn check_lines(
             listed.push(b'\n');
         }
         assert!(*written == listed, "{query}: lines of {}", String::from_utf8_lossy(&doc.path));
+    }
+}
+
+/// Checks the searches that only count: without lines, and for repositories.
+fn check_counting(
+    set: &ShardSet,
+    all: &SearchRequest,
+    expected: &BTreeMap<Key, (&Doc, Expected)>,
+    every: &SearchResponse,
+) {
+    let query = &all.query;
+    let counted = search(set, &SearchRequest { chunks: false, ..all.clone() }).unwrap();
+    let ranks = |response: &SearchResponse| {
+        let rank = |one: &Match| (key_of_result(one), one.match_count, one.score.to_bits());
+        response.results.iter().map(rank).collect::<Vec<_>>()
+    };
+    assert_eq!(ranks(&counted), ranks(every), "{query}: without lines");
+    if !query.contains("select:") && !query.contains("type:") {
+        let query = format!("{query} select:repo");
+        check_totals(&query, expected, &search(set, &request(&query)).unwrap());
     }
 }
 
