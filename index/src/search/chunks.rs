@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::line_feeds::count_line_feeds;
 use super::rank::symbol_at;
+use super::reach::Reach;
 use super::response::{Chunk, MatchRange, Position, SymbolHit};
 use super::verify::{Hit, Interrupted, SYMBOL_STEPS, Verified, Verifier};
 use crate::segment::symbols::StoredSymbol;
@@ -24,18 +25,6 @@ pub(crate) struct ChunkOptions {
 /// Maximum size of a chunk, in lines of the maximum length.
 const CHUNK_LINES: usize = 64;
 
-impl ChunkOptions {
-    /// Returns the number of bytes around a match that its lines and their context can need. Lines that exceed it are
-    /// too long to be returned whole.
-    fn margin(&self, blob: &Blob) -> u32 {
-        if self.context_lines == 0 && !blob.cut_line {
-            return 0;
-        }
-        let bytes = (self.context_lines + 1).saturating_mul(self.line_bytes + 1);
-        u32::try_from(bytes).unwrap_or(u32::MAX)
-    }
-}
-
 /// Adjacent pieces of a content that contain matches.
 #[derive(Default)]
 struct Stretch {
@@ -53,15 +42,6 @@ struct Stretch {
 impl Stretch {
     fn text(&self) -> &[u8] {
         &self.bytes[self.range.clone()]
-    }
-
-    fn extend(&mut self, text: &[u8]) {
-        if self.range != (0..self.bytes.len()) {
-            self.bytes = Arc::new(self.text().to_vec());
-        }
-        // This copies the bytes if the unit is shared.
-        Arc::make_mut(&mut self.bytes).extend_from_slice(text);
-        self.range = 0..self.bytes.len();
     }
 }
 
@@ -97,11 +77,12 @@ impl Verifier<'_> {
         let last = hits.last().map_or(0, |hit| hit.start);
         let symbols = self.stored_symbols(verified.segment, number, last)?;
         let mut column = Column::default();
+        let reach = Reach::new(self.query, &blob, options);
         while !hits.is_empty() {
-            let (these, rest) =
-                hits.split_at(self.together(verified.segment, &blob, hits, options));
+            let (count, pieces) = reach.together(&candidates.view, &blob, hits);
+            let (these, rest) = hits.split_at(count);
             hits = rest;
-            let mut stretch = self.stretch(verified.segment, &blob, these, options)?;
+            let mut stretch = self.stretch(verified.segment, &blob, pieces)?;
             if blob.cut_line {
                 self.advance(verified.segment, &blob, &mut column, stretch.offset)?;
                 stretch.column = column.column;
@@ -120,31 +101,6 @@ impl Verifier<'_> {
         Ok(chunks)
     }
 
-    /// Returns how many of the first hits are cut from one stretch: those whose context lies in the same pieces as the
-    /// first hit's, and those whose context touches that of the previous hit.
-    fn together(&self, segment: u32, blob: &Blob, hits: &[Hit], options: ChunkOptions) -> usize {
-        let view = &self.segments[segment as usize].view;
-        let margin = options.margin(blob);
-        let mut pieces = blob.piece_range();
-        let (mut end, mut reached) = (0, 0);
-        for (index, hit) in hits.iter().enumerate() {
-            let needed = hit.end.max(hit.start + 1).saturating_add(margin).min(blob.length);
-            let touches = hit.start <= reached + margin.saturating_mul(2);
-            if index > 0 && needed > end && !touches {
-                return index;
-            }
-            while end < needed
-                && let Some(piece) = pieces.next()
-            {
-                end += view.pieces.get(piece).length;
-            }
-            reached = reached.max(hit.end);
-        }
-        hits.len()
-    }
-}
-
-impl Verifier<'_> {
     /// Moves to the piece that starts at `to`.
     fn advance(
         &mut self,
@@ -168,42 +124,35 @@ impl Verifier<'_> {
         Ok(())
     }
 
-    /// Returns the pieces that contain the hits, and their neighbours as far as the context needs them.
+    /// Returns the text of adjacent pieces of a content.
     fn stretch(
         &mut self,
         segment: u32,
         blob: &Blob,
-        hits: &[Hit],
-        options: ChunkOptions,
+        pieces: Range<u32>,
     ) -> Result<Stretch, Interrupted> {
-        let mut stretch: Option<Stretch> = None;
-        let mut offset = 0;
-        let margin = options.margin(blob);
-        // An empty match needs the byte after it, or the last byte at the end of the content.
-        let start = hits[0].start.min(blob.length.saturating_sub(1));
-        let end = hits.iter().map(|hit| hit.end).max().unwrap_or(start).max(start + 1);
-        let reach = start.saturating_sub(margin)..end.saturating_add(margin);
-        for number in blob.piece_range() {
-            let piece = self.segments[segment as usize].view.pieces.get(number);
-            let end = offset + piece.length;
-            if reach.start < end && offset < reach.end {
-                let slot = self.load(segment, piece.unit)?;
-                let text = self.slice(slot, segment, &piece)?;
-                match &mut stretch {
-                    Some(stretch) => stretch.extend(text),
-                    None => {
-                        let start = piece.start as usize;
-                        let range = start..start + text.len();
-                        let (bytes, line) = (self.unit(slot), piece.line);
-                        stretch = Some(Stretch { bytes, range, offset, line, column: 0 });
-                    }
-                }
-            } else if stretch.is_some() {
-                break;
+        let view = &self.segments[segment as usize].view;
+        let length =
+            |pieces: Range<u32>| pieces.map(|one| view.pieces.get(one).length).sum::<u32>();
+        let offset = length(blob.first_piece..pieces.start);
+        let mut stretch = Stretch { offset, ..Stretch::default() };
+        let mut joined = Vec::new();
+        for number in pieces.clone() {
+            let piece = view.pieces.get(number);
+            let slot = self.load(segment, piece.unit)?;
+            let text = self.slice(slot, segment, &piece)?;
+            if pieces.len() == 1 {
+                let start = piece.start as usize;
+                let range = start..start + text.len();
+                return Ok(Stretch { bytes: self.unit(slot), range, line: piece.line, ..stretch });
             }
-            offset = end;
+            if number == pieces.start {
+                stretch.line = piece.line;
+                joined.reserve(text.len() * pieces.len());
+            }
+            joined.extend_from_slice(text);
         }
-        Ok(stretch.unwrap_or_default())
+        Ok(Stretch { range: 0..joined.len(), bytes: Arc::new(joined), ..stretch })
     }
 
     fn symbol_hit(

@@ -41,6 +41,7 @@ mod prepared;
 mod question;
 mod rank;
 mod rank_tickets;
+mod reach;
 mod repositories;
 mod response;
 mod running;

@@ -8,6 +8,7 @@ mod before_notebooks;
 mod changes;
 mod check;
 mod content;
+mod context_lines;
 mod crossing;
 mod damage;
 mod definitions;
