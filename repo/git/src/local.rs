@@ -19,13 +19,15 @@ use gix::hash::Kind as HashKind;
 use super::GitError;
 use super::error::describe;
 use super::fetch::FetchContext;
-use super::mirror::{Mirror, sync_folder};
+use super::mirror::{Mirror, sync_file, sync_folder};
 use super::refs::RefSnapshot;
 
 /// Bytes copied between two checks for cancellation.
 const CHUNK: u64 = 16 << 20;
 /// Maximum number of listings of the source, whose packs may change while they are copied.
 const MAX_ROUNDS: usize = 5;
+/// After copying more files than this, the whole file system is synced instead of each file.
+const MAX_SYNCED_FILES: usize = 64;
 
 pub(crate) struct LocalSource {
     location: String,
@@ -312,10 +314,24 @@ impl Copier<'_> {
         let (indexes, others): (Vec<_>, Vec<_>) = missing
             .into_iter()
             .partition(|(relative, _)| relative.extension().is_some_and(|e| e == "idx"));
-        let many = others.len() + indexes.len() > 64;
+        let many = others.len() + indexes.len() > MAX_SYNCED_FILES;
+        // Loose objects are synced after all are written, so that the folder and its inodes reach the disk once.
+        let mut unsynced = Vec::new();
         for (relative, (from, size)) in others.into_iter().chain(indexes) {
-            self.file(relative, from, *size, !many)?;
+            let temporary = self.target.join(format!("pack/copying-{}", unsynced.len()));
+            let Some(file) = self.copy(from, *size, &temporary)? else { continue };
+            if many {
+                self.place(&temporary, relative)?;
+            } else if relative.starts_with("pack") {
+                file.sync_all().map_err(GitError::io("cannot sync", &temporary))?;
+                self.place(&temporary, relative)?;
+            } else {
+                start_writeback(&file);
+                unsynced.push((temporary, relative));
+            }
         }
+        unsynced.iter().try_for_each(|(temporary, _)| sync_file(temporary))?;
+        unsynced.iter().try_for_each(|(temporary, relative)| self.place(temporary, relative))?;
         if many {
             sync_file_system(&self.target)?;
         }
@@ -326,36 +342,25 @@ impl Copier<'_> {
         fs::metadata(self.target.join(relative)).is_ok_and(|found| found.len() == size)
     }
 
-    fn file(
-        &mut self,
-        relative: &Path,
-        from: &Path,
-        size: u64,
-        sync: bool,
-    ) -> Result<(), GitError> {
+    /// Returns the copy, or `None` if the source no longer has the file.
+    fn copy(&mut self, from: &Path, size: u64, temporary: &Path) -> Result<Option<File>, GitError> {
         let source = fs::OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW).open(from);
         let mut source = match source {
             Ok(source) => source,
             // The source was repacked. The next round finds the objects in another file.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
                 let reason = format!("{}: {error}", from.display());
                 return Err(GitError::permission_denied(&self.source.location, &reason));
             }
             Err(error) => return Err(GitError::io("cannot open", from)(error)),
         };
-        let target = self.target.join(relative);
-        if let Some(folder) = target.parent() {
-            fs::create_dir_all(folder).map_err(GitError::io("cannot create", folder))?;
-        }
-        let temporary = self.target.join("pack/copying");
-        let mut out =
-            File::create(&temporary).map_err(GitError::io("cannot create", &temporary))?;
+        let mut out = File::create(temporary).map_err(GitError::io("cannot create", temporary))?;
         let mut left = size;
         while left > 0 {
             self.context.check(self.done)?;
             let copied = io::copy(&mut (&mut source).take(CHUNK.min(left)), &mut out)
-                .map_err(GitError::io("cannot copy to", &temporary))?;
+                .map_err(GitError::io("cannot copy to", temporary))?;
             if copied == 0 {
                 break;
             }
@@ -364,11 +369,23 @@ impl Copier<'_> {
             let total = Some(self.total);
             (self.context.report)(Progress::new(Phase::Fetching, self.done, total, self.done));
         }
-        if sync {
-            out.sync_all().map_err(GitError::io("cannot sync", &temporary))?;
-        }
-        fs::rename(&temporary, &target).map_err(GitError::io("cannot create", &target))
+        Ok(Some(out))
     }
+
+    fn place(&self, temporary: &Path, relative: &Path) -> Result<(), GitError> {
+        let target = self.target.join(relative);
+        if let Some(folder) = target.parent() {
+            fs::create_dir_all(folder).map_err(GitError::io("cannot create", folder))?;
+        }
+        fs::rename(temporary, &target).map_err(GitError::io("cannot create", &target))
+    }
+}
+
+/// Asks the kernel to start writing a file. The sync that follows reports any error.
+fn start_writeback(file: &File) {
+    use std::os::fd::AsRawFd;
+    // SAFETY: a plain system call on a descriptor that is open for its duration.
+    unsafe { libc::sync_file_range(file.as_raw_fd(), 0, 0, libc::SYNC_FILE_RANGE_WRITE) };
 }
 
 /// Syncs the whole file system, which is faster than a sync for each of many small files.

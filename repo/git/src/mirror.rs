@@ -214,7 +214,7 @@ pub fn write_durably(path: &Path, bytes: &[u8]) -> Result<(), GitError> {
     sync_folder(path.parent().unwrap_or(path))
 }
 
-fn sync_file(path: &Path) -> Result<(), GitError> {
+pub(super) fn sync_file(path: &Path) -> Result<(), GitError> {
     File::open(path).and_then(|file| file.sync_all()).map_err(GitError::io("cannot sync", path))
 }
 
