@@ -372,6 +372,8 @@ impl Catalog {
         let pool = SqlitePoolOptions::new()
             .max_connections(connections)
             .acquire_timeout(LOCK_TIMEOUT)
+            // A connection is tested when it is released, and has no network that could fail while it is idle.
+            .test_before_acquire(false)
             .after_release(|connection, _| Box::pin(has_left_transaction(connection)))
             .connect_with(options)
             .await
