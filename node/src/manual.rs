@@ -63,6 +63,7 @@ pub static PAGES: &[Page] = pages![
         "decisions/0008-a-sieve-of-fours"
         "decisions/0009-promising-segments-first"
         "decisions/0010-forks-share-a-segment"
+        "decisions/0011-units-have-no-frames"
     ];
 ];
 
