@@ -148,6 +148,13 @@ impl<'a> Block<'a> {
         Ok(std::mem::take(&mut self.done))
     }
 
+    /// Stores the next units in the buffer of an output that was written. New pages would cost a fault each. The block
+    /// must be empty.
+    pub(crate) fn reuse(&mut self, output: BlockOutput) {
+        self.done.content = output.content;
+        self.done.content.clear();
+    }
+
     fn end_run(&mut self) {
         let units = self.collector.units();
         if units > 0 {

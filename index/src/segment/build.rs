@@ -250,7 +250,7 @@ impl Builder<'_> {
         if described.is_empty() {
             return Ok(());
         }
-        self.flush(shared, block.take()?, described)
+        self.flush(shared, &block.take()?, described)
     }
 
     fn failed(&self, source: ReadError) -> IndexError {
@@ -273,7 +273,9 @@ impl Builder<'_> {
         let read = self.read(first, reader, buffer)?;
         let text: &[u8] = if read.is_err() { &[] } else { buffer };
         if block.is_full_before(text) {
-            self.flush(shared, block.take()?, std::mem::take(described))?;
+            let output = block.take()?;
+            self.flush(shared, &output, std::mem::take(described))?;
+            block.reuse(output);
         }
         let encoded = match read {
             Ok(encoded) => encoded,
@@ -342,7 +344,7 @@ impl Builder<'_> {
     fn flush(
         &self,
         shared: &Shared,
-        output: BlockOutput,
+        output: &BlockOutput,
         described: Described,
     ) -> Result<(), IndexError> {
         let full = {

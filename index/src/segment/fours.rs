@@ -7,6 +7,7 @@ use crate::fourgram::{folded_ascii_slots, folded_slots};
 
 const HASH_BITS: u32 = 13;
 const HASHES: usize = 1 << HASH_BITS;
+const FIBONACCI: u32 = 0x9e37_79b1;
 
 pub(super) struct NewFours {
     /// The latest four bytes with each hash. After a collision, the earlier ones count as new again, which is harmless.
@@ -28,22 +29,50 @@ impl NewFours {
         if self.new.len() < text.len() {
             self.new.resize(text.len(), [0; 4]);
         }
+        #[cfg(target_arch = "x86_64")]
+        if is_x86_feature_detected!("avx2") && is_x86_feature_detected!("popcnt") {
+            // SAFETY: the processor has these features.
+            return unsafe { self.of_with_avx2(text) };
+        }
+        self.finish(text, 0)
+    }
+
+    #[cfg(target_arch = "x86_64")]
+    #[target_feature(enable = "avx2,popcnt")]
+    fn of_with_avx2(&mut self, text: &[u8]) -> (&[[u8; 4]], &[u32]) {
+        let (mut count, mut rest) = (0, text);
+        while let Some(bytes) = rest.first_chunk() {
+            count += avx2::add_new(&mut self.latest, bytes, &mut self.new[count..]);
+            rest = &rest[avx2::WINDOWS..];
+        }
+        self.finish(rest, count)
+    }
+
+    /// Adds the new windows of `rest` to the first `count`. It is inlined, so that it gets its caller's instructions.
+    #[inline(always)]
+    fn finish(&mut self, rest: &[u8], mut count: usize) -> (&[[u8; 4]], &[u32]) {
         let (latest, new) = (&mut *self.latest, self.new.as_mut_slice());
-        let mut count = 0;
         // The loop has no branch on the text, since the processor could not predict one.
-        for four in text.array_windows() {
+        for four in rest.array_windows() {
             let number = u32::from_le_bytes(*four);
             let before = std::mem::replace(&mut latest[hash(number)], number);
             new[count] = *four;
             count += usize::from(before != number);
         }
         let new = &new[..count];
-        self.slots.clear();
-        match new.as_flattened().is_ascii() {
-            true => self.slots.extend(new.iter().copied().map(folded_ascii_slots)),
-            false => self.slots.extend(new.iter().copied().map(folded_slots)),
+        if self.slots.len() < count {
+            self.slots.resize(count, 0);
         }
-        (new, &self.slots)
+        let slots = &mut self.slots[..count];
+        let mut all_bits = 0;
+        for (slots, four) in slots.iter_mut().zip(new) {
+            *slots = folded_ascii_slots(*four);
+            all_bits |= u32::from_le_bytes(*four);
+        }
+        if !all_bits.to_le_bytes().is_ascii() {
+            slots.iter_mut().zip(new).for_each(|(slots, four)| *slots = folded_slots(*four));
+        }
+        (new, slots)
     }
 
     pub(super) fn end_unit(&mut self) {
@@ -55,7 +84,75 @@ impl NewFours {
 
 /// Fibonacci hashing.
 fn hash(number: u32) -> usize {
-    (number.wrapping_mul(0x9e37_79b1) >> (u32::BITS - HASH_BITS)) as usize
+    (number.wrapping_mul(FIBONACCI) >> (u32::BITS - HASH_BITS)) as usize
+}
+
+#[cfg(target_arch = "x86_64")]
+mod avx2 {
+    use std::arch::x86_64::*;
+
+    use super::{FIBONACCI, HASH_BITS, HASHES, hash};
+
+    const LANES: usize = 8;
+    const VECTORS: usize = 8;
+    /// Number of windows that are looked up before the table changes. A repetition among them counts as new.
+    pub(super) const WINDOWS: usize = VECTORS * LANES;
+
+    /// For each mask of known lanes, the numbers of the others.
+    static NEW_LANES: [[u32; LANES]; 1 << LANES] = {
+        let mut table = [[0; LANES]; 1 << LANES];
+        let mut at = 0;
+        while at < table.len() * LANES {
+            let (known, lane) = (at / LANES, at % LANES);
+            if known >> lane & 1 == 0 {
+                table[known][(!known & ((1 << lane) - 1)).count_ones() as usize] = lane as u32;
+            }
+            at += 1;
+        }
+        table
+    };
+
+    /// Writes those of the first [`WINDOWS`] windows that `latest` lacks to it and to `new`, which has room for all of
+    /// them. Returns their number.
+    #[inline]
+    #[target_feature(enable = "avx2,popcnt")]
+    pub(super) fn add_new(
+        latest: &mut [u32; HASHES],
+        bytes: &[u8; WINDOWS + LANES],
+        new: &mut [[u8; 4]],
+    ) -> usize {
+        #[rustfmt::skip]
+        let windows = _mm256_setr_epi8(
+            0, 1, 2, 3, 1, 2, 3, 4, 2, 3, 4, 5, 3, 4, 5, 6, 4, 5, 6, 7, 5, 6, 7, 8, 6, 7, 8, 9, 7, 8, 9, 10,
+        );
+        let mut found = [(_mm256_setzero_si256(), 0); VECTORS];
+        for (at, found) in found.iter_mut().enumerate() {
+            // SAFETY: reads the 16 bytes of the slice.
+            let text = unsafe { _mm_loadu_si128(bytes[at * LANES..][..16].as_ptr().cast()) };
+            let fours = _mm256_shuffle_epi8(_mm256_broadcastsi128_si256(text), windows);
+            let products = _mm256_mullo_epi32(fours, _mm256_set1_epi32(FIBONACCI.cast_signed()));
+            let hashes = _mm256_srli_epi32::<{ (u32::BITS - HASH_BITS) as i32 }>(products);
+            // SAFETY: each hash has `HASH_BITS` bits, so it is an index of the table.
+            let before = unsafe { _mm256_i32gather_epi32::<4>(latest.as_ptr().cast(), hashes) };
+            let known =
+                _mm256_movemask_ps(_mm256_castsi256_ps(_mm256_cmpeq_epi32(before, fours))) as u8;
+            // SAFETY: reads the eight numbers of the array.
+            let lanes =
+                unsafe { _mm256_loadu_si256(NEW_LANES[usize::from(known)].as_ptr().cast()) };
+            *found = (_mm256_permutevar8x32_epi32(fours, lanes), known.count_zeros() as usize);
+        }
+        let mut count = 0;
+        for (fours, length) in found {
+            // SAFETY: writes the 32 bytes of the slice.
+            unsafe { _mm256_storeu_si256(new[count..][..LANES].as_mut_ptr().cast(), fours) };
+            count += length;
+        }
+        for four in &new[..count] {
+            let number = u32::from_le_bytes(*four);
+            latest[hash(number)] = number;
+        }
+        count
+    }
 }
 
 #[cfg(test)]
@@ -69,12 +166,16 @@ mod tests {
     proptest! {
         #[test]
         fn each_unit_gets_all_of_its_fours(
-            units in prop::collection::vec(prop::collection::vec(prop::collection::vec(0u8..3, 0..60), 1..4), 1..4)
+            units in prop::collection::vec(prop::collection::vec(prop::collection::vec(prop::sample::select(&b"\0\0\0aaAA\xc3"[..]), 0..300), 1..4), 1..4)
         ) {
             let mut fours = NewFours::new();
             for texts in units {
                 let mut found = BTreeSet::new();
-                texts.iter().for_each(|text| found.extend(fours.of(text).0.iter().copied()));
+                for text in &texts {
+                    let (new, slots) = fours.of(text);
+                    prop_assert_eq!(slots, Vec::from_iter(new.iter().copied().map(folded_slots)));
+                    found.extend(new.iter().copied());
+                }
                 let wanted = texts.iter().flat_map(|text| text.array_windows().copied());
                 prop_assert_eq!(found, wanted.collect::<BTreeSet<[u8; 4]>>());
                 fours.end_unit();
@@ -85,7 +186,8 @@ mod tests {
     #[test]
     fn repetitions_are_dropped() {
         let mut fours = NewFours::new();
-        assert_eq!(fours.of(&b"ab".repeat(50)).0, [*b"abab", *b"baba"]);
+        assert_eq!(fours.of(&b"ab".repeat(30)).0, [*b"abab", *b"baba"]);
+        assert!(fours.of(&b"ab".repeat(500)).0.is_empty());
         assert_eq!(fours.of(b"babac").0, [*b"abac"]);
     }
 }

@@ -1,9 +1,9 @@
 //! Collects the trigrams of units and sorts them into runs.
 //!
 //! A [`Collector`] receives the text of one unit after another. A bitset over all grams tells which ones the unit
-//! already has. Each new one is stored as `gram << UNIT_BITS | unit`, so that a stable radix sort by gram keeps the
-//! units in order. A full collector becomes a *run*: compressed lists of at most [`RUN_UNITS`] units, partitioned by
-//! gram, so that several threads can merge runs.
+//! already has. Each new one is stored as `gram << UNIT_BITS | unit`, in the bucket of the gram's high bits. A full
+//! collector sorts each bucket, which fits into the processor's cache, and becomes a *run*: compressed lists of at most
+//! [`RUN_UNITS`] units, partitioned by gram, so that several threads can merge runs.
 
 use crate::trigram::{forms, gram};
 
@@ -14,8 +14,12 @@ pub(crate) const RUN_UNITS: u32 = 1 << 11;
 /// Partitions of the gram space, which are merged separately.
 pub(crate) const PARTITIONS: usize = 32;
 const PARTITION_SHIFT: u32 = GRAM_BITS - PARTITIONS.trailing_zeros();
-/// Bits of a gram that one pass of the radix sort orders.
-const DIGIT_BITS: u32 = GRAM_BITS.div_ceil(2);
+/// Low bits of a gram, in which those of a bucket differ.
+const LOW_BITS: u32 = 10;
+const BUCKET_GRAMS: usize = 1 << LOW_BITS;
+const BUCKETS: usize = 1 << (GRAM_BITS - LOW_BITS);
+/// Smaller buckets are sorted by comparison, which costs less than a counter for each gram.
+const MIN_COUNTED: usize = 128;
 /// Number of bytes on each side of a cut from which the grams across it are collected: three folded characters of at
 /// most four bytes.
 pub(crate) const SEAM: usize = 12;
@@ -23,8 +27,7 @@ pub(crate) const SEAM: usize = 12;
 pub(crate) struct Collector {
     seen: Vec<u64>,
     unit: Vec<u32>,
-    postings: Vec<u32>,
-    scratch: Vec<u32>,
+    buckets: Vec<Vec<u32>>,
     folded: Vec<u8>,
     units: u32,
 }
@@ -34,8 +37,7 @@ impl Collector {
         Self {
             seen: vec![0; 1 << (GRAM_BITS - 6)],
             unit: Vec::new(),
-            postings: Vec::new(),
-            scratch: Vec::new(),
+            buckets: vec![Vec::new(); BUCKETS],
             folded: Vec::new(),
             units: 0,
         }
@@ -73,10 +75,12 @@ impl Collector {
 
     /// Ends the unit. Without `keep`, its grams are dropped, and the unit is a candidate for every query.
     pub(crate) fn end_unit(&mut self, keep: bool) {
-        for gram in &self.unit {
-            self.seen[(gram >> 6) as usize] = 0;
+        let (seen, buckets, unit) =
+            (self.seen.as_mut_slice(), self.buckets.as_mut_slice(), self.units);
+        for gram in self.unit.iter().copied() {
+            seen[(gram >> 6) as usize] = 0;
             if keep {
-                self.postings.push(gram << UNIT_BITS | self.units);
+                buckets[(gram >> LOW_BITS) as usize].push(gram << UNIT_BITS | unit);
             }
         }
         self.unit.clear();
@@ -88,39 +92,78 @@ impl Collector {
     }
 
     pub(crate) fn take_run(&mut self) -> Run {
-        radix_sort(&mut self.postings, &mut self.scratch);
-        let run = Run::encode(&self.postings);
-        self.postings.clear();
+        let postings: usize = self.buckets.iter().map(Vec::len).sum();
+        let mut bytes = Vec::with_capacity(postings * 5 / 4);
+        let (mut partitions, mut sorted) = ([0; PARTITIONS + 1], Vec::new());
+        for (partition, buckets) in self.buckets.chunks_mut(BUCKETS / PARTITIONS).enumerate() {
+            let mut before = (partition << PARTITION_SHIFT) as u32;
+            for bucket in buckets {
+                each_gram(bucket, &mut sorted, |list| {
+                    let gram = list[0] >> UNIT_BITS;
+                    write_varint(&mut bytes, gram - std::mem::replace(&mut before, gram));
+                    write_list(&mut bytes, list);
+                });
+                // Otherwise each bucket would keep the largest size that it ever had.
+                bucket.shrink_to(2 * bucket.len());
+                bucket.clear();
+            }
+            partitions[partition + 1] = bytes.len() as u32;
+        }
         self.units = 0;
-        run
+        Run { bytes, partitions }
     }
 }
 
-/// Sorts by gram in two stable passes, the lower bits first.
-fn radix_sort(postings: &mut Vec<u32>, scratch: &mut Vec<u32>) {
-    const DIGITS: usize = 1 << DIGIT_BITS;
-    let digit = |posting: u32, pass: usize| {
-        (posting >> (UNIT_BITS + pass as u32 * DIGIT_BITS)) as usize % DIGITS
-    };
-    let mut starts = [[0u32; DIGITS]; 2];
-    for posting in postings.iter() {
-        starts[0][digit(*posting, 0)] += 1;
-        starts[1][digit(*posting, 1)] += 1;
+/// Calls `take` with the postings of each gram of a bucket, in ascending order. `sorted` is a scratch buffer.
+fn each_gram(bucket: &mut [u32], sorted: &mut Vec<u32>, mut take: impl FnMut(&[u32])) {
+    if bucket.len() < MIN_COUNTED {
+        bucket.sort_unstable();
+        bucket.chunk_by(|a, b| a >> UNIT_BITS == b >> UNIT_BITS).for_each(take);
+        return;
     }
-    scratch.resize(postings.len(), 0);
-    for (pass, starts) in starts.iter_mut().enumerate() {
-        let mut sum = 0;
-        for start in starts.iter_mut() {
-            sum += std::mem::replace(start, sum);
-        }
-        let sorted = scratch.as_mut_slice();
-        for posting in postings.iter() {
-            let start = &mut starts[digit(*posting, pass)];
-            sorted[*start as usize] = *posting;
-            *start += 1;
-        }
-        std::mem::swap(postings, scratch);
+    let low = |posting: u32| (posting >> UNIT_BITS) as usize % BUCKET_GRAMS;
+    let mut places = [0u32; BUCKET_GRAMS];
+    for posting in &*bucket {
+        places[low(*posting)] += 1;
     }
+    let mut sum = 0;
+    for place in &mut places {
+        sum += std::mem::replace(place, sum);
+    }
+    if sorted.len() < bucket.len() {
+        sorted.resize(bucket.len(), 0);
+    }
+    let sorted = sorted.as_mut_slice();
+    // The counting sort is stable, so the units of a gram stay in order.
+    for posting in &*bucket {
+        let place = &mut places[low(*posting)];
+        sorted[*place as usize] = *posting;
+        *place += 1;
+    }
+    let mut start = 0;
+    for end in places.map(|end| end as usize) {
+        if end > start {
+            take(&sorted[start..end]);
+            start = end;
+        }
+    }
+}
+
+/// Appends the number of a gram's postings and the distances of their units, as varints.
+fn write_list(bytes: &mut Vec<u8>, list: &[u32]) {
+    write_varint(bytes, list.len() as u32);
+    let mut end = bytes.len();
+    bytes.resize(end + 2 * list.len(), 0);
+    let (room, mut before) = (bytes.as_mut_slice(), list[0] & !(RUN_UNITS - 1));
+    // A distance takes one or two bytes. Writing both avoids a branch that the processor could not predict.
+    for posting in list {
+        let distance = posting - std::mem::replace(&mut before, *posting);
+        let is_long = distance >= 0x80;
+        let varint = [distance as u8 | u8::from(is_long) << 7, (distance >> 7) as u8];
+        room[end..end + 2].copy_from_slice(&varint);
+        end += 1 + usize::from(is_long);
+    }
+    bytes.truncate(end);
 }
 
 /// Sorted lists of at most [`RUN_UNITS`] units.
@@ -129,39 +172,6 @@ pub(crate) struct Run {
     pub(crate) bytes: Vec<u8>,
     /// Start of each partition in `bytes`, and the end of the last.
     pub(crate) partitions: [u32; PARTITIONS + 1],
-}
-
-impl Run {
-    fn encode(postings: &[u32]) -> Self {
-        let mut bytes = Vec::with_capacity(postings.len() * 5 / 4);
-        let mut partitions = [0; PARTITIONS + 1];
-        let mut at = 0;
-        for (partition, start) in partitions.iter_mut().enumerate().take(PARTITIONS) {
-            *start = bytes.len() as u32;
-            let mut before = (partition << PARTITION_SHIFT) as u32;
-            while let Some(first) = postings.get(at)
-                && (first >> (UNIT_BITS + PARTITION_SHIFT)) as usize == partition
-            {
-                let gram = first >> UNIT_BITS;
-                let count = postings[at..]
-                    .iter()
-                    .take_while(|posting| *posting >> UNIT_BITS == gram)
-                    .count();
-                write_varint(&mut bytes, gram - before);
-                write_varint(&mut bytes, count as u32);
-                let mut unit_before = 0;
-                for posting in &postings[at..at + count] {
-                    let unit = posting & ((1 << UNIT_BITS) - 1);
-                    write_varint(&mut bytes, unit - unit_before);
-                    unit_before = unit;
-                }
-                before = gram;
-                at += count;
-            }
-        }
-        partitions[PARTITIONS] = bytes.len() as u32;
-        Self { bytes, partitions }
-    }
 }
 
 pub(crate) struct RunCursor<'a> {
@@ -236,8 +246,9 @@ mod tests {
     use crate::trigram::fold_byte;
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(32))]
         #[test]
-        fn a_run_holds_the_grams_of_each_unit(texts in prop::collection::vec("[a-cA-C \n]{0,40}", 1..20)) {
+        fn a_run_holds_the_grams_of_each_unit(texts in prop::collection::vec("[a-cA-C \n]{0,40}|[x-z]{0,4}", 1..300)) {
             let mut collector = Collector::new();
             let mut wanted: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
             for (unit, text) in texts.iter().enumerate() {

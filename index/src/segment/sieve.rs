@@ -54,13 +54,11 @@ impl Record for Sieve {
 pub(crate) struct SieveBuilder {
     unit: Box<[u64; WORDS]>,
     ended: Vec<u64>,
-    /// Scratch buffer of `add_fours`.
-    with_upper_case: Vec<[u8; 4]>,
 }
 
 impl SieveBuilder {
     pub(crate) fn new() -> Self {
-        Self { unit: Box::new([0; WORDS]), ended: Vec::new(), with_upper_case: Vec::new() }
+        Self { unit: Box::new([0; WORDS]), ended: Vec::new() }
     }
 
     /// Adds the first three bytes of a text, since no four-byte window ends with them.
@@ -70,20 +68,26 @@ impl SieveBuilder {
 
     /// Adds four bytes at a time: `slots` are their [folded slots](crate::fourgram::folded_slots).
     pub(crate) fn add_fours(&mut self, fours: &[[u8; 4]], slots: &[u32]) {
-        slots.iter().for_each(|slots| self.set(Some(folded_row(*slots))));
-        let mut with_upper_case = std::mem::take(&mut self.with_upper_case);
-        with_upper_case.resize(fours.len(), [0; 4]);
-        let mut count = 0;
-        // Collecting these first avoids a branch that the processor could not predict.
-        for four in fours {
-            with_upper_case[count] = *four;
-            count += usize::from(upper_case_bits(*four) != 0);
+        let unit = &mut *self.unit;
+        let mut set = |row: usize| unit[row / 64] |= 1 << (row % 64);
+        let (groups, rest) = slots.as_chunks();
+        for [a, b, c, d] in groups.iter().copied() {
+            let rows = [folded_row(a), folded_row(b), folded_row(c), folded_row(d)];
+            rows.into_iter().for_each(&mut set);
         }
-        for four @ [_, a, b, c] in with_upper_case[..count].iter().copied() {
-            self.set(written_row(four));
-            self.set(written_row([0, a, b, c]));
+        rest.iter().for_each(|slots| set(folded_row(*slots)));
+        for group in fours.chunks(u64::BITS as usize) {
+            // Marking these first avoids a branch that the processor could not predict.
+            let mark =
+                |marks: u64, four: &[u8; 4]| marks << 1 | u64::from(upper_case_bits(*four) != 0);
+            let mut marks = group.iter().rev().fold(0, mark);
+            while marks != 0 {
+                let four @ [_, a, b, c] = group[marks.trailing_zeros() as usize];
+                self.set(written_row(four));
+                self.set(written_row([0, a, b, c]));
+                marks &= marks - 1;
+            }
         }
-        self.with_upper_case = with_upper_case;
     }
 
     #[inline]
@@ -101,14 +105,20 @@ impl SieveBuilder {
     /// Returns the rows of the completed units and starts a new sieve. Empty if there are few units. `narrowing` is how
     /// many times the number of rows is halved.
     pub(crate) fn take(&mut self, narrowing: usize) -> Vec<u8> {
-        let mut units = std::mem::take(&mut self.ended);
+        let rows = self.rows(narrowing);
+        self.ended.clear();
+        rows
+    }
+
+    fn rows(&mut self, narrowing: usize) -> Vec<u8> {
+        let units = &mut self.ended;
         let count = units.len() / WORDS;
         if count < LEAST_UNITS {
             return Vec::new();
         }
         let words = WORDS >> narrowing;
         if narrowing > 0 {
-            units = units.chunks(WORDS).flat_map(|unit| narrowed(unit, narrowing)).collect();
+            *units = units.chunks(WORDS).flat_map(|unit| narrowed(unit, narrowing)).collect();
         }
         let stride = count.div_ceil(64);
         let mut rows = vec![0; words * 64 * stride * 8];
@@ -147,10 +157,13 @@ fn narrowed(unit: &[u64], narrowing: usize) -> Vec<u64> {
 fn transpose(square: &mut [u64; 64]) {
     let (mut width, mut mask) = (32, 0xffff_ffff_u64);
     while width != 0 {
-        for at in (0..64).filter(|at| at & width == 0) {
-            let swapped = (square[at] >> width ^ square[at + width]) & mask;
-            square[at] ^= swapped << width;
-            square[at + width] ^= swapped;
+        for pair in square.chunks_exact_mut(2 * width) {
+            let (low, high) = pair.split_at_mut(width);
+            for (low, high) in low.iter_mut().zip(high) {
+                let swapped = (*low >> width ^ *high) & mask;
+                *low ^= swapped << width;
+                *high ^= swapped;
+            }
         }
         width >>= 1;
         mask ^= mask << width;

@@ -102,7 +102,7 @@ impl OpenSegment {
     /// Appends a block, and adjusts its numbers to those of the segment.
     pub(crate) fn append(
         &mut self,
-        block: BlockOutput,
+        block: &BlockOutput,
         described: Described,
     ) -> Result<(), IndexError> {
         let offset = self.writer.section_length();
@@ -119,12 +119,12 @@ impl OpenSegment {
             self.runs.push(run, unit + base)?;
         }
         self.unlisted.extend(block.unlisted.iter().map(|number| number + unit));
-        self.units.extend(block.units.into_iter().map(|record| Unit {
+        self.units.extend(block.units.iter().map(|&record| Unit {
             offset: record.offset + offset,
             first_piece: record.first_piece + piece,
             ..record
         }));
-        self.pieces.extend(block.pieces.into_iter().map(|record| Piece {
+        self.pieces.extend(block.pieces.iter().map(|&record| Piece {
             blob: record.blob + blob,
             unit: record.unit + unit,
             ..record
@@ -135,7 +135,7 @@ impl OpenSegment {
             .map(|language| number_of(&mut self.languages, *language))
             .collect();
         let language = |number: u16| map.get(usize::from(number)).copied().unwrap_or(NO_LANGUAGE);
-        self.blobs.extend(block.blobs.into_iter().map(|record| Blob {
+        self.blobs.extend(block.blobs.iter().map(|&record| Blob {
             first_piece: record.first_piece + piece,
             language: language(record.language),
             ..record
