@@ -15,11 +15,11 @@ pub(crate) const RUN_UNITS: u32 = 1 << 11;
 pub(crate) const PARTITIONS: usize = 32;
 const PARTITION_SHIFT: u32 = GRAM_BITS - PARTITIONS.trailing_zeros();
 /// Low bits of a gram, in which those of a bucket differ.
-const LOW_BITS: u32 = 10;
+const LOW_BITS: u32 = 13;
 const BUCKET_GRAMS: usize = 1 << LOW_BITS;
 const BUCKETS: usize = 1 << (GRAM_BITS - LOW_BITS);
 /// Smaller buckets are sorted by comparison, which costs less than a counter for each gram.
-const MIN_COUNTED: usize = 128;
+const MIN_COUNTED: usize = 1 << 10;
 /// Number of bytes on each side of a cut from which the grams across it are collected: three folded characters of at
 /// most four bytes.
 pub(crate) const SEAM: usize = 12;
@@ -141,7 +141,7 @@ fn each_gram(bucket: &mut [u32], sorted: &mut Vec<u32>, mut take: impl FnMut(&[u
         *place += 1;
     }
     let mut start = 0;
-    for end in places.map(|end| end as usize) {
+    for end in places.iter().map(|end| *end as usize) {
         if end > start {
             take(&sorted[start..end]);
             start = end;
@@ -248,7 +248,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(32))]
         #[test]
-        fn a_run_holds_the_grams_of_each_unit(texts in prop::collection::vec("[a-cA-C \n]{0,40}|[x-z]{0,4}", 1..300)) {
+        fn a_run_holds_the_grams_of_each_unit(texts in prop::collection::vec("[a-cA-C \n]{0,200}|[x-z]{0,4}", 1..300)) {
             let mut collector = Collector::new();
             let mut wanted: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
             for (unit, text) in texts.iter().enumerate() {
