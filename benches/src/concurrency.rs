@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use aeterna_xtask::http::{Answer, Client};
+use aeterna_xtask::http::Answer;
 use aeterna_xtask::processes::process_state;
 use anyhow::{Result, anyhow};
 use nix::unistd::Pid;
 
+use super::connection::Connection;
 use super::measure::{Distribution, to_f64};
 use super::patterns::Pattern;
 use super::results::Throughput;
@@ -19,7 +20,7 @@ const TIME: Duration = Duration::from_secs(10);
 const STACK: usize = 512 << 10;
 
 /// Requests a first page from a server.
-pub(super) type Ask<'a> = &'a (dyn Fn(&Client, &Pattern) -> Result<Answer> + Sync);
+pub(super) type Ask<'a> = &'a (dyn Fn(&mut Connection, &Pattern) -> Result<Answer> + Sync);
 
 pub(super) fn measure(
     engine: &str,
@@ -61,7 +62,7 @@ fn run_clients(
 ) -> Result<(Vec<Duration>, usize)> {
     let end = Instant::now() + time;
     let client = |number: usize| {
-        let client = Client::new(address);
+        let mut connection = Connection::open(address)?;
         let (mut times, mut refused) = (Vec::new(), 0);
         // Each client starts at a different pattern.
         let first = number * patterns.len() / clients;
@@ -69,7 +70,7 @@ fn run_clients(
             if Instant::now() >= end {
                 break;
             }
-            let answer = ask(&client, pattern)?;
+            let answer = ask(&mut connection, pattern)?;
             match answer.status {
                 200 => times.push(answer.elapsed),
                 _ => refused += 1,

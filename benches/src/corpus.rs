@@ -89,7 +89,7 @@ fn debian_sources(cache: &Path) -> Result<PathBuf> {
 /// Returns the bare repository of a tree, and creates it if necessary.
 fn import(tree: &Path, cache: &Path) -> Result<PathBuf> {
     let name = tree.file_name().context("a corpus needs a folder with a name")?;
-    let git_dir = cache.join(name).with_extension("git");
+    let git_dir = cache.join(format!("{}.git", name.to_string_lossy()));
     if git_dir.is_dir() {
         return Ok(git_dir);
     }

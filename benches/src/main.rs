@@ -7,6 +7,7 @@ mod catalog;
 mod cluster;
 mod collector;
 mod concurrency;
+mod connection;
 mod corpus;
 mod definitions;
 mod engines;

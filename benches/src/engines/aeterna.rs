@@ -17,6 +17,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Engine, Found, Matches, PAGE, Want};
+use crate::connection::Connection;
 use crate::patterns::{Kind, Pattern};
 
 const START_DEADLINE: Duration = Duration::from_secs(60);
@@ -217,20 +218,38 @@ pub(crate) fn search(
     want: Want,
     repository: Option<&str>,
 ) -> Result<http::Answer> {
-    let filter = repository.map_or(String::new(), |name| format!("repo:{name} "));
-    let query = filter + &query(pattern, want);
-    let page = PAGE.to_string();
-    let mut parameters = vec![("q", query.as_str())];
-    match want {
-        Want::FirstPage => parameters.extend([("pageSize", page.as_str()), ("context", "1")]),
-        Want::Every => {}
-        Want::Counts => parameters.push(("chunks", "false")),
-    }
+    let parameters = parameters(pattern, want, repository);
+    let parameters: Vec<_> = parameters.iter().map(|(name, text)| (*name, text.as_str())).collect();
     client.get("/api/v1/search", &parameters)
 }
 
-pub(crate) fn first_page(client: &Client, pattern: &Pattern) -> Result<http::Answer> {
-    search(client, pattern, Want::FirstPage, None)
+pub(crate) fn ask(
+    connection: &mut Connection,
+    pattern: &Pattern,
+    want: Want,
+) -> Result<http::Answer> {
+    connection.get("/api/v1/search", &parameters(pattern, want, None))
+}
+
+pub(crate) fn first_page(connection: &mut Connection, pattern: &Pattern) -> Result<http::Answer> {
+    ask(connection, pattern, Want::FirstPage)
+}
+
+fn parameters(
+    pattern: &Pattern,
+    want: Want,
+    repository: Option<&str>,
+) -> Vec<(&'static str, String)> {
+    let filter = repository.map_or(String::new(), |name| format!("repo:{name} "));
+    let mut parameters = vec![("q", filter + &query(pattern, want))];
+    match want {
+        Want::FirstPage => {
+            parameters.extend([("pageSize", PAGE.to_string()), ("context", "1".into())])
+        }
+        Want::Every => {}
+        Want::Counts => parameters.push(("chunks", "false".into())),
+    }
+    parameters
 }
 
 #[derive(Debug, Default, PartialEq)]

@@ -16,6 +16,7 @@ use serde::de::IgnoredAny;
 use serde_json::json;
 
 use super::{Engine, Found, Matches, PAGE, Want};
+use crate::connection::Connection;
 use crate::measure::{self, Usage};
 use crate::patterns::{Kind, Pattern};
 
@@ -93,8 +94,8 @@ impl Zoekt {
     }
 }
 
-pub(crate) fn first_page(client: &Client, pattern: &Pattern) -> Result<http::Answer> {
-    client.post("/api/search", &request(pattern, Want::FirstPage))
+pub(crate) fn first_page(connection: &mut Connection, pattern: &Pattern) -> Result<http::Answer> {
+    connection.post("/api/search", &request(pattern, Want::FirstPage))
 }
 
 fn request(pattern: &Pattern, want: Want) -> serde_json::Value {

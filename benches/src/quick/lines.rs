@@ -6,12 +6,12 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use aeterna_xtask::children;
-use aeterna_xtask::http::Client;
 use anyhow::{Context, Result};
 
 use super::pages::count_files;
 use super::table::Figure::Seconds;
 use super::table::Table;
+use crate::connection::Connection;
 use crate::engines::aeterna::{self, Aeterna};
 use crate::engines::ripgrep::Ripgrep;
 use crate::engines::{Engine, Want};
@@ -107,8 +107,8 @@ impl Commands<'_> {
         }
         table.state("answers equal to ripgrep's", format!("{equal} of {}", equal + differing));
         table.explain(format!(
-            "**Answers**: the path and number of each line in a pipe, for {COMPARED} literals, {COMPARED} regexes and the typed regexes, less the {long}\n  \
-             with more than {} lines. ripgrep searches regexes with `--multiline`.",
+            "**Answers**: the path and number of each line in a pipe, for {COMPARED} literals, {COMPARED} regexes and the typed regexes. ripgrep searches\n  \
+             regexes with `--multiline`. Answers of more than {} lines are left out ({long} here).",
             grouped(MAX_COMPARED_LINES)
         ));
         section.done();
@@ -118,8 +118,8 @@ impl Commands<'_> {
 
 pub(super) fn counts(server: &Aeterna, ripgrep: &mut Ripgrep, table: &mut Table) -> Result<()> {
     let section = children::section("bench: counts of a common word");
-    let (client, pattern) = (Client::new(server.address()), word(COMMON_WORD));
-    let ours = best_seconds(|| Ok(count_files(&client, &pattern)?.1))?;
+    let (mut connection, pattern) = (Connection::open(server.address())?, word(COMMON_WORD));
+    let ours = best_seconds(|| Ok(count_files(&mut connection, &pattern)?.1))?;
     let theirs = best_seconds(|| Ok(ripgrep.search(&pattern, Want::Counts)?.elapsed))?;
     let what = format!("counts of `{COMMON_WORD}` in every file");
     table.compare(&what, Seconds(ours), "ripgrep", Seconds(theirs));

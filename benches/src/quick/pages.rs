@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use aeterna_xtask::children;
-use aeterna_xtask::http::{Answer, Client};
+use aeterna_xtask::http::Answer;
 use anyhow::{Context, Result, bail};
 use serde::Deserialize;
 
 use super::table::Figure::{Milliseconds, PerSecond};
 use super::table::Table;
 use crate::concurrency;
+use crate::connection::Connection;
 use crate::engines::aeterna::{self, Aeterna};
 use crate::engines::zoekt::{self, Zoekt};
 use crate::engines::{PAGE, Want};
@@ -88,7 +89,7 @@ impl<'a> Servers<'a> {
 
     fn explain(&self, table: &mut Table) {
         table.explain(format!(
-            "**A first page** has {PAGE} files with all their matches and one line of context. The servers take turns, and each pattern's\n  \
+            "**A first page** has {PAGE} files with their matching lines and one line of context. The servers take turns, and each pattern's\n  \
              best time of {} passes counts. Zoekt is stopped after {} s, which then counts as its time.",
             self.passes,
             ZOEKT_LIMIT.as_secs()
@@ -120,11 +121,11 @@ impl<'a> Servers<'a> {
 
     pub(super) fn every_match(&self, literals: &[Pattern], table: &mut Table) -> Result<()> {
         let section = children::section("bench: every match over HTTP");
-        let client = Client::new(self.aeterna.address());
+        let mut connection = Connection::open(self.aeterna.address())?;
         let candidates = &literals[..literals.len().min(EVERY_SAMPLE)];
         let mut sample = Vec::new();
         for pattern in candidates {
-            if count_files(&client, pattern)?.0 <= EVERY_MAX_FILES {
+            if count_files(&mut connection, pattern)?.0 <= EVERY_MAX_FILES {
                 sample.push(pattern.clone());
             }
         }
@@ -143,18 +144,18 @@ impl<'a> Servers<'a> {
 
     /// Returns each pattern's best times. The servers take turns, so that other load on the machine affects both.
     fn time<'p>(&self, patterns: &'p [Pattern], want: Want) -> Result<Vec<Timed<'p>>> {
-        let (ours, zoekt) =
-            (Client::new(self.aeterna.address()), Client::new(self.zoekt.address()));
         let unmeasured = |pattern| Timed { pattern, ours: Duration::MAX, zoekt: Duration::MAX };
         let mut all: Vec<Timed<'p>> = patterns.iter().map(unmeasured).collect();
         for _ in 0..self.passes {
+            let mut zoekt = Connection::open(self.zoekt.address())?;
             for Timed { pattern, zoekt: best, .. } in &mut all {
                 let request = zoekt::request_within(pattern, want, ZOEKT_LIMIT);
                 improve(best, || zoekt.post("/api/search", &request))
                     .with_context(|| format!("Zoekt: {}", pattern.text))?;
             }
+            let mut ours = Connection::open(self.aeterna.address())?;
             for Timed { pattern, ours: best, .. } in &mut all {
-                improve(best, || aeterna::search(&ours, pattern, want, None))
+                improve(best, || aeterna::ask(&mut ours, pattern, want))
                     .with_context(|| format!("Aeterna: {}", pattern.text))?;
             }
         }
@@ -176,13 +177,16 @@ fn improve(best: &mut Duration, search: impl FnOnce() -> Result<Answer>) -> Resu
 }
 
 /// Counts the matches of every file, and returns the number of files with the time of the search.
-pub(super) fn count_files(client: &Client, pattern: &Pattern) -> Result<(u64, Duration)> {
+pub(super) fn count_files(
+    connection: &mut Connection,
+    pattern: &Pattern,
+) -> Result<(u64, Duration)> {
     #[derive(Deserialize)]
     struct Counts {
         complete: bool,
         results: Vec<serde::de::IgnoredAny>,
     }
-    let answer = aeterna::search(client, pattern, Want::Counts, None)?;
+    let answer = aeterna::ask(connection, pattern, Want::Counts)?;
     let counts: Counts = answer.read()?;
     if !counts.complete {
         bail!("the counts of {} are incomplete", pattern.text);
