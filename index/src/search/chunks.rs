@@ -207,9 +207,18 @@ fn cut(
         let has_long_line = group.long_line > wanted.start;
         let (mut kept, all) = keep(wanted.clone(), has_long_line, stretch, these, options);
         kept.start = kept.start.max(floor.min(local(stretch, &these[0]).start));
-        floor = kept.end;
         let is_shown = |hit: &&Hit| local(stretch, hit).end <= kept.end;
         let shown = these.iter().take_while(is_shown).count().max(1);
+        // A hit that starts in this chunk but does not fit belongs to the next one, and chunks must not overlap.
+        if all
+            && let Some(next) = these.get(shown).map(|hit| local(stretch, hit).start)
+            && next < kept.end
+        {
+            let least = local(stretch, &these[shown - 1]).end;
+            let line = text[least.min(next)..next].iter().rposition(|byte| *byte == b'\n');
+            kept.end = line.map_or(next, |feed| least + feed + 1);
+        }
+        floor = kept.end;
         let start = cursor.position(kept.start);
         let mut chunk = Chunk {
             content: text[kept.clone()].to_vec(),

@@ -113,7 +113,7 @@ fn spanning(docs: &[Doc], query: &str) -> usize {
     let found = docs.iter().filter(|doc| doc.places.is_none()).filter_map(|doc| naive.expect(doc));
     found
         .flat_map(|found| found.hits)
-        .filter(|(start, end)| start / UNIT < (end - 1) / UNIT)
+        .filter(|(start, end)| (start / UNIT + 1) * UNIT < *end)
         .count()
 }
 

@@ -81,8 +81,8 @@ fn a_regular_expression_reads_only_the_units_near_its_matches() {
         let query = format!("content:/{regex}/ count:all");
         let found = search(&set, &SearchRequest { explain: true, ..request(&query) }).unwrap();
         assert_eq!(paths(&found), wanted, "{regex}");
-        // Showing a match may read its units again.
+        // Showing a match may read its units again, and their neighbours.
         let read = found.explain.unwrap().bytes_read as usize;
-        assert!(read <= 2 * units * UNIT, "{regex} reads {} of 85 units", read / UNIT);
+        assert!(read <= 4 * units * UNIT, "{regex} reads {} of 85 units", read / UNIT);
     }
 }
