@@ -147,6 +147,5 @@ fn compare(seed: u64) {
 
 #[test]
 fn finds_what_a_scan_finds_across_units() {
-    let from: u64 = std::env::var("SEED").map_or(0, |seed| seed.parse().unwrap());
-    (from..from + 2).for_each(compare);
+    (0..2).for_each(compare);
 }
