@@ -42,7 +42,9 @@ impl Reach {
         let (mut end, mut reached) = (0, 0);
         for (index, hit) in hits.iter().enumerate() {
             let needed = self.around(blob, hit);
-            if index > 0 && needed.end > end && needed.start > reached {
+            // Without context, a hit that starts in these pieces may share its first line with the previous hit.
+            let may_share_line = matches!(self, Self::Bytes(0)) && needed.start < end;
+            if index > 0 && needed.end > end && needed.start > reached && !may_share_line {
                 return (index, pieces);
             }
             while end < needed.end && pieces.end < all.end {
