@@ -126,8 +126,9 @@ fn day_of(date: Date) -> i64 {
 fn make(table: &str, (month, next): (Date, Date)) -> String {
     let partition = format!("{table}_{}_{:02}", month.year(), u8::from(month.month()));
     let (from, to) = (day_of(month), day_of(next));
+    // A statement that waited only for the default partition would go on with the former list of partitions.
     format!(
-        "LOCK TABLE {table}_default IN ACCESS EXCLUSIVE MODE; \
+        "LOCK TABLE {table} IN ACCESS EXCLUSIVE MODE; \
          CREATE TABLE {partition} (LIKE {table}_default INCLUDING INDEXES); \
          WITH moved AS (DELETE FROM {table}_default WHERE day >= {from} AND day < {to} RETURNING *) \
          INSERT INTO {partition} SELECT * FROM moved; \

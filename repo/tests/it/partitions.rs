@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use aeterna_access::audit::AuditEvent;
 use aeterna_access::{Action, Caller};
@@ -83,6 +84,48 @@ async fn nodes_of_the_last_release_go_on_recording_events() {
 
     last.execute("DELETE FROM codesearch_repositories").await.unwrap();
     assert!(messages(&catalog, id).await.is_empty());
+}
+
+#[tokio::test]
+async fn a_row_is_stored_while_its_partition_is_created() {
+    let url = postgres().await;
+    let catalog = Catalog::open(&url, 4, 5).await.unwrap();
+    let id = inserted(&catalog, &new("a/b", "u")).await.repository.id;
+    let counts = [(("default".to_owned(), Some(id)), UsageCounts { searches: 1, reads: 0 })];
+    let (mut holder, mut writer) = (connect(&url).await, connect(&url).await);
+    catalog.add_usage(today(), &counts).await.unwrap();
+    writer.execute("CREATE TEMPORARY TABLE saved AS SELECT * FROM codesearch_usage; DELETE FROM codesearch_usage").await.unwrap();
+    holder
+        .execute("BEGIN; LOCK TABLE codesearch_usage_default IN ACCESS SHARE MODE")
+        .await
+        .unwrap();
+    let writing = async {
+        wait_for_locks(&mut holder, 1).await;
+        let insert = writer.execute("INSERT INTO codesearch_usage SELECT * FROM saved");
+        let release = async {
+            wait_for_locks(&mut holder, 2).await;
+            holder.execute("COMMIT").await.unwrap();
+        };
+        tokio::join!(insert, release).0
+    };
+    let (made, written) = tokio::join!(catalog.maintain_partitions(0), writing);
+    made.unwrap();
+    assert_eq!(written.unwrap().rows_affected(), 1);
+}
+
+/// Waits until `count` statements wait for locks of the table of usage.
+async fn wait_for_locks(connection: &mut PgConnection, count: i64) {
+    let waiting = "SELECT COUNT(*) FROM pg_locks WHERE NOT granted \
+         AND database = (SELECT oid FROM pg_database WHERE datname = current_database()) \
+         AND relation IN (TO_REGCLASS('codesearch_usage'), TO_REGCLASS('codesearch_usage_default'))";
+    let reached = async {
+        while sqlx::query_scalar::<_, i64>(waiting).fetch_one(&mut *connection).await.unwrap()
+            < count
+        {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), reached).await.unwrap();
 }
 
 #[tokio::test]
