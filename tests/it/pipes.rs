@@ -81,7 +81,7 @@ fn repository() -> Git {
         ("latin.txt", b"caf\xe9 au lait, tr\xe8s bien, needle\n".to_vec()),
         ("mark.txt", "\u{feff}needle caf\u{e9}\n".into()),
         ("wide.txt", utf16),
-        ("long.txt", format!("needle\n{0}needle{0}\n", "x ".repeat(1_100)).into()),
+        ("long.txt", format!("needle\n\n{0}needle{0}\n", "x ".repeat(1_100)).into()),
         ("cut.txt", format!("{}\nneedle\n", "x ".repeat(20_000)).into()),
         ("many.txt", many.collect::<String>().into()),
         ("needle.txt", b"only the path\n".to_vec()),
@@ -109,7 +109,8 @@ fn a_pipe_gets_the_same_from_lines_as_from_json_and_notices_what_is_cut() {
     for (parameters, expected) in [
         (json!({"q": "solitary", "pageSize": 10_000}), "FE"),
         (json!({"q": "solitary", "context": 1}), "RE"),
-        (json!({"q": "solitary", "mode": "auto"}), "RE"),
+        (json!({"q": "solitary", "mode": "auto"}), "FE"),
+        (json!({"q": "last needle", "mode": "auto"}), "RE"),
         (json!({"q": "needle path:many", "rangesPerFile": 3_000}), "FE"),
         (json!({"q": "needle path:many", "rangesPerFile": 2_999}), "RE"),
         (json!({"q": "nowhere"}), "E"),
