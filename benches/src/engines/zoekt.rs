@@ -3,13 +3,13 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aeterna_xtask::children::Running;
 use aeterna_xtask::http::{self, Client};
 use aeterna_xtask::paths;
 use aeterna_xtask::tools::{self, DebianProgram};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use nix::unistd::Pid;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -80,9 +80,18 @@ impl Zoekt {
         let mut command = Command::new(server);
         command.arg("-index").arg(folder).args(["-listen", &address.to_string(), "-rpc"]);
         let mut server = Running::start(command.stdout(Stdio::null()).stderr(Stdio::null()))?;
-        // Zoekt listens once its shards are loaded.
         http::wait_for_listener(&mut server, address, START_DEADLINE)?;
-        Ok(Self { server, client: Client::new(address), address })
+        // Zoekt listens while it loads its shards. Until then its answers are short, and report a crash.
+        let (client, started) = (Client::new(address), Instant::now());
+        let probe = json!({"Q": "file:.", "Opts": {"MaxDocDisplayCount": 1}});
+        loop {
+            let answer = client.post("/api/search", &probe)?.json()?;
+            if answer["Result"]["Crashes"] == 0 && answer["Result"]["Files"].is_array() {
+                return Ok(Self { server, client, address });
+            }
+            ensure!(started.elapsed() < START_DEADLINE, "Zoekt has not loaded its index: {answer}");
+            std::thread::sleep(Duration::from_millis(100));
+        }
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
