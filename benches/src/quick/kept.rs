@@ -106,7 +106,7 @@ pub(super) fn make_aeterna_index(bench: &Bench<'_>, binary: &Path) -> Result<Vec
 pub(super) struct Split {
     pub(super) small: Vec<PathBuf>,
     pub(super) large: Vec<PathBuf>,
-    /// Number of folders with files in the corpus, of which `small` is a sample.
+    /// Number of the corpus's folders that have files. `small` is a sample of them.
     pub(super) folders: usize,
     pub(super) bytes: u64,
 }

@@ -116,7 +116,7 @@ impl RunExpr {
 #[derive(Default)]
 struct Splitter {
     runs: Vec<Run>,
-    /// Number of the places that match a line feed in what has been read.
+    /// Number of places that match a line feed in the pattern so far.
     line_feeds: usize,
 }
 

@@ -28,7 +28,7 @@ use crate::repository::EventKind;
 const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// A history is rebuilt when it has more than `2 * documents + SPARE_ENTRIES` entries.
 const SPARE_ENTRIES: u64 = 1_000;
-/// Repositories with at most this many documents are read in batches, each of which is stored with one manifest.
+/// Repositories with at most this many documents are read in batches. One manifest stores a batch.
 const SMALL_DOCUMENTS: u64 = 2_000;
 const BATCH_REPOSITORIES: usize = 64;
 /// A batch takes no further repository after this time.
