@@ -81,8 +81,8 @@ fn repository() -> Git {
         ("latin.txt", b"caf\xe9 au lait, tr\xe8s bien, needle\n".to_vec()),
         ("mark.txt", "\u{feff}needle caf\u{e9}\n".into()),
         ("wide.txt", utf16),
-        ("long.txt", format!("needle\n\n{0}needle{0}\n", "x ".repeat(1_100)).into()),
-        ("cut.txt", format!("{}\nneedle\n", "x ".repeat(20_000)).into()),
+        ("long.txt", format!("needle\n{0}needle{0}needle\nneedle\n", "x ".repeat(1_100)).into()),
+        ("cut.txt", format!("needle {0}needle\nneedle\n", "x ".repeat(20_000)).into()),
         ("many.txt", many.collect::<String>().into()),
         ("needle.txt", b"only the path\n".to_vec()),
         ("one/only.txt", b"x\nsolitary\r\n".to_vec()),
@@ -119,6 +119,25 @@ fn a_pipe_gets_the_same_from_lines_as_from_json_and_notices_what_is_cut() {
     }
     let too_large = json!({"q": "needle", "pageSize": 10_001});
     lines(address, &too_large).assert_problem(400, "invalid-parameter");
+
+    let (long, longer) = ("x ".repeat(1_100), "x ".repeat(20_000));
+    for (path, lines) in [
+        ("long.txt", format!("1:needle\n2:{long}needle{long}needle\n3:needle")),
+        ("cut.txt", format!("1:needle {longer}needle\n2:needle")),
+    ] {
+        let whole: String =
+            lines.lines().map(|line| format!("owner/odd:{path}:{line}\n")).collect();
+        for context in ["0", "1"] {
+            let ran = server.cli(&["search", &format!("needle path:{path}"), "-C", context]);
+            assert_eq!((ran.code, ran.stdout.as_str()), (0, whole.as_str()), "{}", ran.stderr);
+        }
+    }
+    // By default a long line is cut, but the lines beside it keep their matches.
+    let cut = &server.search("needle path:long.txt", "").json()["results"][0];
+    let chunks = cut["chunks"].as_array().unwrap().iter();
+    let ranges = chunks.flat_map(|chunk| chunk["ranges"].as_array().unwrap());
+    let numbers: Vec<&Value> = ranges.map(|range| &range["start"]["line"]).collect();
+    assert_eq!((json!(numbers), &cut["rangesCut"]), (json!([1, 2, 3]), &json!(true)));
 
     let earlier_release = mock(move |parameters| search(parameters).send(address));
     for arguments in [

@@ -140,13 +140,12 @@ fn best_seconds(mut run: impl FnMut() -> Result<Duration>) -> Result<f64> {
     Ok(best.as_secs_f64())
 }
 
-/// Returns the best seconds of a search into a pipe, and the number of its lines. The caller compares that number, so
-/// status 2 is accepted: Aeterna also exits with it if it has shortened a very long line.
+/// Returns the best seconds of a search into a pipe, and the number of its lines.
 fn time_pipe(search: &Command) -> Result<(f64, u64)> {
     let mut lines = 0;
     let seconds = best_seconds(|| {
         let started = Instant::now();
-        lines = count_piped((search, 2), "wc -l", OsStr::new("bash"))?;
+        lines = count_piped(search, "wc -l", OsStr::new("bash"))?;
         Ok(started.elapsed())
     })?;
     Ok((seconds, lines))
@@ -155,18 +154,14 @@ fn time_pipe(search: &Command) -> Result<(f64, u64)> {
 /// Saves the sorted `path:line` of a search's lines, which follow the first `separator`, and returns their number.
 fn save_places(search: &Command, separator: char, file: &Path) -> Result<u64> {
     let filter = format!(r#"cut -d{separator} -f2- | cut -d: -f1,2 | sort | tee "$0" | wc -l"#);
-    count_piped((search, 1), &filter, file.as_os_str())
+    count_piped(search, &filter, file.as_os_str())
 }
 
 /// Runs a search into a shell pipeline that prints a number, and has `argument` as `$0`. Standard tools read the lines,
 /// because this program is not optimised.
-fn count_piped(
-    (search, max_status): (&Command, u8),
-    pipeline: &str,
-    argument: &OsStr,
-) -> Result<u64> {
+fn count_piped(search: &Command, pipeline: &str, argument: &OsStr) -> Result<u64> {
     // Exit status 1 means that nothing was found.
-    let script = format!(r#"{{ "$@" || [ $? -le {max_status} ]; }} | {pipeline}"#);
+    let script = format!(r#"{{ "$@" || [ $? -eq 1 ]; }} | {pipeline}"#);
     let mut shell = Command::new("bash");
     shell.args(["-o", "pipefail", "-c", &script]).arg(argument).env("LC_ALL", "C");
     shell.arg(search.get_program()).args(search.get_args());

@@ -205,13 +205,16 @@ fn cut(
         let wanted = lines.around(local(stretch, &hits[index])).start..group.end;
         let these = &hits[index..group.last];
         let has_long_line = group.long_line > wanted.start;
-        let (mut kept, all) = keep(wanted.clone(), has_long_line, stretch, these, options);
+        let mut kept = keep(wanted.clone(), has_long_line, stretch, these, options);
         kept.start = kept.start.max(floor.min(local(stretch, &these[0]).start));
         let is_shown = |hit: &&Hit| local(stretch, hit).end <= kept.end;
         let shown = these.iter().take_while(is_shown).count().max(1);
+        let skipped = match has_long_line && !options.every_hit {
+            true => rest_of_long_line(stretch, &these[shown - 1..], options.line_bytes),
+            false => 0,
+        };
         // A hit that starts in this chunk but does not fit belongs to the next one, and chunks must not overlap.
-        if all
-            && let Some(next) = these.get(shown).map(|hit| local(stretch, hit).start)
+        if let Some(next) = these.get(shown + skipped).map(|hit| local(stretch, hit).start)
             && next < kept.end
         {
             let least = local(stretch, &these[shown - 1]).end;
@@ -236,9 +239,20 @@ fn cut(
             chunk.symbols.extend(symbol(hit, range)?);
         }
         chunks.push(chunk);
-        index = if all { index + shown } else { group.last };
+        index += shown + skipped;
     }
     Ok(())
+}
+
+/// Returns the number of hits after the first one that start in the line where it ends, if that line is too long.
+fn rest_of_long_line(stretch: &Stretch, hits: &[Hit], line_bytes: usize) -> usize {
+    let (text, first) = (stretch.text(), local(stretch, &hits[0]));
+    let last = first.end.saturating_sub(1).max(first.start);
+    let line = line_start(text, last)..line_end(text, (last + 1).min(text.len()));
+    match line.len() > line_bytes {
+        true => hits[1..].partition_point(|hit| local(stretch, hit).start < line.end),
+        false => 0,
+    }
 }
 
 /// Hits whose lines, with context, touch.
@@ -331,30 +345,27 @@ fn line_end(text: &[u8], at: usize) -> usize {
     memchr::memchr(b'\n', &text[from..]).map_or(text.len(), |feed| from + feed + 1)
 }
 
-/// Returns the part of a group's lines that fits into a chunk, and whether the hits outside of it get chunks too. If a
-/// line exceeds the limit, as in a minified file, usually only the text around the first matches is returned.
+/// Returns the part of a group's lines that fits into a chunk. If a line exceeds the limit, as in a minified file, that
+/// is the text around the first matches.
 fn keep(
     lines: Range<usize>,
     has_long_line: bool,
     stretch: &Stretch,
     group: &[Hit],
     options: ChunkOptions,
-) -> (Range<usize>, bool) {
+) -> Range<usize> {
     let text = stretch.text();
     let most = options.line_bytes.saturating_mul(CHUNK_LINES);
-    if lines.len() <= options.line_bytes.min(most) {
-        return (lines, false);
+    if lines.len() <= if has_long_line { options.line_bytes } else { most } {
+        return lines;
     }
     let first = local(stretch, &group[0]);
-    if !has_long_line && lines.len() <= most {
-        return (lines, false);
-    }
     if !has_long_line {
         // Cuts as many whole lines as fit.
         let start = lines.start.max(line_start(text, first.start.saturating_sub(most / 2)));
         let end = boundary(text, lines.end.min(start + most));
         let whole = line_start(text, end);
-        return (start..if whole > first.end { whole } else { end }, true);
+        return start..if whole > first.end { whole } else { end };
     }
     let around = options.line_bytes.saturating_sub(first.len()) / 2;
     let start = lines.start.max(first.start.saturating_sub(around));
@@ -362,7 +373,15 @@ fn keep(
     let ends = group.iter().map(|hit| local(stretch, hit).end);
     end = ends.take_while(|end| *end <= start + options.line_bytes).fold(end, usize::max);
     let (start, end) = (boundary(text, start), boundary(text, end.min(lines.end)));
-    (start..end.min(boundary(text, start + most)), options.every_hit)
+    start..whole_short_line(text, end, options.line_bytes).min(boundary(text, start + most))
+}
+
+/// Moves the end of a chunk to the end of its line unless that line is too long, so that no two chunks share the line.
+fn whole_short_line(text: &[u8], end: usize, line_bytes: usize) -> usize {
+    let near = end.saturating_sub(line_bytes)..end.saturating_add(line_bytes).min(text.len());
+    let (text, at) = (&text[near.clone()], end - near.start);
+    let line = line_start(text, at)..line_end(text, at);
+    if line.start < at && line.len() < line_bytes { near.start + line.end } else { end }
 }
 
 /// Returns the end of the last line that is longer than `bytes`; 0 if there is none.

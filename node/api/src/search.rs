@@ -49,10 +49,18 @@ pub struct SearchParameters {
     #[param(minimum = 1, maximum = 100_000)]
     #[schema(minimum = 1, maximum = 100_000)]
     pub ranges_per_file: Option<i64>,
+    /// Maximum length in bytes of a line that is returned whole; default 2,048. Of a longer line,
+    /// only the text around its first matches is returned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[param(minimum = 1, maximum = 16_777_216)]
+    #[schema(minimum = 1, maximum = 16_777_216)]
+    pub line_bytes: Option<i64>,
 }
 
 /// Upper bound of [`SearchParameters::ranges_per_file`], as a result is held in memory.
 pub const MAX_RANGES_PER_FILE: u32 = 100_000;
+/// Upper bound of [`SearchParameters::line_bytes`].
+pub const MAX_LINE_BYTES: u32 = 16 << 20;
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

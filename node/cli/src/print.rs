@@ -310,7 +310,10 @@ impl<W: Write> Printer<W> {
             };
             for place in places {
                 let number = u64::from(place.line);
-                let Some(line) = lines.iter().find(|line| line.number == number) else { continue };
+                let index = place.line.checked_sub(chunk.start.line);
+                let Some(line) = index.and_then(|index| lines.get(index as usize)) else {
+                    continue;
+                };
                 // The first line of a chunk may have been cut at its start.
                 let first = if place.line == chunk.start.line { chunk.start.column } else { 1 };
                 let before = bytes_before(line.text, place.column.saturating_sub(first) as usize);
@@ -389,12 +392,14 @@ impl Lines {
         }
         let matched: Vec<usize> = (0..lines.len()).filter(|line| kept[*line]).collect();
         let (above, below) = self.around.unwrap_or((lines.len(), lines.len()));
+        let mut done = 0;
         for line in matched {
-            let last = line.saturating_add(below).min(lines.len() - 1);
-            for near in line.saturating_sub(above)..=last {
+            let end = line.saturating_add(below).saturating_add(1).min(lines.len());
+            for near in line.saturating_sub(above).max(done)..end {
                 // A match beyond the limit is not printed as context.
                 kept[near] |= !has_match(&lines[near]);
             }
+            done = end;
         }
         lines.into_iter().zip(kept).filter(|(_, is_kept)| *is_kept).map(|(line, _)| line).collect()
     }
@@ -429,6 +434,8 @@ fn lines<'a>(chunk: &Chunk, content: &'a [u8]) -> Vec<Line<'a>> {
     let base = chunk.start.offset;
     let mut offset = 0;
     let mut found = Vec::new();
+    let mut ranges = chunk.ranges.as_slice();
+    let place = |position: Position| position.offset.saturating_sub(base) as usize;
     for (number, whole) in
         (u64::from(chunk.start.line)..).zip(content.split_inclusive(|b| *b == b'\n'))
     {
@@ -436,18 +443,18 @@ fn lines<'a>(chunk: &Chunk, content: &'a [u8]) -> Vec<Line<'a>> {
         let text = text.strip_suffix(b"\r").unwrap_or(text);
         let (line_start, line_end) = (offset, offset + whole.len());
         let mut matched: Vec<(usize, usize)> = Vec::new();
-        for range in &chunk.ranges {
-            let start = range.start.offset.saturating_sub(base) as usize;
-            let end = range.end.offset.saturating_sub(base) as usize;
-            // An empty match, such as that of `^`, still marks its line as matching.
-            if start < line_end && (end > line_start || start >= line_start) {
-                let previous_end = matched.last().map_or(0, |(_, end)| *end);
-                let from = start
-                    .saturating_sub(line_start)
-                    .clamp(previous_end, text.len().max(previous_end));
-                let to = end.saturating_sub(line_start).clamp(from, text.len().max(from));
-                matched.push((from, to));
-            }
+        // An empty match, such as that of `^`, still marks its line as matching.
+        let passed = ranges.partition_point(|range| {
+            place(range.end) <= line_start && place(range.start) < line_start
+        });
+        ranges = &ranges[passed..];
+        for range in ranges.iter().take_while(|range| place(range.start) < line_end) {
+            let previous_end = matched.last().map_or(0, |(_, end)| *end);
+            let from = place(range.start)
+                .saturating_sub(line_start)
+                .clamp(previous_end, text.len().max(previous_end));
+            let to = place(range.end).saturating_sub(line_start).clamp(from, text.len().max(from));
+            matched.push((from, to));
         }
         found.push(Line { number, text, matched });
         offset = line_end;

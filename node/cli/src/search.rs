@@ -14,7 +14,9 @@ use aeterna_index::search::{self as engine, Intent, SkipReason};
 use aeterna_node_api::json as api_json;
 use aeterna_node_api::lines::LINES_TYPE;
 use aeterna_node_api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
-use aeterna_node_api::search::{MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped};
+use aeterna_node_api::search::{
+    MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped,
+};
 use reqwest::Method;
 use reqwest::header::ACCEPT;
 use serde_json::Value;
@@ -152,6 +154,7 @@ impl Search<'_> {
         let mut body = parameters(self.args, query, page_size, cursor);
         if self.wants_every_line(query) {
             body.ranges_per_file = Some(MAX_RANGES_PER_FILE.into());
+            body.line_bytes = (!io::stdout().is_terminal()).then_some(MAX_LINE_BYTES.into());
         }
         // Do not make the server search for related results that would not be printed.
         let wants_related = self.shows_related() || self.args.json && !self.args.exact;
@@ -318,7 +321,8 @@ async fn post(
         };
         let refuses = |field: &str| problem.detail.contains(&format!("unknown field `{field}`"));
         let is_removed = refuses("mode") && body.mode.take().is_some()
-            || refuses("rangesPerFile") && body.ranges_per_file.take().is_some();
+            || refuses("rangesPerFile") && body.ranges_per_file.take().is_some()
+            || refuses("lineBytes") && body.line_bytes.take().is_some();
         if !is_removed {
             return Err(ClientError::Problem(problem).into());
         }
@@ -367,6 +371,7 @@ fn parameters(
         chunks: (args.files_with_matches || args.count || about).then_some(false),
         mode: None,
         ranges_per_file: None,
+        line_bytes: None,
     }
 }
 

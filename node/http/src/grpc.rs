@@ -10,7 +10,7 @@ use aeterna_cluster::peers::{Caller as CallingNode, ControlService};
 use aeterna_cluster::shard_map::MAX_SHARDS;
 use aeterna_index::search::{Limits, SearchRequest, Visible};
 use aeterna_node_api::json;
-use aeterna_node_api::search::MAX_RANGES_PER_FILE;
+use aeterna_node_api::search::{MAX_LINE_BYTES, MAX_RANGES_PER_FILE};
 use aeterna_node_search::execute::{number_of, permit_of};
 use aeterna_node_search::gather::{self, PartFailure, PartSlot, ShardEpochs};
 use aeterna_node_search::lines;
@@ -147,9 +147,12 @@ impl Node for NodeService {
         let mut request = ParsedRequest::new(engine_request(state, message, takes_lines));
         request.caller = number_of(&by);
         request.takes_lines = takes_lines;
-        let ranges = metadata.get(gather::RANGES_METADATA).and_then(|value| value.to_str().ok());
-        if let Some(ranges) = ranges.and_then(|text| text.parse::<u32>().ok()) {
+        let number = |name: &str| metadata.get(name)?.to_str().ok()?.parse::<u32>().ok();
+        if let Some(ranges) = number(gather::RANGES_METADATA) {
             request.limits.ranges_per_document = ranges.min(MAX_RANGES_PER_FILE) as usize;
+        }
+        if let Some(bytes) = number(gather::LINE_BYTES_METADATA) {
+            request.limits.line_bytes = bytes.clamp(1, MAX_LINE_BYTES) as usize;
         }
         let running = PartSlot { _permit: permit, _counted: self.cluster.metrics().part_running() };
         let pauses = request.first.is_some();

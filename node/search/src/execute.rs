@@ -10,7 +10,7 @@ use aeterna_index::query::{About, AnyLanguage, ParseOptions, parse};
 use aeterna_index::search::{
     Alert, CONTENT_ELSEWHERE, Cancel, Limits, ParsedQuery, SearchRequest, SearchResponse,
 };
-use aeterna_node_api::search::{MAX_RANGES_PER_FILE, SearchParameters};
+use aeterna_node_api::search::{MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchParameters};
 use aeterna_node_service::config::Config;
 use aeterna_node_service::telemetry::request::{current, for_request};
 use aeterna_node_service::telemetry::{Metrics, traces};
@@ -50,6 +50,10 @@ pub fn request_of(
         None => Limits::default().ranges_per_document,
         Some(ranges) => within("rangesPerFile", ranges, 1, MAX_RANGES_PER_FILE.into())? as usize,
     };
+    let line_bytes = match parameters.line_bytes {
+        None => Limits::default().line_bytes,
+        Some(bytes) => within("lineBytes", bytes, 1, MAX_LINE_BYTES.into())? as usize,
+    };
     let parsed = ParsedQuery::new(&parameters.q);
     let visible = state.access.visible(caller, parsed.about());
     let deadline = deadline_of(&parsed, config);
@@ -68,6 +72,7 @@ pub fn request_of(
             documents: usize::try_from(config.max_results).unwrap_or(usize::MAX),
             held_bytes: usize::try_from(config.held_bytes).unwrap_or(usize::MAX),
             ranges_per_document,
+            line_bytes,
             ..Limits::default()
         },
         ..SearchRequest::new(parameters.q, visible)

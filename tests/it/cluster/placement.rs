@@ -84,6 +84,7 @@ fn a_cluster_answers_as_one_server_does_or_names_the_missing_repositories() {
         ("rev:2999-01-01 path:f7.py config", "", REPOSITORIES),
         ("newword", "&rangesPerFile=1050", REPOSITORIES),
         ("path:f1.py config", "&context=2", REPOSITORIES),
+        ("path:f1.py config", "&lineBytes=8", REPOSITORIES),
         ("myconfigs", "&pageSize=20", 20),
         ("config", "&facets=true&pageSize=30", 30),
         ("config select:repo", "", REPOSITORIES),

@@ -35,7 +35,9 @@ use self::cursor::{ClusterCursor, NodeCursor};
 pub use self::error::{GatherError, INCOMPLETE};
 pub use self::part::{PartSlot, ShardEpochs, start as start_part};
 use self::plan::{Assignment, Plan, shard_names};
-pub use self::remote::{LINES_METADATA, RANGES_METADATA, WITHOUT_ACCESS, encoded};
+pub use self::remote::{
+    LINE_BYTES_METADATA, LINES_METADATA, RANGES_METADATA, WITHOUT_ACCESS, encoded,
+};
 use self::shards::{UnservedShard, unserved_warnings};
 use crate::first_pages::FirstPages;
 use crate::request::parsed::ParsedRequest;

@@ -35,6 +35,9 @@ pub const WITHOUT_ACCESS: &str =
 /// Metadata of a search call with the maximum number of matches per result. Earlier releases return at most 1,000, and
 /// mark the results that have more.
 pub const RANGES_METADATA: &str = "aeterna-ranges-per-file";
+/// Metadata of a search call with the maximum length of a line that is returned whole. Earlier releases cut lines of
+/// more than 2,048 bytes, and mark their chunks.
+pub const LINE_BYTES_METADATA: &str = "aeterna-line-bytes";
 /// Metadata of a search call whose results may be frames of the lines format. Earlier releases send JSON regardless.
 pub const LINES_METADATA: &str = "aeterna-lines";
 /// Capacity of the channel, in messages.
@@ -54,7 +57,10 @@ pub fn start(
     let client = cluster.client(&assignment.node, &assignment.address);
     let left = until.saturating_duration_since(Instant::now());
     let message = message(caller, &request, assignment, left);
-    let mut metadata = vec![(RANGES_METADATA, request.limits.ranges_per_document as u64)];
+    let mut metadata = vec![
+        (RANGES_METADATA, request.limits.ranges_per_document as u64),
+        (LINE_BYTES_METADATA, request.limits.line_bytes as u64),
+    ];
     metadata.extend(request.takes_lines.then_some((LINES_METADATA, 1)));
     let has_signed_in = caller.sign_in != SignIn::Local;
     let peer_timeout = cluster.peer_timeout();
