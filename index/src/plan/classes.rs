@@ -1,5 +1,7 @@
 //! Converts character classes and literals to sets of folded strings.
 
+use std::collections::BTreeSet;
+
 use regex_syntax::hir::{Class, ClassBytes, ClassUnicode};
 
 use super::analysis::Info;
@@ -55,8 +57,16 @@ fn unicode(class: &ClassUnicode) -> Info {
         return Info::exact(set);
     }
     // Even a large class, such as all Unicode digits, has few distinct first and last bytes.
-    match StringSet::new(members()) {
-        Some(set) => Info::between(set.starts(1), set.ends(1)),
+    let (mut first, mut last) = (BTreeSet::new(), BTreeSet::new());
+    for c in class.iter().flat_map(|range| range.start()..=range.end()) {
+        let mut buffer = [0; 4];
+        let bytes = fold_char(c).encode_utf8(&mut buffer).as_bytes();
+        first.extend(bytes.first().copied().map(fold_byte));
+        last.extend(bytes.last().copied().map(fold_byte));
+    }
+    let strings = |bytes: BTreeSet<u8>| StringSet::new(bytes.into_iter().map(|byte| vec![byte]));
+    match strings(first).zip(strings(last)) {
+        Some((first, last)) => Info::between(first.starts(1), last.ends(1)),
         None => Info::anything(),
     }
 }

@@ -1,7 +1,8 @@
 //! Trigram expressions: conditions that the grams of a unit must satisfy for a pattern to match in it.
 
-use std::collections::HashSet;
 use std::fmt;
+
+use foldhash::{HashSet, HashSetExt};
 
 use super::strings::StringSet;
 use crate::trigram::Gram;
@@ -76,16 +77,21 @@ impl GramExpr {
     /// Combines expressions that must all hold, flattened and without duplicates.
     #[must_use]
     pub fn and(expressions: impl IntoIterator<Item = Self>) -> Self {
-        let mut kept = Unique::default();
+        let (mut children, mut operands) = (Vec::new(), 0);
         for expression in expressions {
             match expression {
-                Self::All => {}
+                Self::All => continue,
                 Self::Nothing => return Self::Nothing,
-                Self::And(children) => children.into_iter().for_each(|child| kept.push(child)),
-                other => kept.push(other),
+                Self::And(more) if children.is_empty() => children = more,
+                Self::And(more) => children.extend(more),
+                other => children.push(other),
             }
+            operands += 1;
         }
-        let mut children = kept.list;
+        if operands == 1 && children.len() > 1 {
+            return Self::And(children);
+        }
+        remove_duplicates(&mut children);
         absorb(&mut children, |child| match child {
             Self::Or(children) => children,
             _ => &[],
@@ -101,16 +107,16 @@ impl GramExpr {
     /// `(a AND b) OR (a AND c)` becomes `a AND (b OR c)`.
     #[must_use]
     pub fn or(expressions: impl IntoIterator<Item = Self>) -> Self {
-        let mut kept = Unique::default();
+        let mut branches = Vec::new();
         for expression in expressions {
             match expression {
                 Self::All => return Self::All,
                 Self::Nothing => {}
-                Self::Or(children) => children.into_iter().for_each(|child| kept.push(child)),
-                other => kept.push(other),
+                Self::Or(more) => branches.extend(more),
+                other => branches.push(other),
             }
         }
-        let mut branches = kept.list;
+        remove_duplicates(&mut branches);
         match branches.len() {
             0 => return Self::Nothing,
             1 => return branches.swap_remove(0),
@@ -188,22 +194,24 @@ fn limit_and(children: Vec<GramExpr>, budget: usize) -> GramExpr {
 
 /// Removes the conditions that all branches share, and returns them.
 fn take_shared(branches: &mut [GramExpr]) -> Vec<GramExpr> {
-    let mut shared = conditions(&branches[0]).to_vec();
+    let mut shared = Vec::from_iter(conditions(&branches[0]));
+    let mut own = HashSet::new();
     for branch in &branches[1..] {
-        let own: HashSet<&GramExpr> = conditions(branch).iter().collect();
+        own.clear();
+        own.extend(conditions(branch));
         shared.retain(|condition| own.contains(condition));
         if shared.is_empty() {
-            return shared;
+            return Vec::new();
         }
     }
+    let shared: Vec<GramExpr> = shared.into_iter().cloned().collect();
     let taken: HashSet<&GramExpr> = shared.iter().collect();
     for branch in branches {
-        let rest: Vec<GramExpr> = conditions(branch)
-            .iter()
-            .filter(|condition| !taken.contains(condition))
-            .cloned()
-            .collect();
-        *branch = GramExpr::and(rest);
+        let own = match std::mem::replace(branch, GramExpr::All) {
+            GramExpr::And(children) => children,
+            other => vec![other],
+        };
+        *branch = GramExpr::and(own.into_iter().filter(|condition| !taken.contains(condition)));
     }
     shared
 }
@@ -217,22 +225,27 @@ fn conditions(branch: &GramExpr) -> &[GramExpr] {
 
 /// Applies the absorption laws: `a AND (b OR a)` and `a OR (b AND a)` both become `a`.
 fn absorb(children: &mut Vec<GramExpr>, parts: fn(&GramExpr) -> &[GramExpr]) {
-    let all: HashSet<GramExpr> = children.iter().cloned().collect();
-    children.retain(|child| !parts(child).iter().any(|part| all.contains(part)));
-}
-
-#[derive(Default)]
-struct Unique {
-    seen: HashSet<GramExpr>,
-    list: Vec<GramExpr>,
-}
-
-impl Unique {
-    fn push(&mut self, expression: GramExpr) {
-        if self.seen.insert(expression.clone()) {
-            self.list.push(expression);
-        }
+    if children.iter().all(|child| parts(child).is_empty()) {
+        return;
     }
+    let all: HashSet<&GramExpr> = children.iter().collect();
+    let stays = |child| !parts(child).iter().any(|part| all.contains(part));
+    let kept = children.iter().map(stays).collect();
+    retain(children, kept);
+}
+
+/// Keeps the first of equal expressions.
+fn remove_duplicates(expressions: &mut Vec<GramExpr>) {
+    if expressions.len() > 1 {
+        let mut seen = HashSet::with_capacity(expressions.len());
+        let kept = expressions.iter().map(|expression| seen.insert(expression)).collect();
+        retain(expressions, kept);
+    }
+}
+
+fn retain(expressions: &mut Vec<GramExpr>, kept: Vec<bool>) {
+    let mut kept = kept.into_iter();
+    expressions.retain(|_| kept.next().unwrap_or(true));
 }
 
 /// Prints expressions such as `"mut" AND ("_lo" OR "_un")`.

@@ -46,7 +46,7 @@ pub(super) fn literals(syntax: &Hir) -> Literals {
 
 /// Reads a pattern from left to right.
 struct Reader {
-    /// What has been read ends with one of these texts, whose rows are not in `conditions` yet.
+    /// The possible endings of the pattern so far. [`Reader::end`] adds their rows to `conditions`.
     open: Texts,
     conditions: Vec<RowExpr>,
     /// Of all ended texts, those whose shortest alternative is the longest.

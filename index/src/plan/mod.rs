@@ -55,7 +55,7 @@ pub fn plan(pattern: &Pattern) -> Result<Plan, QueryError> {
     Ok(plan_with_rows(pattern, &syntax(pattern)?).0)
 }
 
-/// Also returns the whole condition on the sieve, of which the plan has only the rows that every match needs.
+/// Also returns the full condition on the sieve. [`Plan::rows`] lacks its alternatives.
 pub(crate) fn plan_with_rows(pattern: &Pattern, syntax: &Hir) -> (Plan, RowExpr) {
     let (properties, rows) = (syntax.properties(), fours::literals(syntax).rows);
     let plan = Plan {

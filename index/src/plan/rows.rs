@@ -69,7 +69,7 @@ impl RowExpr {
         self.rows.is_empty() && self.choices.is_empty()
     }
 
-    /// Returns the rows that are set whichever branches hold.
+    /// Returns the rows that every match needs.
     pub(super) fn required(&self) -> &[u32] {
         &self.rows
     }

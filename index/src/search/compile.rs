@@ -100,9 +100,14 @@ pub(crate) enum Finds {
 }
 
 impl Finds {
+    /// Pairs a text with the flag that [`Self::find_at`] needs.
+    pub(crate) fn prepare<'t>(&self, text: &'t [u8]) -> (&'t [u8], bool) {
+        (text, matches!(self, Self::Regex(regex) if regex.takes_as_ascii(text)))
+    }
+
     pub(crate) fn find_at(
         &self,
-        text: &[u8],
+        (text, is_ascii): (&[u8], bool),
         from: usize,
         pace: &Pace,
     ) -> Result<Option<(usize, usize)>, Stopped> {
@@ -111,7 +116,7 @@ impl Finds {
                 let found = finder.find(&text[from..]);
                 Ok(found.map(|at| (from + at, from + at + finder.needle().len())))
             }
-            Self::Regex(regex) => regex.find_at(text, from, pace),
+            Self::Regex(regex) => regex.find_at((text, is_ascii), from, pace),
         }
     }
 

@@ -6,6 +6,7 @@ use regex_automata::Input;
 use regex_automata::meta::Regex;
 use regex_syntax::hir::{Hir, HirKind};
 
+use super::ascii::for_ascii_texts;
 use super::interruptible::Interruptible;
 use super::pace::{Pace, Stopped};
 use crate::query::QueryError;
@@ -21,7 +22,9 @@ const SHORTEST_STEP: usize = 4 << 10;
 const USUAL_SPEED: usize = 64;
 
 pub(crate) struct Expression {
-    regex: Regex,
+    /// A smaller automaton for ASCII texts. If there is one, `regex` is compiled only for the first other text.
+    ascii: Option<Regex>,
+    regex: OnceLock<Option<Regex>>,
     syntax: Hir,
     weight: usize,
     /// Compiled for long texts on first use; `None` inside if that fails.
@@ -30,8 +33,23 @@ pub(crate) struct Expression {
 
 impl Expression {
     pub(crate) fn new(pattern: &Pattern, syntax: Hir) -> Result<Self, QueryError> {
-        let regex = compile_syntax(&syntax, pattern.position.clone())?;
-        Ok(Self { regex, weight: weight(&syntax), syntax, interruptible: OnceLock::new() })
+        let compile = |syntax: &Hir| compile_syntax(syntax, pattern.position.clone());
+        let (ascii, regex) = match for_ascii_texts(&syntax) {
+            Some(narrowed) => (Some(compile(&narrowed)?), OnceLock::new()),
+            None => (None, OnceLock::from(Some(compile(&syntax)?))),
+        };
+        Ok(Self { ascii, regex, weight: weight(&syntax), syntax, interruptible: OnceLock::new() })
+    }
+
+    /// Returns whether the automaton for ASCII applies to a text.
+    pub(crate) fn takes_as_ascii(&self, text: &[u8]) -> bool {
+        self.ascii.is_some() && text.is_ascii()
+    }
+
+    /// The error cannot occur: [`for_ascii_texts`] accepts only patterns far below the size limit.
+    fn regex(&self, is_ascii: bool) -> Result<&Regex, Stopped> {
+        let whole = || self.regex.get_or_init(|| compile_syntax(&self.syntax, 0..0).ok()).as_ref();
+        self.ascii.as_ref().filter(|_| is_ascii).or_else(whole).ok_or(Stopped)
     }
 
     /// Returns how many bytes of a long text can be searched without a check of the clock, at most `most`.
@@ -40,10 +58,11 @@ impl Expression {
         (UNCHECKED_WORK / 2 / self.weight).clamp(SHORTEST_STEP, most)
     }
 
+    /// `is_ascii` is the result of [`Self::takes_as_ascii`], which a caller computes once for all matches in a text.
     #[inline]
     pub(crate) fn find_at(
         &self,
-        text: &[u8],
+        (text, is_ascii): (&[u8], bool),
         from: usize,
         pace: &Pace,
     ) -> Result<Option<(usize, usize)>, Stopped> {
@@ -54,17 +73,17 @@ impl Expression {
             return interruptible.find_at(text, from, pace);
         }
         pace.take(work / USUAL_SPEED)?;
-        let found = self.regex.find(Input::new(text).range(from..));
+        let found = self.regex(is_ascii)?.find(Input::new(text).range(from..));
         Ok(found.map(|found| (found.start(), found.end())))
     }
 
     pub(crate) fn is_match(&self, text: &[u8], pace: &Pace) -> Result<bool, Stopped> {
         let work = text.len().saturating_mul(self.weight);
         if work > UNCHECKED_WORK {
-            return Ok(self.find_at(text, 0, pace)?.is_some());
+            return Ok(self.find_at((text, false), 0, pace)?.is_some());
         }
         pace.take(work / USUAL_SPEED)?;
-        Ok(self.regex.is_match(text))
+        Ok(self.regex(self.takes_as_ascii(text))?.is_match(text))
     }
 
     /// Returns the slower, interruptible search for texts in which an ordinary one could take long.

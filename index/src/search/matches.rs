@@ -19,6 +19,7 @@ pub(super) struct Matches<'a> {
     longest: Option<usize>,
     in_lines: bool,
     text: &'a [u8],
+    is_ascii: bool,
     pace: &'a Pace<'a>,
     at: usize,
     last_end: Option<usize>,
@@ -32,15 +33,17 @@ impl<'a> Matches<'a> {
             Finds::Needle(_) => STEP,
             Finds::Regex(expression) => expression.step(STEP),
         };
-        Self { finds: &atom.finds, step, longest, in_lines, text, pace, at: 0, last_end: None }
+        let (finds, (text, is_ascii)) = (&atom.finds, atom.finds.prepare(text));
+        Self { finds, step, longest, in_lines, text, is_ascii, pace, at: 0, last_end: None }
     }
 
     fn find_from(&self, mut from: usize) -> Result<Option<(usize, usize)>, Stopped> {
         loop {
             let Some((step_end, text_end)) = self.step(from) else {
-                return self.finds.find_at(self.text, from, self.pace);
+                return self.finds.find_at((self.text, self.is_ascii), from, self.pace);
             };
-            let found = self.finds.find_at(&self.text[..text_end], from, self.pace)?;
+            let found =
+                self.finds.find_at((&self.text[..text_end], self.is_ascii), from, self.pace)?;
             if found.is_some_and(|(start, _)| start < step_end) {
                 return Ok(found);
             }

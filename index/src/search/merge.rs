@@ -4,9 +4,8 @@ use std::cmp::Reverse;
 
 use super::line_feeds::count_line_feeds;
 use super::matches::Matches;
-use super::verify::{
-    AtomMatches, Hit, Interrupted, Verified, Verifier, is_word_end, is_word_start,
-};
+use super::scan::{is_word_end, is_word_start};
+use super::verify::{AtomMatches, Hit, Interrupted, Verified, Verifier};
 
 /// Number of matches between two checks of the limits.
 const MATCHES_PER_CHECK: u64 = 4_096;

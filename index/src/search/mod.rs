@@ -1,5 +1,6 @@
 //! Search over shards: requests, execution, ranking and responses.
 
+mod ascii;
 mod budget;
 mod candidates;
 mod chunks;
@@ -45,6 +46,7 @@ mod reach;
 mod repositories;
 mod response;
 mod running;
+mod scan;
 mod selection;
 mod serializer;
 mod simulation;

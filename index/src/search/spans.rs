@@ -5,7 +5,8 @@
 
 use std::ops::Range;
 
-use super::verify::{AtomMatches, Interrupted, Scan, Verifier};
+use super::scan::Scan;
+use super::verify::{AtomMatches, Interrupted, Verifier};
 use crate::plan::{Borders, RunSet, Runs, States};
 use crate::segment::tables::Blob;
 

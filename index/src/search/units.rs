@@ -195,8 +195,8 @@ impl<'a> UnitReader<'a> {
         Ok(units)
     }
 
-    /// Returns units of `within` of which every match touches one: those with its rarest run, in the texts that also
-    /// have the other runs.
+    /// Returns the units of `within` that may contain the pattern's rarest run, in texts that also have its other
+    /// runs. Every match overlaps one of these units.
     fn anchors(
         &mut self,
         view: &View,

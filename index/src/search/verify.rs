@@ -4,11 +4,11 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::candidates::SegmentCandidates;
-use super::compile::{Atom, Compiled, Expr, SymbolScope};
+use super::compile::{Compiled, Expr, SymbolScope};
 use super::containers::Containers;
 use super::line_feeds::count_line_feeds;
-use super::matches::Matches;
 use super::pace::{Pace, Stopped};
+use super::scan::Scan;
 use super::unit_cache::{Key, UnitCache};
 use crate::IndexError;
 use crate::query::HistoryKind;
@@ -20,8 +20,6 @@ use crate::segment::tables::{Blob, Piece};
 /// are searched in the same ones.
 const CACHED_UNITS: usize = 16;
 const NO_UNIT: Key = (u32::MAX, u32::MAX);
-/// Number of matches in one unit between two checks of the limits.
-const MATCHES_PER_CHECK: u64 = 4_096;
 /// Steps, as counted by `Pace`, that one definition costs besides the search in its name.
 pub(super) const SYMBOL_STEPS: usize = 100;
 
@@ -502,9 +500,9 @@ impl<'a> Verifier<'a> {
         let mut ranges = Vec::new();
         for (number, atom) in self.query.atoms.iter().enumerate() {
             if atom.positive && atom.in_path && candidates.paths[number].contains(document) {
-                let mut at = 0;
+                let (prepared, mut at) = (atom.finds.prepare(path), 0);
                 while at <= path.len()
-                    && let Some((start, end)) = atom.finds.find_at(path, at, &self.pace)?
+                    && let Some((start, end)) = atom.finds.find_at(prepared, at, &self.pace)?
                 {
                     if end > start {
                         ranges.push((start as u32, end as u32));
@@ -530,80 +528,4 @@ impl AtomMatches {
         self.count += 1;
         self.hits.push(hit);
     }
-}
-
-/// Search for an atom in one text: a piece or a whole content.
-pub(super) struct Scan<'a> {
-    pub(super) atom: &'a Atom,
-    pub(super) number: usize,
-    /// Offset of the text in the content.
-    pub(super) offset: u32,
-    /// Number of lines before the text.
-    pub(super) line: u32,
-    /// Whether the content ends with the text.
-    pub(super) last: bool,
-}
-
-impl Scan<'_> {
-    pub(super) fn run(
-        &self,
-        text: &[u8],
-        found: &mut AtomMatches,
-        keep: usize,
-        pace: &Pace,
-    ) -> Result<(), Interrupted> {
-        let mut counted = 0;
-        let mut line = self.line;
-        let mut is_first = true;
-        let mut unchecked = 0;
-        for (start, end) in Matches::new(self.atom, text, pace) {
-            // An empty match at the end of a piece belongs to the next piece.
-            if start == end && end == text.len() && !self.last && !text.is_empty() {
-                break;
-            }
-            let (between, is_kept) = (&text[counted..start], found.hits.len() < keep);
-            counted = start;
-            // Only hits have a line number. For a count, the first line feed suffices.
-            let feeds = match is_kept {
-                true => count_line_feeds(between),
-                false => u32::from(memchr::memchr(b'\n', between).is_some()),
-            };
-            line += feeds;
-            found.lines += u64::from(std::mem::take(&mut is_first) || feeds > 0);
-            found.count += 1;
-            if is_kept {
-                found.hits.push(Hit {
-                    start: self.offset + start as u32,
-                    end: self.offset + end as u32,
-                    line,
-                    atom: self.number as u16,
-                    word_start: is_word_start(text, start),
-                    word_end: is_word_end(text, end),
-                });
-            }
-            unchecked += 1;
-            if unchecked == MATCHES_PER_CHECK {
-                if !pace.matched(unchecked) {
-                    return Err(Interrupted::Budget);
-                }
-                unchecked = 0;
-            }
-        }
-        if unchecked > 0 && !pace.matched(unchecked) || pace.has_run_out() {
-            return Err(Interrupted::Budget);
-        }
-        Ok(())
-    }
-}
-
-fn is_word(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || byte == b'_' || byte >= 0x80
-}
-
-pub(super) fn is_word_start(text: &[u8], at: usize) -> bool {
-    at == 0 || !is_word(text[at - 1]) || text.get(at).is_some_and(|byte| !is_word(*byte))
-}
-
-pub(super) fn is_word_end(text: &[u8], at: usize) -> bool {
-    at == 0 || at >= text.len() || !is_word(text[at]) || !is_word(text[at - 1])
 }

@@ -14,7 +14,7 @@ use super::commits::CommitNode;
 /// It is a prime, so that it does not follow a regular pattern of branches.
 const STRIDE: usize = 61;
 
-/// Documents by segment.
+/// The keys are the ids of segments.
 type Sets = BTreeMap<u64, RoaringBitmap>;
 
 pub(super) struct Reach {

@@ -220,8 +220,8 @@ impl Shard {
     }
 
     /// Returns small segments to merge, once their number reaches the merge factor. The result may be as large as a
-    /// merge of the next class. They are merged before their symbols are extracted: thousands of new repositories would
-    /// otherwise be as many segments, each of which slows down every search.
+    /// merge of the next class. They are merged before their symbols are extracted, because each new repository adds a
+    /// segment, and thousands of segments slow down every search.
     fn many_small(&self, snapshot: &Snapshot) -> Option<Vec<Loaded>> {
         if !self.has_many_small(snapshot) {
             return None;

@@ -17,7 +17,6 @@ struct Stretch {
     length: u32,
 }
 
-/// Sorted by origin.
 pub(super) struct Renumbering(Vec<Stretch>);
 
 impl Renumbering {
