@@ -62,7 +62,6 @@ fn manual(run: &Run) -> Result<String> {
     Ok(text)
 }
 
-/// Returns all tables.
 fn details(run: &Run) -> Result<String> {
     let mut text = String::new();
     machine(&mut text, run)?;

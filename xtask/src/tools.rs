@@ -138,6 +138,11 @@ pub(crate) fn conda_tool(tool: &CondaTool) -> Result<PathBuf> {
     Ok(file)
 }
 
+/// Returns the path of the ripgrep that the benchmark and the tests of `aeterna grep` compare with.
+pub fn ripgrep() -> Result<PathBuf> {
+    conda_tool(&CondaTool { program: "rg", package: "ripgrep", version: "15.2.0" })
+}
+
 /// A prebuilt program from PyPI, in the version with which this repository was tested.
 pub(crate) struct PypiTool {
     pub(crate) program: &'static str,

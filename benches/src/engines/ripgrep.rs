@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Instant;
 
 use aeterna_xtask::children;
-use aeterna_xtask::tools::{self, DebianProgram};
+use aeterna_xtask::tools;
 use anyhow::Result;
 
 use super::{Engine, Found, Want, parse_counts};
@@ -23,12 +23,7 @@ pub(crate) struct Ripgrep {
 
 impl Ripgrep {
     pub(crate) fn new(tree: &Path) -> Result<Self> {
-        let program = tools::debian_program(&DebianProgram {
-            program: "rg",
-            package: "ripgrep",
-            needed_for: "the benchmark",
-        })?;
-        Ok(Self { program, tree: tree.to_owned() })
+        Ok(Self { program: tools::ripgrep()?, tree: tree.to_owned() })
     }
 
     pub(crate) fn version(&self) -> Result<String> {

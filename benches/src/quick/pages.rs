@@ -31,7 +31,6 @@ const EVERY_SAMPLE: usize = 50;
 /// Literals in more files are left out of that row, because each takes many seconds.
 const EVERY_MAX_FILES: u64 = 2_000;
 
-/// Times of one pattern.
 struct Timed<'a> {
     pattern: &'a Pattern,
     ours: Duration,

@@ -53,6 +53,8 @@ pub const SSHD: &str = "AETERNA_TEST_SSHD";
 pub const RCLONE: &str = "AETERNA_TEST_RCLONE";
 /// Path of `restic`.
 pub const RESTIC: &str = "AETERNA_TEST_RESTIC";
+/// Path of `rg`.
+pub const RIPGREP: &str = "AETERNA_TEST_RIPGREP";
 
 /// Returns the URL or path of a service, such as [`POSTGRES`].
 ///

@@ -50,6 +50,7 @@ pub(super) struct Provider {
     sshd: OnDemand<PathBuf>,
     rclone: OnDemand<PathBuf>,
     restic: OnDemand<PathBuf>,
+    ripgrep: OnDemand<PathBuf>,
 }
 
 impl Provider {
@@ -79,6 +80,7 @@ impl Provider {
             services::SSHD => text(&self.sshd.get(|| tools::debian_program(&SSHD))?)?,
             services::RCLONE => text(&self.rclone.get(|| tools::debian_program(&RCLONE))?)?,
             services::RESTIC => text(&self.restic.get(|| tools::debian_program(&RESTIC))?)?,
+            services::RIPGREP => text(&self.ripgrep.get(tools::ripgrep)?)?,
             _ => bail!("there is no service `{service}`"),
         })
     }
@@ -104,6 +106,7 @@ pub(super) fn install() -> Result<()> {
     Browser::find()?;
     prometheus::programs()?;
     smtp()?;
+    tools::ripgrep()?;
     for program in [&REDIS, &SSHD, &RCLONE, &RESTIC] {
         tools::debian_program(program)?;
     }
