@@ -118,6 +118,16 @@ impl Part {
 }
 
 impl RepositoryInfo {
+    /// Start of the names of the branches that hold the files of folders on disk.
+    pub const ON_DISK: &str = "on-disk/";
+
+    /// Returns whether the default branch is a folder on disk. A query without `rev:` then searches only that branch,
+    /// because the others are other working trees.
+    pub(crate) fn is_on_disk(&self) -> bool {
+        self.default_branch.as_ref().is_some_and(|name| name.starts_with(Self::ON_DISK))
+            && self.name.starts_with("local/")
+    }
+
     /// Returns the repository's id or, for a part, the id of the whole repository.
     pub fn whole(&self) -> RepositoryId {
         self.part.map_or(self.id, |part| part.whole)
@@ -266,7 +276,9 @@ impl OmitReason {
             Self::Symlink => "a symbolic link; its target is not followed",
             Self::Submodule => "a submodule; add its repository to search it",
             Self::LfsPointer => "a Git LFS pointer; the content is not in the repository",
-            Self::Missing => "the object is missing (shallow or partial clone?)",
+            Self::Missing => {
+                "the object is missing (shallow or partial clone, or unreadable file of a folder?)"
+            }
             Self::Corrupt => "the object cannot be read; check the mirror",
             Self::NoDefinitions => {
                 "too large or too complex to find its definitions; its text can be searched"

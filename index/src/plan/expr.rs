@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use foldhash::{HashSet, HashSetExt};
-
 use super::strings::StringSet;
 use crate::trigram::Gram;
+
+type HashSet<T> = std::collections::HashSet<T, foldhash::fast::RandomState>;
 
 /// Maximum number of grams in the expression of one pattern. Omitting further ones makes the expression weaker, but
 /// never wrong.
@@ -195,7 +195,7 @@ fn limit_and(children: Vec<GramExpr>, budget: usize) -> GramExpr {
 /// Removes the conditions that all branches share, and returns them.
 fn take_shared(branches: &mut [GramExpr]) -> Vec<GramExpr> {
     let mut shared = Vec::from_iter(conditions(&branches[0]));
-    let mut own = HashSet::new();
+    let mut own = HashSet::default();
     for branch in &branches[1..] {
         own.clear();
         own.extend(conditions(branch));
@@ -237,7 +237,7 @@ fn absorb(children: &mut Vec<GramExpr>, parts: fn(&GramExpr) -> &[GramExpr]) {
 /// Keeps the first of equal expressions.
 fn remove_duplicates(expressions: &mut Vec<GramExpr>) {
     if expressions.len() > 1 {
-        let mut seen = HashSet::with_capacity(expressions.len());
+        let mut seen = HashSet::with_capacity_and_hasher(expressions.len(), Default::default());
         let kept = expressions.iter().map(|expression| seen.insert(expression)).collect();
         retain(expressions, kept);
     }

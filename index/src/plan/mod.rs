@@ -57,6 +57,12 @@ pub fn plan(pattern: &Pattern) -> Result<Plan, QueryError> {
 
 /// Also returns the full condition on the sieve. [`Plan::rows`] lacks its alternatives.
 pub(crate) fn plan_with_rows(pattern: &Pattern, syntax: &Hir) -> (Plan, RowExpr) {
+    let (plan, rows) = plan_syntax(syntax);
+    (Plan { literal: needle(pattern).map(|text| text.as_bytes().to_vec()), ..plan }, rows)
+}
+
+/// Like [`plan_with_rows`], but leaves out [`Plan::literal`].
+pub(crate) fn plan_syntax(syntax: &Hir) -> (Plan, RowExpr) {
     let (properties, rows) = (syntax.properties(), fours::literals(syntax).rows);
     let plan = Plan {
         expr: analysis::grams(syntax),
@@ -65,7 +71,7 @@ pub(crate) fn plan_with_rows(pattern: &Pattern, syntax: &Hir) -> (Plan, RowExpr)
         // A pattern that never matches has no shortest length.
         min_len: properties.minimum_len().unwrap_or(usize::MAX),
         max_len: properties.maximum_len(),
-        literal: needle(pattern).map(|text| text.as_bytes().to_vec()),
+        literal: None,
     };
     (plan, rows)
 }

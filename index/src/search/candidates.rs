@@ -11,7 +11,7 @@ use super::files_left_out::FilesLeftOut;
 use super::history::ScannedUnits;
 use super::pace::{Pace, Stopped};
 use super::response::{SKIPPED_ITEMS, SearchError, Visible};
-use super::units::{AtomUnits, blocks_of_paths, units_of_atom, units_of_text, visible_units};
+use super::units::{AtomUnits, blocks_of_paths, units_of, units_of_text, visible_units};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{OmitReason, RepositoryId};
@@ -342,7 +342,7 @@ impl Finder<'_, '_> {
         if !atom.in_content && atom.symbol.is_none() {
             return Ok(AtomUnits::none(count));
         }
-        let (units, bytes) = units_of_atom(self.loaded, &self.view, atom, seen)?;
+        let (units, bytes) = units_of(self.loaded, &self.view, atom.into(), seen)?;
         self.posting_bytes += bytes;
         Ok(units)
     }

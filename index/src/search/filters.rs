@@ -20,6 +20,7 @@ use crate::trigram::fold;
 impl Finder<'_, '_> {
     pub(super) fn visible(&self, visible: &Visible) -> Bits {
         let mut allowed = self.of_visible_repositories(visible);
+        self.remove_other_folders(&mut allowed);
         if self.query.about.is_of_accounts() {
             let tickets = self.loaded.segment.tickets(&self.view);
             allowed.and(
@@ -27,6 +28,15 @@ impl Finder<'_, '_> {
             );
         }
         allowed
+    }
+
+    fn remove_other_folders(&self, allowed: &mut Bits) {
+        let is_revision = |filter: &CompiledFilter| matches!(filter, CompiledFilter::Revision(..));
+        if self.snapshot.has_folders && !self.query.filters.iter().any(is_revision) {
+            let mut kept = self.of_repositories(|state| !state.info.is_on_disk());
+            kept.or(&self.of_revisions(|default, revision| default == Some(revision)));
+            allowed.and(&kept);
+        }
     }
 
     fn of_visible_repositories(&self, visible: &Visible) -> Bits {

@@ -38,6 +38,7 @@ mod parsed;
 mod parts;
 mod past;
 mod pin;
+mod possible;
 mod prepared;
 mod question;
 mod rank;
@@ -85,6 +86,7 @@ pub use parsed::ParsedQuery;
 pub use parts::SearchedPart;
 pub use past::names_past_revision;
 pub use pin::is_cursor_of;
+pub use possible::PossibleFiles;
 pub use prepared::PreparedQuery;
 pub use question::{Intent, intent};
 pub use response::{

@@ -63,26 +63,39 @@ pub(super) fn rarest_first(
     let all = snapshots
         .iter()
         .flat_map(|snapshot| snapshot.segments.iter().map(move |loaded| (&**snapshot, loaded)));
-    let largest = all.max_by_key(|(_, loaded)| loaded.segment.meta.units);
-    let Some((snapshot, largest)) = largest else { return Ok(()) };
-    let view = largest.segment.view()?;
-    let seen = visible_units(snapshot, largest, &view, visible);
-    let lists = largest.segment.content_lists()?;
-    let count = |place: ListLocation| {
-        let Some(seen) = &seen else { return Ok(place.count()) };
-        let mut units = Bits::none(view.units.len());
-        lists.read(place, &mut units)?;
-        units.and(seen);
-        Ok::<_, IndexError>(units.count())
-    };
-    let sort = |expr: &mut GramExpr| {
-        expr.rarest_first(&|gram| lists.find(gram.number())?.map_or(Ok(0), count))
-    };
+    let Some(largest) = largest_segment(all) else { return Ok(()) };
+    let sort = gram_sorter(largest, visible)?;
     for atom in &mut query.atoms {
         sort(&mut atom.plan.expr)?;
-        atom.runs.iter_mut().try_for_each(|runs| runs.rarest_first(sort))?;
+        atom.runs.iter_mut().try_for_each(|runs| runs.rarest_first(&sort))?;
     }
     query.wording.texts.iter_mut().try_for_each(|plan| sort(&mut plan.expr).map(drop))
+}
+
+pub(super) fn largest_segment<'a>(
+    segments: impl Iterator<Item = (&'a Snapshot, &'a Loaded)>,
+) -> Option<(&'a Snapshot, &'a Loaded)> {
+    segments.max_by_key(|(_, loaded)| loaded.segment.meta.units)
+}
+
+/// Returns a function that applies [`GramExpr::rarest_first`] with the counts of a segment's visible units.
+pub(super) fn gram_sorter<'a>(
+    (snapshot, loaded): (&Snapshot, &'a Loaded),
+    visible: &Visible,
+) -> Result<impl Fn(&mut GramExpr) -> Result<u32, IndexError> + use<'a>, IndexError> {
+    let view = loaded.segment.view()?;
+    let seen = visible_units(snapshot, loaded, &view, visible);
+    let (lists, units) = (loaded.segment.content_lists()?, view.units.len());
+    Ok(move |expr: &mut GramExpr| {
+        let count = |place: ListLocation| {
+            let Some(seen) = &seen else { return Ok(place.count()) };
+            let mut units = Bits::none(units);
+            lists.read(place, &mut units)?;
+            units.and(seen);
+            Ok::<_, IndexError>(units.count())
+        };
+        expr.rarest_first(&|gram| lists.find(gram.number())?.map_or(Ok(0), count))
+    })
 }
 
 /// Returns the visible units that may have a match of a plain text.
@@ -97,23 +110,37 @@ pub(super) fn units_of_text(
     reader.matching(view, plan, &RowExpr::all_of(plan.rows.clone()))
 }
 
-/// Returns the visible units to search for an atom, and the number of bytes read from lists.
-pub(super) fn units_of_atom(
+/// The conditions by which the units of a pattern are selected.
+#[derive(Clone, Copy)]
+pub(super) struct Lookup<'a> {
+    pub(super) plan: &'a Plan,
+    pub(super) rows: &'a RowExpr,
+    pub(super) runs: Option<&'a Runs>,
+}
+
+impl<'a> From<&'a Atom> for Lookup<'a> {
+    fn from(atom: &'a Atom) -> Self {
+        Self { plan: &atom.plan, rows: &atom.rows, runs: atom.runs.as_ref() }
+    }
+}
+
+/// Returns the visible units to search for a pattern, and the number of bytes read from lists.
+pub(super) fn units_of(
     loaded: &Loaded,
     view: &View,
-    atom: &Atom,
+    Lookup { plan, rows, runs }: Lookup<'_>,
     seen: Option<&Bits>,
 ) -> Result<(AtomUnits, u64), IndexError> {
     let lists = loaded.segment.content_lists()?;
     let mut reader = UnitReader::of_contents(&lists, view, seen);
-    let Some(runs) = &atom.runs else {
-        let units = reader.matching(view, &atom.plan, &atom.rows)?;
+    let Some(runs) = runs else {
+        let units = reader.matching(view, plan, rows)?;
         return Ok((AtomUnits { units, anchors: 0 }, reader.bytes));
     };
     let mut found = reader.anchors(view, runs, &runs.needed, reader.visible())?;
     if found.units.count() > MANY_ANCHORS {
         reader.wide = touched(view.segment.wide(view, true), &found.units).into();
-        found.units.and(&reader.read(&atom.plan.expr, |_| Ok(()))?);
+        found.units.and(&reader.read(&plan.expr, |_| Ok(()))?);
     }
     Ok((found, reader.bytes))
 }

@@ -4,9 +4,10 @@
 //! lengths, format number and magic. Opening a file only checks the footer. Each page is checked when it is first read,
 //! so opening is cheap and a flipped bit is never read as data.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{File, Metadata, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::ops::Range;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -192,11 +193,18 @@ pub(crate) struct SectionFile {
     /// End of the sections, where the page checksums start.
     data: usize,
     verified: Vec<AtomicU64>,
+    /// Inode and time of the last write, when the file was opened.
+    written: (u64, i64, i64),
+}
+
+fn last_write(file: &Metadata) -> (u64, i64, i64) {
+    (file.ino(), file.mtime(), file.mtime_nsec())
 }
 
 impl SectionFile {
     pub(crate) fn open(path: &Path) -> Result<Self, IndexError> {
         let file = File::open(path).map_err(IndexError::io("cannot open", path))?;
+        let written = last_write(&file.metadata().map_err(IndexError::io("cannot read", path))?);
         // SAFETY: a complete file is never changed or truncated, only unlinked, and the lock on the data folder keeps
         // other processes away.
         let map = unsafe { Mmap::map(&file) }.map_err(IndexError::io("cannot map", path))?;
@@ -231,7 +239,17 @@ impl SectionFile {
             })
             .collect();
         let verified = (0..pages.div_ceil(64)).map(|_| AtomicU64::new(0)).collect();
-        Ok(Self { map, path: path.to_owned(), sections, data, verified })
+        Ok(Self { map, path: path.to_owned(), sections, data, verified, written })
+    }
+
+    /// Fails if another program has written to the file. Pages are checked only once, so reading would not notice.
+    pub(crate) fn check_unchanged(&self) -> Result<(), IndexError> {
+        match self.path.metadata().map(|file| last_write(&file)) {
+            Ok(now) if now.0 == self.written.0 && now != self.written => {
+                Err(self.damaged("another program has changed it"))
+            }
+            _ => Ok(()),
+        }
     }
 
     pub(crate) fn path(&self) -> &Path {

@@ -395,6 +395,11 @@ impl<'a> View<'a> {
             .ok_or_else(|| self.segment.file.damaged("content ids have an impossible length"))
     }
 
+    /// Returns the blobs that have an encoding record.
+    pub(crate) fn encoded_blobs(&self) -> impl Iterator<Item = u32> {
+        (0..self.encoded.len()).map(|at| self.encoded.get(at).blob)
+    }
+
     /// Returns the encoding record of a blob; `None` for UTF-8.
     pub(crate) fn encoded(&self, blob: u32) -> Option<Encoded> {
         let (mut low, mut high) = (0, self.encoded.len());

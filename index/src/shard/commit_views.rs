@@ -94,6 +94,7 @@ impl CommitViews {
             segments,
             infos: code.infos.clone(),
             parts: code.parts.clone(),
+            has_folders: code.has_folders,
             histories: BTreeMap::new(),
             gaps: code.manifest.repositories.iter().filter_map(gap).chain(outdated).collect(),
         }

@@ -54,6 +54,14 @@ impl Shard {
         }
     }
 
+    /// Quarantines the segments of a repository that another program has written to, and returns whether there were none.
+    pub fn is_untouched(&self, id: RepositoryId) -> bool {
+        let snapshot = self.snapshot();
+        let segments = snapshot.segments.iter().filter(|loaded| loaded.live.of(id).is_some());
+        let errors = segments.filter_map(|loaded| loaded.segment.file().check_unchanged().err());
+        errors.inspect(|error| self.report(error)).count() == 0
+    }
+
     /// Reads all files completely and quarantines damaged ones. A damaged manifest is written again from memory.
     ///
     /// # Errors

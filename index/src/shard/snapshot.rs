@@ -41,6 +41,8 @@ pub struct Snapshot {
     pub(crate) infos: BTreeMap<RepositoryId, Arc<RepositoryInfo>>,
     /// Repositories that are parts of larger ones. Every search checks them, and there are few.
     pub(crate) parts: Vec<RepositoryId>,
+    /// Whether the default branch of any repository is a folder on disk.
+    pub(crate) has_folders: bool,
     pub(crate) histories: Histories,
     /// For a search of the history, the repositories whose history is incomplete.
     pub(crate) gaps: Vec<(RepositoryId, Gap)>,
@@ -96,8 +98,12 @@ impl Snapshot {
             .collect();
         let is_part = |(_, info): &(&RepositoryId, &Arc<RepositoryInfo>)| info.part.is_some();
         let parts = infos.iter().filter(is_part).map(|(id, _)| *id).collect();
+        let has_folders = infos.values().any(|info| info.is_on_disk());
         let (gaps, past, mailmaps) = Default::default();
-        Ok((Self { manifest, segments, infos, parts, histories, gaps, past, mailmaps }, broken))
+        Ok((
+            Self { manifest, segments, infos, parts, has_folders, histories, gaps, past, mailmaps },
+            broken,
+        ))
     }
 
     /// Number of the commit.
