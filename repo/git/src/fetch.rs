@@ -62,7 +62,7 @@ pub struct Fetched {
     pub mirror: Mirror,
     pub refs: RefSnapshot,
     pub notices: Vec<String>,
-    source: Option<SourceFiles>,
+    pub(super) source: Option<SourceFiles>,
 }
 
 impl Fetched {
@@ -122,7 +122,7 @@ pub fn check(
     context: &FetchContext<'_>,
 ) -> Result<(), GitError> {
     if let RemoteUrl::Local(path) = remote.url {
-        return LocalSource::open(path).map(drop);
+        return LocalSource::open_for(path, &[]).map(drop);
     }
     let checked = Mirror::create_unsynced(temporary, HashKind::Sha1)
         .and_then(|mirror| remote::check(remote, &mirror, context));
@@ -139,7 +139,7 @@ pub fn has_changed(
 ) -> Result<bool, GitError> {
     let now = match remote.url {
         RemoteUrl::Local(path) => {
-            let mut source = LocalSource::open(path)?;
+            let mut source = LocalSource::open_for(path, globs)?;
             selection::check(&mut source.refs, globs, &context.location)?;
             source.refs
         }
@@ -183,7 +183,7 @@ fn copy(
     existing: Option<Mirror>,
     context: &FetchContext<'_>,
 ) -> Result<Fetched, GitError> {
-    let mut source = LocalSource::open(path)?;
+    let mut source = LocalSource::open_for(path, globs)?;
     source.notices.extend(selection::check(&mut source.refs, globs, &context.location)?);
     let existing = existing.filter(|mirror| mirror.hash() == source.hash);
     let target = Target::new(place, existing, source.hash)?;
@@ -253,13 +253,13 @@ fn select(
     Ok((refs, notices))
 }
 
-struct Target {
-    mirror: Mirror,
+pub(super) struct Target {
+    pub(super) mirror: Mirror,
     fresh: bool,
 }
 
 impl Target {
-    fn new(
+    pub(super) fn new(
         place: MirrorPaths<'_>,
         existing: Option<Mirror>,
         hash: HashKind,
@@ -271,7 +271,11 @@ impl Target {
         Ok(Self { mirror: Mirror::create_unsynced(place.temporary, hash)?, fresh: true })
     }
 
-    fn finish(self, place: MirrorPaths<'_>, refs: &RefSnapshot) -> Result<Mirror, GitError> {
+    pub(super) fn finish(
+        self,
+        place: MirrorPaths<'_>,
+        refs: &RefSnapshot,
+    ) -> Result<Mirror, GitError> {
         failpoint!("fetch-refs");
         if !self.fresh {
             self.mirror.write_refs(refs)?;

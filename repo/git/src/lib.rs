@@ -38,6 +38,7 @@ mod compat;
 mod error;
 mod fetch;
 mod file_log;
+mod folder_mirror;
 mod history;
 mod http;
 mod ignored_commits;
@@ -45,6 +46,7 @@ mod import;
 mod line_diff;
 mod local;
 mod login;
+mod loose;
 mod mapping;
 mod mirror;
 mod objects;
@@ -57,6 +59,7 @@ mod remote;
 mod renames;
 mod repack;
 mod selection;
+mod snapshot;
 mod source;
 mod ssh;
 mod ssh_agent;
@@ -96,14 +99,17 @@ pub use self::{
     commit_log::commit_log,
     fetch::{check, has_changed, remove_folder},
     file_log::{parse_cursor, path_log},
+    folder_mirror::FolderMirror,
     history::new_changes,
     ignored_commits::ignored_commits,
+    local::LocalSource,
     mirror::{sync_folder, write_durably},
     objects::object_id,
     patch::patch,
     refs::HEAD_REF,
     renames::find_renames,
     selection::newest,
+    snapshot::{FolderFiles, Snapshot, committed},
     tips::{Tip, Tips, committed_at},
     wiki_pages::{Page, read_pages},
 };

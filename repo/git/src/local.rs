@@ -14,22 +14,22 @@ use std::path::{Path, PathBuf};
 
 use aeterna_repo_model::repository::{Phase, Progress};
 use gix::bstr::{BString, ByteSlice};
-use gix::hash::Kind as HashKind;
+use gix::hash::{Kind as HashKind, ObjectId};
 
 use super::GitError;
 use super::error::describe;
 use super::fetch::FetchContext;
 use super::mirror::{Mirror, sync_file, sync_folder};
-use super::refs::RefSnapshot;
+use super::refs::{HEADS, RefSnapshot};
 
 /// Bytes copied between two checks for cancellation.
 const CHUNK: u64 = 16 << 20;
 /// Maximum number of listings of the source, whose packs may change while they are copied.
 const MAX_ROUNDS: usize = 5;
 /// After copying more files than this, the whole file system is synced instead of each file.
-const MAX_SYNCED_FILES: usize = 64;
+pub(super) const MAX_SYNCED_FILES: usize = 64;
 
-pub(crate) struct LocalSource {
+pub struct LocalSource {
     location: String,
     /// The `objects` folders of the repository and of its alternates.
     objects: Vec<PathBuf>,
@@ -44,6 +44,20 @@ pub(crate) struct LocalSource {
 pub(crate) struct SourceFiles(BTreeSet<PathBuf>);
 
 impl SourceFiles {
+    /// Lists the packs of a mirror, and those of its loose objects that are needed.
+    pub(super) fn of_mirror(
+        mirror: &Mirror,
+        is_needed: impl Fn(&ObjectId) -> bool,
+    ) -> Result<Self, GitError> {
+        let is_kept = |relative: &PathBuf| {
+            let hex = relative.to_string_lossy().replace('/', "");
+            ObjectId::from_hex(hex.as_bytes()).map_or(true, |id| is_needed(&id))
+        };
+        Ok(Self(
+            list(&[mirror.objects_path()], "the mirror")?.into_keys().filter(is_kept).collect(),
+        ))
+    }
+
     /// Removes files from the mirror that the source does not have. Otherwise old packs would
     /// accumulate with each repacking of the source.
     pub(crate) fn prune(&self, mirror: &Mirror) -> Result<(), GitError> {
@@ -61,11 +75,64 @@ impl SourceFiles {
 type Files = BTreeMap<PathBuf, (PathBuf, u64)>;
 
 impl LocalSource {
-    pub(crate) fn open(path: &Path) -> Result<Self, GitError> {
+    /// Opens a repository. Its remote-tracking branches count as branches, such as `origin/main`, if a glob names their
+    /// remote: `*` alone selects only the local ones.
+    pub(crate) fn open_for(path: &Path, globs: &[String]) -> Result<Self, GitError> {
+        Self::open(path, &|remote| {
+            let is_named = |glob: &String| {
+                glob.split_once('/').is_some_and(|(first, _)| first.as_bytes() == remote)
+            };
+            globs.iter().any(is_named)
+        })
+    }
+
+    /// Opens a repository with the branches of all its remotes.
+    pub fn open_with_remotes(path: &Path) -> Result<Self, GitError> {
+        Self::open(path, &|_| true)
+    }
+
+    /// Returns the place that a working tree was cloned from, or else its repository's folder, and the kind of its ids.
+    pub fn origin(tree: &Path) -> Option<(PathBuf, HashKind)> {
+        let repository = open_isolated(tree).ok()?;
+        let url =
+            repository.config_snapshot().string("remote.origin.url").map(|url| url.to_string());
+        let place = match url {
+            Some(url) => PathBuf::from(url.replace(':', "/")).components().collect(),
+            None => repository.common_dir().canonicalize().ok()?,
+        };
+        Some((place, repository.object_hash()))
+    }
+
+    /// Returns whether a working tree's HEAD certainly has nothing at a path.
+    pub fn lacks(tree: &Path, inner: &Path) -> bool {
+        let has = || {
+            let repository = open_isolated(tree).ok().filter(|one| one.workdir().is_some())?;
+            if repository.head().ok()?.is_unborn() {
+                return Some(false);
+            }
+            Some(repository.head_tree().ok()?.lookup_entry_by_path(inner).ok()?.is_some())
+        };
+        has() == Some(false)
+    }
+
+    pub fn refs(&self) -> &RefSnapshot {
+        &self.refs
+    }
+
+    /// Returns the absolute paths of the `objects` folders that can be listed as alternates.
+    pub(super) fn objects(&self) -> Vec<PathBuf> {
+        let is_listable = |path: &PathBuf| path.to_str().is_some_and(|text| !text.contains('\n'));
+        self.objects
+            .iter()
+            .filter_map(|path| path.canonicalize().ok())
+            .filter(is_listable)
+            .collect()
+    }
+
+    fn open(path: &Path, wants_remote: &dyn Fn(&[u8]) -> bool) -> Result<Self, GitError> {
         let location = path.display().to_string();
         let failed = |error: gix::Error| refused(path, &error);
-        let options = gix::open::Options::isolated().with(gix::sec::Trust::Reduced);
-        let repository = gix::open_opts(path, options).map_err(&failed)?;
+        let repository = open_isolated(path).map_err(&failed)?;
         if let Some(format) = repository.config_snapshot().string("extensions.refStorage")
             && !format.eq_ignore_ascii_case(b"files")
         {
@@ -85,7 +152,7 @@ impl LocalSource {
         }
         let mut refs = RefSnapshot::default();
         read_head(&repository, &mut refs).map_err(&failed)?;
-        read_refs(&repository, &mut refs, &mut notices).map_err(&failed)?;
+        read_refs(&repository, wants_remote, &mut refs, &mut notices).map_err(&failed)?;
         if repository.workdir().is_some() {
             notices.push(
                 "only commits are indexed: what a working tree holds beyond them is not found"
@@ -118,8 +185,14 @@ impl LocalSource {
             }
             files = again;
         }
+        Self::copy_shallow(Some(self), mirror)?;
+        Ok(SourceFiles(files.into_keys().collect()))
+    }
+
+    /// Gives the mirror the source's list of commits without parents.
+    pub(super) fn copy_shallow(source: Option<&Self>, mirror: &Mirror) -> Result<(), GitError> {
         let copy = mirror.path().join("shallow");
-        match &self.shallow {
+        match source.and_then(|source| source.shallow.as_ref()) {
             Some(shallow) => {
                 let text = fs::read(shallow).map_err(GitError::io("cannot read", shallow))?;
                 super::mirror::write_durably(&copy, &text)?;
@@ -130,11 +203,16 @@ impl LocalSource {
             }
             None => {}
         }
-        Ok(SourceFiles(files.into_keys().collect()))
+        Ok(())
     }
+
     fn files(&self) -> Result<Files, GitError> {
         list(&self.objects, &self.location)
     }
+}
+
+fn open_isolated(path: &Path) -> Result<gix::Repository, gix::Error> {
+    gix::open_opts(path, gix::open::Options::isolated().with(gix::sec::Trust::Reduced))
 }
 
 fn refused(path: &Path, error: &gix::Error) -> GitError {
@@ -180,6 +258,7 @@ fn read_head(repository: &gix::Repository, refs: &mut RefSnapshot) -> Result<(),
 
 fn read_refs(
     repository: &gix::Repository,
+    wants_remote: &dyn Fn(&[u8]) -> bool,
     refs: &mut RefSnapshot,
     notices: &mut Vec<String>,
 ) -> Result<(), gix::Error> {
@@ -194,8 +273,16 @@ fn read_refs(
                 continue;
             }
         };
-        let name: BString = reference.name().as_bstr().to_owned();
-        if !RefSnapshot::keeps(name.as_bstr()) {
+        let mut name: BString = reference.name().as_bstr().to_owned();
+        if let Some(tracking) = name.strip_prefix(b"refs/remotes/")
+            && tracking
+                .split_once_str("/")
+                .is_some_and(|(remote, rest)| wants_remote(remote) && rest != b"HEAD")
+        {
+            name = [HEADS, tracking].concat().into();
+        }
+        // As in git, a local branch wins over a remote-tracking one of the same name.
+        if !RefSnapshot::keeps(name.as_bstr()) || refs.refs.contains_key(&name) {
             continue;
         }
         match reference.try_id().map(|id| id.detach()) {
@@ -382,19 +469,25 @@ impl Copier<'_> {
 }
 
 /// Asks the kernel to start writing a file. The sync that follows reports any error.
+#[cfg(target_os = "linux")]
 fn start_writeback(file: &File) {
     use std::os::fd::AsRawFd;
     // SAFETY: a plain system call on a descriptor that is open for its duration.
     unsafe { libc::sync_file_range(file.as_raw_fd(), 0, 0, libc::SYNC_FILE_RANGE_WRITE) };
 }
 
+#[cfg(not(target_os = "linux"))]
+fn start_writeback(_: &File) {}
+
 /// Syncs the whole file system, which is faster than a sync for each of many small files.
-fn sync_file_system(folder: &Path) -> Result<(), GitError> {
-    use std::os::fd::AsRawFd;
+#[cfg(target_os = "linux")]
+pub(super) fn sync_file_system(folder: &Path) -> Result<(), GitError> {
     let file = File::open(folder).map_err(GitError::io("cannot open", folder))?;
-    // SAFETY: a plain system call on a descriptor that is open for its duration.
-    match unsafe { libc::syncfs(file.as_raw_fd()) } {
-        0 => Ok(()),
-        _ => Err(GitError::io("cannot sync", folder)(io::Error::last_os_error())),
-    }
+    rustix::fs::syncfs(file).map_err(|error| GitError::io("cannot sync", folder)(error.into()))
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(super) fn sync_file_system(_: &Path) -> Result<(), GitError> {
+    rustix::fs::sync();
+    Ok(())
 }

@@ -18,8 +18,8 @@ const RELEASE_AFTER_BYTES: u64 = 64 << 20;
 
 /// Read-only memory map of a pack. Clones share the map.
 ///
-/// The file must not be truncated while it is mapped. Only this crate writes to mirrors, and it
-/// replaces or deletes packs but never changes them.
+/// The file must not be truncated while it is mapped. This crate replaces or deletes packs but
+/// never changes them, and so does git in the repositories that the local server borrows from.
 #[derive(Clone)]
 pub(crate) struct Mapping(Arc<Mapped>);
 
@@ -33,7 +33,7 @@ struct Mapped {
 impl Mapping {
     pub(crate) fn open(path: &Path) -> Result<Self, GitError> {
         let file = File::open(path).map_err(GitError::io("cannot open", path))?;
-        // SAFETY: the file is private to this process and immutable, see the type.
+        // SAFETY: the file is immutable, see the type.
         let map = unsafe { Mmap::map(&file) }.map_err(GitError::io("cannot map", path))?;
         Ok(Self(Arc::new(Mapped { map, read: AtomicU64::new(0), end: AtomicU64::new(0) })))
     }

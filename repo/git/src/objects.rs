@@ -31,6 +31,9 @@ const MAX_PACK_HOPS: u32 = 8;
 /// Maximum number of times that the pack folder is listed, as packs may be added and removed while they are opened.
 const MAX_LISTINGS: u32 = 5;
 
+/// File below `objects` that lists the folders whose objects a mirror borrows.
+pub(super) const ALTERNATES: &str = "info/alternates";
+
 struct Pack {
     index: index::File,
     data: data::File<Mapping>,
@@ -40,7 +43,8 @@ struct Pack {
 pub struct ObjectDb {
     hash: HashKind,
     packs: Vec<Pack>,
-    loose: loose::Store,
+    /// The mirror's own loose objects, and then the borrowed ones.
+    loose: Vec<loose::Store>,
     damaged: Vec<(PathBuf, String)>,
     cache_bytes: usize,
 }
@@ -54,10 +58,33 @@ struct PackPosition {
 impl ObjectDb {
     /// Opens the objects folder of a mirror. Packs that cannot be opened are left out.
     pub fn open(objects: &Path, hash: HashKind, cache_bytes: usize) -> Result<Self, GitError> {
-        let mut indexes = indexes(objects)?;
+        let alternates = std::fs::read_to_string(objects.join(ALTERNATES)).unwrap_or_default();
+        Self::open_with(
+            objects,
+            &Vec::from_iter(alternates.lines().map(PathBuf::from)),
+            hash,
+            cache_bytes,
+        )
+    }
+
+    /// Borrowed folders that are gone are left out.
+    pub(super) fn open_with(
+        own: &Path,
+        borrowed: &[PathBuf],
+        hash: HashKind,
+        cache_bytes: usize,
+    ) -> Result<Self, GitError> {
+        let list = || {
+            let mut all = indexes(own)?;
+            all.extend(borrowed.iter().flat_map(|folder| indexes(folder).unwrap_or_default()));
+            Ok::<_, GitError>(all)
+        };
+        let borrowed = borrowed.iter().map(PathBuf::as_path).filter(|folder| folder.is_dir());
+        let objects = &Vec::from_iter([own].into_iter().chain(borrowed));
+        let mut indexes = list()?;
         for _ in 1..MAX_LISTINGS {
             let db = Self::open_packs(objects, &indexes, (hash, cache_bytes));
-            let now = self::indexes(objects)?;
+            let now = list()?;
             if now.is_subset(&indexes) {
                 return Ok(db);
             }
@@ -68,14 +95,14 @@ impl ObjectDb {
     }
 
     fn open_packs(
-        objects: &Path,
+        objects: &[&Path],
         indexes: &BTreeSet<PathBuf>,
         (hash, cache_bytes): (HashKind, usize),
     ) -> Self {
         let mut db = Self {
             hash,
             packs: Vec::new(),
-            loose: loose::Store::at(objects, hash),
+            loose: objects.iter().map(|folder| loose::Store::at(folder, hash)).collect(),
             damaged: Vec::new(),
             cache_bytes: cache_bytes.max(1),
         };
@@ -122,7 +149,20 @@ impl ObjectDb {
     /// Whether an object exists. Packed objects are not read.
     #[doc(hidden)]
     pub fn has(&self, id: &oid) -> bool {
-        self.find(id, 0).is_some() || matches!(self.loose.try_header(id), Ok(Some(_)))
+        self.find(id, 0).is_some() || self.find_loose(id).is_ok()
+    }
+
+    /// Returns the store of a loose object, with its kind and size.
+    fn find_loose(&self, id: &oid) -> Result<(&loose::Store, Kind, u64), ReadError> {
+        let mut failure = ReadError::Missing;
+        for store in &self.loose {
+            match store.try_header(id) {
+                Ok(Some((size, kind))) => return Ok((store, kind, size)),
+                Ok(None) => {}
+                Err(error) => failure = corrupt(error),
+            }
+        }
+        Err(failure)
     }
 
     #[doc(hidden)]
@@ -133,10 +173,12 @@ impl ObjectDb {
             return Ok(Vec::from_iter(exists.then(|| id.to_owned())));
         }
         let mut found = HashSet::new();
-        self.loose.lookup_prefix(prefix, Some(&mut found)).map_err(|error| GitError::Object {
-            id: prefix.to_string(),
-            detail: error.to_string(),
-        })?;
+        for store in &self.loose {
+            store.lookup_prefix(prefix, Some(&mut found)).map_err(|error| GitError::Object {
+                id: prefix.to_string(),
+                detail: error.to_string(),
+            })?;
+        }
         for Pack { index, .. } in &self.packs {
             let mut entries = 0..0;
             index.lookup_prefix(prefix, Some(&mut entries));
@@ -206,11 +248,7 @@ impl ObjectReader<'_> {
 
     pub fn header(&mut self, id: &oid) -> Result<(Kind, u64), ReadError> {
         let Some(place) = self.db.find(id, self.last) else {
-            return match self.db.loose.try_header(id) {
-                Ok(Some((size, kind))) => Ok((kind, size)),
-                Ok(None) => Err(ReadError::Missing),
-                Err(error) => Err(corrupt(error)),
-            };
+            return self.db.find_loose(id).map(|(_, kind, size)| (kind, size));
         };
         let pack = &self.db.packs[place.pack];
         let entry = pack.data.entry(place.offset).map_err(corrupt)?;
@@ -265,15 +303,11 @@ impl ObjectReader<'_> {
     }
 
     fn read_loose(&mut self, id: &oid, limit: u64, into: &mut Vec<u8>) -> Result<Kind, ReadError> {
-        let (size, _) = match self.db.loose.try_header(id) {
-            Ok(Some(header)) => header,
-            Ok(None) => return Err(ReadError::Missing),
-            Err(error) => return Err(corrupt(error)),
-        };
+        let (store, _, size) = self.db.find_loose(id)?;
         if size > limit {
             return Err(ReadError::TooLarge(size));
         }
-        match self.db.loose.try_find(id, into) {
+        match store.try_find(id, into) {
             Ok(Some(object)) => Ok(object.kind),
             Ok(None) => Err(ReadError::Missing),
             Err(error) => Err(corrupt(error)),

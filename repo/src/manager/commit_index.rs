@@ -22,7 +22,7 @@ use super::bulk::{CHECK_INTERVAL, Deferral, HISTORY_DELAY};
 use super::inner::Inner;
 use crate::ManagerError;
 use crate::collection::is_of_documents;
-use crate::git::{CommitGraph, GitError, Mirror, Trees, read_commit};
+use crate::git::{CommitGraph, GitError, Mirror, Trees, committed, read_commit};
 
 /// Idle time after which failed work is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
@@ -41,6 +41,8 @@ const PUSH_WAIT: Duration = Duration::from_secs(1);
 type Tips = BTreeMap<String, String>;
 /// For each new revision, an indexed one whose commit is its ancestor.
 type Bases = BTreeMap<String, String>;
+/// The commit at which the history of each tip starts. Snapshots of folders are left out of the history.
+type Commits = HashMap<String, Option<ObjectId>>;
 type Updates = (Vec<CommitUpdate>, BTreeMap<RepositoryId, Bases>);
 
 /// Size and progress of the index of commits, in the shards that a node owns.
@@ -268,20 +270,33 @@ impl Step<'_> {
         let stop = || inner.stopping() || !inner.owns_repository(id);
         let mut reader = objects.reader();
         let mut trees = Trees::new(&mut reader, usize::MAX, &stop);
-        self.update(shard, &mut trees, (repository, tips), known)
+        let known_tips = known.iter().flat_map(|(read, _)| read.values());
+        let mut commits = Commits::new();
+        for (hex, id) in
+            tips.values().chain(known_tips).filter_map(|hex| Some((hex, object_id(hex)?)))
+        {
+            commits.insert(hex.clone(), Some(id));
+        }
+        if mirror.is_of_folders() {
+            for commit in commits.values_mut() {
+                *commit = commit.map(|id| committed(&mut trees, id)).transpose()?.flatten();
+            }
+        }
+        self.update(shard, (&mut trees, &commits), (repository, tips), known)
     }
 
     fn update(
         &self,
         shard: &Shard,
-        trees: &mut Trees<'_, '_>,
+        (trees, commits): (&mut Trees<'_, '_>, &Commits),
         (repository, tips): (RepositoryInfo, Tips),
         known: Option<(Tips, Coverage)>,
     ) -> Result<Option<(CommitUpdate, Bases, usize)>, ManagerError> {
+        let object_id = |tip: &String| commits.get(tip).copied().flatten();
         let started = Instant::now();
         let stored = shard.stored_commits(self.id)?;
         let pushed = match &known {
-            Some(known) => self.pushed(trees, &stored, known, &tips)?,
+            Some(known) => self.pushed((trees, commits), &stored, known, &tips)?,
             None => None,
         };
         let keep = pushed.is_some();
@@ -340,11 +355,12 @@ impl Step<'_> {
     /// descendant of another.
     fn pushed(
         &self,
-        trees: &mut Trees<'_, '_>,
+        (trees, commits): (&mut Trees<'_, '_>, &Commits),
         stored: &StoredCommits,
         (read, coverage): &(Tips, Coverage),
         tips: &Tips,
     ) -> Result<Option<(CommitGraph, Bases)>, GitError> {
+        let object_id = |tip: &String| commits.get(tip).copied().flatten();
         // A commit that is read again must be replaced in all revisions at once.
         if read == tips || is_shallow(coverage) || !coverage.is_current {
             return Ok(None);

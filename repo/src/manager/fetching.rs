@@ -10,7 +10,7 @@ use tokio::runtime::Handle;
 use super::document_source::SCHEME;
 use super::inner::Inner;
 use super::mirrors::{self, MirrorBackup};
-use super::{blocking, documents};
+use super::{blocking, documents, folders};
 use crate::catalog::{Archive, JobKind, Record};
 use crate::git::{self, FetchContext, Fetched, MirrorPaths, RemoteUrl};
 use crate::{ManagerError, spans};
@@ -73,6 +73,13 @@ pub(super) async fn fetch(
             inner.request(id, JobKind::Sync).await?;
         }
         return Ok(fetched);
+    }
+    if folders::is_of_folders(&url) {
+        return blocking::run("read-folders", move || {
+            aeterna_index::yield_to_searches(inner.config.background_nice);
+            folders::fetch(&inner, (id, &url), is_damaged || kind == JobKind::Reindex, &cancel)
+        })
+        .await;
     }
     let tenant = record.repository.tenant.clone();
     // The first attempt of a reindex reuses an intact mirror; retries fetch everything again.

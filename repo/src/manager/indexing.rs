@@ -108,11 +108,12 @@ impl Indexer<'_> {
             selected.iter().map(|revision| revision.name.as_str()).collect();
         let gone = held.keys().filter(|name| !wanted.contains(name.as_str()));
         batch.changes.extend(gone.map(|name| RevisionChange::Remove { name: name.clone() }));
-        let again = if whole {
-            BTreeSet::new()
-        } else {
-            self.revisions_with_readable_omissions(&shard, &objects, &held)?
-        };
+        let snapshots = self.inner.folders.snapshots(id);
+        let anew = snapshots.iter().filter(|(_, (_, needs_listing))| *needs_listing);
+        let mut again: BTreeSet<String> = anew.map(|(name, _)| name.clone()).collect();
+        if !whole {
+            again.extend(self.revisions_with_readable_omissions(&shard, &objects, &held)?);
+        }
         let total = selected.len() as u64;
         let (mut unreadable, mut first_error) = (Vec::new(), None);
         for (number, revision) in selected.iter().enumerate() {
@@ -124,7 +125,12 @@ impl Indexer<'_> {
             self.inner.report(id, progress);
             let old = held.get(&revision.name).filter(|_| is_compared).map(String::as_str);
             match self.change(&objects, revision, old, &mut notices) {
-                Ok(Some(change)) => batch.push(change)?,
+                Ok(Some(mut change)) => {
+                    if let Some((version, _)) = snapshots.get(&revision.name) {
+                        retain(&mut change, |path| !version.snapshot.hides(path));
+                    }
+                    batch.push(change)?;
+                }
                 Ok(None) => {}
                 Err(error @ GitError::Object { .. }) => {
                     unreadable.push(format!("{} cannot be indexed: {error}", revision.name));
@@ -272,7 +278,7 @@ struct Batch<'a> {
 impl Batch<'_> {
     fn push(&mut self, mut change: RevisionChange) -> Result<(), ManagerError> {
         if let Some(part) = self.part {
-            retain_part(part, &mut change);
+            retain(&mut change, |path| part.has(path));
         }
         self.entries += match &change {
             RevisionChange::Replace { files, .. } => files.len(),
@@ -303,12 +309,12 @@ impl Batch<'_> {
     }
 }
 
-fn retain_part(part: Part, change: &mut RevisionChange) {
+fn retain(change: &mut RevisionChange, is_kept: impl Fn(&[u8]) -> bool) {
     match change {
-        RevisionChange::Replace { files, .. } => files.retain(|file| part.has(&file.path)),
+        RevisionChange::Replace { files, .. } => files.retain(|file| is_kept(&file.path)),
         RevisionChange::Update { removed, added, .. } => {
-            removed.retain(|(path, _)| part.has(path));
-            added.retain(|file| part.has(&file.path));
+            removed.retain(|(path, _)| is_kept(path));
+            added.retain(|file| is_kept(&file.path));
         }
         RevisionChange::Remove { .. } => {}
     }

@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 
 use super::backlog::Backlog;
 use super::counters::{MirrorCounters, UsageCounters};
+use super::folders::Folders;
 use super::mirrors::MirrorQueue;
 use super::pauses::Pauses;
 use super::query_cache::QueryCache;
@@ -44,6 +45,7 @@ pub(crate) struct Inner {
     pub(crate) backlog: Backlog,
     pub(crate) mirrors: Arc<MirrorQueue>,
     pub(crate) watchers: Watchers<Repository>,
+    pub(crate) folders: Folders,
     pub(crate) pauses: Pauses,
     pub(crate) shutdown: Shutdown,
 
@@ -84,6 +86,7 @@ impl Inner {
             backlog: Backlog::default(),
             mirrors: Arc::default(),
             watchers: Watchers::default(),
+            folders: Folders::default(),
             pauses: Pauses::new(config.disk_full_pause),
             shutdown: Shutdown::default(),
             scheduler: Notify::new(),
@@ -142,6 +145,7 @@ impl Inner {
         self.backlog.forget_shard(self.in_shard(shard));
         self.mirrors.forget_shard(self.in_shard(shard));
         self.watchers.forget_shard(self.in_shard(shard));
+        self.folders.forget(self.in_shard(shard));
     }
 
     pub(crate) fn owns_repository(&self, id: RepositoryId) -> bool {

@@ -10,6 +10,7 @@ use super::archiving;
 use super::blocking;
 use super::document_source::SCHEME;
 use super::fetching::{fetch, restore_mirror, verify_mirror};
+use super::folders::{self, is_of_folders};
 use super::indexing::{self, Indexer};
 use super::inner::Inner;
 use super::mirrors::{self, Needs, discard_archive};
@@ -29,10 +30,21 @@ const UNRECORDED_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Runs a job that was registered with [`Inner::begin_job`].
 pub(crate) async fn run(inner: Arc<Inner>, job: Job, cancel: Arc<AtomicBool>) {
     let id = job.repository;
+    let request = inner.folders.begin_job(id);
     let result = match job.kind {
         JobKind::Sync | JobKind::Reindex => sync(&inner, &job, &cancel).await,
         JobKind::Remove => remove(&inner, id).await,
     };
+    if inner.folders.groups.lock().contains_key(&id) {
+        let (shared, error) = (Arc::clone(&inner), result.as_ref().err().map(ToString::to_string));
+        let end = move || {
+            folders::end_job(&shared, (id, request), error);
+            Ok(())
+        };
+        if let Err(error) = blocking::run("end-job", end).await {
+            tracing::error!(repository = %id, %error, "cannot record the indexed state of folders");
+        }
+    }
     let recorded = match result {
         Ok(()) => inner.publish(id).await,
         Err(error) => record_failure(&inner, &job, &cancel, error).await,
@@ -90,7 +102,7 @@ async fn index(
     };
     inner.set_state(id, State::Cloning, "fetching started").await?;
     let lock = inner.lock_mirror(id, cancel).await?;
-    if job.kind == JobKind::Reindex {
+    if job.kind == JobKind::Reindex && !is_of_folders(&record.repository.url) {
         verify_mirror(inner, id, cancel).await?;
     }
     restore_mirror(inner, (&record, archive.as_ref()), cancel).await?;
@@ -324,6 +336,7 @@ async fn remove(inner: &Arc<Inner>, id: RepositoryId) -> Result<(), ManagerError
     inner.backlog.maintenance.remove(id);
     inner.visibility.clear_outdated(id);
     inner.watchers.remove(id);
+    inner.folders.forget(|other| *other == id);
     inner.backlog.maintenance.wake();
     Ok(())
 }

@@ -16,6 +16,8 @@ mod counters;
 mod document_source;
 mod documents;
 mod fetching;
+mod folder_requests;
+mod folders;
 mod history;
 mod importer;
 mod indexing;
@@ -49,6 +51,7 @@ mod visibility;
 mod watchers;
 mod watermark;
 mod wiki;
+mod working_folder;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -72,6 +75,7 @@ pub use document_source::{
     ACCOUNT_BRANCHES, DocumentSink, DocumentSource, Documents, ISSUE_BRANCHES, SCHEME as DOCUMENTS,
     Wiki,
 };
+pub use folder_requests::{PendingWork, UpdateError, project_name};
 pub use operations::{ForgeFacts, NewUrl, Operations};
 pub use pushes::{PushReader, PushedFiles};
 pub use remote_access::{RemoteAccess, RemoteCall, RemoteObserver};
@@ -80,6 +84,7 @@ pub use types::{
     AddRepository, Added, FileContent, Health, IdleDays, NotIndexed, PartPlacer, Pause, TreeEntry,
     TreeKind,
 };
+pub use working_folder::{Candidates, NoCandidates, WorkingFolder};
 
 use self::inner::Inner;
 use self::query_cache::QueryCache;

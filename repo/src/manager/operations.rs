@@ -8,6 +8,7 @@ use tokio::sync::watch;
 use uuid::Uuid;
 
 use super::browse::ReadRequest;
+use super::folder_requests::Source;
 use super::validation::{check_globs, check_name, shortened};
 use super::{Added, FileContent, ListFilter, NotIndexed, RepoManager, TreeEntry, blocking, copies};
 use crate::ManagerError;
@@ -94,13 +95,14 @@ impl<'a> Operations<'a> {
         self.manager.check_running()?;
         self.manager.inner.check_owned(id)?;
         let catalog = self.manager.inner.catalog_of(id)?;
-        let url = self.check(&add).await?;
+        check_new(&add)?;
+        let (url, url_key, name) = self.parse_source(&add.url).await?.names(&self.manager.inner)?;
         let mut new = NewRepository {
             id,
             tenant: self.tenant.to_owned(),
-            name: add.name.clone().unwrap_or_else(|| url.default_name()),
-            url: url.to_string(),
-            url_key: url.key(),
+            name: add.name.clone().unwrap_or(name),
+            url,
+            url_key,
             branches: add.branches,
             state: State::Approved,
         };
@@ -143,9 +145,19 @@ impl<'a> Operations<'a> {
         (name, address): (&str, &str),
         branches: &[&str],
     ) -> Result<RepositoryId, ManagerError> {
+        let url = format!("{}{address}", super::document_source::SCHEME);
+        self.add_internal(id, (name, url), branches).await
+    }
+
+    /// Adds a repository with a URL that users cannot give.
+    pub(super) async fn add_internal(
+        &self,
+        id: RepositoryId,
+        (name, url): (&str, String),
+        branches: &[&str],
+    ) -> Result<RepositoryId, ManagerError> {
         self.manager.check_running()?;
         self.manager.inner.check_owned(id)?;
-        let url = format!("{}{address}", super::document_source::SCHEME);
         let new = NewRepository {
             id,
             tenant: self.tenant.to_owned(),
@@ -165,10 +177,7 @@ impl<'a> Operations<'a> {
     }
 
     pub async fn check(&self, add: &NewUrl) -> Result<RemoteUrl, ManagerError> {
-        check_globs(&add.branches)?;
-        if let Some(name) = &add.name {
-            check_name(name)?;
-        }
+        check_new(add)?;
         self.parse_url(&add.url).await
     }
 
@@ -183,9 +192,15 @@ impl<'a> Operations<'a> {
     }
 
     pub(super) async fn parse_url(&self, url: &str) -> Result<RemoteUrl, ManagerError> {
-        // Parsing may block, because it checks local paths on disk.
-        let (url, config) = (url.to_owned(), self.manager.inner.config.git.clone());
-        blocking::run("parse-url", move || Ok(RemoteUrl::parse(&url, &config)?)).await
+        match self.parse_source(url).await? {
+            Source::Git(url) => Ok(url),
+            Source::Plain { refusal, .. } => Err(refusal.into()),
+        }
+    }
+
+    async fn parse_source(&self, url: &str) -> Result<Source, ManagerError> {
+        let (url, inner) = (url.to_owned(), self.manager.inner.clone());
+        blocking::run("parse-url", move || Ok(Source::parse(&inner, &url)?)).await
     }
 
     pub async fn list(&self, filter: ListFilter) -> Result<Vec<Repository>, ManagerError> {
@@ -229,9 +244,12 @@ impl<'a> Operations<'a> {
         if let Some(record) = self.manager.inner.catalog.find_named(self.tenant, what).await? {
             return self.complete(record).await;
         }
-        if let Ok(url) = self.parse_url(what).await
-            && let Some(record) =
-                self.manager.inner.catalog.find_url(self.tenant, &url.key()).await?
+        let key = self.parse_source(what).await.map(|source| match source {
+            Source::Git(url) => url.key(),
+            Source::Plain { url, .. } => url,
+        });
+        if let Ok(key) = key
+            && let Some(record) = self.manager.inner.catalog.find_url(self.tenant, &key).await?
         {
             return self.complete(record).await;
         }
@@ -513,6 +531,11 @@ impl<'a> Operations<'a> {
         self.manager.inner.publish(id).await?;
         Ok(receiver)
     }
+}
+
+fn check_new(add: &NewUrl) -> Result<(), ManagerError> {
+    check_globs(&add.branches)?;
+    add.name.as_deref().map_or(Ok(()), check_name)
 }
 
 fn check_branches(existing: &Repository, wanted: &[String]) -> Result<(), ManagerError> {

@@ -13,9 +13,9 @@ use uuid::Uuid;
 
 use super::blocking;
 use super::document_source::SCHEME;
-use super::documents;
 use super::inner::Inner;
 use super::remotes::ACCESS_DENIED_CODES;
+use super::{documents, folders};
 use crate::ManagerError;
 use crate::catalog::{JobKind, QuietRepository, host_in, now};
 use crate::git::{self, Mirror, RemoteUrl};
@@ -125,6 +125,9 @@ async fn call_remote(inner: &Arc<Inner>, repository: Repository) -> Result<bool,
     blocking::run("ask-remote", move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
         let Repository { id, tenant, url, branches, state, .. } = repository;
+        if folders::is_of_folders(&url) {
+            return folders::has_changed(&inner, id, &url);
+        }
         let mirror = Mirror::open(&inner.mirror_path(id))?;
         if let Some(address) = url.strip_prefix(SCHEME) {
             return documents::has_changed(&inner, &runtime, mirror.as_ref(), (&tenant, address));

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use super::validation::shortened;
 use crate::ManagerError;
-use crate::git::{Ancestry, GitError, MAX_ANCESTORS, Mirror, ObjectDb, Trees, node};
+use crate::git::{Ancestry, GitError, MAX_ANCESTORS, Mirror, ObjectDb, Trees, committed, node};
 use crate::repository::{Repository, Revision};
 
 const MIN_ABBREVIATION: usize = 7;
@@ -91,7 +91,11 @@ impl Revisions<'_> {
                 if steps.is_empty() {
                     return Ok(Resolved { name: revision.name.clone(), commit });
                 }
-                Some(commit)
+                match self.mirror.is_of_folders() {
+                    // Steps start at the working tree's HEAD, as in git.
+                    true => self.with_trees(|trees| Ok(committed(trees, commit)?))?,
+                    false => Some(commit),
+                }
             }
             None => self.in_history(name)?,
         };
@@ -156,14 +160,17 @@ impl Revisions<'_> {
         Ok(())
     }
 
-    /// Finds a tag that is not indexed, or a commit by its id.
+    /// Finds a tag that is not indexed, a branch of a working folder, or a commit by its id.
     fn in_history(&self, name: &str) -> Result<Option<ObjectId>, ManagerError> {
         let tag =
             BString::from(format!("refs/tags/{}", name.strip_prefix("tags/").unwrap_or(name)));
         let prefix = Prefix::from_hex(name).ok().filter(|_| name.len() >= MIN_ABBREVIATION);
         let is_whole = prefix.is_some() && name.len() == self.objects.hash().len_in_hex();
+        let branch =
+            self.mirror.is_of_folders().then(|| BString::from(format!("refs/heads/{name}")));
         if !is_whole
-            && let Some(target) = self.mirror.refs()?.refs.get(&tag)
+            && let refs = self.mirror.refs()?.refs
+            && let Some(target) = refs.get(&tag).or_else(|| refs.get(branch.as_ref()?))
             && self.objects.has(target)
             && let Ok(Some(commit)) = self.with_trees(|trees| Ok(trees.peel(*target)?))
             && !self.readable(vec![commit])?.is_empty()

@@ -1,0 +1,263 @@
+//! The known entries of a folder, and the log of their changes.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::{fs, io};
+
+use crate::rules::{Rules, has_rules};
+use crate::scan::Scan;
+use crate::stamp::Stamp;
+use crate::system::Watcher;
+
+/// Generations are unique in the process, so that a folder which is opened again knows none of its former ones.
+static GENERATIONS: AtomicU64 = AtomicU64::new(1);
+
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// Limit on the number of entries, ignored ones included.
+    pub max_entries: usize,
+    /// Limit on the total size of the files.
+    pub max_bytes: u64,
+    /// A folder with more directories than this is not watched.
+    pub max_watches: usize,
+    /// Directories that are not entered, such as those of the index.
+    pub skipped: Vec<PathBuf>,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self { max_entries: 1_000_000, max_bytes: u64::MAX, max_watches: 0, skipped: Vec::new() }
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum FolderError {
+    #[error("{0}")]
+    Unreadable(#[from] io::Error),
+    #[error("it has more than {0} files and folders")]
+    TooManyEntries(usize),
+    #[error("its files have more than {0} bytes")]
+    TooLarge(u64),
+    #[error("the system generates the files in {0} whenever they are read")]
+    Generated(PathBuf),
+}
+
+/// The kinds of entries whose contents are not listed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unlisted {
+    /// ripgrep skips it by default: it is hidden or ignored, or neither a file nor a directory.
+    Excluded,
+    /// The working tree of another repository.
+    Repository,
+    /// ripgrep visits it: a directory in [`Options::skipped`], git's own, or a file with invalid rules.
+    Skipped,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Entry {
+    /// A directory that cannot be read counts as a file with the default stamp.
+    File {
+        stamp: Stamp,
+        is_settled: bool,
+        /// Whether the file has other names. A change through one of them causes no event here.
+        is_linked: bool,
+    },
+    Directory,
+    Unlisted(Unlisted),
+}
+
+#[derive(Default)]
+pub(crate) struct Directory {
+    pub(crate) entries: BTreeMap<Box<[u8]>, Entry>,
+    pub(crate) watch: Option<i32>,
+}
+
+/// A folder and its files. Paths are relative to the root, with `/` between names.
+pub struct Folder {
+    pub(crate) root: PathBuf,
+    pub(crate) options: Options,
+    /// Device and inode of the root.
+    identity: (u64, u64),
+    pub(crate) directories: BTreeMap<Vec<u8>, Directory>,
+    pub(crate) rules: Rules,
+    pub(crate) watcher: Option<Watcher>,
+    /// The directory of each watch.
+    pub(crate) watches: HashMap<i32, Vec<u8>>,
+    pub(crate) entries: usize,
+    pub(crate) files: usize,
+    pub(crate) bytes: u64,
+    /// Generation of the last change of each added, changed or removed file.
+    changes: BTreeMap<Vec<u8>, u64>,
+    generation: u64,
+    /// Oldest generation since which all changes are known; `None` during the first listing.
+    known_since: Option<u64>,
+}
+
+impl Folder {
+    /// Lists a folder. Its path must be absolute and have no symbolic links.
+    pub fn open(root: &Path, options: Options) -> Result<Self, FolderError> {
+        let mut folder = Self {
+            root: root.to_owned(),
+            identity: (0, 0),
+            directories: BTreeMap::new(),
+            rules: Rules::default(),
+            watcher: (options.max_watches > 0).then(Watcher::new).flatten(),
+            options,
+            watches: HashMap::new(),
+            entries: 0,
+            files: 0,
+            bytes: 0,
+            changes: BTreeMap::new(),
+            generation: GENERATIONS.fetch_add(1, Ordering::Relaxed),
+            known_since: None,
+        };
+        folder.known_since = Some(folder.refresh()?);
+        Ok(folder)
+    }
+
+    /// Finds all changes, and returns the current generation. After an error, the folder must be opened again.
+    pub fn refresh(&mut self) -> Result<u64, FolderError> {
+        let root = fs::symlink_metadata(&self.root)?;
+        let identity = (root.dev(), root.ino());
+        let (mut reported, watches) = (BTreeSet::new(), &self.watches);
+        let is_whole = self.watcher.as_ref().is_some_and(|watcher| {
+            watcher.drain(|watch, name| {
+                reported.extend(watches.get(&watch).map(|parent| (parent.clone(), name.to_vec())));
+            })
+        });
+        for (parent, name) in &reported {
+            let path = join(parent, name);
+            if self.stamp(&path).is_some() {
+                self.mark(path);
+            }
+        }
+        // A new root may have the inode of the deleted one, whose watch is gone.
+        let is_same =
+            std::mem::replace(&mut self.identity, identity) == identity && self.is_root_watched();
+        if !is_whole || !is_same || self.rules.have_changed() {
+            self.rules = Rules::around(&self.root);
+            Scan::new(self).directory(&[])?;
+        } else {
+            reported.extend(self.linked_files());
+            self.examine(&reported)?;
+        }
+        match self.changes.len() > self.options.max_entries {
+            true => Err(FolderError::TooManyEntries(self.options.max_entries)),
+            false => Ok(self.generation),
+        }
+    }
+
+    fn is_root_watched(&self) -> bool {
+        let watch = self.watcher.as_ref().and_then(|watcher| watcher.add(&self.root).ok());
+        watch.is_some() && self.directories.get(&[][..]).is_some_and(|root| root.watch == watch)
+    }
+
+    /// Examines entries, each given by its directory and name.
+    fn examine(&mut self, entries: &BTreeSet<(Vec<u8>, Vec<u8>)>) -> Result<(), FolderError> {
+        let mut scan = Scan::new(self);
+        for (parent, name) in entries {
+            match (has_rules(name), parent.is_empty()) {
+                (true, true) => scan.directory(&[])?,
+                (true, false) => scan.entry(split(parent))?,
+                (false, _) => scan.entry((parent, name))?,
+            }
+        }
+        Ok(())
+    }
+
+    fn linked_files(&self) -> Vec<(Vec<u8>, Vec<u8>)> {
+        let linked =
+            self.all().filter(|(.., entry)| matches!(entry, Entry::File { is_linked: true, .. }));
+        linked.map(|(parent, name, _)| (parent.to_vec(), name.to_vec())).collect()
+    }
+
+    fn all(&self) -> impl Iterator<Item = (&[u8], &[u8], Entry)> {
+        self.directories.iter().flat_map(|(parent, directory)| {
+            directory.entries.iter().map(move |(name, entry)| (&**parent, &**name, *entry))
+        })
+    }
+
+    /// Records a change of a file. Use this if a file has another stamp than the listed one when it is read.
+    pub fn mark(&mut self, path: Vec<u8>) {
+        if self.known_since.is_some() {
+            self.generation = GENERATIONS.fetch_add(1, Ordering::Relaxed);
+            self.changes.insert(path, self.generation);
+        }
+    }
+
+    /// Returns the files that were added, changed or removed after a generation, or `None` if they are not known.
+    pub fn changed_since(&self, generation: u64) -> Option<impl Iterator<Item = &[u8]>> {
+        let later = self.changes.iter().filter(move |(_, changed)| **changed > generation);
+        self.known_since
+            .is_some_and(|known| known <= generation)
+            .then(|| later.map(|(path, _)| &**path))
+    }
+
+    /// Drops the changes up to a generation.
+    pub fn forget_until(&mut self, generation: u64) {
+        self.changes.retain(|_, changed| *changed > generation);
+        self.known_since = self.known_since.max(Some(generation));
+    }
+
+    pub fn files(&self) -> impl Iterator<Item = (Vec<u8>, Stamp)> {
+        self.all().filter_map(|(parent, name, entry)| match entry {
+            Entry::File { stamp, .. } => Some((join(parent, name), stamp)),
+            Entry::Directory | Entry::Unlisted(_) => None,
+        })
+    }
+
+    pub fn file_count(&self) -> usize {
+        self.files
+    }
+
+    pub fn unlisted(&self) -> impl Iterator<Item = (Vec<u8>, Unlisted)> {
+        self.all().filter_map(|(parent, name, entry)| match entry {
+            Entry::Unlisted(kind) => Some((join(parent, name), kind)),
+            Entry::File { .. } | Entry::Directory => None,
+        })
+    }
+
+    /// Returns `None` unless the path is a listed file.
+    pub fn stamp(&self, path: &[u8]) -> Option<Stamp> {
+        let (parent, name) = split(path);
+        match self.directories.get(parent)?.entries.get(name)? {
+            Entry::File { stamp, .. } => Some(*stamp),
+            Entry::Directory | Entry::Unlisted(_) => None,
+        }
+    }
+
+    /// Returns whether the entries of a directory are listed.
+    pub fn lists(&self, directory: &[u8]) -> bool {
+        self.directories.contains_key(directory)
+    }
+
+    pub fn is_watched(&self) -> bool {
+        self.watcher.is_some()
+    }
+
+    /// Returns whether a ripgrep without flags skips all [excluded](Unlisted::Excluded) entries. `global` is its file of
+    /// rules for all repositories, and `start` its working directory.
+    pub fn has_rules_of(&self, global: Option<&Path>, start: &Path) -> bool {
+        self.rules.apply_to(global, start == self.root)
+    }
+
+    pub(crate) fn absolute(&self, path: &[u8]) -> PathBuf {
+        if path.is_empty() { self.root.clone() } else { self.root.join(OsStr::from_bytes(path)) }
+    }
+}
+
+pub(crate) fn join(parent: &[u8], name: &[u8]) -> Vec<u8> {
+    if parent.is_empty() { name.to_vec() } else { [parent, name].join(&b'/') }
+}
+
+/// Returns the directory and the name of a path.
+fn split(path: &[u8]) -> (&[u8], &[u8]) {
+    match path.iter().rposition(|byte| *byte == b'/') {
+        Some(slash) => (&path[..slash], &path[slash + 1..]),
+        None => (&[], path),
+    }
+}

@@ -1,0 +1,40 @@
+//! The attributes by which a file is known to be unchanged.
+
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt;
+use std::time::SystemTime;
+
+const NANOSECONDS: i64 = 1_000_000_000;
+/// Longest tick of the clock of a file system, in nanoseconds, if its times have fractions of a second and if not.
+const FINE_TICK: i64 = 50_000_000;
+const COARSE_TICK: i64 = 2 * NANOSECONDS + FINE_TICK;
+
+/// The identity, size and times of a file. The default is that of a file whose attributes cannot be read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Stamp {
+    inode: u64,
+    pub(crate) size: u64,
+    modified: i64,
+    /// Time of the last change of content or attributes, which programs cannot set.
+    changed: i64,
+}
+
+impl Stamp {
+    pub fn of(file: &Metadata) -> Self {
+        let time = |seconds: i64, rest| seconds.wrapping_mul(NANOSECONDS).wrapping_add(rest);
+        Self {
+            inode: file.ino(),
+            size: file.len(),
+            modified: time(file.mtime(), file.mtime_nsec()),
+            changed: time(file.ctime(), file.ctime_nsec()),
+        }
+    }
+
+    /// Returns whether any change after `read_at` gives the file another stamp. A second change within the same tick of
+    /// the clock may not, as git's documentation explains under "racy git".
+    pub(crate) fn is_settled(&self, read_at: SystemTime) -> bool {
+        let now = read_at.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+        let tick = if self.changed % NANOSECONDS == 0 { COARSE_TICK } else { FINE_TICK };
+        i64::try_from(now.as_nanos()).is_ok_and(|now| now.saturating_sub(self.changed) > tick)
+    }
+}

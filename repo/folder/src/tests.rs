@@ -1,0 +1,143 @@
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+use aeterna_testkit::Random;
+
+use super::*;
+
+fn temporary() -> (tempfile::TempDir, PathBuf) {
+    let folder = tempfile::tempdir().unwrap();
+    let root = folder.path().canonicalize().unwrap().join("tree");
+    fs::create_dir_all(root.join(".git/info")).unwrap();
+    (folder, root)
+}
+
+fn watched(max_watches: usize) -> Options {
+    Options { max_watches, ..Options::default() }
+}
+
+/// Reads the files of ripgrep's own walk, apart from those of other repositories.
+fn walked(root: &Path) -> BTreeMap<Vec<u8>, Vec<u8>> {
+    let mut walk = ignore::WalkBuilder::new(root);
+    walk.current_dir(root).filter_entry(|entry| !entry.path().join(".git").exists());
+    let files =
+        walk.build().flatten().filter(|entry| entry.file_type().is_some_and(|kind| kind.is_file()));
+    let read = |path: &Path| {
+        (path.strip_prefix(root).unwrap().as_os_str().as_bytes().to_vec(), fs::read(path).unwrap())
+    };
+    files.map(|entry| read(entry.path())).collect()
+}
+
+fn change(root: &Path, random: &mut Random, step: usize) {
+    let mut path = || {
+        let names = (0..=random.scaled_index(3))
+            .map(|_| ["a", "b", "c"][random.scaled_index(3)])
+            .collect::<Vec<_>>();
+        root.join(names.join("/"))
+    };
+    let (one, other) = (path(), path());
+    let rules = ["", "a\n", "/b\n", "c/\n", "*\n!a\n"][random.scaled_index(5)];
+    // Many of these fail, as a path has the wrong kind or is missing.
+    let _ = match random.scaled_index(16) {
+        0..4 => fs::create_dir_all(one.parent().unwrap())
+            .and_then(|()| fs::write(&one, format!("{step:05}"))),
+        4..6 => fs::create_dir_all(&one),
+        6..9 => fs::rename(&one, &other),
+        9 => fs::remove_file(&one),
+        10 => fs::remove_dir_all(&one),
+        11 => fs::write(one.with_file_name(".gitignore"), rules),
+        12 => fs::write(root.join(".git/info/exclude"), rules.replace('*', "b")),
+        13 => fs::write(root.with_file_name(".ignore"), rules.replace('*', "c")),
+        14 if one.join(".git").exists() => fs::remove_dir(one.join(".git")),
+        14 => fs::create_dir(one.join(".git")).and_then(|()| fs::remove_dir(one.join(".git"))),
+        _ => std::os::unix::fs::symlink(root.join("nowhere"), &one)
+            .and_then(|()| fs::remove_file(&other)),
+    };
+}
+
+#[test]
+fn the_reported_changes_keep_a_copy_equal_to_the_files() {
+    for (seed, max_watches) in [(1, 100), (2, 100), (3, 100), (4, 3), (5, 0)] {
+        let ((_folder, root), mut random) = (temporary(), Random::new(seed));
+        let mut folder = Folder::open(&root, watched(max_watches)).unwrap();
+        let (mut copy, mut generation) = (BTreeMap::new(), folder.refresh().unwrap());
+        for step in 0..600 {
+            (0..=random.scaled_index(3)).for_each(|_| change(&root, &mut random, step));
+            let now = folder.refresh().unwrap();
+            for path in folder.changed_since(generation).unwrap() {
+                match folder.stamp(path) {
+                    Some(_) => copy.insert(path.to_vec(), fs::read(folder.absolute(path)).unwrap()),
+                    None => copy.remove(path),
+                };
+            }
+            assert_eq!(copy, walked(&root), "seed {seed}, step {step}");
+            assert_eq!(folder.file_count(), copy.len());
+            folder.forget_until(now);
+            generation = now;
+            // Until then, a changed file with rules causes a whole scan, which would hide a missed event.
+            if folder.rules.have_changed() && max_watches == 100 {
+                std::thread::sleep(std::time::Duration::from_millis(20));
+            }
+        }
+        assert!(max_watches == 100 || !folder.is_watched());
+    }
+}
+
+#[test]
+fn a_replaced_root_and_a_change_through_another_name_are_found() {
+    let (_folder, root) = temporary();
+    let outside = root.with_file_name("outside");
+    fs::write(&outside, "1").unwrap();
+    fs::hard_link(&outside, root.join("linked")).unwrap();
+    let mut folder = Folder::open(&root, watched(10)).unwrap();
+    let mut changes = |change: &dyn Fn()| {
+        let before = folder.refresh().unwrap();
+        change();
+        folder.refresh().unwrap();
+        Vec::from_iter(
+            folder
+                .changed_since(before)
+                .unwrap()
+                .map(|path| String::from_utf8_lossy(path).into_owned()),
+        )
+    };
+    assert_eq!(changes(&|| fs::write(&outside, "2").unwrap()), ["linked"]);
+    let replace = || fs::remove_dir_all(&root).and_then(|()| fs::create_dir(&root)).unwrap();
+    assert_eq!(changes(&replace), ["linked"]);
+    assert_eq!(changes(&|| fs::write(root.join("new"), "").unwrap()), ["new"]);
+}
+
+#[test]
+fn changes_are_found_after_the_queue_of_events_overflows() {
+    let (_folder, root) = temporary();
+    let mut folder = Folder::open(&root, watched(10)).unwrap();
+    let before = folder.refresh().unwrap();
+    let limit = fs::read_to_string("/proc/sys/fs/inotify/max_queued_events");
+    let limit: usize = limit.map_or(0, |text| text.trim().parse().unwrap());
+    let busy = ["one", "two"].map(|name| fs::File::create(root.join(name)).unwrap());
+    (0..=limit.min(200_000)).for_each(|number| busy[number % 2].set_len(1).unwrap());
+    fs::write(root.join("last"), "").unwrap();
+    folder.refresh().unwrap();
+    assert_eq!(
+        Vec::from_iter(folder.changed_since(before).unwrap()),
+        [&b"last"[..], b"one", b"two"]
+    );
+}
+
+#[test]
+fn limits_are_errors() {
+    let (_folder, root) = temporary();
+    ["a", "b"].iter().for_each(|name| fs::write(root.join(name), "four").unwrap());
+    let error = |options| Folder::open(&root, options).err().map(|error| error.to_string());
+    assert_eq!(
+        error(Options { max_bytes: 7, ..Options::default() }).unwrap(),
+        "its files have more than 7 bytes"
+    );
+    assert_eq!(
+        error(Options { max_entries: 2, ..Options::default() }).unwrap(),
+        "it has more than 2 files and folders"
+    );
+    assert_eq!(error(Options { max_bytes: 8, max_entries: 3, ..Options::default() }), None);
+}

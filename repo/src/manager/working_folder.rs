@@ -1,0 +1,227 @@
+//! A folder on disk whose files are indexed as a branch of a repository, and how far the index is behind them.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_index::{RepositoryId, Shard};
+use aeterna_repo_folder::{Folder, FolderError, Options, Unlisted};
+use parking_lot::Mutex;
+
+use crate::git::{
+    FetchContext, FolderFiles, FolderMirror, GitError, LocalSource, RefSnapshot, Snapshot,
+};
+
+/// How long a lookup waits for another one. After that, searching the files is faster.
+const LOOKUP_WAIT: Duration = Duration::from_millis(300);
+
+pub struct WorkingFolder {
+    pub(super) repository: RepositoryId,
+    pub(super) root: PathBuf,
+    pub(super) branch: String,
+    /// Whether the history of a repository in the folder is read.
+    pub(super) reads_git: bool,
+    pub(super) options: Options,
+    /// `None` until the folder is listed, and after a failure.
+    pub(super) files: Mutex<Option<Folder>>,
+    pub(super) versions: Mutex<Versions>,
+}
+
+/// While a job runs, and after it has failed, the index has either of two snapshots.
+#[derive(Default)]
+pub(super) struct Versions {
+    /// The latest snapshot in the mirror.
+    pub(super) written: Option<Arc<Version>>,
+    pub(super) indexed: Option<Arc<Version>>,
+    /// Whether the hidden files may differ from the indexed ones, so that comparing two commits is not enough.
+    pub(super) needs_listing: bool,
+    /// Whether the next job is to write a snapshot.
+    pub(super) is_wanted: bool,
+    /// Why the last snapshot was not written.
+    pub(super) failure: Option<String>,
+}
+
+pub(super) struct Version {
+    pub(super) snapshot: Snapshot,
+    pub(super) generation: u64,
+    files: u64,
+    /// The refs of the folder's repository at that time.
+    pub(super) refs: Option<RefSnapshot>,
+}
+
+/// The entries of a folder in which ripgrep may find a match. Paths are relative to the folder.
+#[non_exhaustive]
+pub struct Candidates {
+    /// Files that may match by the index, and files that have changed since it was made.
+    pub files: Vec<Vec<u8>>,
+    /// Entries about which the index knows nothing.
+    pub unlisted: Vec<(Vec<u8>, Unlisted)>,
+    /// Whether the caller's rules exclude the [excluded](Unlisted::Excluded) entries too.
+    pub has_same_rules: bool,
+    /// Numbers of all files, and of those that have changed.
+    pub total: usize,
+    pub changed: usize,
+}
+
+/// Why all files of a directory must be searched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NoCandidates {
+    /// The directory is ignored, or belongs to another repository.
+    NotListed,
+    /// The index lacks the folder, or cannot be trusted.
+    NotIndexed,
+    /// The index cannot exclude files for this pattern, or is busy.
+    AnyFile,
+}
+
+impl WorkingFolder {
+    pub fn repository(&self) -> RepositoryId {
+        self.repository
+    }
+
+    pub fn root(&self) -> &Path {
+        &self.root
+    }
+
+    /// Runs `read` on the files as they are now. This blocks, and lists the folder at the first call.
+    pub fn with_files<T>(
+        &self,
+        read: impl FnOnce(&mut Folder, u64) -> T,
+    ) -> Result<T, FolderError> {
+        let mut files = self.files.lock();
+        let mut folder =
+            files.take().map_or_else(|| Folder::open(&self.root, self.options.clone()), Ok)?;
+        let generation = folder.refresh()?;
+        Ok(read(files.insert(folder), generation))
+    }
+
+    /// Returns the entries that may have a match of a regular expression, as [`Shard::possible_files`] takes it. The
+    /// last argument is that of [`Folder::has_rules_of`]. This blocks.
+    pub fn candidates(
+        &self,
+        shard: &Shard,
+        (directory, alternatives): (&[u8], &[String]),
+        (global, start): (Option<&Path>, &Path),
+    ) -> Result<Candidates, NoCandidates> {
+        use NoCandidates::{AnyFile, NotIndexed, NotListed};
+        if self.versions.lock().indexed.is_none() || !shard.is_untouched(self.repository) {
+            return Err(NotIndexed);
+        }
+        // The lock is held until the index is read, so that no job forgets changes in between.
+        let mut files = self.files.try_lock_for(LOOKUP_WAIT).ok_or(AnyFile)?;
+        let mut folder = files.take().ok_or(NotIndexed)?;
+        folder.refresh().map_err(|_| NotIndexed)?;
+        let folder = files.insert(folder);
+        if !folder.lists(directory) {
+            return Err(NotListed);
+        }
+        let versions = self.versions.lock();
+        let (indexed, written) =
+            versions.indexed.clone().zip(versions.written.clone()).ok_or(NotIndexed)?;
+        drop(versions);
+        let changed = folder.changed_since(indexed.generation).ok_or(NotIndexed)?;
+        let mut changed: Vec<Vec<u8>> = changed.map(<[u8]>::to_vec).collect();
+        let possible = match shard.possible_files((self.repository, &self.branch), alternatives) {
+            Ok(Some(possible)) => possible,
+            Ok(None) if self.is_in(shard, &indexed) => return Err(AnyFile),
+            Ok(None) | Err(_) => return Err(NotIndexed),
+        };
+        let is_known = |version: &Version| {
+            version.files == possible.total && version.snapshot.commit == possible.commit
+        };
+        if !is_known(&indexed) && !is_known(&written) {
+            return Err(NotIndexed);
+        }
+        let count = changed.len();
+        changed.extend(possible.paths);
+        changed.retain(|path| folder.stamp(path).is_some());
+        Ok(Candidates {
+            files: changed,
+            unlisted: folder.unlisted().collect(),
+            has_same_rules: folder.has_rules_of(global, start),
+            total: folder.file_count(),
+            changed: count,
+        })
+    }
+
+    /// Returns the snapshot that a shard holds, unless it has lost it.
+    pub(super) fn indexed_in(&self, shard: &Shard) -> Option<Arc<Version>> {
+        self.versions.lock().indexed.clone().filter(|indexed| self.is_in(shard, indexed))
+    }
+
+    pub(super) fn is_in(&self, shard: &Shard, version: &Version) -> bool {
+        let commit = shard.revisions(self.repository).and_then(|mut all| all.remove(&self.branch));
+        commit == Some(version.snapshot.commit.to_string()) && shard.is_untouched(self.repository)
+    }
+
+    /// Opens the folder's repository. If it has none that can be read, the folder is indexed without a history.
+    pub(super) fn git(&self) -> Option<LocalSource> {
+        let has_git = self.reads_git && self.root.join(".git").exists();
+        has_git.then(|| LocalSource::open_with_remotes(&self.root).ok()).flatten()
+    }
+
+    /// Writes a snapshot, from the changes since the last one if the mirror still has that.
+    pub(super) fn write(
+        &self,
+        (mirror, git): (&mut FolderMirror, Option<&LocalSource>),
+        max_file_bytes: u64,
+        context: &FetchContext<'_>,
+    ) -> Result<Version, GitError> {
+        let written = self.versions.lock().written.clone();
+        let base =
+            written.filter(|last| mirror.commit_of(&self.branch) == Some(last.snapshot.commit));
+        match self.write_since(base.as_deref(), (mirror, git), max_file_bytes, context) {
+            // The repository has removed an object that the last snapshot borrowed.
+            Err(GitError::Object { .. }) if base.is_some() => {
+                self.write_since(None, (mirror, git), max_file_bytes, context)
+            }
+            written => written,
+        }
+    }
+
+    fn write_since(
+        &self,
+        base: Option<&Version>,
+        (mirror, git): (&mut FolderMirror, Option<&LocalSource>),
+        max_file_bytes: u64,
+        context: &FetchContext<'_>,
+    ) -> Result<Version, GitError> {
+        let listed = self.with_files(|folder, generation| {
+            let since = base.and_then(|base| {
+                Some((base.snapshot.files, folder.changed_since(base.generation)?))
+            });
+            let (base, changed): (_, Vec<_>) = match since {
+                Some((base, paths)) => {
+                    (Some(base), paths.map(|path| (path.to_vec(), folder.stamp(path))).collect())
+                }
+                None => (None, folder.files().map(|(path, stamp)| (path, Some(stamp))).collect()),
+            };
+            let unlisted: BTreeSet<Vec<u8>> = folder.unlisted().map(|(path, _)| path).collect();
+            (base, changed, unlisted, generation, folder.file_count() as u64)
+        });
+        let (base, changed, unlisted, generation, files) =
+            listed.map_err(|error| self.unreadable(&error))?;
+        let folder = FolderFiles {
+            root: &self.root,
+            base,
+            changed: &changed,
+            unlisted: &unlisted,
+            max_file_bytes,
+        };
+        let mut snapshot = mirror.write(&self.branch, (&folder, git), context)?;
+        let outdated = std::mem::take(&mut snapshot.outdated);
+        if let Some(folder) = self.files.lock().as_mut() {
+            outdated.into_iter().for_each(|path| folder.mark(path));
+        }
+        let files = files - snapshot.vanished;
+        Ok(Version { snapshot, generation, files, refs: git.map(|git| git.refs().clone()) })
+    }
+
+    pub(super) fn unreadable(&self, error: &FolderError) -> GitError {
+        GitError::Unreadable {
+            location: self.root.display().to_string(),
+            detail: error.to_string(),
+        }
+    }
+}
