@@ -14,6 +14,7 @@ macro_rules! pages {
 
 pub static PAGES: &[Page] = pages![
     Some("Searching") => [
+        "local"
         "query-compatibility"
         "command-line"
         "web"

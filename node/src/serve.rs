@@ -2,6 +2,7 @@
 
 mod database;
 mod folders;
+pub mod local;
 mod ports;
 mod server_file;
 
@@ -16,6 +17,7 @@ use aeterna_node_follow::Issues;
 use aeterna_node_http::approvals;
 use aeterna_node_http::grpc::NodeService;
 use aeterna_node_http::tls::{Tls, TlsError};
+use aeterna_node_local::{Claim, LocalServer};
 use aeterna_node_search::first_pages::FirstPages;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::{Access, AccessError, identities};
@@ -30,6 +32,7 @@ use aeterna_node_service::telemetry::{self, Metrics};
 use aeterna_repo::cold_storage::ColdStorage;
 use aeterna_repo::{ManagerError, Observer, RemoteObserver, RepoManager, is_disk_full};
 use tokio::io::AsyncReadExt;
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use self::database::DatabaseLock;
@@ -100,13 +103,17 @@ pub enum ServeError {
     System(io::Error),
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct ServeOptions {
     pub config: Option<PathBuf>,
     pub flags: Vec<FlagValue>,
     pub index: Vec<String>,
     pub stop_with_stdin: bool,
+    pub local: Option<Local>,
 }
+
+/// The cache of a local server, and the directories to index at its start.
+type Local = (Arc<Claim>, Vec<PathBuf>);
 
 /// Runs the server until it is asked to stop. `index` receives the repositories to index as soon as
 /// the server answers requests.
@@ -127,7 +134,16 @@ pub fn run<F: Future<Output = ()> + Send + 'static>(
         return Err(ServeError::IndexInCluster);
     }
     alerts::check_settings(&loaded.config).map_err(ServeError::Failed)?;
-    let traces = telemetry::start(&loaded.config);
+    let _traces = telemetry::start(&loaded.config);
+    run_with(loaded, tls, options, index)
+}
+
+fn run_with<F: Future<Output = ()> + Send + 'static>(
+    loaded: Loaded,
+    tls: Option<Arc<Tls>>,
+    options: ServeOptions,
+    index: impl FnOnce(Arc<RepoManager>, Vec<String>, String) -> F,
+) -> Result<(), ServeError> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(io_threads())
         .enable_all()
@@ -138,7 +154,6 @@ pub fn run<F: Future<Output = ()> + Send + 'static>(
     // A blocking thread in a search or a read cannot be cancelled, and its result is no longer
     // needed.
     runtime.shutdown_timeout(stop.remaining(limit).min(THREADS_TIMEOUT));
-    drop(traces);
     outcome
 }
 
@@ -172,7 +187,7 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
     // file.
     let (ports, listening) = Ports::open(&config, tls, &starting).await?;
     let index = |manager, url| index(manager, options.index, url);
-    let outcome = run_node(config, &starting, ports, index, stop).await;
+    let outcome = run_node((config, options.local), &starting, ports, index, stop).await;
     // If the node failed, no shutdown has begun. Begin one and mark it as drained, so that the listeners stop at once.
     stop.begin();
     stop.drained.cancel();
@@ -191,7 +206,7 @@ struct OpenedNode {
 
 /// Locks the folders and the database, then runs the node until it is asked to stop.
 async fn run_node<F: Future<Output = ()> + Send + 'static>(
-    config: Config,
+    (config, local): (Config, Option<Local>),
     starting: &Starting,
     ports: Ports,
     index: impl FnOnce(Arc<RepoManager>, String) -> F,
@@ -202,7 +217,7 @@ async fn run_node<F: Future<Output = ()> + Send + 'static>(
         taken = DatabaseLock::take(&config, &folders, starting, stop) => taken?,
         () = stop.asked.cancelled() => return Ok(()),
     };
-    let outcome = run_opened(config, starting, ports, index, stop).await;
+    let outcome = run_opened((config, local), starting, ports, index, stop).await;
     if let Some(database) = database {
         database.leave().await;
     }
@@ -210,7 +225,7 @@ async fn run_node<F: Future<Output = ()> + Send + 'static>(
 }
 
 async fn run_opened<F: Future<Output = ()> + Send + 'static>(
-    config: Config,
+    (config, local): (Config, Option<Local>),
     starting: &Starting,
     ports: Ports,
     index: impl FnOnce(Arc<RepoManager>, String) -> F,
@@ -223,6 +238,9 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
         () = stop.asked.cancelled() => return Ok(()),
     };
     let OpenedNode { manager, opening, cluster_metrics, metrics } = opened;
+    if local.is_none() {
+        manager.index_history(config.history_max_commits);
+    }
     let timeout = limits_of(&config).shutdown_timeout;
     let (cluster, calls) = match opening {
         Some(opening) => {
@@ -242,9 +260,10 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     };
     let cache = Cache::open(&config, Arc::clone(&metrics));
     let access = Access::open(&config, Arc::clone(&manager), Arc::clone(&cache)).await?;
-    let following = tokio::spawn(Arc::clone(&access).follow());
-    let expiring = tokio::spawn(Arc::clone(&access).expire_audit());
-    let keeping = tokio::spawn(identities::keep(Arc::clone(&manager)));
+    let mut tasks = JoinSet::new();
+    tasks.spawn(Arc::clone(&access).follow());
+    tasks.spawn(Arc::clone(&access).expire_audit());
+    tasks.spawn(identities::keep(Arc::clone(&manager)));
     let data = config.data.clone();
     let state = ServerState::new(
         access,
@@ -258,12 +277,23 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     let state = Arc::new(state);
     let components = Components::new(Arc::clone(&state));
     issues.set(&components.forges);
-    let approving = tokio::spawn(approvals::follow(Arc::clone(&state)));
-    let evaluating = tokio::spawn(aeterna_node_alerts::evaluation::run(Arc::clone(&state)));
-    let following_forges = tokio::spawn(Arc::clone(&components.forges).run());
-    let delivering = tokio::spawn(Arc::clone(&components.alerts).run(stop.asked.clone()));
+    let mut router = components.router();
+    match local {
+        Some((claim, directories)) => {
+            let server = LocalServer::new(Arc::clone(&state), claim);
+            router = server.guard(router);
+            ports.serve(router.clone(), &state);
+            tasks.spawn(server.serve(directories).map_err(ServeError::System)?);
+        }
+        None => {
+            tasks.spawn(approvals::follow(Arc::clone(&state)));
+            tasks.spawn(aeterna_node_alerts::evaluation::run(Arc::clone(&state)));
+            tasks.spawn(Arc::clone(&components.forges).run());
+            tasks.spawn(Arc::clone(&components.alerts).run(stop.asked.clone()));
+            ports.serve(router.clone(), &state);
+        }
+    }
     // The API must answer before the server file exists, as clients read the address there.
-    let router = ports.serve(&components);
     let server_file = match ServerFile::write(&data, &ports.facts(cluster.as_deref())) {
         Ok(file) => Some(file),
         // A server with a full disk still answers searches.
@@ -280,18 +310,10 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
         cluster.run(stop.clone());
     }
     announce(&ports.url);
-    let indexing = tokio::spawn(index(Arc::clone(&manager), ports.url.clone()));
+    tasks.spawn(index(Arc::clone(&manager), ports.url.clone()));
     end(manager, cluster, stop, timeout).await;
     ended.cancel();
-    indexing.abort();
-    following.abort();
-    expiring.abort();
-    keeping.abort();
-    approving.abort();
-    evaluating.abort();
-    following_forges.abort();
-    delivering.abort();
-    drop(server_file);
+    drop((tasks, server_file));
     Ok(())
 }
 
@@ -340,7 +362,9 @@ async fn open(
             }
         }
     };
-    manager.index_history(config.history_max_commits);
+    if config.allow_folders {
+        manager.allow_folders();
+    }
     starting.stop_waiting();
     Ok(OpenedNode { manager, opening, cluster_metrics, metrics })
 }

@@ -248,7 +248,8 @@ fn remotes_that_fail() {
         assert!(ran.stdout.contains("failed"), "{ran:?}");
     }
     // The command can fail at once or later in the job, but the message is the same.
-    let ran = server.cli(&["repo", "add", folder.path().to_str().unwrap(), "--wait"]);
+    let strict = Server::start_with(&ServerOptions::set(&["git.allow_folders=false"]));
+    let ran = strict.cli(&["repo", "add", folder.path().to_str().unwrap(), "--wait"]);
     assert_eq!(ran.code, 2, "{ran:?}");
     assert!(ran.stderr.contains("git repository"), "{ran:?}");
     assert_eq!(server.get("/readyz").status, 200);

@@ -37,7 +37,7 @@ impl Agent {
     }
 
     /// Connects over the standard input and output of `aeterna mcp`.
-    fn over_stdio(command: Command) -> Self {
+    pub fn over_stdio(command: Command) -> Self {
         let runtime = Runtime::new().unwrap();
         let (client, command) = runtime.block_on(async {
             let mut command = tokio::process::Command::from(command);

@@ -62,14 +62,15 @@ fn a_repository_that_is_indexed_already_is_synced() {
 #[test]
 fn a_repository_that_cannot_be_indexed_does_not_stop_the_server() {
     let folder = tempfile::tempdir().unwrap();
+    let absent = folder.path().join("absent");
     let options = ServerOptions {
-        arguments: vec!["--index".into(), folder.path().to_str().unwrap().into()],
+        arguments: vec!["--index".into(), absent.to_str().unwrap().into()],
         ..ServerOptions::default()
     };
     let server = Server::start_with(&options);
     server.next_line(SOON).expect("the command");
     assert_eq!(server.get("/readyz").status, 200);
-    let refusal = format!("cannot index {}: neither it nor", folder.path().display());
+    let refusal = format!("cannot index {}: ", absent.display());
     assert!(server.log().contains(&refusal), "{}", server.log());
 }
 

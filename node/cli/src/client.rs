@@ -31,7 +31,7 @@ pub enum ClientError {
     Address(String),
     #[error(
         "no server answers at {server}; start one with:\n\n  {program} serve --index .\n\n\
-         or name another with --server URL or AETERNA_SERVER"
+         or name another with --server URL or AETERNA_SERVER; `search --local` needs none"
     )]
     NotRunning {
         server: String,
@@ -65,6 +65,22 @@ pub struct Client {
 impl Client {
     /// Creates a client that signs in with `AETERNA_TOKEN`, or else with the token that `aeterna login` has stored.
     pub fn new(server: &str) -> Result<Self, ClientError> {
+        let client = Self::anonymous(server)?;
+        let given = std::env::var(TOKEN_VARIABLE).ok().filter(|token| !token.is_empty());
+        let stored = match &given {
+            Some(_) => None,
+            None => credentials::of(server)?,
+        };
+        let stored_for = stored.is_some().then(|| server.to_owned());
+        let token = given.or(stored.map(|stored| stored.token)).map(Secret::new);
+        Ok(Self { token: Arc::new(Mutex::new(token)), stored_for, ..client })
+    }
+
+    pub fn with_token(server: &str, token: &str) -> Result<Self, ClientError> {
+        Self::anonymous(server).inspect(|client| client.set_token(token))
+    }
+
+    fn anonymous(server: &str) -> Result<Self, ClientError> {
         let wrong = || ClientError::Address(server.to_owned());
         let base = Url::parse(server).map_err(|_| wrong())?;
         if !matches!(base.scheme(), "http" | "https") || base.host().is_none() {
@@ -94,14 +110,7 @@ impl Client {
             builder.tls_backend_preconfigured(tls.map_err(|error| broken(error.to_string()))?)
         };
         let http = builder.build().map_err(|error| broken(error.to_string()))?;
-        let given = std::env::var(TOKEN_VARIABLE).ok().filter(|token| !token.is_empty());
-        let stored = match &given {
-            Some(_) => None,
-            None => credentials::of(server)?,
-        };
-        let stored_for = stored.is_some().then(|| server.to_owned());
-        let token = given.or(stored.map(|stored| stored.token)).map(Secret::new);
-        Ok(Self { http, base, token: Arc::new(Mutex::new(token)), stored_for })
+        Ok(Self { http, base, token: Arc::default(), stored_for: None })
     }
 
     /// Starts a request for a path below the base URL. Each segment is escaped.

@@ -8,6 +8,7 @@ use crate::alert_args::AlertArgs;
 use crate::cluster_args::{NodeArgs, ShardArgs};
 use crate::connect_args::ConnectArgs;
 use crate::credential_args::CredentialArgs;
+use crate::local::{self, OpenArgs};
 use crate::mcp::{self, McpArgs};
 use crate::navigation_args::{PositionArgs, ScipArgs};
 use crate::repo_args::RepoArgs;
@@ -24,6 +25,8 @@ use crate::{
 pub enum Command {
     /// Search the indexed repositories.
     Search(SearchArgs),
+    /// Open the web UI for a folder on this disk.
+    Open(OpenArgs),
     /// Manage saved searches.
     Saved(SavedArgs),
     /// Manage repository sets, which queries name with `set:`.
@@ -70,6 +73,7 @@ impl Command {
     pub fn run(self) -> Result<Exit, CommandError> {
         match self {
             Self::Search(args) => block_on(search::run(&args)),
+            Self::Open(args) => block_on(local::open(&args)),
             Self::Saved(args) => block_on(saved::searches(&args)),
             Self::Set(args) => block_on(saved::sets(&args)),
             Self::Definitions(args) => block_on(navigation::run(Lookup::Definitions, &args)),

@@ -36,6 +36,7 @@ mod alert_args;
 mod alerts;
 pub mod client;
 pub mod client_config;
+pub mod clones;
 pub mod cluster;
 pub mod cluster_args;
 mod command;
@@ -46,6 +47,7 @@ pub mod credentials;
 mod git_credentials;
 pub mod grep_args;
 mod listing;
+mod local;
 mod login;
 mod mcp;
 mod navigation;
@@ -154,7 +156,11 @@ pub fn finish(outcome: Result<Exit, CommandError>) -> ExitCode {
 pub fn block_on(
     command: impl Future<Output = Result<Exit, CommandError>>,
 ) -> Result<Exit, CommandError> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(command)
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let outcome = runtime.block_on(command);
+    // A thread may still wait for the local server.
+    runtime.shutdown_background();
+    outcome
 }
 
 /// Returns how to call this program from the same shell: by name if it was found through `PATH`, else by the typed

@@ -9,6 +9,7 @@ use aeterna_node_api::search::{Count, Relation, ResultType, SearchResult};
 
 use super::CommandError;
 use super::grep_args::GrepArgs;
+use super::local::LocalPaths;
 use super::print::{Form, Lines, Printer};
 use super::search_args::SearchArgs;
 use super::spool::{Entry, SpooledAnswer};
@@ -34,7 +35,7 @@ pub struct Listing {
 }
 
 impl Listing {
-    pub fn new(args: &SearchArgs, limit: Option<u64>) -> Self {
+    pub fn new(args: &SearchArgs, limit: Option<u64>, paths: LocalPaths) -> Self {
         let terminal = io::stdout().is_terminal();
         let form = match (args.files_with_matches, args.count, terminal) {
             _ if args.vimgrep => Form::Vimgrep,
@@ -46,7 +47,8 @@ impl Listing {
         let out = BufWriter::with_capacity(OUTPUT_BYTES, io::stdout());
         let colors = use_colors(args.color);
         Self {
-            printer: Printer::new(out, (form, lines(args, form)), colors, terminal),
+            printer: Printer::new(out, (form, lines(args, form)), colors, terminal)
+                .with_paths(paths),
             form,
             limit,
             shown: 0,
@@ -112,7 +114,8 @@ impl Listing {
         self.kind.get_or_insert(result.kind);
         if self.form == Form::Vimgrep {
             check_file(result)?;
-            self.repositories.insert(result.repository.clone());
+            self.repositories
+                .extend(self.printer.names_repositories().then(|| result.repository.clone()));
         }
         // With `-l` and `--count` the limit counts files, so further definitions in a listed file do not exceed it.
         self.is_full |= self.limit == Some(self.shown) && !self.printer.has(result);

@@ -1,7 +1,10 @@
 //! `aeterna mcp`: tools for coding agents on standard input and output. Nothing else may be written to the output.
 
 use std::io::{self, IsTerminal};
+use std::path::PathBuf;
+use std::time::Duration;
 
+use aeterna_node_control::Needs;
 use aeterna_node_mcp::Tools;
 use aeterna_node_mcp::api::{Api, Call, Failure};
 use clap::Args;
@@ -9,14 +12,28 @@ use reqwest::Method;
 use reqwest::header::CONTENT_TYPE;
 use rmcp::ServiceExt;
 use rmcp::service::ServerInitializeError;
+use tokio::time::timeout;
 
 use super::client::{Client, ClientError};
-use super::{CommandError, Exit};
+use super::{CommandError, Exit, local};
 use crate::server_args::ServerArgs;
+
+/// Time for which a call waits for the local server. It is shorter than the time limit of a tool.
+const INDEXING_WAIT: Duration = Duration::from_secs(40);
 
 /// Serves tools until the agent closes the input.
 pub async fn run(args: &McpArgs) -> Result<Exit, CommandError> {
-    let client = Client::new(&args.server.server)?;
+    if !args.local {
+        return serve(Tools::new(Client::new(&args.server.server)?)).await;
+    }
+    let folder = std::env::current_dir()?;
+    // Index while the agent starts. Errors are reported at its first call.
+    let first = Local(folder.clone());
+    tokio::spawn(async move { first.client(Needs::default()).await });
+    serve(Tools::new(Local(folder))).await
+}
+
+async fn serve(tools: Tools<impl Api>) -> Result<Exit, CommandError> {
     if io::stdin().is_terminal() {
         eprintln!(
             "waiting for a coding agent, which starts this command itself: see `aeterna docs agents-and-editors`"
@@ -25,7 +42,7 @@ pub async fn run(args: &McpArgs) -> Result<Exit, CommandError> {
     let failed = |reason: String| {
         CommandError::Other(format!("the session with the agent failed: {reason}"))
     };
-    match Tools::new(client).serve((tokio::io::stdin(), tokio::io::stdout())).await {
+    match tools.serve((tokio::io::stdin(), tokio::io::stdout())).await {
         Ok(running) => {
             running.waiting().await.map_err(|error| failed(error.to_string()))?;
             Ok(Exit::Success)
@@ -33,6 +50,35 @@ pub async fn run(args: &McpArgs) -> Result<Exit, CommandError> {
         // Some clients only check whether the program starts.
         Err(ServerInitializeError::ConnectionClosed(_)) => Ok(Exit::Success),
         Err(error) => Err(failed(error.to_string())),
+    }
+}
+
+/// The local server for a folder. It is looked up for every call, since it may have stopped in between.
+#[derive(Clone)]
+struct Local(PathBuf);
+
+impl Local {
+    async fn client(&self, needs: Needs) -> Result<Client, Failure> {
+        let late = "the folder is still being indexed; try again in a moment";
+        let session = timeout(INDEXING_WAIT, local::session(&self.0, needs, (false, false))).await;
+        let client =
+            local::client(&session.map_err(|_| Failure(late.to_owned()))?.map_err(failure)?);
+        client.map_err(failure)
+    }
+}
+
+fn failure(error: CommandError) -> Failure {
+    Failure(error.to_string())
+}
+
+impl Api for Local {
+    async fn ask(&self, call: Call) -> Result<Vec<u8>, Failure> {
+        let needs = match &call {
+            Call::Search(parameters) => local::needs_of(&parameters.q),
+            Call::Position(..) => Needs { symbols: true, history: false },
+            Call::File(_) | Call::Folder(_) | Call::NotIndexed(_) => Needs::default(),
+        };
+        self.client(needs).await?.ask(call).await
     }
 }
 
@@ -57,8 +103,12 @@ impl Api for Client {
 #[derive(Debug, Args)]
 #[command(after_help = "Coding agents start this command. For Claude Code:
 
+  claude mcp add aeterna -- aeterna mcp --local
   claude mcp add aeterna -- aeterna mcp --server http://127.0.0.1:8080")]
 pub struct McpArgs {
+    /// Work on the files of this folder's project as they are now, instead of asking --server.
+    #[arg(long)]
+    pub local: bool,
     #[command(flatten)]
     pub server: ServerArgs,
 }

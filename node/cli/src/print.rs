@@ -13,6 +13,7 @@ use aeterna_node_api::search::{
 use anstyle::{AnsiColor, Style};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::local::LocalPaths;
 use super::terminal::{one_line, paint, printable};
 
 const PATH: Style = AnsiColor::Magenta.on_default().bold();
@@ -70,6 +71,7 @@ pub struct Printer<W> {
     counted: Option<(Vec<u8>, u64)>,
     /// The commit in the last heading that was printed, so that its heading is not repeated.
     commit: String,
+    local: LocalPaths,
 }
 
 struct Line<'a> {
@@ -92,7 +94,17 @@ impl<W: Write> Printer<W> {
             paths: HashSet::new(),
             counted: None,
             commit: String::new(),
+            local: LocalPaths::default(),
         }
+    }
+
+    /// Prints the files of these repositories by their paths on disk.
+    pub fn with_paths(self, local: LocalPaths) -> Self {
+        Self { local, ..self }
+    }
+
+    pub fn names_repositories(&self) -> bool {
+        self.local.is_empty()
     }
 
     /// Turns shortening off, for an answer with a single file.
@@ -136,7 +148,8 @@ impl<W: Write> Printer<W> {
 
     /// Writes a file of the lines format in `Form::Plain`, without colours.
     pub fn file(&mut self, [repository, path, mut text]: [&[u8]; 3]) -> io::Result<()> {
-        let title = [repository, path].join(&b':');
+        let title =
+            self.local.find(repository, path).unwrap_or_else(|| [repository, path].join(&b':'));
         let mut prefix = if self.lines.null { title } else { one_line(&title) };
         prefix.push(if self.lines.null { 0 } else { b':' });
         for _ in 0..self.lines.most.unwrap_or(u64::MAX) {
@@ -196,6 +209,8 @@ impl<W: Write> Printer<W> {
             title.push(b':');
             title.extend_from_slice(&path);
         }
+        let on_disk = self.local.find(result.repository.as_bytes(), &path);
+        let title = on_disk.filter(|_| result.change.is_none()).unwrap_or(title);
         match (self.safe, self.lines.null) {
             (true, _) => printable(&title).into_bytes(),
             (false, true) => title,
@@ -298,6 +313,7 @@ impl<W: Write> Printer<W> {
     /// Columns count bytes from 1. For a match over several lines, only the first line is printed.
     fn vimgrep(&mut self, result: &SearchResult) -> io::Result<()> {
         let path = bytes_of(&result.path, result.path_base64.as_deref());
+        let path = self.local.find(result.repository.as_bytes(), &path).map_or(path, Into::into);
         let path = if self.safe { printable(&path).into_bytes() } else { one_line(&path) };
         let mut is_bare = true;
         for chunk in result.chunks.iter().map(Chunk::readable) {

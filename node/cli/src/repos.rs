@@ -11,12 +11,12 @@ use aeterna_node_api::repos::{
 use reqwest::Method;
 use serde_json::Value;
 
-use super::client::Client;
+use super::client::{Client, ClientError};
 use super::progress::{Outcome, ProgressDisplay, outcome};
 use super::repo_args::SetArgs;
 use super::similar::with_similar;
 use super::terminal::{print_table, printable};
-use super::{CommandError, Exit};
+use super::{CommandError, Exit, clones};
 use crate::repo_args::{RepoArgs, RepoCommand};
 
 /// Polling interval of `--wait`.
@@ -68,12 +68,10 @@ impl RepoCommands {
     async fn run(&self, command: &RepoCommand) -> Result<Exit, CommandError> {
         match command {
             RepoCommand::Add { url, name, branches, wait } => {
-                let request = AddRequest {
-                    url: absolute(url),
-                    name: name.clone(),
-                    branches: branches.clone(),
-                };
-                self.add(&request, *wait).await
+                let request =
+                    |url| AddRequest { url, name: name.clone(), branches: branches.clone() };
+                let requests = Vec::from_iter(clones::sources(url).into_iter().map(request));
+                self.add_all(&requests, *wait).await
             }
             RepoCommand::Set(change) => self.set(change).await,
             RepoCommand::List { name, state } => self.list(name.as_deref(), state.as_deref()).await,
@@ -109,9 +107,35 @@ impl RepoCommands {
         }
     }
 
+    /// Adds one repository, or the clones in a folder. One that fails does not keep the others from being added.
+    async fn add_all(&self, requests: &[AddRequest], wait: bool) -> Result<Exit, CommandError> {
+        if let [AddRequest { name: Some(_), .. }, _, ..] = requests {
+            let count = requests.len();
+            return Err(CommandError::Other(format!(
+                "the folder holds {count} repositories, and `--name` names one"
+            )));
+        }
+        let mut exit = Exit::Success;
+        for request in requests {
+            match self.add(request, wait).await {
+                Ok(Exit::Success) => {}
+                Ok(failed) => exit = failed,
+                Err(CommandError::Client(ClientError::Problem(problem))) if requests.len() > 1 => {
+                    eprintln!("aeterna: {}", printable(problem.detail.as_bytes()));
+                    exit = Exit::Error;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(exit)
+    }
+
     async fn add(&self, request: &AddRequest, wait: bool) -> Result<Exit, CommandError> {
         let bytes = self.client.post_bytes(&["api", "v1", "repos"], request).await?;
         let repository = parse(&bytes)?;
+        if let Some(note) = clones::enclosing(&request.url, &repository.url) {
+            eprintln!("note: {}", printable(note.as_bytes()));
+        }
         // The repository already existed, and its last sync failed. Retry, as the cause may have been fixed.
         if wait && repository.state == "error" {
             return self.start_job(&repository.id, "sync", true).await;

@@ -4,6 +4,7 @@ mod pipe;
 mod related;
 
 use std::io::{self, BufWriter, IsTerminal, Write};
+use std::path::Path;
 
 use aeterna_index::TicketKind;
 use aeterna_index::query::tree::Count;
@@ -25,6 +26,7 @@ use self::pipe::Pipe;
 use super::client::{Client, ClientError};
 use super::grep_args::GrepArgs;
 use super::listing::{Listing, total};
+use super::local::{self, LocalPaths};
 use super::saved::find_search;
 use super::search_args::SearchArgs;
 use super::spool::SpooledAnswer;
@@ -32,9 +34,9 @@ use super::terminal::{printable, use_colors};
 use super::{CommandError, Exit, print};
 
 pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
-    let client = Client::new(&args.server.server)?;
     let mut words = args.query.clone();
     if let Some(name) = &args.saved {
+        let (client, _) = connect(args, None).await?;
         words = vec![narrowed(find_search(&client, name).await?.query, &words.join(" "))];
     }
     if args.question {
@@ -42,7 +44,8 @@ pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
     }
     let (query, limit) = limited(args.grep.query(&words), args.limit);
     let is_question = engine::intent(&query) == Intent::Question;
-    let search = Search { args, client: &client, limit, is_question };
+    let (client, paths) = connect(args, Some(&query)).await?;
+    let search = Search { args, client: &client, paths, limit, is_question };
     let outcome = match (args.json, is_question) {
         (true, _) => search.json(&query).await,
         (false, true) => search.question(&query).await,
@@ -55,6 +58,23 @@ pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
         }
         other => other,
     }
+}
+
+/// The local server first indexes what the query needs.
+async fn connect(
+    args: &SearchArgs,
+    query: Option<&str>,
+) -> Result<(Client, LocalPaths), CommandError> {
+    if !args.local {
+        return Ok((Client::new(&args.server.server)?, LocalPaths::default()));
+    }
+    let mut needs = query.map(local::needs_of).unwrap_or_default();
+    needs.history |= args.facets;
+    let session = local::session(Path::new("."), needs, (false, true)).await?;
+    // The lines of another revision are not those of the file on disk.
+    let is_on_disk = !query.is_some_and(|query| query.contains("rev:"));
+    let paths = if is_on_disk { LocalPaths::of(&session)? } else { LocalPaths::default() };
+    Ok((local::client(&session)?, paths))
 }
 
 /// Combines a saved query with more terms; results must match both.
@@ -107,6 +127,7 @@ const START: &[u8] = b"{\"results\":[";
 struct Search<'a> {
     args: &'a SearchArgs,
     client: &'a Client,
+    paths: LocalPaths,
     limit: Option<u64>,
     is_question: bool,
 }
@@ -205,7 +226,7 @@ impl Search<'_> {
     async fn text(&self, typed: &str) -> Result<Exit, CommandError> {
         let Self { args, client, limit, .. } = *self;
         let is_about = args.facets || args.explain;
-        let mut listing = Listing::new(args, limit);
+        let mut listing = Listing::new(args, limit, self.paths.clone());
         let mut cursor = args.cursor.clone();
         // As with grep, a pipe gets every result unless a limit or a single page was asked for.
         let is_unlimited = limit.is_none() && cursor.is_none() && !has_count(typed);

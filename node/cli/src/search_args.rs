@@ -16,7 +16,7 @@ while another part did not answer.
 
 Examples:
   aeterna search 'fn main lang:rust'
-  aeterna search 'sym:parse path:src/**'
+  aeterna search --local 'sym:parse path:src/**'
   aeterna search '/TODO\\(\\w+\\)/ -is:vendored' --limit 200
   aeterna search 'type:diff removed:parse_config after:2024'
   aeterna search --question 'how does the timer wheel track sleep deadlines'
@@ -27,6 +27,9 @@ pub struct SearchArgs {
     /// The query; several words are joined by spaces.
     #[arg(required_unless_present_any = ["regexp", "saved"], value_name = "QUERY")]
     pub query: Vec<String>,
+    /// Search the files of this folder's project as they are now, instead of asking --server.
+    #[arg(long)]
+    pub local: bool,
     /// Run this saved search. A query narrows it.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["regexp", "fixed_strings"])]
     pub saved: Option<String>,

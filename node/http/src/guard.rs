@@ -69,7 +69,8 @@ fn check(
 fn is_ours(host: &str, listen: IpAddr) -> bool {
     let Ok(authority) = host.parse::<Authority>() else { return false };
     let name = authority.host().trim_start_matches('[').trim_end_matches(']');
-    name.eq_ignore_ascii_case("localhost")
+    // Browsers resolve all names below `localhost` by themselves (RFC 6761), so these cannot be rebound.
+    name.rsplit('.').next().is_some_and(|last| last.eq_ignore_ascii_case("localhost"))
         || name.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback() || ip == listen)
 }
 
@@ -103,10 +104,14 @@ mod tests {
 
     #[test]
     fn only_loopback_names_are_served() {
-        for good in ["localhost:8080", "127.0.0.1", "127.8.8.8:1", "[::1]:8080", "LOCALHOST"] {
+        for good in
+            ["localhost:8080", "127.0.0.1", "127.8.8.8:1", "[::1]:8080", "LOCALHOST", "a.localhost"]
+        {
             assert_eq!(outcome(Method::GET, &[("host", good)]), None, "{good}");
         }
-        for bad in ["evil.example", "127.0.0.1.evil.example:8080", "10.0.0.1", "", "a b"] {
+        for bad in
+            ["evil.example", "127.0.0.1.evil.example:8080", "localhost.evil", "10.0.0.1", "", "a b"]
+        {
             assert_eq!(outcome(Method::GET, &[("host", bad)]), Some(421), "{bad}");
         }
     }

@@ -10,6 +10,8 @@ use super::cluster_args::{BackupArgs, ClusterArgs, StorageArgs};
 use crate::manual::PAGES;
 
 const EXAMPLES: &str = "Examples:
+  aeterna grep -n 'fn main'                    search this folder, as ripgrep does
+  aeterna search --local 'sym:main'            search it with the query language
   aeterna serve --index .                      index this repository and serve
   aeterna search 'fn main lang:rust'           search
   aeterna repo add https://example.com/a/b     index another repository
@@ -38,7 +40,8 @@ impl CommandFactory for Cli {
         let group =
             |name| clap::Command::new(name).subcommand_required(true).arg_required_else_help(true);
         let is_prefixed = |command: &clap::Command| PREFIXED_COMMANDS.contains(&command.get_name());
-        let program = Command::augment_subcommands(group("aeterna"));
+        let program =
+            Command::augment_subcommands(group("aeterna").subcommand(aeterna_node_grep::command()));
         let long_forms = program.get_subcommands().filter(|command| is_prefixed(command));
         let long_forms =
             long_forms.enumerate().map(|(index, command)| command.clone().display_order(index));
@@ -88,7 +91,7 @@ pub enum Command {
     Healthcheck(ConfigArgs),
     /// Stop the server of a data folder, and wait until it has handed over its work.
     #[command(after_help = SERVER_HERE)]
-    Stop(ConfigArgs),
+    Stop(StopArgs),
     #[command(flatten)]
     Client(aeterna_node_cli::Command),
     /// Run a cluster on this machine, or show a cluster's status.
@@ -183,12 +186,24 @@ pub(super) fn key_and_value(text: &str) -> Result<(String, String), String> {
 pub struct ServeArgs {
     #[command(flatten)]
     pub config: ConfigArgs,
-    /// Repository to index, or to sync if it is already indexed; repeatable.
+    /// Repository, folder or folder of clones to index, or to sync if it is already indexed; repeatable.
     #[arg(long, value_name = "URL-or-path")]
     pub index: Vec<String>,
     /// Stop when standard input closes, for example because the parent process has exited.
     #[arg(long)]
     pub stop_with_stdin: bool,
+    /// Run your local server. `grep`, `open` and `--local` start it by themselves.
+    #[arg(long, conflicts_with_all = ["listen", "data", "log_format", "stop_with_stdin"])]
+    pub local: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct StopArgs {
+    #[command(flatten)]
+    pub config: ConfigArgs,
+    /// Stop your local server, which `grep`, `open` and `--local` have started.
+    #[arg(long, conflicts_with_all = ["listen", "data", "log_format", "set"])]
+    pub local: bool,
 }
 
 #[derive(Debug, Args)]

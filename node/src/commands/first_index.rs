@@ -9,9 +9,9 @@ use aeterna_index::search::{Limits, SearchRequest};
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::time_of;
 use aeterna_node_cli::progress::{Outcome, ProgressDisplay, outcome};
-use aeterna_node_cli::repos::{absolute, ready_line};
+use aeterna_node_cli::repos::ready_line;
 use aeterna_node_cli::terminal::printable;
-use aeterna_node_cli::{client_config, program, shell_quoted};
+use aeterna_node_cli::{client_config, clones, program, shell_quoted};
 use aeterna_repo::git::GitError;
 use aeterna_repo::{ManagerError, NewUrl, RepoManager, mask_password};
 use tokio::sync::watch::Receiver;
@@ -35,7 +35,14 @@ const EXAMPLES: &[(&str, &str)] = &[
 ];
 
 pub async fn run(manager: Arc<RepoManager>, urls: Vec<String>, server: String) {
-    let jobs = urls.into_iter().map(|url| tokio::spawn(index_one(Arc::clone(&manager), url)));
+    let sources = tokio::task::spawn_blocking(move || {
+        Vec::from_iter(urls.iter().flat_map(|url| clones::sources(url)))
+    });
+    let jobs = sources
+        .await
+        .unwrap_or_default()
+        .into_iter()
+        .map(|url| tokio::spawn(index_one(Arc::clone(&manager), url)));
     let mut ready = Vec::new();
     for job in jobs.collect::<Vec<_>>() {
         ready.extend(job.await.ok().flatten());
@@ -95,8 +102,11 @@ async fn start(
 ) -> Result<(Receiver<aeterna_repo::Repository>, Option<String>), ManagerError> {
     let caller = Caller::local();
     let repositories = manager.for_caller(&caller);
-    let new = NewUrl { url: absolute(url), name: None, branches: Vec::new() };
+    let new = NewUrl { url: url.to_owned(), name: None, branches: Vec::new() };
     let added = repositories.add(new).await?;
+    if let Some(note) = clones::enclosing(url, &added.repository.url) {
+        eprintln!("note: {}", printable(note.as_bytes()));
+    }
     let id = added.repository.id;
     let before = (!added.created).then(|| time_of(added.repository.updated_at));
     if !added.created {

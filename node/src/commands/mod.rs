@@ -4,18 +4,21 @@ mod args;
 mod backup;
 mod cluster_args;
 mod completion;
+mod data_folder;
 mod dev;
 mod docs;
 mod first_index;
-mod local_server;
 mod query_words;
 mod recover;
 mod storage;
 
+use std::ffi::OsString;
 use std::io::{self, Write};
+use std::path::Path;
 use std::process::ExitCode;
 
 use aeterna_node_cli::{CommandError, Exit, block_on, cluster};
+use aeterna_node_control::Home;
 use aeterna_node_service::config;
 use clap::{CommandFactory, Parser};
 
@@ -27,9 +30,22 @@ pub fn main() -> ExitCode {
     if completion::answer() {
         return ExitCode::SUCCESS;
     }
-    let arguments = query_words::separate(std::env::args_os().collect());
+    let arguments: Vec<OsString> = std::env::args_os().collect();
+    if let Some(flags) = of_grep(&arguments) {
+        return aeterna_node_grep::run(flags.to_vec()).into();
+    }
+    let arguments = query_words::separate(arguments);
     let cli = Cli::parse_from(arguments.unwrap_or_else(|error| error.exit()));
     aeterna_node_cli::finish(run(cli))
+}
+
+/// Returns the arguments of `aeterna grep`, which is also what the program is under the name `rg`.
+fn of_grep(arguments: &[OsString]) -> Option<&[OsString]> {
+    match arguments {
+        [program, flags @ ..] if Path::new(program).ends_with("rg") => Some(flags),
+        [_, command, flags @ ..] if command == "grep" => Some(flags),
+        _ => None,
+    }
 }
 
 fn run(cli: Cli) -> Result<Exit, CommandError> {
@@ -40,12 +56,24 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
                 config: args.config.config,
                 index: args.index,
                 stop_with_stdin: args.stop_with_stdin,
+                local: None,
             };
-            serve::run(options, first_index::run).map_err(CommandError::other)?;
+            let served = if args.local {
+                serve::local::run(&options)
+            } else {
+                serve::run(options, first_index::run)
+            };
+            served.map_err(CommandError::other)?;
             Ok(Exit::Success)
         }
-        Command::Healthcheck(args) => block_on(local_server::healthcheck(&args)),
-        Command::Stop(args) => block_on(local_server::stop(&args)),
+        Command::Healthcheck(args) => block_on(data_folder::healthcheck(&args)),
+        Command::Stop(args) if args.local => {
+            if !Home::of_user().stop_server().map_err(CommandError::other)? {
+                eprintln!("no local server runs");
+            }
+            Ok(Exit::Success)
+        }
+        Command::Stop(args) => block_on(data_folder::stop(&args.config)),
         Command::Client(command) => command.run(),
         Command::Cluster(args) => match args.command {
             ClusterCommand::Dev(args) => block_on(dev::run(&args)),
@@ -83,7 +111,7 @@ fn show_config(args: &ConfigCommandArgs) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-fn man(dir: Option<&std::path::Path>) -> Result<Exit, CommandError> {
+fn man(dir: Option<&Path>) -> Result<Exit, CommandError> {
     match dir {
         Some(dir) => {
             std::fs::create_dir_all(dir)?;

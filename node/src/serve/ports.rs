@@ -8,6 +8,7 @@ use aeterna_node_http::guard::Guard;
 use aeterna_node_http::listener::{self, ListenerLimits};
 use aeterna_node_http::tls::Tls;
 use aeterna_node_http::{self as http, operations};
+use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::config::{Config, ListenAddress};
 use aeterna_node_service::starting::Starting;
@@ -18,7 +19,6 @@ use tokio::sync::watch;
 use tokio::task::{JoinError, JoinHandle};
 
 use super::{ServeError, ServerFacts};
-use crate::routes::Components;
 
 /// Addresses of the listeners, and the routes that they serve.
 pub struct Ports {
@@ -80,14 +80,11 @@ impl Ports {
         Ok((ports, Listening { api, operations, last }))
     }
 
-    /// Replaces the startup routes with the routes of the opened node, and returns the API's
-    /// router.
-    pub fn serve(&self, components: &Components) -> Router {
-        let router = components.router();
-        self.api.send_modify(|served| *served = router.clone());
-        let probes = operations::router(Arc::clone(&components.state));
+    /// Replaces the startup routes with the routes of the opened node.
+    pub fn serve(&self, router: Router, state: &Arc<ServerState>) {
+        self.api.send_modify(|served| *served = router);
+        let probes = operations::router(Arc::clone(state));
         self.operations.send_modify(|served| *served = probes);
-        router
     }
 
     pub fn facts(&self, cluster: Option<&Cluster>) -> ServerFacts {

@@ -1,4 +1,4 @@
-//! The user's folders for configuration and data.
+//! The user's folders for configuration, data and caches.
 
 use std::path::PathBuf;
 
@@ -10,6 +10,12 @@ pub fn data() -> PathBuf {
 /// Returns `$XDG_CONFIG_HOME/aeterna`.
 pub fn config() -> PathBuf {
     home_folder("XDG_CONFIG_HOME", ".config").join("aeterna")
+}
+
+/// Returns `$XDG_CACHE_HOME/aeterna`.
+pub fn cache() -> PathBuf {
+    let below_home = if cfg!(target_os = "macos") { "Library/Caches" } else { ".cache" };
+    home_folder("XDG_CACHE_HOME", below_home).join("aeterna")
 }
 
 fn home_folder(variable: &str, below_home: &str) -> PathBuf {

@@ -8,6 +8,7 @@ use aeterna_access::{Action, Caller};
 use aeterna_node_api::json;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::requests::RepositoryRequest;
+use aeterna_node_search::request::access::SignedIn;
 use aeterna_node_search::request::in_process::InProcess;
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
@@ -57,7 +58,11 @@ pub async fn admit(
     next: Next,
 ) -> Response {
     let cookie = cookies::session(&state.config, request.headers());
-    let caller = match state.access.session(cookie, current().request).await {
+    let signed_in = match request.extensions().get::<SignedIn>() {
+        Some(SignedIn(caller)) => Ok(Arc::clone(caller)),
+        None => state.access.session(cookie, current().request).await,
+    };
+    let caller = match signed_in {
         Ok(caller) => caller,
         Err(failure @ SignInFailure::Unavailable) => {
             return Problem::unavailable("sign-in-unavailable", failure.to_string())

@@ -21,7 +21,7 @@ impl Search<'_> {
         let args = self.args;
         let default = (!super::has_count(query)).then_some(DEFAULT_RESULTS);
         let wants_all = super::wants_all(query, self.limit);
-        let mut listing = Listing::new(args, self.limit.or(default));
+        let mut listing = Listing::new(args, self.limit.or(default), self.paths.clone());
         let (mut cursor, mut is_first, mut is_cut) = (args.cursor.clone(), true, false);
         loop {
             let answer = self.ask(query, listing.left(), cursor.take()).await?.rest;
@@ -67,7 +67,7 @@ impl Search<'_> {
             true => related.len().min(MAX_AFTER_MATCHES),
             false => related.len(),
         };
-        let mut listing = Listing::new(self.args, None);
+        let mut listing = Listing::new(self.args, None, self.paths.clone());
         listing.passages(&related[..shown])?;
         listing.finish()?;
         eprintln!("these are not matches; `--question` shows more of them, and `--exact` none");

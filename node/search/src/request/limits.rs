@@ -21,17 +21,22 @@ impl From<Exceeded> for Problem {
 
 pub fn counted(response: Response, request: Option<InProgress>) -> Response {
     match request {
-        Some(request) => response.map(|body| Body::new(Counted { body, _request: request })),
+        Some(request) => holding(response, request),
         None => response,
     }
 }
 
-struct Counted {
-    body: Body,
-    _request: InProgress,
+/// Keeps a value until the response has been sent.
+pub fn holding(response: Response, held: impl Send + 'static) -> Response {
+    response.map(|body| Body::new(Holding { body, _held: Box::new(held) }))
 }
 
-impl HttpBody for Counted {
+struct Holding {
+    body: Body,
+    _held: Box<dyn Send>,
+}
+
+impl HttpBody for Holding {
     type Data = Bytes;
     type Error = axum::Error;
 

@@ -6,7 +6,7 @@ pub mod blocking;
 pub mod checked;
 pub mod extract;
 pub mod in_process;
-mod limits;
+pub mod limits;
 pub mod objects;
 pub mod parsed;
 pub mod problem;

@@ -20,6 +20,7 @@ mod settings;
 mod sign_in;
 mod visible;
 
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -33,6 +34,7 @@ use aeterna_index::search::{EVERY_ACCOUNT, Visible};
 use aeterna_repo::catalog::CatalogError;
 use aeterna_repo::collection::{ACCOUNTS, ISSUES, collection, is_of_issues, tenant_of};
 use aeterna_repo::{RepoManager, Repository};
+use parking_lot::RwLock;
 use time::OffsetDateTime;
 
 use self::accounts::VisibleAccounts;
@@ -58,6 +60,8 @@ pub struct Access {
     manager: Arc<RepoManager>,
     /// `None` if access control is off.
     control: Option<Control>,
+    /// The only repositories of some principals, on the local server.
+    confined: RwLock<HashMap<String, Arc<HashSet<RepositoryId>>>>,
 }
 
 struct Control {
@@ -77,6 +81,19 @@ struct Control {
 impl Access {
     pub fn is_on(&self) -> bool {
         self.control.is_some()
+    }
+
+    /// Lets a principal of a server without access control find only these repositories; `None` drops the entry.
+    pub fn confine(&self, principal: &str, repositories: Option<HashSet<RepositoryId>>) {
+        let mut confined = self.confined.write();
+        match repositories {
+            Some(ids) => _ = confined.insert(principal.to_owned(), Arc::new(ids)),
+            None => _ = confined.remove(principal),
+        }
+    }
+
+    fn confinement(&self, caller: &Caller) -> Option<Arc<HashSet<RepositoryId>>> {
+        self.confined.read().get(&caller.principal).cloned()
     }
 
     /// Decides whether a caller may perform an action. `None` means that no policy applies and
@@ -120,7 +137,9 @@ impl Access {
         if tenant != caller.tenant {
             return false;
         }
-        let Some(control) = self.control_of(caller) else { return true };
+        let Some(control) = self.control_of(caller) else {
+            return self.confinement(caller).is_none_or(|ids| ids.contains(&repository.id));
+        };
         let attributes = RepositoryAttributes { tenant, ..attributes_of(repository) };
         if !is_of_issues(&repository.tenant) {
             return self.may_find_described(caller, attributes);
@@ -175,7 +194,12 @@ impl Access {
                 let callers = (caller, &known_as);
                 control.visible.of(&self.manager, (policies, readers), callers, of_tenant)
             }
-            None => of_tenant,
+            None => match self.confinement(caller) {
+                Some(ids) => Visible::Only(Arc::new(
+                    ids.iter().copied().filter(|id| of_tenant.contains(id)).collect(),
+                )),
+                None => of_tenant,
+            },
         }
     }
 

@@ -49,7 +49,7 @@ impl Access {
         cache: Arc<Cache>,
     ) -> Result<Arc<Self>, AccessError> {
         if !config.has_access_control() {
-            return Ok(Arc::new(Self { manager, control: None }));
+            return Ok(Arc::new(Self { manager, control: None, confined: Default::default() }));
         }
         let administrator =
             config.administrator_token_file.0.as_deref().map(AdministratorFile::open);
@@ -84,7 +84,7 @@ impl Access {
             callers: Callers::new(config.sign_in_days),
             audit_days: config.audit_days,
         };
-        Ok(Arc::new(Self { manager, control: Some(control) }))
+        Ok(Arc::new(Self { manager, control: Some(control), confined: Default::default() }))
     }
 }
 

@@ -107,6 +107,11 @@ pub fn load(file: Option<&Path>, flags: &[FlagValue]) -> Result<Loaded, ConfigEr
     load_from(path.as_deref(), &environment, flags)
 }
 
+/// Returns the defaults with these values, whatever the file and the environment say.
+pub fn defaults_with(flags: &[FlagValue]) -> Result<Loaded, ConfigError> {
+    load_from(None, &[], flags)
+}
+
 fn load_from(
     file: Option<&Path>,
     environment: &[(OsString, OsString)],
@@ -139,7 +144,8 @@ fn load_from(
     loaded.check_pairs()?;
     if loaded.config.has_access_control() {
         let is_set = |key| !matches!(loaded.source(key), Source::Default);
-        let (paths, addresses) = (is_set(LOCAL_PATHS), is_set(PRIVATE_ADDRESSES));
+        let [paths, folders, addresses] = [LOCAL_PATHS, FOLDERS, PRIVATE_ADDRESSES].map(is_set);
+        loaded.config.allow_folders &= folders;
         loaded.config.allow_local_paths &= paths;
         loaded.config.allow_private_addresses &= addresses;
     }
@@ -155,8 +161,9 @@ const FORGE_PERMISSIONS: &str = "forges.permissions_seconds";
 const PERMISSION_INTERVALS: u64 = 6;
 /// The default of this setting depends on the provider of cold storage.
 const IDLE_DAYS: &str = "archive.idle_days";
-/// The defaults of these two settings depend on whether access control is on.
+/// The defaults of these three settings depend on whether access control is on.
 const LOCAL_PATHS: &str = "git.allow_local_paths";
+const FOLDERS: &str = "git.allow_folders";
 const PRIVATE_ADDRESSES: &str = "git.allow_private_addresses";
 
 impl Loaded {

@@ -41,6 +41,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ("Logs and traces", &["log", "traces"]),
     ("Cluster", &["cluster", "rebalance"]),
     ("Cold storage", &["cold_storage", "archive"]),
+    ("Local server", &["local"]),
 ];
 
 /// Settings whose default depends on the user or on other settings. Their descriptions state the default.

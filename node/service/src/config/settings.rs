@@ -410,9 +410,21 @@ settings! {
     /// repositories are hidden after that. Default: 1800, or six times `forges.interval_seconds` if only that is set.
     forge_permissions_seconds: u64 = 1800, "forges.permissions_seconds", "AETERNA_FORGES_PERMISSIONS_SECONDS", Some((1, 31_536_000));
 
+    /// Size, in bytes, above which the local server drops the folders that were unused the longest. It does not index a
+    /// folder of more than half this size.
+    local_cache_bytes: u64 = 10 * GIB, "local.cache_bytes", "AETERNA_LOCAL_CACHE_BYTES", Some((64 * KIB, 1 << 50));
+    /// Time, in seconds, without a request after which the local server stops.
+    local_idle_seconds: u64 = 7200, "local.idle_seconds", "AETERNA_LOCAL_IDLE_SECONDS", Some((1, 31_536_000));
+    /// Maximum number of directories that the local server watches in one folder. In a larger one, each search compares
+    /// the times of all files.
+    local_max_watches: u64 = 50_000, "local.max_watches", "AETERNA_LOCAL_MAX_WATCHES", Some((0, 10_000_000));
+
     /// Allow repositories to be added by local path. Everyone who can add repositories can then read every
     /// repository that the server can read. With access control, the default is `false`.
     allow_local_paths: bool = MANAGER.git.allow_local_paths, "git.allow_local_paths", "AETERNA_GIT_ALLOW_LOCAL_PATHS", None;
+    /// Allow such a path to be a folder without git. Everyone who can add repositories can then read every file that the
+    /// server can read. With access control, the default is `false`.
+    allow_folders: bool = true, "git.allow_folders", "AETERNA_GIT_ALLOW_FOLDERS", None;
     /// Allow git servers at private, loopback and other non-public addresses. Everyone who can request repositories can
     /// then make the server connect to hosts of its own network. With access control, the default is `false`.
     allow_private_addresses: bool = true, "git.allow_private_addresses", "AETERNA_GIT_ALLOW_PRIVATE_ADDRESSES", None;

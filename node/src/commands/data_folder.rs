@@ -1,4 +1,4 @@
-//! `aeterna healthcheck` and `aeterna stop`. They address the local server of a data folder, so that container images
+//! `aeterna healthcheck` and `aeterna stop`. They address the server of a data folder, so that container images
 //! need no HTTP client.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};

@@ -1,0 +1,149 @@
+//! Reaches the local server for the working directory, and `aeterna open`.
+
+use std::io::{self, IsTerminal};
+use std::path::{Component, Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use aeterna_index::search::{self as engine, Intent};
+use aeterna_node_control::{Home, Needs, Reply, Request, Session};
+use clap::Args;
+use indicatif::ProgressBar;
+
+use super::client::Client;
+use super::terminal::printable;
+use super::{CommandError, Exit};
+
+/// File in the server's folder that leads a browser to its address.
+const REDIRECT_FILE: &str = "open.html";
+
+#[derive(Debug, Args)]
+#[command(
+    after_help = "The pages show the files as they are at each request. Only you can reach them."
+)]
+pub struct OpenArgs {
+    /// The folder.
+    #[arg(default_value = ".")]
+    pub folder: PathBuf,
+    /// Only print the address.
+    #[arg(long)]
+    pub no_browser: bool,
+}
+
+/// Returns what must be indexed for a query to be complete. It errs on the side of waiting.
+pub fn needs_of(query: &str) -> Needs {
+    let lower = query.to_ascii_lowercase();
+    let has = |words: &[&str]| words.iter().any(|word| lower.contains(word));
+    Needs {
+        symbols: has(&["sym:", "symbol", "def:"]) || engine::intent(query) == Intent::Question,
+        history: engine::history_kind(query).is_some() || has(&["author:", "updated:", "type:any"]),
+    }
+}
+
+/// Starts the server if necessary, and waits until a folder is indexed. Progress is shown if `is_shown`.
+pub async fn session(
+    folder: &Path,
+    needs: Needs,
+    (for_browser, is_shown): (bool, bool),
+) -> Result<Session, CommandError> {
+    let directory = folder.canonicalize().and_then(|path| match path.is_dir() {
+        true => Ok(path),
+        false => Err(io::ErrorKind::NotADirectory.into()),
+    });
+    let directory = directory.map_err(|error| {
+        CommandError::Other(format!("cannot search {}: {error}", folder.display()))
+    })?;
+    let ask = move || {
+        let bar = if is_shown && io::stderr().is_terminal() {
+            ProgressBar::new_spinner()
+        } else {
+            ProgressBar::hidden()
+        };
+        let request = Request::Open { directory, needs, for_browser };
+        let reply = Home::of_user()
+            .ask_or_start(&request, |text| bar.set_message(printable(text.as_bytes())));
+        bar.finish_and_clear();
+        reply
+    };
+    match tokio::task::spawn_blocking(ask)
+        .await
+        .map_err(CommandError::other)?
+        .map_err(CommandError::other)?
+    {
+        Reply::Session(session) => Ok(session),
+        other => Err(CommandError::Other(format!(
+            "the local server gave an unexpected answer: {other:?}"
+        ))),
+    }
+}
+
+pub fn client(session: &Session) -> Result<Client, CommandError> {
+    Ok(Client::with_token(&session.url, &session.token)?)
+}
+
+pub async fn open(args: &OpenArgs) -> Result<Exit, CommandError> {
+    let page =
+        session(&args.folder, Needs::default(), (true, true)).await?.page.unwrap_or_default();
+    println!("{page}");
+    if !args.no_browser
+        && let Err(error) = start_browser(&page)
+    {
+        eprintln!("cannot start a browser ({error}); open the address yourself");
+    }
+    Ok(Exit::Success)
+}
+
+/// Other users can read the arguments of a program, so the browser gets a private file that leads to the address.
+fn start_browser(page: &str) -> io::Result<()> {
+    let file = Home::of_user().path().join(REDIRECT_FILE);
+    std::fs::write(
+        &file,
+        format!("<!doctype html><meta http-equiv=\"refresh\" content=\"0;url={page}\">\n"),
+    )?;
+    let usual = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
+    let program =
+        std::env::var_os("BROWSER").filter(|name| !name.is_empty()).unwrap_or_else(|| usual.into());
+    Command::new(program)
+        .arg(file)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
+        .map(drop)
+}
+
+/// Turns the paths of results into paths from the working directory.
+#[derive(Clone, Debug, Default)]
+pub struct LocalPaths {
+    /// Names of repositories, with their folders.
+    roots: Vec<(String, PathBuf)>,
+    start: PathBuf,
+}
+
+impl LocalPaths {
+    pub fn of(session: &Session) -> io::Result<Self> {
+        let roots = session.repositories.iter().map(|one| (one.name.clone(), one.root.clone()));
+        Ok(Self { roots: roots.collect(), start: std::env::current_dir()? })
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.roots.is_empty()
+    }
+
+    /// Returns `None` for a repository that is not on this disk, and for an empty path.
+    pub fn find(&self, repository: &[u8], path: &[u8]) -> Option<Vec<u8>> {
+        use std::os::unix::ffi::{OsStrExt, OsStringExt};
+        let (_, root) = self
+            .roots
+            .iter()
+            .find(|(name, _)| name.as_bytes() == repository && !path.is_empty())?;
+        let file = root.join(std::ffi::OsStr::from_bytes(path));
+        let shared =
+            file.components().zip(self.start.components()).take_while(|(a, b)| a == b).count();
+        let up = self.start.components().skip(shared).map(|_| Component::ParentDir);
+        Some(
+            PathBuf::from_iter(up.chain(file.components().skip(shared)))
+                .into_os_string()
+                .into_vec(),
+        )
+    }
+}

@@ -1,0 +1,33 @@
+//! `aeterna grep`: ripgrep's flags and output, with an index that says which files to leave out.
+//!
+//! ripgrep's libraries choose the files, search them and print the matches. Before that, the local server is asked for
+//! the files that may match, and the walk skips all others. So a search without a server, or with one that knows nothing
+//! yet, only takes longer.
+//!
+//! [`run`] parses the arguments by the table in `flags`, builds a matcher (`search`), asks the server (`index`), and
+//! searches the files of the `walk`.
+//!
+//! # Example
+//!
+//! ```
+//! let arguments = ["--no-index", "--quiet", "ripgrep's libraries", "src"];
+//! assert_eq!(aeterna_node_grep::run(arguments.map(Into::into).into()), 0);
+//! ```
+
+// Replaces the printing macros of std, which panic on a closed pipe.
+#[macro_use]
+extern crate aeterna_node_system;
+
+mod flags;
+mod help;
+mod index;
+mod messages;
+mod options;
+mod parse;
+mod printer;
+mod run;
+mod search;
+mod walk;
+
+pub use help::command;
+pub use run::run;

@@ -1,0 +1,211 @@
+//! Searches one file.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+use std::process::Command;
+
+use grep_cli::{CommandReader, CommandReaderBuilder, DecompressionReaderBuilder};
+use grep_matcher::LineTerminator;
+use grep_printer::Stats;
+use grep_regex::{ErrorKind, RegexMatcher, RegexMatcherBuilder};
+use grep_searcher::{BinaryDetection, MmapChoice, Searcher, SearcherBuilder, Sink};
+use ignore::overrides::Override;
+use termcolor::WriteColor;
+
+use crate::options::{Binary, Boundary, Case, Decoding, Options};
+use crate::printer::Printer;
+use crate::walk::{Target, Walk, glob_set};
+
+/// Files are mapped into memory by default if the arguments name only files, and at most this many.
+const MAX_MAPPED_FILES: usize = 10;
+
+/// Each thread has a clone.
+#[derive(Clone)]
+pub struct Search<'a> {
+    options: &'a Options,
+    matcher: RegexMatcher,
+    searcher: Searcher,
+    preprocessed: Override,
+    decompression: Option<DecompressionReaderBuilder>,
+}
+
+pub struct Found {
+    pub has_match: bool,
+    pub stats: Option<Stats>,
+}
+
+impl<'a> Search<'a> {
+    pub fn new(
+        options: &'a Options,
+        walk: &Walk<'_>,
+        patterns: &[String],
+        has_line_numbers: bool,
+    ) -> Result<Self, String> {
+        let decompression = options
+            .search_zip
+            .then(|| DecompressionReaderBuilder::new().async_stderr(true).clone());
+        Ok(Self {
+            options,
+            matcher: matcher(options, patterns).map_err(|error| explain(&error))?,
+            searcher: searcher(options, walk).line_number(has_line_numbers).build(),
+            preprocessed: glob_set(&walk.start, &[(&options.preprocessor_globs, false)])
+                .map_err(|error| error.to_string())?,
+            decompression,
+        })
+    }
+
+    pub fn file<W: WriteColor>(
+        &mut self,
+        target: &Target,
+        printer: &mut Printer<W>,
+    ) -> io::Result<Found> {
+        let path = target.path();
+        self.searcher.set_binary_detection(match self.options.binary {
+            _ if takes_nul(self.options) => BinaryDetection::none(),
+            Binary::Skip if !target.is_named() => BinaryDetection::quit(0),
+            _ => BinaryDetection::convert(0),
+        });
+        if target.is_standard_input() {
+            return self.print(path, Some(&mut io::stdin().lock()), printer);
+        }
+        let program = self.options.preprocessor.as_ref();
+        if let Some(program) =
+            program.filter(|_| !self.preprocessed.matched(path, false).is_ignore())
+        {
+            let failed = |error| io::Error::other(format!("{} failed: {error}", program.display()));
+            let mut output = preprocessed(program, path).map_err(failed)?;
+            let found = self.print(path, Some(&mut output), printer);
+            return found.and_then(|found| output.close().map(|()| found)).map_err(failed);
+        }
+        if let Some(programs) =
+            self.decompression.as_ref().filter(|all| all.get_matcher().has_command(path))
+        {
+            let mut output = programs.build(path)?;
+            let found = self.print(path, Some(&mut output), printer)?;
+            return output.close().map(|()| found);
+        }
+        self.print(path, None, printer)
+    }
+
+    /// Searches `text`, or else the file at `path`.
+    fn print<W: WriteColor>(
+        &mut self,
+        path: &Path,
+        text: Option<&mut dyn Read>,
+        printer: &mut Printer<W>,
+    ) -> io::Result<Found> {
+        let Self { matcher, searcher, .. } = self;
+        let matcher = &*matcher;
+        match printer {
+            Printer::Lines(printer) => {
+                let mut sink = printer.sink_with_path(matcher, path);
+                feed((searcher, matcher), (path, text), &mut sink)?;
+                Ok(Found { has_match: sink.has_match(), stats: sink.stats().cloned() })
+            }
+            Printer::Summary(printer) => {
+                let mut sink = printer.sink_with_path(matcher, path);
+                feed((searcher, matcher), (path, text), &mut sink)?;
+                Ok(Found { has_match: sink.has_match(), stats: sink.stats().cloned() })
+            }
+            Printer::Json(printer) => {
+                let mut sink = printer.sink_with_path(matcher, path);
+                feed((searcher, matcher), (path, text), &mut sink)?;
+                Ok(Found { has_match: sink.has_match(), stats: Some(sink.stats().clone()) })
+            }
+        }
+    }
+}
+
+fn feed(
+    (searcher, matcher): (&mut Searcher, &RegexMatcher),
+    (path, text): (&Path, Option<&mut dyn Read>),
+    sink: impl Sink<Error = io::Error>,
+) -> io::Result<()> {
+    match text {
+        Some(text) => searcher.search_reader(matcher, text, sink),
+        None => searcher.search_path(matcher, path, sink),
+    }
+}
+
+fn preprocessed(program: &Path, file: &Path) -> io::Result<CommandReader> {
+    let mut command = Command::new(program);
+    command.arg(file).stdin(File::open(file)?);
+    Ok(CommandReaderBuilder::new().async_stderr(true).build(&mut command)?)
+}
+
+/// Returns whether a NUL byte is text.
+fn takes_nul(options: &Options) -> bool {
+    options.binary == Binary::Text || options.null_data
+}
+
+fn matcher(options: &Options, patterns: &[String]) -> Result<RegexMatcher, grep_regex::Error> {
+    let mut builder = RegexMatcherBuilder::new();
+    builder
+        .multi_line(true)
+        .unicode(!options.no_unicode)
+        .fixed_strings(options.fixed_strings)
+        .case_insensitive(options.case == Case::Insensitive)
+        .case_smart(options.case == Case::Smart)
+        .word(options.boundary == Boundary::Word)
+        .whole_line(options.boundary == Boundary::Line)
+        .dot_matches_new_line(options.multiline && options.dotall)
+        .ban_byte((!takes_nul(options)).then_some(0))
+        // This sets the line terminator too.
+        .crlf(options.crlf);
+    if options.multiline || !options.crlf {
+        builder.line_terminator((!options.multiline).then_some(if options.null_data {
+            0
+        } else {
+            b'\n'
+        }));
+    }
+    if let Some(bytes) = options.regex_size_limit {
+        builder.size_limit(bytes);
+    }
+    if let Some(bytes) = options.dfa_size_limit {
+        builder.dfa_size_limit(bytes);
+    }
+    builder.build_many(patterns)
+}
+
+fn explain(error: &grep_regex::Error) -> String {
+    match error.kind() {
+        ErrorKind::NotAllowed(_) => format!("{error}; -U lets matches span lines"),
+        ErrorKind::Banned(_) => format!("{error}; -a searches binary files as text"),
+        _ => error.to_string(),
+    }
+}
+
+fn searcher(options: &Options, walk: &Walk<'_>) -> SearcherBuilder {
+    let (before, after) = options.context.lines();
+    let terminator = match (options.crlf, options.null_data) {
+        (true, _) => LineTerminator::crlf(),
+        (_, true) => LineTerminator::byte(0),
+        _ => LineTerminator::byte(b'\n'),
+    };
+    let are_few_files =
+        || walk.paths.len() <= MAX_MAPPED_FILES && walk.paths.iter().all(|path| path.is_file());
+    let maps = match options.mmap.unwrap_or_else(are_few_files) {
+        // SAFETY: a file that is truncated while it is mapped ends the command with a signal. ripgrep takes the same
+        // risk, and its output for binary files depends on this choice.
+        true => unsafe { MmapChoice::auto() },
+        false => MmapChoice::never(),
+    };
+    let mut builder = SearcherBuilder::new();
+    builder
+        .line_terminator(terminator)
+        .multi_line(options.multiline)
+        .invert_match(options.invert)
+        .max_matches(options.max_count)
+        .stop_on_nonmatch(options.stop_on_nonmatch)
+        .before_context(before)
+        .after_context(after)
+        .passthru(options.context.is_whole_file)
+        .memory_map(maps)
+        .bom_sniffing(!matches!(options.decoding, Decoding::Never));
+    if let Decoding::As(encoding) = &options.decoding {
+        builder.encoding(Some(encoding.clone()));
+    }
+    builder
+}

@@ -1,0 +1,204 @@
+//! Chooses the files to search.
+
+use std::cmp::Reverse;
+use std::path::{Path, PathBuf};
+
+use ignore::overrides::{Override, OverrideBuilder};
+use ignore::types::{Types, TypesBuilder};
+use ignore::{DirEntry, WalkBuilder};
+
+use crate::messages::Messages;
+use crate::options::{Options, SortKey, WithoutRules};
+
+pub const STANDARD_INPUT: &str = "-";
+/// Maximum number of threads by default. More make the walk slower.
+const MAX_THREADS: usize = 12;
+
+pub struct Walk<'a> {
+    options: &'a Options,
+    messages: &'a Messages,
+    pub paths: Vec<PathBuf>,
+    /// Whether no path was given.
+    pub is_implicit: bool,
+    pub start: PathBuf,
+    globs: Override,
+    types: Types,
+}
+
+/// A file to search.
+pub struct Target {
+    entry: DirEntry,
+    /// Whether the `./` that the walk has added is left out.
+    is_bare: bool,
+}
+
+impl Target {
+    pub fn path(&self) -> &Path {
+        let path = self.entry.path();
+        path.strip_prefix("./").ok().filter(|_| self.is_bare).unwrap_or(path)
+    }
+
+    pub fn is_standard_input(&self) -> bool {
+        self.entry.is_stdin()
+    }
+
+    /// Returns whether the file was named in the arguments.
+    pub fn is_named(&self) -> bool {
+        self.entry.depth() == 0
+    }
+}
+
+impl<'a> Walk<'a> {
+    /// `has_input` says whether standard input is searched if there are no paths.
+    pub fn new(
+        (options, messages): (&'a Options, &'a Messages),
+        mut paths: Vec<PathBuf>,
+        has_input: bool,
+    ) -> Result<Self, String> {
+        let is_implicit = paths.is_empty();
+        if is_implicit {
+            paths.push(if has_input { STANDARD_INPUT } else { "./" }.into());
+        }
+        let start = std::env::current_dir().or_else(|error| {
+            let former = std::env::var_os("PWD").filter(|former| !former.is_empty());
+            former
+                .map(PathBuf::from)
+                .ok_or_else(|| format!("cannot find the working directory: {error}"))
+        })?;
+        let globs = [(&options.globs, options.globs_ignore_case), (&options.caseless_globs, true)];
+        let globs = glob_set(&start, &globs).map_err(|error| error.to_string())?;
+        let types = types(options).map_err(|error| error.to_string())?;
+        Ok(Self { options, messages, paths, is_implicit, start, globs, types })
+    }
+
+    pub fn types(&self) -> &Types {
+        &self.types
+    }
+
+    pub fn is_one_file(&self) -> bool {
+        matches!(&self.paths[..], [only] if only == STANDARD_INPUT || !only.is_dir())
+    }
+
+    pub fn threads(&self) -> usize {
+        match self.options.threads {
+            _ if self.options.sort.is_some() || self.is_one_file() => 1,
+            0 => std::thread::available_parallelism().map_or(1, usize::from).min(MAX_THREADS),
+            threads => threads,
+        }
+    }
+
+    /// Returns whether the flags may select any entry that is skipped by default.
+    pub fn widens(&self) -> bool {
+        let options = self.options;
+        options.hidden
+            || options.follow
+            || options.without_rules != WithoutRules::default()
+            || !options.rule_files.is_empty()
+            || options.rules_ignore_case
+            || options.no_require_git
+    }
+
+    /// Returns whether globs or types may select some hidden or ignored entries.
+    pub fn has_selection(&self) -> bool {
+        self.globs.num_whitelists() > 0 || !self.options.types.is_empty()
+    }
+
+    /// Returns whether a glob or a type selects an entry, whichever kind it has.
+    pub fn selects(&self, path: &Path) -> bool {
+        [false, true].into_iter().any(|is_dir| self.globs.matched(path, is_dir).is_whitelist())
+            || self.types.matched(path, false).is_whitelist()
+    }
+
+    /// Returns the walk, and an error for each invalid file of `--ignore-file`.
+    pub fn builder(&self) -> (WalkBuilder, Vec<ignore::Error>) {
+        let (options, off) = (self.options, self.options.without_rules);
+        let mut builder = WalkBuilder::from_iter(&self.paths);
+        builder
+            .current_dir(&self.start)
+            .threads(self.threads())
+            .skip_stdout(options.searches())
+            .overrides(self.globs.clone())
+            .types(self.types.clone())
+            .hidden(!options.hidden)
+            .follow_links(options.follow)
+            .max_depth(options.max_depth)
+            .max_filesize(options.max_filesize)
+            .same_file_system(options.one_file_system)
+            .parents(!off.parent)
+            .ignore(!off.dot)
+            .git_ignore(!off.vcs)
+            .git_global(!off.vcs && !off.global)
+            .git_exclude(!off.vcs && !off.exclude)
+            .require_git(!options.no_require_git)
+            .ignore_case_insensitive(options.rules_ignore_case);
+        if !off.dot {
+            builder.add_custom_ignore_filename(".rgignore");
+        }
+        if options.sort == Some((SortKey::Path, false)) {
+            builder.sort_by_file_name(Ord::cmp);
+        }
+        let files = options.rule_files.iter().filter(|_| !options.no_rule_files);
+        let errors = files.filter_map(|file| builder.add_ignore(file)).collect();
+        (builder, errors)
+    }
+
+    /// Reports the errors of an entry, and returns it if it is to be searched.
+    pub fn target(&self, entry: Result<DirEntry, ignore::Error>) -> Option<Target> {
+        let entry = entry.map_err(|error| self.messages.error(error)).ok()?;
+        entry.error().into_iter().for_each(|error| self.messages.invalid_rules(error));
+        is_searched(&entry).then_some(Target { entry, is_bare: self.is_implicit })
+    }
+
+    /// Returns the files of a walk on this thread, in the order of `--sort`.
+    pub fn in_order(&self, builder: &WalkBuilder) -> Box<dyn Iterator<Item = Target> + '_> {
+        let targets = builder.build().filter_map(|entry| self.target(entry));
+        let (key, is_descending) = match self.options.sort {
+            None | Some((SortKey::Path, false)) => return Box::new(targets),
+            Some(order) => order,
+        };
+        let time = |target: &Target| {
+            let file = target.path().metadata().ok()?;
+            match key {
+                SortKey::Modified => file.modified().ok(),
+                SortKey::Accessed => file.accessed().ok(),
+                SortKey::Created => file.created().ok(),
+                SortKey::Path => None,
+            }
+        };
+        // A file without a time counts as the newest.
+        let age = |target: &Target| time(target).ok_or(());
+        let mut all: Vec<Target> = targets.collect();
+        match (key, is_descending) {
+            (SortKey::Path, _) => all.sort_by(|a, b| b.path().cmp(a.path())),
+            (_, false) => all.sort_by_cached_key(age),
+            (_, true) => all.sort_by_cached_key(|target| Reverse(age(target))),
+        }
+        Box::new(all.into_iter())
+    }
+}
+
+/// Of the entries that the walk finds, only regular files are searched. A named one may be a pipe or a device too.
+pub fn is_searched(entry: &DirEntry) -> bool {
+    entry.is_stdin()
+        || entry.file_type().is_some_and(|kind| kind.is_file())
+        || entry.depth() == 0 && !entry.path().is_dir()
+}
+
+/// Combines lists of globs, each with whether it ignores case.
+pub fn glob_set(start: &Path, lists: &[(&Vec<String>, bool)]) -> Result<Override, ignore::Error> {
+    let mut builder = OverrideBuilder::new(start);
+    for (globs, ignores_case) in lists {
+        builder.case_insensitive(*ignores_case)?;
+        globs.iter().try_for_each(|glob| builder.add(glob).map(drop))?;
+    }
+    builder.build()
+}
+
+fn types(options: &Options) -> Result<Types, ignore::Error> {
+    let mut builder = TypesBuilder::new();
+    if !options.types.is_empty() || !options.searches() {
+        builder.add_defaults();
+    }
+    options.types.iter().try_for_each(|(change, value)| change(&mut builder, value))?;
+    builder.build()
+}

@@ -1,0 +1,118 @@
+//! The state of the local server, and its life: it runs until it is idle, replaced or stopped.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use aeterna_node_search::state::ServerState;
+use axum::Router;
+use axum::middleware::from_fn_with_state;
+use parking_lot::Mutex;
+use tokio::net::UnixListener;
+use tokio::sync::Semaphore;
+
+use crate::claim::Claim;
+use crate::projects::Projects;
+use crate::sessions::Sessions;
+use crate::{control, gate};
+
+/// Longest interval at which the server checks whether it is still needed.
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
+/// Maximum number of connections to the socket. Further ones wait.
+const MAX_CONNECTIONS: usize = 256;
+/// Pause after `accept` fails, as it does when file descriptors run out.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+pub struct LocalServer {
+    pub(crate) state: Arc<ServerState>,
+    pub(crate) claim: Arc<Claim>,
+    pub(crate) projects: Projects,
+    pub(crate) sessions: Sessions,
+    used_at: Mutex<Instant>,
+    /// Number of running requests and updates.
+    busy: AtomicUsize,
+}
+
+/// Keeps the server from stopping as idle.
+pub(crate) struct Busy(Arc<LocalServer>);
+
+impl Drop for Busy {
+    fn drop(&mut self) {
+        *self.0.used_at.lock() = Instant::now();
+        self.0.busy.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl LocalServer {
+    pub fn new(state: Arc<ServerState>, claim: Arc<Claim>) -> Arc<Self> {
+        let (projects, sessions) = (Projects::default(), Sessions::default());
+        Arc::new(Self {
+            state,
+            claim,
+            projects,
+            sessions,
+            used_at: Mutex::new(Instant::now()),
+            busy: 0.into(),
+        })
+    }
+
+    /// Returns the routes behind the check of sessions.
+    pub fn guard(self: &Arc<Self>, routes: Router) -> Router {
+        Router::new()
+            .fallback_service(routes)
+            .layer(from_fn_with_state(Arc::clone(self), gate::admit))
+    }
+
+    /// Opens the socket, and starts to index the directories. The returned task answers requests.
+    pub fn serve(
+        self: Arc<Self>,
+        directories: Vec<PathBuf>,
+    ) -> io::Result<impl Future<Output = ()>> {
+        let listener = self.claim.listen()?;
+        listener.set_nonblocking(true)?;
+        let listener = UnixListener::from_std(listener)?;
+        tracing::warn!(pid = std::process::id(), "the local server has started");
+        directories.into_iter().for_each(|directory| self.index_later(directory));
+        Ok(async move {
+            tokio::select! {
+                () = Arc::clone(&self).accept(listener) => {}
+                () = self.wait_until_unneeded() => self.state.stop.begin(),
+                () = self.state.stop.asked.cancelled() => {}
+            }
+        })
+    }
+
+    pub(crate) fn busy(self: &Arc<Self>) -> Busy {
+        self.busy.fetch_add(1, Ordering::Relaxed);
+        Busy(Arc::clone(self))
+    }
+
+    async fn accept(self: Arc<Self>, listener: UnixListener) {
+        let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+        while let Ok(slot) = Arc::clone(&slots).acquire_owned().await {
+            let Ok((stream, _)) = listener.accept().await else {
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+                continue;
+            };
+            let (server, busy) = (Arc::clone(&self), self.busy());
+            tokio::spawn(async move {
+                if let Err(error) = control::answer(&server, stream).await {
+                    tracing::debug!(%error, "a command has left before its answer");
+                }
+                drop((slot, busy));
+            });
+        }
+    }
+
+    async fn wait_until_unneeded(&self) {
+        let limit = Duration::from_secs(self.state.config.local_idle_seconds);
+        let is_idle =
+            || self.busy.load(Ordering::Relaxed) == 0 && self.used_at.lock().elapsed() >= limit;
+        while self.claim.is_held() && !is_idle() {
+            self.claim.trim_log();
+            tokio::time::sleep(CHECK_INTERVAL.min(limit / 2)).await;
+        }
+    }
+}
