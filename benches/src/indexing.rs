@@ -9,10 +9,10 @@ use aeterna_xtask::children;
 use anyhow::{Context, Result};
 
 use super::Bench;
-use super::engines::aeterna::{Aeterna, IDLE, Stage};
+use super::engines::aeterna::{Aeterna, Stage};
 use super::engines::ripgrep::Ripgrep;
 use super::engines::{codesearch, zoekt};
-use super::measure::{self, Usage};
+use super::measure::{self, IDLE, Usage};
 use super::results::{Indexing, Run};
 
 const DEADLINE: Duration = Duration::from_secs(3600);

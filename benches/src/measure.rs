@@ -6,9 +6,10 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use aeterna_xtask::children;
+use aeterna_xtask::{children, processes};
 use anyhow::{Context, Result, bail};
 use nix::sys::resource::{UsageWho, getrusage};
+use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 
 /// Resources that a program used over its lifetime.
@@ -83,6 +84,26 @@ pub(crate) fn usage_of(command: &Command, folder: &Path) -> Result<Usage> {
     let usage = serde_json::from_slice(&fs::read(&result)?)?;
     fs::remove_file(&result)?;
     Ok(usage)
+}
+
+/// A process is idle if it uses less than a tenth of a processor for this long.
+pub(crate) const IDLE: Duration = Duration::from_secs(2);
+
+pub(crate) fn wait_until_idle(pid: Pid, timeout: Duration) -> Result<()> {
+    let until = Instant::now() + timeout;
+    let mut before = processes::process_state(pid)?.cpu;
+    while Instant::now() < until {
+        std::thread::sleep(IDLE);
+        let used = processes::process_state(pid)?.cpu;
+        if used - before < IDLE.as_secs_f64() / 10.0 {
+            return Ok(());
+        }
+        if let Some(signal) = children::interrupted() {
+            bail!("stopped by signal {signal}");
+        }
+        before = used;
+    }
+    bail!("the server is still busy {timeout:?} after the last repository was indexed")
 }
 
 /// Returns the total length of all files below `folder`, in bytes.

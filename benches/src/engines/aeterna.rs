@@ -23,8 +23,6 @@ use crate::patterns::{Kind, Pattern};
 const START_DEADLINE: Duration = Duration::from_secs(60);
 const STOP_DEADLINE: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
-/// A server is idle if it uses less than a tenth of a processor for this long.
-pub(crate) const IDLE: Duration = Duration::from_secs(2);
 
 /// A running `aeterna serve`, which is stopped when this is dropped.
 pub(crate) struct Aeterna {
@@ -171,22 +169,9 @@ impl Aeterna {
         }
     }
 
-    /// Waits until the server has merged and recompressed its segments, and has then been idle for [`IDLE`].
+    /// Waits until the server has merged and recompressed its segments, and has then been idle for a while.
     pub(crate) fn wait_until_idle(&self, timeout: Duration) -> Result<()> {
-        let until = Instant::now() + timeout;
-        let mut before = self.state()?.cpu;
-        while Instant::now() < until {
-            std::thread::sleep(IDLE);
-            let used = self.state()?.cpu;
-            if used - before < IDLE.as_secs_f64() / 10.0 {
-                return Ok(());
-            }
-            if let Some(signal) = children::interrupted() {
-                bail!("stopped by signal {signal}");
-            }
-            before = used;
-        }
-        bail!("the server is still busy {timeout:?} after the last repository was indexed")
+        crate::measure::wait_until_idle(self.pid(), timeout)
     }
 }
 

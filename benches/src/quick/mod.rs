@@ -1,5 +1,6 @@
 //! `cargo xtask bench --quick`: the main comparisons with Zoekt and ripgrep in one table, within ten minutes.
 
+mod folder;
 mod indexing;
 mod kept;
 mod lines;
@@ -61,6 +62,8 @@ enum Rows {
     Small,
     /// A push to a repository with many tags
     Tags,
+    /// `aeterna grep` in a working tree
+    Folder,
 }
 
 const BESIDE_ZOEKT: [Rows; 4] = [Rows::Pages, Rows::Typed, Rows::Clients, Rows::Matches];
@@ -111,6 +114,9 @@ pub(crate) fn run(options: &Measure) -> Result<()> {
     }
     if quick.wants(&[Rows::Tags]) {
         indexing::many_tags(&bench, &binary, &mut table)?;
+    }
+    if quick.wants(&[Rows::Folder]) {
+        folder::measure(&bench, &binary, &mut table)?;
     }
     println!("\n{table}");
     if let Some(root) = root {
