@@ -11,12 +11,14 @@ const COARSE_TICK: i64 = 2 * NANOSECONDS + FINE_TICK;
 
 /// The identity, size and times of a file. The default is that of a file whose attributes cannot be read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Stamp {
-    inode: u64,
-    pub(crate) size: u64,
-    modified: i64,
+    pub inode: u64,
+    pub size: u64,
+    /// Nanoseconds since 1970.
+    pub modified: i64,
     /// Time of the last change of content or attributes, which programs cannot set.
-    changed: i64,
+    pub changed: i64,
 }
 
 impl Stamp {

@@ -23,6 +23,8 @@ use super::refs::RefSnapshot;
 use super::snapshot::{self, FolderFiles, Snapshot};
 use super::tree::Trees;
 
+/// Fewer files are read in less time than git's index of a large working tree.
+const MANY_FILES: usize = 500;
 /// File in the mirror that lists its folders.
 const FOLDERS_FILE: &str = "folders.json";
 /// A folder without a new snapshot for this long is dropped.
@@ -91,7 +93,15 @@ impl FolderMirror {
         let writer =
             LooseWriter::open(&self.target.mirror, &objects, context.config.delta_cache_bytes)?;
         let head = git.and_then(|git| git.refs.head);
-        let snapshot = snapshot::write(&writer, folder, (head, self.commit_of(branch)), context)?;
+        let staged = git
+            .filter(|_| folder.changed.len() >= MANY_FILES)
+            .and_then(|git| git.staged(folder.root));
+        let snapshot = snapshot::write(
+            &writer,
+            (folder, staged.as_ref()),
+            (head, self.commit_of(branch)),
+            context,
+        )?;
         writer.sync()?;
         self.refs.refs.insert(full_name(branch), snapshot.commit);
         let stored =

@@ -63,6 +63,7 @@ mod snapshot;
 mod source;
 mod ssh;
 mod ssh_agent;
+mod staged;
 mod tips;
 mod tree;
 mod verify;

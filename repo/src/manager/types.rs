@@ -104,7 +104,8 @@ pub struct IdleDays {
 }
 
 impl IdleDays {
-    pub(crate) fn of(&self, tenant: &str) -> u32 {
+    /// Returns the days of a tenant; 0 if its repositories are never archived.
+    pub fn of(&self, tenant: &str) -> u32 {
         self.tenants.get(tenant).copied().unwrap_or(self.usual)
     }
 

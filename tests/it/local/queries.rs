@@ -121,3 +121,26 @@ fn the_pages_open_once_with_the_printed_address() {
     let add = Request::new("POST", "/api/v1/repositories").json(&json!({"url": other.url()}));
     assert_eq!(add.header("Cookie", cookie).send(address).status, 400);
 }
+
+#[test]
+fn git_s_record_of_unchanged_files_never_replaces_what_is_on_disk() {
+    for attributes in ["*.txt eol=crlf", "*.txt filter=upper"] {
+        let (git, user) = (Git::new("shop"), User::new());
+        git.git(&["config", "filter.upper.smudge", "tr a-z A-Z"]);
+        git.git(&["config", "filter.upper.clean", "tr A-Z a-z"]);
+        (0..600).for_each(|number| git.write(&format!("{number}.c"), b"same\n"));
+        git.write(".gitattributes", attributes.as_bytes());
+        git.write("0.txt", b"word\n");
+        git.commit("first");
+        std::fs::remove_file(git.path().join("0.txt")).unwrap();
+        git.git(&["checkout", "0.txt"]);
+        // Git trusts its record only of files that are older than the record.
+        std::thread::sleep(std::time::Duration::from_millis(20));
+        git.git(&["update-index", "--force-write-index"]);
+        git.write("1.c", b"edit\n");
+        let converted = user.search(&git.path(), &[r"case:yes /word\r|WORD/", "-l"]);
+        assert_eq!(converted, ["0.txt"], "{attributes}");
+        assert_eq!(user.search(&git.path(), &["edit"]), ["1.c:1:edit"]);
+        assert_eq!(user.search(&git.path(), &["same"]).len(), 599);
+    }
+}
