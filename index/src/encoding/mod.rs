@@ -8,7 +8,7 @@ mod notebook;
 mod nul;
 
 pub(crate) use detect::{Form, read};
-pub(crate) use notebook::has_notebook_name;
+pub(crate) use notebook::{code as notebook_code, has_notebook_name};
 
 use encoding_rs as whatwg;
 

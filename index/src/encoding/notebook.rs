@@ -98,6 +98,36 @@ fn push_lines(text: &mut String, lines: &str, rest: &str) {
     }
 }
 
+/// Returns the name of a notebook's language, and its extracted text with spaces in place of all but the code. Only the
+/// layout that Jupyter writes is understood, with each key on a line of its own.
+pub(crate) fn code(text: &[u8]) -> (String, Vec<u8>) {
+    let (mut code, mut language) = (Vec::with_capacity(text.len()), "Python".to_owned());
+    // While the source of a cell is read, `end` is the indentation of its closing bracket.
+    let (mut is_code, mut end) = (false, None);
+    for line in text.split_inclusive(|byte| *byte == b'\n') {
+        let (indentation, key) = line.split_at(line.len() - line.trim_ascii_start().len());
+        let key = key.trim_ascii_end();
+        end =
+            end.filter(|end| (*end, key.strip_suffix(b",").unwrap_or(key)) != (indentation, b"]"));
+        // Magics and shell commands are not in the language.
+        match end.is_some() && is_code && !key.starts_with(b"%") && !key.starts_with(b"!") {
+            true => code.extend_from_slice(line),
+            false => code.extend(line.iter().map(|byte| if *byte == b'\n' { b'\n' } else { b' ' })),
+        }
+        if end.is_some() {
+            continue;
+        }
+        if key == b"\"source\": [" {
+            end = Some(indentation);
+        } else if let Some(kind) = key.strip_prefix(b"\"cell_type\": ") {
+            is_code = kind.starts_with(b"\"code\"");
+        } else if let Some(name) = key.strip_prefix(b"\"language\": ") {
+            language = String::from_utf8_lossy(name).trim_matches(['"', ',']).to_owned();
+        }
+    }
+    (language, code)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -408,7 +408,7 @@ impl Interpreter<'_> {
         Err(QueryError::new(
             ErrorCode::NotSupportedHere,
             term.position.clone(),
-            "predicates such as `has.file(…)` are not supported; search for what the documents \
+            "this predicate is not supported here; search for what the documents \
              themselves hold, with `path:`, `content:` or `select:repo`",
         ))
     }

@@ -4,6 +4,7 @@
 //! Such text also occurs in code, so a query is first searched as typed. It is translated only if it has no results.
 
 use super::error::{Alert, AlertCode};
+use super::file_place::FilePlace;
 use super::interpret::quote;
 use super::lex::{Form, Name, PatternType, Term, Token, tokens};
 use super::options::ParseOptions;
@@ -36,6 +37,13 @@ struct Correction {
 pub fn interpretations(input: &str, options: &ParseOptions<'_>) -> Interpretations {
     let mut interpretations = Interpretations::default();
     if find_pattern_type(input) != Ok(PatternType::Literal) {
+        return interpretations;
+    }
+    interpretations
+        .queries
+        .extend(FilePlace::find(input).iter().flat_map(|place| place.queries(input)));
+    if !interpretations.queries.is_empty() {
+        interpretations.queries.retain(|query| parse_once(query, options).is_ok());
         return interpretations;
     }
     let mut text = input.to_owned();

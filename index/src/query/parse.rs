@@ -210,7 +210,7 @@ pub(super) fn find_pattern_type(input: &str) -> Result<PatternType, QueryError> 
             continue;
         }
         return match value.to_ascii_lowercase().as_str() {
-            "literal" | "exact" => Ok(PatternType::Literal),
+            "literal" | "exact" | "keyword" => Ok(PatternType::Literal),
             "question" | "nls" => Ok(PatternType::Question),
             "regexp" => Ok(PatternType::Regexp),
             "phrase" => Ok(PatternType::Phrase),
@@ -223,7 +223,7 @@ pub(super) fn find_pattern_type(input: &str) -> Result<PatternType, QueryError> 
                 );
                 let instead = match other {
                     "regex" | "re" => "regexp",
-                    "standard" | "keyword" => "literal",
+                    "standard" => "literal",
                     _ => return Err(error),
                 };
                 let (before, after) = (&input[..at], &input[at + value.len()..]);

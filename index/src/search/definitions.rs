@@ -23,7 +23,8 @@ pub(super) fn alert(query: &Compiled, segments: &[SegmentCandidates<'_>]) -> Opt
         false => asked.into_iter().collect(),
     };
     let has_definitions = |language: &Language| {
-        Language::all().any(|other| language.includes(other) && Extractor::supports(other))
+        language.name() == "Jupyter Notebook"
+            || Language::all().any(|other| language.includes(other) && Extractor::supports(other))
     };
     if languages.is_empty() || languages.iter().any(has_definitions) {
         return None;

@@ -88,7 +88,7 @@ pub use past::names_past_revision;
 pub use pin::is_cursor_of;
 pub use possible::PossibleFiles;
 pub use prepared::PreparedQuery;
-pub use question::{Intent, intent};
+pub use question::{Intent, intent, is_sentence};
 pub use response::{
     Alert, Chunk, Count, Counts, Decoded, EVERY_ACCOUNT, Explain, FACET_VALUES, FacetValue, Facets,
     Limits, Match, MatchKind, MatchRange, NotInIndex, Position, Progress, Relation, SearchError,

@@ -14,6 +14,7 @@ use super::symbols::{
 use super::{TextId, View};
 use crate::IndexError;
 use crate::document::OmitReason;
+use crate::encoding::notebook_code;
 use crate::languages::Language;
 use crate::options::{ShardOptions, yield_to_searches};
 use crate::parallel::map_in_order;
@@ -91,7 +92,10 @@ impl SymbolReader<'_> {
         let record = self.view.blobs.get(blob);
         let language =
             self.view.segment.languages.get(usize::from(record.language)).copied().flatten();
-        let Some(language) = language.filter(|language| Extractor::supports(*language)) else {
+        let is_notebook = language.is_some_and(|language| language.name() == "Jupyter Notebook");
+        let Some(language) =
+            language.filter(|language| is_notebook || Extractor::supports(*language))
+        else {
             return Ok(BlobSymbols::default());
         };
         if record.omitted != 0 || record.length == 0 {
@@ -108,7 +112,17 @@ impl SymbolReader<'_> {
             time: Duration::from_millis(self.options.symbol_timeout_ms),
             ..Limits::default()
         };
-        match extractor.extract_unless(self.cancelled, language, content, &limits) {
+        let cells = is_notebook.then(|| notebook_code(content));
+        let (language, code) = match &cells {
+            None => (language, &*content),
+            Some((name, code)) => {
+                match Language::from_name(name).filter(|one| Extractor::supports(*one)) {
+                    Some(language) => (language, code),
+                    None => return Ok(BlobSymbols::default()),
+                }
+            }
+        };
+        match extractor.extract_unless(self.cancelled, language, code, &limits) {
             Ok(symbols) => {
                 let stored = symbols.iter().map(|symbol| StoredSymbol {
                     start: symbol.name.start,

@@ -67,7 +67,7 @@ pub const SECTIONS: &[Section] = &[
         ("patternType:regexp open.*file", "(text /open.*file/)"),
         ("patternType:literal a.b", r#"(text "a.b")"#),
         ("patternType:structural foo(:[x])", "error invalid-value at 12..22"),
-        ("patternType:keyword foo", "error invalid-value at 12..19, write patternType:literal foo"),
+        ("patternType:standard foo", "error invalid-value at 12..20, write patternType:literal foo"),
         ("type:symbol Open", r#"(text "Open"); type symbol"#),
         ("type:diff Open", r#"(content "Open")"#),
 ("type:diff added:a -removed:/b/", r#"(and (added "a") (not (removed /b/)))"#),

@@ -5,6 +5,13 @@ use crate::query::ParseOptions;
 use crate::query::question::{plain_words, question_text};
 use crate::search::compile::Linguist;
 
+/// Common English words that nearly every long file contains, at least as parts of words.
+const COMMON_WORDS: [&str; 15] =
+    ["a", "an", "are", "can", "do", "does", "for", "in", "is", "it", "of", "on", "the", "to", "we"];
+const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who", "why"];
+/// Fewer words are a sentence only if they begin like a question.
+const SENTENCE_WORDS: usize = 4;
+
 /// The kinds of search that a query allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Intent {
@@ -37,4 +44,17 @@ pub fn intent(query: &str) -> Intent {
         1 if words.len() < 3 => Intent::Exact,
         _ => Intent::Either,
     }
+}
+
+/// Returns whether a query reads like English rather than like a list of names. Unless a file has it as a phrase, the
+/// files with all of its words are then mostly just long.
+pub fn is_sentence(query: &str) -> bool {
+    let words = plain_words(query, &ParseOptions::new(&Linguist));
+    let is_in = |list: &[&str], word: &str| list.iter().any(|one| one.eq_ignore_ascii_case(word));
+    let is_common = |word: &&str| is_in(&COMMON_WORDS, word) || is_in(&QUESTION_WORDS, word);
+    let is_english = match words.as_slice() {
+        [first, _, _, ..] if is_in(&QUESTION_WORDS, first) => true,
+        all => all.len() >= SENTENCE_WORDS && all.iter().any(is_common),
+    };
+    is_english && intent(query) == Intent::Either
 }
