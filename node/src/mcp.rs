@@ -12,18 +12,22 @@ use aeterna_node_search::request::access::{refused, sign_in};
 use aeterna_node_search::request::in_process::InProcess;
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
+use aeterna_node_service::config::Config;
 use aeterna_node_service::telemetry::request::{Ids, current, with_ids};
 use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode, header};
+use axum::http::uri::Authority;
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::post;
-use axum::{Extension, Router};
+use axum::routing::{get, post};
+use axum::{Extension, Json, Router};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rmcp::transport::streamable_http_server::session::never::NeverSessionManager;
 use rmcp::transport::{StreamableHttpServerConfig, StreamableHttpService};
+use serde_json::{Value, json};
 use tracing::{Instrument, Span};
 
+const METADATA: &str = "/.well-known/oauth-protected-resource";
 /// Limit on the plain-text errors of the MCP library, in bytes.
 const MAX_ERROR: usize = 4 << 10;
 /// Hyphens stay unescaped, because the router does not decode fixed path segments such as `not-indexed`.
@@ -31,17 +35,79 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-');
 
 /// Returns the route `/mcp`, whose tools call the routes of `api`.
 pub fn routes(api: Router, state: &Arc<ServerState>) -> Router {
-    Router::new().route("/mcp", post(answer)).layer(Extension(api)).with_state(Arc::clone(state))
+    let mut routes = Router::new().route("/mcp", post(answer)).route("/mcp/", post(answer));
+    if issuer(&state.config).is_some() {
+        routes =
+            routes.route(METADATA, get(metadata)).route(&format!("{METADATA}/mcp"), get(metadata));
+    }
+    routes.layer(Extension(api)).with_state(Arc::clone(state))
+}
+
+/// Returns the identity provider, if its access tokens are accepted.
+fn issuer(config: &Config) -> Option<&str> {
+    config.openid_issuer.0.as_deref().filter(|_| config.openid_audience.0.is_some())
+}
+
+/// Returns the server's URL as the client knows it.
+fn own_url(config: &Config, request: &Request) -> String {
+    let host = request.headers().get(header::HOST).and_then(|host| host.to_str().ok());
+    let host = host
+        .and_then(|host| host.parse::<Authority>().ok())
+        .or_else(|| request.uri().authority().cloned());
+    let is_secure = config.behind_proxy || config.tls_certificate.0.is_some();
+    match (&config.public_url.0, host) {
+        (Some(url), _) => url.trim_end_matches('/').to_owned(),
+        (None, Some(host)) => format!("{}://{host}", if is_secure { "https" } else { "http" }),
+        (None, None) => String::new(),
+    }
+}
+
+/// Tells a client where to sign in (RFC 9728).
+async fn metadata(State(state): State<Arc<ServerState>>, request: Request) -> Json<Value> {
+    let config = &state.config;
+    let scopes =
+        Vec::from_iter(["openid"].into_iter().chain(config.openid_scopes.split_whitespace()));
+    Json(json!({
+        "resource": format!("{}/mcp", own_url(config, &request)),
+        "resource_name": "Aeterna Code Search",
+        "authorization_servers": [issuer(config)],
+        "scopes_supported": scopes,
+        "bearer_methods_supported": ["header"],
+    }))
+}
+
+fn with_challenge(mut refusal: Response, config: &Config, request: &Request) -> Response {
+    let challenge =
+        format!("Bearer resource_metadata=\"{}{METADATA}/mcp\"", own_url(config, request));
+    if let (Some(_), Some(value), Ok(challenge)) =
+        (issuer(config), refusal.headers_mut().get_mut(header::WWW_AUTHENTICATE), challenge.parse())
+    {
+        *value = challenge;
+    }
+    refusal
+}
+
+/// Every answer is JSON, but the library insists that clients name a stream of events too.
+fn accept_events(headers: &mut HeaderMap) {
+    let accepted =
+        headers.get(header::ACCEPT).map_or(Ok("*/*"), HeaderValue::to_str).unwrap_or_default();
+    if ["*/*", "application/*", "application/json"].iter().any(|kind| accepted.contains(kind)) {
+        headers.insert(
+            header::ACCEPT,
+            HeaderValue::from_static("application/json, text/event-stream"),
+        );
+    }
 }
 
 async fn answer(
     State(state): State<Arc<ServerState>>,
     Extension(api): Extension<Router>,
-    request: Request,
+    mut request: Request,
 ) -> Response {
+    accept_events(request.headers_mut());
     let caller = match sign_in(&state.access, request.headers()).await {
         Ok(caller) => caller,
-        Err(failure) => return refused(&failure),
+        Err(failure) => return with_challenge(refused(&failure), &state.config, &request),
     };
     let api = CallerApi { api: InProcess::new(api, caller), ids: current(), span: Span::current() };
     let config = StreamableHttpServerConfig::default()

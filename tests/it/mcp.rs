@@ -379,8 +379,8 @@ fn the_route_is_guarded_as_the_others_are() {
     let mut large = initialize();
     large["params"]["clientInfo"]["name"] = json!("x".repeat(3000));
     post(&large).send(address).assert_problem(413, "body-too-large");
-    let no_stream = Request::new("POST", "/mcp").json(&initialize()).send(address);
-    let problem = no_stream.assert_problem(406, "invalid-mcp-request");
+    let no_json = Request::new("POST", "/mcp").header("Accept", "text/plain").json(&initialize());
+    let problem = no_json.send(address).assert_problem(406, "invalid-mcp-request");
     assert!(problem["detail"].as_str().unwrap().contains("text/event-stream"), "{problem}");
 
     let guarded = Guarded::start();

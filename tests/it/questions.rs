@@ -162,7 +162,7 @@ fn a_question_that_is_no_exact_query_gets_related_results_with_its_error() {
     assert_eq!(paths(&problem["related"]).first(), Some(&"src/wheel.rs"), "{problem}");
     assert_eq!(server.search(&long, "&mode=exact").json().get("related"), None);
     let page = server.get(&format!("/search?q={}", escape(&long))).text();
-    assert!(page.contains("cannot be answered") && page.contains("Most of these words"), "{page}");
+    assert!(page.contains("No file has this sentence") && page.contains("wheel.rs"), "{page}");
     let piped = server.cli(&["search", &long]);
     assert_eq!((piped.code, piped.stdout.as_str()), (2, ""));
 }
@@ -243,6 +243,30 @@ fn pipes_get_related_results_only_for_a_forced_question() {
 }
 
 #[test]
+fn a_sentence_gets_its_passages_however_many_files_have_its_words() {
+    let (git, server) = (Git::new("clock"), Server::start());
+    for number in 0..6 {
+        git.write(
+            &format!("{number}.txt"),
+            format!("show parent\nfailed\nuploads\nretried {number}").as_bytes(),
+        );
+    }
+    git.write("upload.py", b"def retry_upload(job):\n    # Retry a failed upload.\n");
+    git.commit("first");
+    server.add_whole(&git.url());
+    let sentence = "how are failed uploads retried";
+    let answer = server.search(sentence, "").json();
+    assert_eq!((paths(&answer["results"]).len(), paths(&answer["related"])[0]), (6, "upload.py"));
+    assert!(on_terminal(&server, sentence).stdout.starts_with("owner/clock:upload.py"));
+
+    git.write("faq.txt", sentence.as_bytes());
+    git.commit("second");
+    assert_eq!(server.cli(&["repo", "sync", "owner/clock", "--wait"]).code, 0);
+    assert_eq!(server.search(sentence, "").json().get("related"), None);
+    assert!(on_terminal(&server, sentence).stdout.starts_with("owner/clock:faq.txt"));
+}
+
+#[test]
 fn a_terminal_shows_related_results_and_prefers_the_phrase() {
     let (_git, server) = indexed();
     let few = on_terminal(&server, FEW);
@@ -250,8 +274,10 @@ fn a_terminal_shows_related_results_and_prefers_the_phrase() {
     assert!(matches.contains("NOTES.md") && !matches.contains("wheel.rs"), "{few:?}");
     assert!(related.contains("4:pub struct TimerWheel {") && !related.contains("NOTES.md"));
     assert_eq!(few.code, 0);
-    let none = on_terminal(&server, QUESTION);
+    let none = on_terminal(&server, "timer wheel zebra");
     assert!(none.code == 1 && none.stdout.contains("src/wheel.rs"), "{none:?}");
+    let asked = on_terminal(&server, QUESTION);
+    assert!(asked.code == 0 && asked.stdout.starts_with("owner/clock:src/wheel.rs"), "{asked:?}");
     let exact = on_terminal(&server, &format!("--exact {QUESTION}"));
     assert_eq!((exact.code, exact.stdout.as_str()), (1, ""));
 
@@ -279,7 +305,8 @@ fn pages_show_related_results_and_prefer_the_phrase() {
     let forced = server.get(more).text();
     assert!(forced.contains("/file/src/wheel.rs") && forced.contains("/file/NOTES.md"), "{forced}");
     assert!(!forced.contains("class=\"nothing\"") && !forced.contains("More passages"), "{forced}");
-    assert!(page(QUESTION).contains("No exact match was found"));
+    assert!(page("timer wheel zebra").contains("No exact match was found"));
+    assert!(page(QUESTION).contains("No file has this sentence"));
 
     let phrase = page("return nil, ErrGone");
     let link = "lease.go?rev=main&#38;q=%22return%20nil%2C%20ErrGone%22#L2";

@@ -239,3 +239,28 @@ pub struct ConnectionList {
     /// All connections of the caller's tenant, ordered by URL.
     pub connections: Vec<Connection>,
 }
+
+/// What connecting a forge would add.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ConnectionPreview {
+    /// The URL that the connection would have.
+    pub url: String,
+    /// The kind of the forge.
+    pub kind: String,
+    /// The repositories on the forge's first page that pass the filter, and that the caller would find.
+    pub repositories: Vec<PreviewedRepository>,
+    /// Whether the forge has further pages.
+    pub has_more: bool,
+    /// Whether private repositories are listed, which needs the action `ChangePolicies`.
+    pub shows_private: bool,
+    /// Whether the forge reports who may read its repositories.
+    pub has_permissions: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct PreviewedRepository {
+    /// The repository's name on the forge.
+    pub name: String,
+    pub public: bool,
+}

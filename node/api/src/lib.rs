@@ -30,6 +30,7 @@ pub mod alerts;
 pub mod change_lines;
 pub mod changes;
 pub mod cluster;
+pub mod cluster_events;
 pub mod commits;
 pub mod connections;
 pub mod credentials;

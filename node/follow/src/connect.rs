@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use aeterna_access::Caller;
-use aeterna_forge::{Address, AddressError, Forge, Kind, ListedRepository};
+use aeterna_forge::{Address, AddressError, Forge, Kind, ListedRepository, Page};
 use aeterna_node_api::connections::{ConnectRequest, ConnectionFilter, Permissions};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{Connection, NewConnection};
@@ -56,10 +56,27 @@ pub struct ConnectOutcome {
 struct DetectedForge {
     address: Address,
     forge: Box<dyn Forge>,
-    listed: Vec<ListedRepository>,
+    page: Page,
+}
+
+fn invalid_glob(glob: &str) -> ConnectError {
+    invalid_parameter("filter", format!("{glob:?} is not a valid glob"))
 }
 
 impl Forges {
+    /// Returns the address of a forge, and its first page of repositories that pass the filter. Nothing is changed.
+    pub async fn preview(
+        &self,
+        caller: &Caller,
+        request: &ConnectRequest,
+    ) -> Result<(Address, Page), ConnectError> {
+        let wanted = request.filter.of(ConnectionFilter::default());
+        let filter = Filter::new(&wanted).map_err(invalid_glob)?;
+        let DetectedForge { address, mut page, .. } = self.find(caller, request).await?;
+        page.repositories.retain(|one| filter.passes(one));
+        Ok((address, page))
+    }
+
     /// Connects a forge for the caller's tenant, or updates an existing connection with the fields
     /// in the request.
     pub async fn connect(
@@ -68,10 +85,8 @@ impl Forges {
         request: &ConnectRequest,
     ) -> Result<ConnectOutcome, ConnectError> {
         let caller = by.caller;
-        if let Err(glob) = Filter::new(&request.filter.of(ConnectionFilter::default())) {
-            return Err(invalid_parameter("filter", format!("{glob:?} is not a valid glob")));
-        }
-        let DetectedForge { address, forge, listed } = self.find(caller, request).await?;
+        Filter::new(&request.filter.of(ConnectionFilter::default())).map_err(invalid_glob)?;
+        let DetectedForge { address, forge, page } = self.find(caller, request).await?;
         let catalog = self.manager.catalog();
         let known = catalog.connections(Some(&caller.tenant)).await.map_err(ManagerError::from)?;
         let url = address.to_string();
@@ -119,7 +134,7 @@ impl Forges {
         }
         self.asked.notify_one();
         connection.has_webhook = self.add_webhook(&connection, &*forge).await?;
-        Ok(ConnectOutcome { connection, is_new, listed })
+        Ok(ConnectOutcome { connection, is_new, listed: page.repositories })
     }
 
     /// Removes a connection and keeps its repositories. Fails if the forge's permissions protect
@@ -260,7 +275,7 @@ impl Forges {
                     return Err(invalid_parameter("issues", refused));
                 }
                 Ok((forge, page)) => {
-                    return Ok(DetectedForge { address, forge, listed: page.repositories });
+                    return Ok(DetectedForge { address, forge, page });
                 }
                 Err(error @ ScanError::Forge(_)) if !error.is_no_response() => {
                     // Report only the first error of each kind, which belongs to the shortest path.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use aeterna_node_api::cluster::{
     ClusterStatus, NodeList, Rebalance, RecoverPlan, RecoverRequest, Shard, ShardList,
 };
+use aeterna_node_api::cluster_events::ClusterEventList;
 use aeterna_node_search::request::extract::{JsonBody, Parameters};
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
@@ -85,6 +86,18 @@ pub async fn nodes(
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<NodeList>, Problem> {
     Ok(Json(NodeList { nodes: cluster_of(&state)?.nodes() }))
+}
+
+/// Lists the changes of the cluster that this node has seen.
+#[utoipa::path(get, path = "/api/v1/cluster/events", tag = "cluster", operation_id = "cluster_events", responses(
+    (status = 200, body = ClusterEventList),
+    (status = 404, description = "The server is not in a cluster"),
+))]
+pub async fn events(
+    State(state): State<Arc<ServerState>>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<ClusterEventList>, Problem> {
+    Ok(Json(ClusterEventList { events: cluster_of(&state)?.events() }))
 }
 
 /// Lists the shards with their owners and states.

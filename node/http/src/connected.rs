@@ -118,18 +118,21 @@ fn finds(
 /// permissions.
 pub fn finds_private(state: &ServerState, caller: &Caller, listed: &[ListedRepository]) -> bool {
     let mut private = listed.iter().filter(|one| one.shown_to != Visibility::Everyone);
-    private.any(|one| {
-        let attributes = RepositoryAttributes {
-            id: Uuid::nil(),
-            tenant: &caller.tenant,
-            name: &one.name,
-            public: false,
-            fork: one.fork,
-            archived: one.archived,
-            topics: &one.topics,
-            description: &one.description,
-            default_branch: "",
-        };
-        state.access.would_find(caller, attributes)
-    })
+    private.any(|one| would_find(state, caller, one))
+}
+
+/// Returns whether the policies would let a caller find a repository of a forge.
+pub fn would_find(state: &ServerState, caller: &Caller, listed: &ListedRepository) -> bool {
+    let attributes = RepositoryAttributes {
+        id: Uuid::nil(),
+        tenant: &caller.tenant,
+        name: &listed.name,
+        public: listed.shown_to == Visibility::Everyone,
+        fork: listed.fork,
+        archived: listed.archived,
+        topics: &listed.topics,
+        description: &listed.description,
+        default_branch: "",
+    };
+    state.access.would_find(caller, attributes)
 }

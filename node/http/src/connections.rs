@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use aeterna_access::Caller;
 use aeterna_access::policy::Resource;
-use aeterna_forge::Kind;
-use aeterna_node_api::connections::{ConnectRequest, Connection, ConnectionList, Webhook};
+use aeterna_forge::{Kind, Visibility};
+use aeterna_node_api::connections::{
+    ConnectRequest, Connection, ConnectionList, ConnectionPreview, PreviewedRepository, Webhook,
+};
 use aeterna_node_follow::{ConnectError, ConnectOutcome, Forges, Requester, WIDEN, webhook_path};
 use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::extract::{JsonBody, Parameters};
@@ -17,7 +19,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use uuid::Uuid;
 
-use super::connected::{Connected, finds_private};
+use super::connected::{Connected, finds_private, would_find};
 use super::repos::NoParameters;
 
 fn requester<'a>(state: &ServerState, caller: &'a Caller) -> Requester<'a> {
@@ -92,6 +94,38 @@ pub async fn add(
     let is_open = state.access.is_on() && has_private && !connection.by_forge;
     let notice = (is_open && body.permissions.is_none()).then(|| notice(&connection.kind));
     Ok((status, Json(Connection { notice, ..Connection::new(connection, counts) })))
+}
+
+/// Lists the first repositories that connecting a forge would add, and changes nothing.
+#[utoipa::path(post, path = "/api/v1/connections/preview", tag = "repositories", operation_id = "preview_connection", request_body = ConnectRequest, responses(
+    (status = 200, body = ConnectionPreview),
+    (status = 400),
+    (status = 403),
+    (status = 422, description = "The forge does not answer, or cannot be read with the credential"),
+))]
+pub async fn preview(
+    State(state): State<Arc<ServerState>>,
+    State(forges): State<Arc<Forges>>,
+    Authorized { caller, .. }: Authorized,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    JsonBody(body): JsonBody<ConnectRequest>,
+) -> Result<Json<ConnectionPreview>, Problem> {
+    let (address, page) = forges.preview(&caller, &body).await.map_err(problem_of)?;
+    // The forge's permissions may hide a private repository from the caller.
+    let shows_private = requester(&state, &caller).may_widen;
+    let found = page.repositories.into_iter().filter(|one| would_find(&state, &caller, one));
+    let found = found.map(|one| PreviewedRepository {
+        public: one.shown_to == Visibility::Everyone,
+        name: one.name,
+    });
+    Ok(Json(ConnectionPreview {
+        url: address.to_string(),
+        kind: address.kind.to_string(),
+        repositories: found.filter(|one| shows_private || one.public).collect(),
+        has_more: shows_private && page.next.is_some(),
+        shows_private,
+        has_permissions: address.kind.reveals_readers(),
+    }))
 }
 
 /// Returns the warning that the forge's private repositories are visible to everyone whom the policies allow.

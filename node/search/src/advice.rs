@@ -200,7 +200,7 @@ fn without_revision(written: &str) -> &str {
 }
 
 /// Returns whether the search covered everything that could match.
-fn is_certain(response: &SearchResponse) -> bool {
+pub(crate) fn is_certain(response: &SearchResponse) -> bool {
     let is_no_loss =
         |reason| matches!(reason, SkipReason::FileNotIndexed | SkipReason::RevisionNotIndexed);
     response.archived.is_empty() && response.skipped.iter().all(|one| is_no_loss(one.reason))

@@ -25,7 +25,7 @@ use crate::request::parsed::ParsedRequest;
 use crate::request::problem::Problem;
 use crate::sink::Sink;
 use crate::state::ServerState;
-use crate::{gather, saved};
+use crate::{gather, predicates, saved};
 
 /// Maximum number of waiting searches, from clients and from other nodes.
 pub const MAX_WAITING: usize = 4096;
@@ -236,12 +236,15 @@ pub fn of_one_kind(
         let detail = "the history is not indexed on this server; `history.max_commits` turns it on";
         return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
     }
-    saved::with_sets(state, caller, request, |request| match &state.cluster {
+    let search = |request: &ParsedRequest| match &state.cluster {
         Some(cluster) => {
             let here = (cluster, &state.access, &state.pages);
             gather::search(here, caller, request, sink).map_err(Problem::from)
         }
         None => state.pages.search(request, sink).map_err(Problem::from),
+    };
+    predicates::with_repositories(state, caller, request, |request| {
+        saved::with_sets(state, caller, request, search)
     })
 }
 

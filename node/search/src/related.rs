@@ -1,7 +1,7 @@
 //! Related results: the best files for a question, which never count as matches.
 //!
 //! An explicit question runs as one search, whose results go to `related`. Plain words are searched exactly first, and
-//! searched as a question only if they match few files.
+//! searched as a question only if they match few files, or are a sentence that no file has.
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
 use aeterna_index::RepositoryId;
-use aeterna_index::query::ErrorCode;
-use aeterna_index::search::{Intent, Progress, Ranked, SearchResponse};
+use aeterna_index::query::{ErrorCode, Together};
+use aeterna_index::search::{Intent, Progress, Ranked, SearchResponse, is_sentence, together};
 use aeterna_node_api::question::{QUESTION_PREFIX, RELATED_FAILED, RELATED_INCOMPLETE, SearchMode};
 use aeterna_node_api::search::{
     Count, LISTED_ITEMS, Relation, SearchAnswer, SearchNotice, SearchResult, Skipped, Span,
@@ -56,6 +56,26 @@ pub fn answer(
             }
         }),
     }
+}
+
+/// Returns whether a query is a sentence that no file has as a phrase. Blocks.
+pub fn is_typed_question(
+    state: &Arc<ServerState>,
+    caller: &Caller,
+    request: &ParsedRequest,
+) -> bool {
+    let is_absent = |Together { phrase, .. }: Together| {
+        let mut request = request.with_text(&phrase);
+        (request.page_size, request.limits.documents) = (1, 1);
+        (request.chunks, request.facets, request.explain, request.require_complete) =
+            (false, false, false, false);
+        request.limits.deadline = request.limits.deadline.min(TIME_LIMIT);
+        let found = of_one_kind(state, caller, &request, &mut Collected::default());
+        found.is_ok_and(|found| found.counts.documents.value == 0)
+    };
+    request.cursor.is_none()
+        && is_sentence(&request.query)
+        && together(&request.query).is_none_or(is_absent)
 }
 
 struct Search<'a> {
@@ -121,9 +141,12 @@ impl Search<'_> {
             Ok(answer) => answer,
             Err(problem) => return Err(self.with_related(problem)),
         };
-        let few = observer.files.filter(|_| answer.next_cursor.is_none());
-        let Some(matched) = few else { return Ok(answer) };
         let started = Instant::now();
+        let few = observer.files.filter(|_| answer.next_cursor.is_none());
+        // The best passage of a question may be in a file that has all of its words.
+        let is_question = few.as_ref().is_none_or(|files| !files.is_empty())
+            && is_typed_question(self.state, self.caller, self.request);
+        let Some(matched) = is_question.then(Vec::new).or(few) else { return Ok(answer) };
         match self.related(&matched) {
             Ok((related, gaps)) => {
                 answer.related = related;

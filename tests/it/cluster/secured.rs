@@ -67,7 +67,7 @@ fn nodes_refuse_certificates_of_another_authority() {
     let status = cluster.status(0);
     assert_eq!(status["mapVersion"], before, "it is given something: {status}");
     cluster.wait_for(0, "told of the node that cannot be called", |status| {
-        status["reasons"].to_string().contains("stray is alive, but does not answer calls")
+        status["reasons"].to_string().contains("stray does not answer calls")
     });
     assert_eq!(found(&cluster.search(0, "haystack count:all", "").json()), wanted);
     drop(extra_node);

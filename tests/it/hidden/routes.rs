@@ -56,6 +56,7 @@ pub const ASKED: &[(&str, &str, &str, &str)] = &[
     ("GET", "/api/v1/connections", "", ""),
     ("GET", "/api/v1/connections/{id}", "", ""),
     ("POST", "/api/v1/connections", "", r#"{"url": "{forge}"}"#),
+    ("POST", "/api/v1/connections/preview", "", r#"{"url": "{forge}"}"#),
 ];
 
 /// Routes that are not compared, with the reason.
@@ -94,6 +95,7 @@ pub const OTHERS: &[(&str, &[&str])] = &[
             "POST /internal/shutdown",
             "GET /api/v1/cluster",
             "GET /api/v1/cluster/nodes",
+            "GET /api/v1/cluster/events",
             "DELETE /api/v1/cluster/nodes/{name}",
             "POST /api/v1/cluster/nodes/{name}/drain",
             "DELETE /api/v1/cluster/nodes/{name}/drain",

@@ -144,7 +144,7 @@ pub async fn object(
                 None => format!("credential {id}").into(),
             }
         }
-        ("/api/v1/connections", None) => match names.url {
+        ("/api/v1/connections" | "/api/v1/connections/preview", None) => match names.url {
             Some(url) => format!("connection to {}", without_login(&url)).into(),
             None => path(),
         },

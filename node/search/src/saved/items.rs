@@ -197,14 +197,20 @@ impl Items<'_> {
         may_replace: bool,
     ) -> Result<(ItemView, bool), Problem> {
         let Words { noun, .. } = words(self.kind);
-        let is_free = |one: &Reference| self.kind != SavedKind::Set || one.name != GLOBAL_SET;
-        let reference = Reference::parse(name).filter(is_free).ok_or_else(|| {
+        // The name of a set is a word of queries.
+        let is_set = self.kind == SavedKind::Set;
+        let reference = Reference::parse(name).filter(|_| !(is_set && name.contains(' '))).ok_or_else(|| {
             let detail = format!(
-                "a name has 1 to {MAX_NAME_BYTES} letters, digits, dots, dashes and underscores, \
-                 and begins with a letter or digit; no set is named `{GLOBAL_SET}`"
+                "a name has 1 to {MAX_NAME_BYTES} letters, digits, {}dots, dashes and underscores, \
+                 and begins with a letter or digit",
+                if is_set { "" } else { "spaces, " }
             );
             Problem::parameter("name", detail)
         })?;
+        if is_set && reference.name == GLOBAL_SET {
+            let detail = format!("`{GLOBAL_SET}` stands for all repositories; choose another name");
+            return Err(Problem::parameter("name", detail));
+        }
         if !is_text(&description) {
             let detail = format!("a description is one line of at most {MAX_TEXT} characters");
             return Err(Problem::parameter("description", detail));

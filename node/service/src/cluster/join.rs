@@ -179,6 +179,7 @@ impl Opening {
             ),
             busy: Busy::default(),
             unreachable: Unreachable::default(),
+            timeline: Default::default(),
             peer_timeout: Duration::from_millis(config.peer_timeout_ms),
         });
         Ok((cluster, Calls { listener: self.listener, certificates }))
@@ -251,6 +252,7 @@ impl Cluster {
                 () = cluster.log_missing_map() => {}
                 () = cluster.run_map_saver() => {}
                 () = cluster.probe_peers() => {}
+                () = cluster.record_events() => {}
                 () = cluster.ask_owners() => {}
                 () = cluster.track_backups() => {}
                 () = stop.drained.cancelled() => {}

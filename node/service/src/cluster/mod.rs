@@ -21,6 +21,7 @@ mod restore_guard;
 mod saved_map;
 mod start;
 mod status;
+mod timeline;
 mod unreachable;
 mod uploads;
 
@@ -173,6 +174,7 @@ pub struct Cluster {
     hedging: Hedging,
     busy: Busy,
     unreachable: Unreachable,
+    timeline: timeline::Timeline,
     peer_timeout: Duration,
 }
 

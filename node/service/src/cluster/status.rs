@@ -437,7 +437,7 @@ impl Cluster {
         }
         for (name, why) in self.unreachable() {
             yellow(format!(
-                "{name} is alive, but does not answer calls of {}, whose searches lack its shards: {why}",
+                "{name} does not answer calls of {}, whose searches lack its shards: {why}",
                 self.name
             ));
         }

@@ -85,7 +85,12 @@ impl Cluster {
 
     async fn ping(&self, node: &RaftNode) -> Result<(), String> {
         // Requesting a map newer than `u64::MAX` tests the connection without transferring a map.
-        self.peers.pull_map(node, u64::MAX, DEADLINE).await.map(drop).map_err(|error| error.detail)
+        self.peers.pull_map(node, u64::MAX, DEADLINE).await.map(drop).map_err(|error| {
+            // Each layer of the transport repeats the error of the one below.
+            let mut causes = Vec::from_iter(error.detail.split(": "));
+            causes.dedup();
+            causes.join(": ")
+        })
     }
 
     /// Checks in the background whether another node answers calls. If it does not, the router suspects it until it
@@ -124,12 +129,14 @@ impl Cluster {
         }
     }
 
-    pub(super) fn unreachable(&self) -> Vec<(NodeName, String)> {
+    /// Returns the nodes that gossip but do not answer calls, each with the reason.
+    pub fn unreachable(&self) -> Vec<(NodeName, String)> {
         let peers = self.peers();
         let failed = self.unreachable.failed.lock();
         let reported = failed.iter().filter(|(name, (failures, _))| {
-            let is_present =
-                peers.get(*name).is_some_and(|peer| peer.alive() && !peer.facts.draining);
+            let is_present = peers
+                .get(*name)
+                .is_some_and(|peer| peer.alive() && !peer.suspected && !peer.facts.draining);
             *failures >= FAILURES && is_present
         });
         reported.map(|(name, (_, why))| (name.clone(), why.clone())).collect()

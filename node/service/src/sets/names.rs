@@ -21,9 +21,10 @@ impl Reference {
         };
         let is_valid = name.len() <= MAX_NAME_BYTES
             && name.starts_with(|c: char| c.is_ascii_alphanumeric())
-            && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
+            && name.chars().all(|c| c.is_ascii_alphanumeric() || "._- ".contains(c))
             && owner.is_none_or(is_name);
-        is_valid.then(|| Self { owner: owner.map(str::to_owned), name: name.to_ascii_lowercase() })
+        let name = Vec::from_iter(name.split_whitespace()).join(" ").to_ascii_lowercase();
+        is_valid.then(|| Self { owner: owner.map(str::to_owned), name })
     }
 }
 
