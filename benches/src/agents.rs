@@ -23,6 +23,9 @@ pub(super) struct Options {
     /// The folder with the checked-out repositories, as DIR/owner/name; missing ones are listed with their commits
     #[arg(long, value_name = "DIR")]
     repositories: PathBuf,
+    /// The file with the tasks, from the root of the workspace
+    #[arg(long, value_name = "FILE", default_value = TASKS)]
+    tasks: PathBuf,
     /// The `aeterna` to start; the release binary is built when none is given
     #[arg(long, value_name = "FILE")]
     aeterna: Option<PathBuf>,
@@ -62,9 +65,10 @@ struct Cost {
 }
 
 pub(super) fn run(options: &Options) -> Result<()> {
-    let file = paths::workspace()?.join(TASKS);
-    let text = fs::read_to_string(file).with_context(|| format!("cannot read {TASKS}"))?;
-    let suite: Suite = serde_json::from_str(&text).with_context(|| format!("in {TASKS}"))?;
+    let file = paths::workspace()?.join(&options.tasks);
+    let name = options.tasks.display();
+    let text = fs::read_to_string(file).with_context(|| format!("cannot read {name}"))?;
+    let suite: Suite = serde_json::from_str(&text).with_context(|| format!("in {name}"))?;
     let folder = std::path::absolute(&options.repositories)?;
     check_repositories(&suite, &folder)?;
     let server = serve(options, &suite, &folder)?;

@@ -1,8 +1,9 @@
 //! Tests that the tools for coding agents print what was asked for, and little else.
 
+use aeterna_testkit::services;
 use serde_json::{Value, json};
 
-use crate::harness::{Git, Server, ServerOptions};
+use crate::harness::{Git, Request, Server, ServerOptions};
 use crate::mcp::{Agent, plain};
 
 /// An agent whose server has indexed the repository `owner/shop`.
@@ -358,4 +359,89 @@ fn a_call_takes_the_next_step_too() {
         shop.call("definitions", &json!({"name": "hot", "then": "references", "tokens": 400}));
     assert!(full.ends_with("incomplete: call `references` for the uses of hot"), "{full}");
     assert!(full.len() <= 1_200 && !full.contains("cursor"), "{full}");
+}
+
+#[test]
+fn what_an_answer_prints_and_what_a_shell_takes_name_a_file() {
+    let shop = Shop::with(&[("src/a.txt", &numbered(40))]);
+    let read = |file: &str| shop.call("read", &json!({"file": file}));
+    let whole = read("owner/shop:src/a.txt");
+    for file in [
+        "src/a.txt",
+        "./src/../src/a.txt",
+        "owner/shop/src/a.txt",
+        "owner/shop:./src/a.txt",
+        "/home/ann/shop/src/a.txt",
+        "owner/shop:src/a.txt (40 lines)",
+    ] {
+        assert_eq!(read(file), whole, "{file}");
+    }
+    assert!(read("src/a.txt:3-5 (related, not exact)").contains("(lines 3-5 of 40)"));
+    assert!(read("owner/shop:src/a.txt:20").contains("(lines 10-30 of 40)"));
+    assert_eq!(shop.call("list", &json!({"path": "./src/"})), "owner/shop:src/\na.txt");
+    assert!(shop.agent.call("read", &json!({"file": "src/b.txt"})).is_err());
+    let extra = shop.call("list", &json!({"wait_for_previous": true}));
+    assert_eq!(extra, "owner/shop\nNote: ignored: wait_for_previous");
+}
+
+#[test]
+fn two_words_bring_only_the_definitions_that_have_both() {
+    let text = "fn one() {\n    lock();\n}\nfn two() {\n    lock();\n    expire();\n}\nfn three() {\n    lock();\n}\n";
+    let shop = Shop::with(&[("a.rs", text)]);
+    assert_eq!(
+        shop.call("search", &json!({"query": "expire lock", "then": "definitions"})),
+        "owner/shop:a.rs\n4:fn two() {\n5:    lock();\n6:    expire();\n7:}\n+2 lines with fewer of the words"
+    );
+}
+
+#[test]
+fn a_notebook_is_read_as_cells_and_has_definitions() {
+    let picture = json!({"data": {"image/png": "A".repeat(50_000)}});
+    let cell = |kind: &str, source: &[&str], outputs: Value| json!({"cell_type": kind, "outputs": outputs, "source": source});
+    let cells = [
+        cell("markdown", &["def in_prose():"], json!([])),
+        cell("code", &["%matplotlib inline\n", "sizes = [\n", "]\n", "plot()"], json!([picture])),
+        cell(
+            "code",
+            &["def load_sales(path):\n", "    return path"],
+            json!([{"text": ["done\n"]}]),
+        ),
+    ];
+    let text = serde_json::to_string_pretty(&json!({"cells": cells, "nbformat": 4})).unwrap();
+    let line = 1 + text.lines().position(|line| line.contains("def load_sales")).unwrap();
+    let shop = Shop::with(&[("sales.ipynb", &text)]);
+    let read = shop.call("read", &json!({"file": "owner/shop:sales.ipynb"}));
+    let end = format!(
+        "plot()\n> (image/png)\ncell 3, code\n{line}:def load_sales(path):\n{}:    return path\n> done",
+        line + 1
+    );
+    assert!(read.ends_with(&end) && read.len() < 300, "{read}");
+    let found = shop.server.cli(&["search", "sym:load_sales OR sym:in_prose"]).stdout;
+    assert_eq!(found, format!("owner/shop:sales.ipynb:{line}:def load_sales(path):\n"));
+    assert!(shop.definitions("load_sales").contains(&format!("{line}:def load_sales(path):")));
+}
+
+#[test]
+fn clients_find_the_provider_and_need_not_accept_events() {
+    let ping = |server: &Server| {
+        let request = Request::new("POST", "/mcp/").header("Accept", "*/*");
+        request.json(&json!({"jsonrpc": "2.0", "id": 1, "method": "ping"})).send(server.address)
+    };
+    let open = Server::start();
+    assert_eq!(ping(&open).json()["result"], json!({}));
+    assert_eq!(open.get("/.well-known/oauth-protected-resource").status, 404);
+
+    let issuer = services::require(services::OPENID);
+    let settings = [
+        &format!("openid.issuer={issuer}"),
+        "openid.client_id=aeterna",
+        "openid.audience=aeterna",
+        "openid.allow_private_addresses=true",
+    ];
+    let server = Server::start_with(&ServerOptions::set(&settings));
+    let refusal = ping(&server);
+    let link = refusal.header("www-authenticate").unwrap().split('"').nth(1).unwrap();
+    let metadata = server.get(link.strip_prefix(&server.url()).unwrap()).json();
+    assert_eq!(metadata["authorization_servers"], json!([issuer]));
+    assert_eq!(metadata["resource"], format!("{}/mcp", server.url()));
 }

@@ -6,6 +6,7 @@ use aeterna_node_api::repos::{File, Tree};
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, Location, ask};
 use super::cursor::{Cursor, Digest, outdated};
+use super::notebook;
 use super::rows::{one_line, pieces};
 
 /// Parses `owner/name:path`, the format of titles in answers.
@@ -25,7 +26,8 @@ pub fn glob(location: &Location) -> Option<String> {
     }
     let is_plain = |c: char| c.is_alphanumeric() || "*{},._-+@#/".contains(c);
     // `?` matches any character, including those that would end a word of the query.
-    let path: String = location.path.chars().map(|c| if is_plain(c) { c } else { '?' }).collect();
+    let path = location.path.trim_start_matches("./");
+    let path: String = path.chars().map(|c| if is_plain(c) { c } else { '?' }).collect();
     let revision = location.revision.as_ref();
     let revision = revision.map_or(String::new(), |name| format!(" rev:{}", quoted(name)));
     Some(format!("type:path repo:{} path:{path}{revision}", quoted(&location.repository)))
@@ -75,6 +77,12 @@ pub async fn file(
         (_, None) => format!("{name} ({total} lines)"),
         (_, Some(_)) => format!("{name} (lines {first}-{last} of {total})"),
     };
+    if name.to_ascii_lowercase().ends_with(".ipynb")
+        && let Some(rows) = notebook::cells(&file.content, &(first..=last))
+    {
+        let group = Group { title: format!("{name} (cells)"), rows: rows.into_iter() };
+        return write_group(answer, group, version, from, |_| "The file goes on".to_owned());
+    }
     let wanted = file.content.lines().enumerate().take(last).skip(first.saturating_sub(1));
     let rows = wanted.flat_map(|(index, line)| pieces(index + 1, line));
     write_group(answer, Group { title, rows }, version, from, |_| "The file goes on".to_owned())

@@ -38,6 +38,8 @@ mod files;
 mod follow_up;
 mod gaps;
 mod listing;
+mod locate;
+mod notebook;
 mod positions;
 mod query;
 mod references;

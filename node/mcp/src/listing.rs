@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use aeterna_index::search::{Intent, intent, together};
 use aeterna_node_api::search::{Count, Relation, SearchResult};
 
 use super::answer::{Answer, Group, Row};
@@ -12,7 +13,7 @@ use super::query::known_prefix;
 use super::references::Uses;
 use super::results::{Content, Results, Section};
 use super::rows::{self, Context, one_line};
-use super::shorten::{best_first, shorten};
+use super::shorten::{best_first, best_line, shorten, with_most_words};
 use super::source::Sources;
 
 /// With more results than this, each file shows at most [`FEW_MATCHES`] lines.
@@ -59,6 +60,7 @@ impl View {
         &self,
         api: &impl Api,
         (result, section, context): (&SearchResult, Section, u64),
+        has_words: bool,
         sources: &mut Sources,
         answer: &mut Answer,
     ) -> Option<Group<Vec<Row>>> {
@@ -71,8 +73,17 @@ impl View {
                 let Some(source) = sources.read(api, result, answer).await else {
                     return Some(matches);
                 };
-                let lines = matches.rows.iter().filter_map(|row| row.line);
-                let mut rows = definitions::enclosing(&source, &result.path, lines);
+                let mut lines = Vec::from_iter(matches.rows.iter().filter_map(|row| row.line));
+                let all = lines.len();
+                if has_words {
+                    lines = with_most_words(result, lines, |line| source.owner(line));
+                }
+                let others = all - lines.len();
+                let mut rows = definitions::enclosing(&source, &result.path, lines.into_iter());
+                rows.extend(
+                    (others > 0)
+                        .then(|| Row::plain(format!("+{others} lines with fewer of the words"))),
+                );
                 rows.extend(matches.rows.into_iter().filter(|row| row.line.is_none()));
                 Some(Group { title: matches.title, rows })
             }
@@ -156,6 +167,9 @@ pub async fn write(
     let mut versions = Versions::default();
     let (mut count, mut owners, mut rest) = (0, Vec::new(), None);
     let prefix = known_prefix(&results.query).filter(|_| !matches!(view, View::Paths));
+    let (has_words, mut has_passage) = (together(&results.query).is_some(), false);
+    // Whoever asks for passages by name gets all of them whole.
+    let is_brief = intent(&results.query) != Intent::Question;
     while let Some((result, section)) = results.next(api, &mut answer).await? {
         let (position, before) = (count, digest);
         count += 1;
@@ -163,10 +177,18 @@ pub async fn write(
         let object = commit.or(result.object.as_deref()).unwrap_or_default();
         digest = digest.with(&[&result.repository, &result.path, object]);
         let revision = versions.revision_to_name(&result).filter(|_| commit.is_none());
+        let is_further_passage =
+            section == Section::Related && is_brief && std::mem::replace(&mut has_passage, true);
         if position < from.results {
             continue;
         }
-        let group = view.group(api, (&result, section, context), &mut sources, &mut answer).await;
+        let group = view
+            .group(api, (&result, section, context), has_words, &mut sources, &mut answer)
+            .await;
+        let group = group.map(|group| match is_further_passage {
+            true => best_line(&result, group),
+            false => group,
+        });
         let length = group.as_ref().map(|group| group.rows.len());
         let hides_nothing = section == Section::Main
             && results.lines.is_some_and(|lines| lines <= FEW_LINES)

@@ -5,9 +5,10 @@ use aeterna_node_api::navigation::{
 };
 
 use super::answer::{Answer, Group, Row};
-use super::api::{Api, Call, Failure, ask};
+use super::api::{Api, Call, Failure, Location, ask};
 use super::cursor::{Cursor, Digest, outdated};
 use super::gaps::describe;
+use super::locate::locate;
 use super::query::split_name;
 use super::rows::{one_line, pieces};
 use super::source::Sources;
@@ -32,7 +33,7 @@ pub async fn at(
     mut answer: Answer,
     from: Option<Cursor>,
 ) -> Result<String, Failure> {
-    let position = position(arguments)?;
+    let position = position(api, arguments).await?;
     let (mut definitions, mut uses) = (Navigation::default(), Navigation::default());
     if task == Task::Definitions {
         definitions = find(api, Lookup::Definitions, &position, &mut answer).await?;
@@ -84,12 +85,19 @@ async fn find(
     Ok(found)
 }
 
-fn position(arguments: &Arguments) -> Result<PositionParameters, Failure> {
+async fn position(api: &impl Api, arguments: &Arguments) -> Result<PositionParameters, Failure> {
     if arguments.text("filter").is_some() {
         return Err(Failure("give `at` or `filter`, not both".to_owned()));
     }
     let at = arguments.text("at").unwrap_or_default().trim();
-    let line = PositionParameters::of_line(at)
+    let mut line = PositionParameters::of_line(at);
+    // Answers leave out the repository if the query names it.
+    if let (None, Some((path, number))) = (&line, at.rsplit_once(':'))
+        && let Some(Location { repository, path, .. }) = locate(api, path, None).await?
+    {
+        line = PositionParameters::of_line(&format!("{repository}:{path}:{number}"));
+    }
+    let line = line
         .ok_or_else(|| Failure(format!("`at` must be like owner/name:src/a.rs:40, not `{at}`")))?;
     let (_, name) = split_name(arguments.text("name").unwrap_or_default().trim());
     Ok(PositionParameters {

@@ -12,12 +12,13 @@ use rmcp::{RoleServer, ServerHandler};
 use tokio::time::timeout;
 
 use super::answer::Answer;
-use super::api::{Api, Failure};
+use super::api::{Api, Failure, Location};
 use super::cursor::Cursor;
 use super::definitions::{definitions, split_list};
 use super::files;
 use super::follow_up::{with_owners_uses, with_uses};
 use super::listing::View;
+use super::locate::{Written, locate};
 use super::positions;
 use super::query::file_qualifiers;
 use super::references::references;
@@ -56,7 +57,7 @@ impl<A: Api> Tools<A> {
     async fn run(&self, tool: &ToolSpec, arguments: &Arguments) -> Result<String, Failure> {
         let api = &self.api;
         let from: Option<Cursor> = arguments.text("cursor").map(str::parse).transpose()?;
-        let answer = Answer::new(arguments.tokens());
+        let answer = answer_for(arguments);
         let text = |name| arguments.text(name).unwrap_or_default();
         let lookup = (text("name"), arguments.text("filter"), arguments.context());
         match tool.task {
@@ -79,8 +80,12 @@ impl<A: Api> Tools<A> {
                 }
             }
             Task::Read => {
-                let location = files::location(text("file"), arguments.text("revision"));
-                files::file(api, location, arguments.text("lines"), answer, from).await
+                let lines = arguments.text("lines");
+                let read = |location, written: Option<String>| async move {
+                    let lines = lines.or(written.as_deref());
+                    files::file(api, location, lines, answer_for(arguments), from).await
+                };
+                self.at_path(text("file"), arguments, read).await
             }
             Task::List => self.list(arguments, answer, from).await,
             Task::Definitions | Task::References if arguments.text("at").is_some() => {
@@ -113,12 +118,40 @@ impl<A: Api> Tools<A> {
             let view = View::Matches { context: Context::default(), with_owners: false };
             return list(&self.api, "type:repo", view, answer, from).await;
         };
-        let location = files::location(path, arguments.text("revision"));
-        match files::glob(&location) {
-            Some(query) => list(&self.api, &query, View::Paths, answer, from).await,
-            None => files::folder(&self.api, location, answer, from).await,
+        let list = |location, _| async move {
+            let answer = answer_for(arguments);
+            match files::glob(&location) {
+                Some(query) => list(&self.api, &query, View::Paths, answer, from).await,
+                None => files::folder(&self.api, location, answer, from).await,
+            }
+        };
+        self.at_path(path, arguments, list).await
+    }
+
+    /// Runs a tool for a path as it is written and, if that fails, for what it may mean, with the lines that it names.
+    async fn at_path<F: Future<Output = Result<String, Failure>>>(
+        &self,
+        path: &str,
+        arguments: &Arguments,
+        run: impl Fn(Location, Option<String>) -> F,
+    ) -> Result<String, Failure> {
+        let exact = files::location(path, arguments.text("revision"));
+        let failure = match run(exact.clone(), None).await {
+            Ok(text) => return Ok(text),
+            Err(failure) => failure,
+        };
+        let Written { name, lines, revision } = Written::new(path);
+        match locate(&self.api, &name, exact.revision.as_deref().or(revision.as_deref())).await? {
+            Some(meant) if meant != exact => run(meant, lines).await,
+            _ => Err(failure),
         }
     }
+}
+
+fn answer_for(arguments: &Arguments) -> Answer {
+    let mut answer = Answer::new(arguments.tokens());
+    arguments.ignored().into_iter().for_each(|note| answer.note(note));
+    answer
 }
 
 impl<A: Api> ServerHandler for Tools<A> {

@@ -6,7 +6,7 @@ use std::collections::{HashMap, HashSet};
 
 use aeterna_node_api::search::SearchResult;
 
-use super::answer::Row;
+use super::answer::{Group, Row};
 use super::cursor::Cursor;
 
 /// Returns whether enough rows exceed `cap` to justify a cursor, which itself takes the space of one or two rows.
@@ -40,10 +40,57 @@ pub fn shorten(rows: &mut Vec<Row>, cap: usize, context: u64, cursor: impl Fn(us
     }
 }
 
+/// Reduces a passage to its best line and its range.
+pub fn best_line(result: &SearchResult, Group { title, rows }: Group<Vec<Row>>) -> Group<Vec<Row>> {
+    let weights = weights(result);
+    let best = rows.iter().min_by_key(|row| Reverse(row.line.and_then(|line| weights.get(&line))));
+    let mut lines = rows.iter().filter_map(|row| row.line);
+    let (Some(best), Some(line), Some(first), Some(last)) =
+        (best, best.and_then(|row| row.line), lines.next(), lines.next_back())
+    else {
+        return Group { title, rows };
+    };
+    let text = best.text.get(line.to_string().len() + 1..).unwrap_or_default().trim_start();
+    Group {
+        title: format!("{title}:{first}-{last}"),
+        rows: vec![Row::numbered(line, format!("{line}:{text}"))],
+    }
+}
+
+/// Keeps the lines of the definitions that have most of a query's words. Rare words count more, so that a common word
+/// does not bring all of its functions.
+pub fn with_most_words(
+    result: &SearchResult,
+    mut lines: Vec<u32>,
+    owner: impl Fn(u32) -> Option<usize>,
+) -> Vec<u32> {
+    let (mut frequency, mut words) =
+        (HashMap::<&str, usize>::new(), HashMap::<_, HashSet<&str>>::new());
+    let (texts, place) = (matched_texts(result), |line| owner(line).ok_or(line));
+    for (line, text) in
+        texts.iter().flat_map(|(line, all)| all.iter().map(move |text| (*line, text)))
+    {
+        *frequency.entry(text).or_default() += 1;
+        words.entry(place(line)).or_default().insert(text);
+    }
+    let rank = |words: &HashSet<&str>| {
+        (words.len(), Reverse(words.iter().map(|word| frequency[word]).min()))
+    };
+    let best = words.values().map(rank).max();
+    lines.retain(|line| words.get(&place(*line)).map(rank) == best);
+    lines
+}
+
 /// Returns, for each line, the number of distinct matched texts, and whether any match is the name of a definition.
 fn weights(result: &SearchResult) -> HashMap<u32, (usize, bool)> {
+    let symbols = result.chunks.iter().flat_map(|chunk| &chunk.symbols);
+    let defining: HashSet<u32> = symbols.map(|symbol| symbol.range.start.line).collect();
+    let weights = matched_texts(result).into_iter();
+    weights.map(|(line, texts)| (line, (texts.len(), defining.contains(&line)))).collect()
+}
+
+fn matched_texts(result: &SearchResult) -> HashMap<u32, HashSet<String>> {
     let mut texts: HashMap<u32, HashSet<String>> = HashMap::new();
-    let mut defining = HashSet::new();
     for chunk in &result.chunks {
         let chunk = chunk.readable();
         for range in &chunk.ranges {
@@ -54,10 +101,8 @@ fn weights(result: &SearchResult) -> HashMap<u32, (usize, bool)> {
                 .or_default()
                 .insert(text.unwrap_or_default().to_lowercase());
         }
-        defining.extend(chunk.symbols.iter().map(|symbol| symbol.range.start.line));
     }
-    let weights = texts.into_iter();
-    weights.map(|(line, texts)| (line, (texts.len(), defining.contains(&line)))).collect()
+    texts
 }
 
 #[cfg(test)]

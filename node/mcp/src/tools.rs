@@ -93,7 +93,7 @@ pub const TOOLS: [ToolSpec; 5] = [
                 shown (`a AND b` avoids that). Also: `\"exact phrase\"`, `/regex/` (`/` inside needs no escape), \
                 `-excluded`, `a OR b`, `(…)`. Filters: `repo:` (`owner/name` or any part of a name), `set:NAME`, \
                 `path:src/**/*.rs`, `lang:go`, `case:yes`, `type:path` (match file names), `type:issue`, `rev:` (any commit or date; default: indexed branches and tags). \
-                History, newest first: `type:diff` (`added:`, `removed:`), `type:commit`, with `author:`, `after:`. A question in English gets the five best passages, marked `(related, not exact)`, as do words that match little; \
+                History, newest first: `type:diff` (`added:`, `removed:`), `type:commit`, with `author:`, `after:`. A question in English gets the best passage and a line of four more, marked `(related, not exact)`, as do words that match little; \
                 `patterntype:question` lists more, `patterntype:exact` none. Unmarked results are exact. A query without results \
                 is corrected and run, with a note. An answer of any tool is complete unless it has a cursor or a note \
                 `incomplete`. Example: `\"retry after\" lang:rust -path:tests`",
@@ -188,17 +188,13 @@ impl ToolSpec {
     }
 
     pub fn arguments(&self, given: Option<JsonObject>) -> Result<Arguments, Failure> {
-        let mut checked = Vec::new();
+        let (mut checked, mut unknown) = (Vec::new(), Vec::new());
         for (name, value) in given.unwrap_or_default() {
             let Some(argument) = self.arguments.iter().find(|argument| argument.name == name)
             else {
-                let names: Vec<&str> =
-                    self.arguments.iter().map(|argument| argument.name).collect();
-                return Err(Failure(format!(
-                    "`{}` has no argument `{name}`; it has {}",
-                    self.name,
-                    names.join(", ")
-                )));
+                // Some clients add arguments of their own.
+                unknown.push(name);
+                continue;
             };
             match value {
                 Value::Null => {}
@@ -207,7 +203,7 @@ impl ToolSpec {
                 _ => return Err(Failure(format!("`{name}` must be a text or a number"))),
             }
         }
-        let arguments = Arguments(checked);
+        let arguments = Arguments { checked, unknown };
         for argument in self.arguments {
             let given = arguments.text(argument.name);
             match argument.kind {
@@ -240,12 +236,19 @@ impl ToolSpec {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Arguments(Vec<(&'static str, String)>);
+pub struct Arguments {
+    checked: Vec<(&'static str, String)>,
+    unknown: Vec<String>,
+}
 
 impl Arguments {
+    pub fn ignored(&self) -> Option<String> {
+        (!self.unknown.is_empty()).then(|| format!("ignored: {}", self.unknown.join(", ")))
+    }
+
     /// Returns an argument. An empty one counts as missing, since some agents send all arguments.
     pub fn text(&self, name: &str) -> Option<&str> {
-        let found = self.0.iter().find(|(other, _)| *other == name);
+        let found = self.checked.iter().find(|(other, _)| *other == name);
         found.map(|(_, text)| text.as_str()).filter(|text| !text.trim().is_empty())
     }
 
@@ -306,10 +309,6 @@ mod tests {
         for (bad, named) in [
             (json!({}), "`query` is missing"),
             (json!({"query": " "}), "`query` is missing"),
-            (
-                json!({"query": "x", "limit": 3}),
-                "it has query, context, before, then, tokens, cursor",
-            ),
             (json!({"query": "x", "then": "read"}), "must be definitions or references"),
             (json!({"query": ["x"]}), "`query` must be"),
             (json!({"query": "x", "tokens": 1}), "from 400 to 20000"),

@@ -1,0 +1,116 @@
+//! Finds the file or folder that a text means if it is no exact `owner/name:path`: a title from an earlier answer, a
+//! place with a line, or a path as in a shell.
+
+use aeterna_index::query::quoted;
+use aeterna_index::query::regex::escaped;
+
+use super::api::{Api, Failure, Location};
+use super::results::sample;
+
+/// Maximum number of leading folders that are dropped from an absolute path.
+const MAX_DROPPED: usize = 12;
+/// Maximum number of repositories that are compared or named.
+const MAX_REPOSITORIES: i64 = 5;
+/// Lines that are read above and below a single line that a place names.
+const AROUND: usize = 10;
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct Written {
+    /// The text without its line and remarks.
+    pub name: String,
+    pub lines: Option<String>,
+    pub revision: Option<String>,
+}
+
+impl Written {
+    pub fn new(text: &str) -> Self {
+        let (mut name, mut revision) = (text.trim().trim_matches(['"', '\'', '`']), None);
+        while let Some((before, remark)) =
+            name.strip_suffix(')').and_then(|rest| rest.rsplit_once(" ("))
+        {
+            revision = remark.strip_prefix("revision ").map(str::to_owned).or(revision);
+            name = before;
+        }
+        let is_range = |part: &str| part.split('-').all(|number| number.parse::<usize>().is_ok());
+        let mut colons = name
+            .match_indices(':')
+            .map(|(at, _)| (at, name[at + 1..].split(':').next().unwrap_or_default()));
+        let place = colons.find(|(_, part)| is_range(part));
+        let lines = place.map(|(_, part)| match part.parse::<usize>() {
+            Ok(line) => {
+                format!("{}-{}", line.saturating_sub(AROUND).max(1), line.saturating_add(AROUND))
+            }
+            Err(_) => part.to_owned(),
+        });
+        Self { name: name[..place.map_or(name.len(), |(at, _)| at)].to_owned(), lines, revision }
+    }
+}
+
+/// Removes `.`, `..` and empty parts.
+fn normal(path: &str) -> String {
+    let mut parts = Vec::new();
+    for part in path.split('/').filter(|part| !matches!(*part, "" | ".")) {
+        match part {
+            ".." => _ = parts.pop(),
+            _ => parts.push(part),
+        }
+    }
+    parts.join("/")
+}
+
+async fn repositories(api: &impl Api, query: &str) -> Result<Vec<String>, Failure> {
+    let found = sample(api, query, MAX_REPOSITORIES).await?;
+    Ok(found.results.into_iter().map(|result| result.repository).collect())
+}
+
+/// Returns `None` if no repository has such a path.
+pub async fn locate(
+    api: &impl Api,
+    name: &str,
+    revision: Option<&str>,
+) -> Result<Option<Location>, Failure> {
+    let at = |repository: &str, path: &str| {
+        let revision = revision.map(str::to_owned);
+        Ok(Some(Location { repository: repository.to_owned(), path: path.to_owned(), revision }))
+    };
+    if let Some((repository, path)) = name.split_once(':') {
+        return at(repository.trim(), &normal(path));
+    }
+    let path = normal(name);
+    let owner = path.split('/').next().unwrap_or_default();
+    let first_two = Vec::from_iter(path.split('/').take(2)).join("/");
+    if owner != path {
+        for repository in
+            repositories(api, &format!("type:repo repo:{}", quoted(&first_two))).await?
+        {
+            if let Some(inner) =
+                path.strip_prefix(&repository).and_then(|rest| rest.strip_prefix('/'))
+            {
+                return at(&repository, inner);
+            }
+        }
+    }
+    if path.is_empty() || path.contains(['*', '?', '{']) {
+        return match repositories(api, "type:repo").await?.as_slice() {
+            [only] => at(only, &path),
+            _ => Ok(None),
+        };
+    }
+    let starts = path.match_indices('/').map(|(at, _)| at + 1);
+    let dropped = if name.starts_with('/') { MAX_DROPPED } else { 0 };
+    for inner in [0].into_iter().chain(starts.take(dropped)).map(|start| &path[start..]) {
+        let query = format!(r"select:repo case:yes path:/^{}(\/|$)/", escaped(inner));
+        match repositories(api, &query).await?.as_slice() {
+            [] => {}
+            [only] => return at(only, inner),
+            several => {
+                let all = Vec::from_iter(several.iter().map(|one| format!("{one}:{inner}")));
+                return Err(Failure(format!(
+                    "several repositories have this path: {}",
+                    all.join(", ")
+                )));
+            }
+        }
+    }
+    Ok(None)
+}
