@@ -46,6 +46,9 @@ async function journey(page) {
   assert.deepEqual(await page.locator('#f0 del').allTextContents(), ['fn cart_3() {}', 'fn cart_10() {}', 'fn cart_30() {}']);
   assert.deepEqual(await page.locator('#f0 ins mark').allTextContents(), ['price: u32', 'tax: u32']);
   assert.equal(await page.locator('#f0 ins .k').first().textContent(), 'fn');
+  await page.click('#split');
+  await page.waitForSelector('#f0 tr:has(del:has-text("fn cart_3() {}")):has(ins:has-text("price: u32"))');
+  await assertNoBarriers(page);
 
   await page.click('a:text-is("Changes since")');
   await page.waitForSelector('h2:text-is("6 commits")');

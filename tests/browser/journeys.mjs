@@ -239,9 +239,92 @@ const journeys = {
     await page.goto(`${url}/search?q=often+(lang:python+OR+file:m1)`);
     const [files, file] = [await page.locator('.hit').count(), page.locator('.hit:has-text("till.py")')];
     assert.ok(await file.locator('mark').count() < 40);
-    await file.locator('a:has-text("All matches in this file")').click();
+    await file.locator('a:text-is("Show more")').click();
     await file.locator('mark').nth(39).waitFor({ state: 'attached' });
     assert.equal(await page.locator('.hit').count(), files);
+  },
+
+  /** Five files fit on a screen, a copy keeps blank lines, and a place leads to its line. */
+  async overview(page) {
+    await page.goto(`${url}/search?q=needle`);
+    const fifth = await page.locator('.hit').nth(4).boundingBox();
+    assert.ok(fifth.y + fifth.height <= DESKTOP.height, JSON.stringify(fifth));
+
+    await page.goto(`${url}/search?q=often+file:till`);
+    await page.click('.expand');
+    await page.waitForSelector('.number[href$="#L4"]');
+    const copied = await page.evaluate(() => {
+      getSelection().selectAllChildren(document.querySelector('.lines'));
+      return getSelection().toString();
+    });
+    assert.match(copied, /^needle = 1\noften\n\n\n\noften\n/);
+
+    await page.fill('#q', '');
+    await page.keyboard.type('app/src/m17.rs:2:5');
+    await page.waitForSelector('#suggestions li:has-text("src/m17.rs:2")');
+    await page.keyboard.press('Enter');
+    await page.click('.hit:has-text("line 2") h3 a');
+    await page.waitForSelector('#L2.on');
+    await page.keyboard.press('t');
+    await page.keyboard.type('till.py:6\n');
+    await page.waitForURL(/till\.py.*#L6$/);
+  },
+
+  /** A match far to the right is in view, and wrapped lines keep their numbers. */
+  async wide(page) {
+    await page.goto(`${url}/search?q=needle`);
+    await page.click('.hit h3 a');
+    await page.waitForFunction(() => document.querySelector('mark.on')?.getBoundingClientRect().right < innerWidth - 200);
+    await page.waitForSelector('.last-commit a:text-is("first")');
+    await page.click('#wrap');
+    await page.waitForFunction(() => {
+      const [number, word] = ['#L4', '.text .f'].map((part) => document.querySelector(part).getBoundingClientRect());
+      return document.querySelector('#L1').offsetHeight > 20 && Math.abs(number.top - word.top) < 6;
+    });
+    assert.deepEqual(await barriersOf(page), []);
+
+    await page.goto(`${url}/r/owner/shop/-/tree/docs`);
+    await page.waitForSelector('.last-commit a:text-is("first")');
+    assert.equal(await page.locator('.document li').evaluate((item) => getComputedStyle(item).direction), 'rtl');
+    await page.click('.actions a:text-is("History")');
+    await page.waitForSelector('.commits a:text-is("first")');
+    await page.click('.actions a:text-is("Folder")');
+    await page.waitForSelector('.entries');
+  },
+
+  /** An empty server leads to a forge, which is connected after a wrong token and a preview. */
+  async forge(page) {
+    const [address, user, token] = values;
+    await page.goto(url);
+    await page.click('a:text-is("Connect a forge")');
+    await page.fill('#url', address);
+    await page.fill('#token', 'a-wrong-token');
+    await page.fill('#user', user);
+    await page.check('[name=allow_http]');
+    await page.click('button:text-is("Preview")');
+    await page.waitForSelector('#wrong');
+    assert.deepEqual([await page.inputValue('#url'), await page.inputValue('#token')], [address, '']);
+    await page.fill('#token', token);
+    await page.check('[name=no_forks]');
+    await page.click('button:text-is("Preview")');
+    await page.waitForSelector('.listed li:only-child:has-text("acme/app")');
+    assert.deepEqual(await barriersOf(page), []);
+    await page.click('button:text-is("Connect")');
+    await page.waitForSelector('.connection:has-text("1 of 1 added")');
+    assert.deepEqual(await barriersOf(page), []);
+  },
+
+  /** The page of the cluster shows by itself how the shards of a killed node find new owners. */
+  async cluster(page) {
+    const [name, pid] = values;
+    await page.goto(`${url}/cluster`);
+    const node = page.locator(`.node:has(h2:text-is("${name}"))`);
+    await node.locator('.tile.serving').first().waitFor();
+    process.kill(Number(pid), 'SIGKILL');
+    page.setDefaultTimeout(4 * TIMEOUT);
+    await page.waitForSelector(`.timeline li:has-text("${name} is dead")`);
+    await page.waitForFunction(() => document.querySelectorAll('.node.alive .tile.serving').length === 12);
+    assert.equal(await node.locator('.tile').count(), 0);
   },
 
   /** A range of lines is marked, and a name leads to its definition. */
@@ -264,6 +347,7 @@ const journeys = {
     await page.click('button:has-text("Approve")');
     await page.waitForSelector('.state.approved');
     await page.waitForSelector('dd a[href^="/r/"]');
+    await page.click('.menu .opens');
     await page.click('button:has-text("Sign out")');
     await page.waitForURL('**/sign-in');
     await page.goto(`${url}/repositories`);
@@ -344,7 +428,10 @@ try {
   page.on('console', (message) => {
     if (message.type() === 'error' && !message.text().startsWith('Failed to load resource')) errors.push(message.text());
   });
-  await journeys[journey](page);
+  await journeys[journey](page).catch(async (error) => {
+    console.error(`${page.url()} shows:\n${(await page.innerText('body')).slice(0, 2000)}`);
+    throw error;
+  });
   assert.deepEqual(errors, []);
 } finally {
   await browser.close();

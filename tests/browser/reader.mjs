@@ -98,7 +98,7 @@ async function withPointer(page) {
   await page.evaluate(() => {
     HTMLAnchorElement.prototype.click = function click() { document.body.dataset.opened = this.href; };
   });
-  await page.click('.opens');
+  await page.click('.reader .opens');
   await page.fill('#editor input', 'C:\\my code\\');
   await assertNoBarriers(page, 'editor');
   await page.click('#editor button');
@@ -108,6 +108,10 @@ async function withPointer(page) {
   await page.waitForSelector('#card');
   await assertNoBarriers(page, 'card');
   await page.click('#card a');
+  await page.waitForURL(`${shop}/file/src/price.rs#L2`);
+
+  await page.goto(`${shop}/file/src/cart.rs`);
+  await total.click({ modifiers: ['Control'] });
   await page.waitForURL(`${shop}/file/src/price.rs#L2`);
 
   await page.goto(`${shop}/file/many/300.txt`);

@@ -121,14 +121,19 @@ for (const button of $$('[data-copy]')) {
 // Live pages refresh themselves, except while a form on them is in use.
 if ('live' in document.body.dataset) {
   const fetchPage = latest();
-  const isInUse = () => $('#main :is(input, select):focus') || $('#main details[open]');
+  const isInUse = () => $('#main :is(input, select):focus') || $('#main details[open]')
+    || $$('#main input').some((input) => input.value !== input.defaultValue) || $('.timeline')?.scrollTop;
   const refresh = async () => {
     const page = new DOMParser().parseFromString(await fetchPage(location.href), 'text/html');
     if (isInUse()) return;
     $('#main').replaceChildren(...$('#main', page).childNodes);
     if (!('live' in page.body.dataset)) clearInterval(timer);
   };
+  const showOutdated = () => {
+    const text = 'The server does not answer, so this page is outdated.';
+    if (!$('#outdated')) $('#main').prepend(make('p', { id: 'outdated', className: 'notice bad', role: 'alert' }, text));
+  };
   const timer = setInterval(() => {
-    if (!document.hidden && !isInUse()) quietly(refresh());
+    if (!document.hidden && !isInUse()) refresh().catch(showOutdated);
   }, 2000);
 }

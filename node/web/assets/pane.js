@@ -4,7 +4,7 @@
 const isWide = matchMedia('(min-width: 60.01rem)');
 const fetchFile = latest();
 const pane = make('aside', { id: 'pane', ariaLabel: 'Preview' });
-const toggle = make('button', { type: 'button', id: 'pane-toggle', className: 'plain', title: 'Show files beside the results (p)' }, 'Preview');
+const toggle = make('button', { type: 'button', id: 'pane-toggle', className: 'tool-button', title: 'Show files beside the results (p)' }, 'Preview');
 /** The address of the file in the pane, without a line. */
 let shown;
 
@@ -61,7 +61,7 @@ function showChosen() {
 
 /** Puts the button and the pane into a page of results; the start page has neither. */
 function arrange() {
-  const [tools, isWanted] = [$('.tools'), setting('preview') === 'on'];
+  const [tools, isWanted] = [$('.toolbar'), setting('preview') === 'on'];
   toggle.ariaPressed = String(isWanted);
   if (tools && !tools.contains(toggle)) tools.append(toggle);
   if (!tools || !isWanted) pane.remove();

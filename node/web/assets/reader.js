@@ -246,15 +246,59 @@ function selectLines(first, last = first) {
 
 function showLines() {
   markLines();
-  $('.numbers a.on')?.scrollIntoView();
+  const number = $('.numbers a.on');
+  if (number && code.matches('.wrapped')) fitNumbers($('.text', number.closest('.block')));
+  number?.scrollIntoView();
 }
-
-const lineHeight = () => parseFloat(getComputedStyle($('.text')).lineHeight);
 
 /** Returns the number of the line in which an element or a range of a block's text begins. */
 function lineOf(part, text) {
-  const below = part.getBoundingClientRect().top - text.getBoundingClientRect().top;
-  return Number($('.numbers a', text.parentNode).textContent) + Math.round(below / lineHeight());
+  const before = new Range();
+  before.setStart(text, 0);
+  if (part instanceof Range) before.setEnd(part.startContainer, part.startOffset);
+  else before.setEndBefore(part);
+  return Number($('.numbers a', text.parentNode).textContent) + before.toString().split('\n').length - 1;
+}
+
+/** Makes each line number of a block as high as its line, which may be wrapped. */
+function fitNumbers(text) {
+  const numbers = $$('.numbers a', text.parentNode);
+  const [tops, range, walker] = [[], new Range(), document.createTreeWalker(text, NodeFilter.SHOW_TEXT)];
+  const { top, height } = text.getBoundingClientRect();
+  const row = parseFloat(getComputedStyle(text).lineHeight);
+  // A line ends in the row of its line feed.
+  while (code.matches('.wrapped') && walker.nextNode()) {
+    for (const { index } of walker.currentNode.data.matchAll(/\n/g)) {
+      range.setStart(walker.currentNode, index);
+      range.setEnd(walker.currentNode, index + 1);
+      tops.push(row * (Math.floor((range.getBoundingClientRect().top - top + row / 4) / row) + 1));
+    }
+  }
+  numbers.forEach((number, at) => {
+    number.style.height = code.matches('.wrapped') ? `${(tops[at] ?? height) - (tops[at - 1] ?? 0)}px` : '';
+  });
+}
+
+const wrap = $('#wrap');
+
+if (wrap) {
+  // Blocks are laid out only near the viewport, and are reported then.
+  const resized = new ResizeObserver((entries) => entries.forEach(({ target }) => requestAnimationFrame(() => fitNumbers(target))));
+  const show = (state) => {
+    wrap.ariaPressed = String(code.classList.toggle('wrapped', state === 'on'));
+    resized.disconnect();
+    if (state === 'on') $$('.text').forEach((text) => resized.observe(text));
+    else $$('.numbers a[style]').forEach((number) => number.removeAttribute('style'));
+  };
+  wrap.hidden = false;
+  show(setting('wrap'));
+  wrap.addEventListener('click', () => show(setting('wrap', code.matches('.wrapped') ? 'off' : 'on')));
+}
+
+for (const line of $$('.last-commit')) {
+  fragment(address($('a', line).href, { part: 'line' })).then((body) => {
+    if (!body.isFailure && body.children.length) line.replaceChildren(...body.children);
+  });
 }
 
 if (code) {
@@ -314,6 +358,10 @@ function matchFrom(line) {
 if (marks.length) {
   const lineOfMatch = () => lineOf(marks[match], marks[match].closest('.text'));
   if (selectedLines().length) showMatch(matchFrom(selectedLines()[0]));
+  if (match >= 0 && lineOfMatch() === selectedLines()[0]) {
+    const [box, frame] = [marks[match], code].map((one) => one.getBoundingClientRect());
+    if (box.right > frame.right) code.scrollLeft += box.left - frame.left - frame.width / 2;
+  }
   for (const button of $$('[data-step]')) {
     button.addEventListener('click', () => {
       const [by, [line]] = [Number(button.dataset.step), selectedLines()];
@@ -333,7 +381,7 @@ const editor = $('#editor');
 function openEditor() {
   const { folder, editor: kind } = editor.elements;
   if (!folder.validity.valid) {
-    $('.opens').click();
+    $('.opens', reader).click();
     return folder.focus();
   }
   setting('editor', kind.value);
@@ -432,6 +480,13 @@ async function showCard(word) {
   card.style.left = `${left + scrollX}px`;
   card.style.top = `${(fitsBelow ? box.bottom : box.top - card.offsetHeight) + scrollY}px`;
   if (document.activeElement === code) say(`${word.name}: ${$('p', card).textContent}`);
+}
+
+/** Goes to the definition of a name, or lists what is known if there is none. */
+async function openDefinition(word) {
+  const link = $('.definition p a', await fragment(lookup(word, 'card')));
+  if (link) location.assign(link.href);
+  else showPanel(word);
 }
 
 /** The card of the previous name stays for a moment, so that the pointer can reach it. */
@@ -558,7 +613,8 @@ if (code) {
   card.addEventListener('click', (event) => event.target.closest('a') && card.remove());
   code.addEventListener('click', (event) => {
     const word = event.target.closest('.text') && getSelection().isCollapsed && wordUnder(event);
-    if (word && !isModified(event)) showPanel(word);
+    if (word && (event.ctrlKey || event.metaKey)) openDefinition(word);
+    else if (word && !isModified(event)) showPanel(word);
   });
   code.addEventListener('keydown', (event) => {
     if (isModified(event) || event.shiftKey || event.target.closest('.beside')) return;

@@ -171,8 +171,7 @@ function equip(hit) {
     Object.assign(number, { href: isFile ? `${page}#L${number.textContent}` : page, tabIndex: -1 });
   }
   if (!isFile || !$(':scope > .lines', hit) || $('.expand', hit)) return;
-  const title = `Show ${CONTEXT} more lines around the matches`;
-  $('h3', hit).after(make('button', { type: 'button', className: 'expand plain', title }, 'More lines'));
+  $('h3', hit).after(make('button', { type: 'button', className: 'expand' }, 'Show more'));
 }
 
 const rowsOf = (chunks) => chunks.flatMap((chunk) => $$('.number', chunk))
@@ -198,16 +197,12 @@ async function expand(hit) {
   const file = new URL($('h3 a', hit).href).pathname.slice(home.length);
   const fetched = parse(await latest()(`${home}excerpt/${file}?rev=${hit.dataset.commit}&lines=${lines}`));
 
-  // Prefer the folded lines to the fetched ones, which lack the match highlighting.
   const rows = rowsOf(visible());
-  rows.push(...rowsOf($$('details .lines', hit)).filter((row) => wanted.includes(row.number)));
   const known = numbersOf(rows);
   rows.push(...rowsOf($$('.lines', fetched)).filter((row) => !known.has(row.number)));
   visible().forEach((chunk) => chunk.remove());
   const button = $('.expand', hit);
   button.after(...runs(rows).map((run) => make('div', { className: 'lines' }, ...run.flatMap((row) => row.cells))));
-  $$('details .lines', hit).filter((chunk) => !$('mark', chunk) && chunk.children.length <= 2).forEach((chunk) => chunk.remove());
-  $('details:not(:has(.lines))', hit)?.remove();
   equip(hit);
   const added = numbersOf(rows).size - before.size;
   if (added === 0) button.textContent = 'Whole file';
@@ -221,7 +216,7 @@ async function showAllMatches(link) {
   const hit = link.closest('.hit');
   hit.replaceChildren($('h3', hit), ...[...file.children].slice(1));
   equip(hit);
-  $('h3 a', hit).focus({ preventScroll: true });
+  ($('.expand', hit) ?? $('h3 a', hit)).focus({ preventScroll: true });
 }
 
 let opening;
@@ -230,7 +225,7 @@ addEventListener('mousedown', () => clearTimeout(opening));
 addEventListener('click', (event) => {
   const hit = event.target.closest?.('.hit');
   if (!hit || !isPlain(event)) return;
-  const [button, all, line] = ['.expand', '.cut a', '.lines code'].map((selector) => event.target.closest(selector));
+  const [button, all, line] = ['button.expand', 'a.expand', '.lines code'].map((selector) => event.target.closest(selector));
   if (button) {
     $('.error', hit)?.remove();
     expand(hit).catch((error) => hit.append(make('p', { className: 'cut error', role: 'alert' }, `Cannot show more lines: ${error.message}`)));

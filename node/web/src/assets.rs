@@ -23,6 +23,7 @@ macro_rules! asset {
 
 pub static STYLE: LazyLock<Asset> = asset!("style.css", "text/css; charset=utf-8");
 pub static COMMITS_STYLE: LazyLock<Asset> = asset!("commits.css", "text/css; charset=utf-8");
+pub static COMMITS_SCRIPT: LazyLock<Asset> = asset!("commits.js", "text/javascript; charset=utf-8");
 pub static SCRIPT: LazyLock<Asset> = asset!("app.js", "text/javascript; charset=utf-8");
 pub static BOX_SCRIPT: LazyLock<Asset> = asset!("box.js", "text/javascript; charset=utf-8");
 pub static RESULTS_SCRIPT: LazyLock<Asset> = asset!("results.js", "text/javascript; charset=utf-8");
@@ -52,6 +53,7 @@ pub async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem
     let all: &[&Asset] = &[
         &STYLE,
         &COMMITS_STYLE,
+        &COMMITS_SCRIPT,
         &SCRIPT,
         &BOX_SCRIPT,
         &RESULTS_SCRIPT,

@@ -57,7 +57,7 @@ pub fn add(commits: &mut Vec<CommitHit>, result: &SearchResult, change: &Change,
 
 fn commit(result: &SearchResult, change: &Change, room: &mut Room) -> CommitHit {
     let link = links::commit(&result.repository, &result.commit);
-    let snippets = Snippets { page: &link, language: "", is_passage: false, may_fold: false };
+    let snippets = Snippets { page: &link, language: "", is_passage: false, is_brief: false };
     let (mut message, ..) = snippets.chosen(&result.chunks, room);
     let subject = match message.first_mut().filter(|lines| lines[0].number == 1) {
         Some(lines) => lines.remove(0).code,
@@ -84,8 +84,8 @@ fn file(result: &SearchResult, change: &Change, room: &mut Room) -> ChangedFile 
             LineChange::Removed => ("del", &before),
         };
         // `is_passage` keeps changed lines that have no match.
-        let snippets = Snippets { page, language, is_passage: true, may_fold: false };
-        let (shown, _, lacks_lines) = snippets.chosen(&[chunk], room);
+        let snippets = Snippets { page, language, is_passage: true, is_brief: false };
+        let (shown, lacks_lines) = snippets.chosen(&[chunk], room);
         chunks.extend(shown.into_iter().map(|lines| (class, lines)));
         if lacks_lines {
             is_cut = true;

@@ -1,6 +1,7 @@
-//! The cluster page: nodes, shards and moves.
+//! The cluster page: each node with its shards, and what has happened.
 
 use aeterna_node_api::cluster::{ClusterStatus, Node, Shard, ShardList};
+use aeterna_node_api::cluster_events::{ClusterEvent, ClusterEventList};
 use aeterna_node_search::request::problem::Problem;
 use askama::Template;
 use axum::response::Response;
@@ -9,10 +10,21 @@ use super::frame::page;
 use super::text;
 use super::visitor::Visitor;
 
+/// A shard on a node.
+struct Tile {
+    number: u32,
+    /// The shard's state on its owner; otherwise `copy` or `arriving`.
+    kind: String,
+    title: String,
+    /// Bytes that are downloaded, and all bytes.
+    progress: Option<(u64, u64)>,
+}
+
 struct NodeView {
     about: Node,
-    load: String,
-    disk: String,
+    is_leader: bool,
+    facts: String,
+    tiles: Vec<Tile>,
 }
 
 #[derive(Template)]
@@ -20,22 +32,74 @@ struct NodeView {
 struct ClusterPage {
     status: ClusterStatus,
     nodes: Vec<NodeView>,
+    /// Numbers of the shards that have no owner.
+    unassigned: Vec<u32>,
     shards: Vec<(Shard, String)>,
+    events: Vec<ClusterEvent>,
+}
+
+fn tile(status: &ClusterStatus, shard: &Shard, node: &str) -> Option<Tile> {
+    let is_here = |name: &Option<String>| name.as_deref() == Some(node);
+    let (kind, role) = if is_here(&shard.owner) {
+        let moves = shard.moving_to.as_ref().map(|to| format!(", moves to {to}"));
+        (shard.state.as_str(), format!("{}{}", shard.state, moves.unwrap_or_default()))
+    } else if is_here(&shard.moving_to) {
+        ("arriving", "moves here".to_owned())
+    } else if shard.replicas.iter().any(|replica| replica == node) {
+        ("copy", "a copy".to_owned())
+    } else {
+        return None;
+    };
+    let restore = status.restores.iter().find(|one| one.shard == shard.shard && one.node == node);
+    Some(Tile {
+        number: shard.shard,
+        kind: kind.to_owned(),
+        title: format!("Shard {}: {role}", shard.shard),
+        progress: restore.map(|restore| (restore.bytes_done, restore.bytes_total.max(1))),
+    })
+}
+
+impl NodeView {
+    fn new(mut about: Node, status: &ClusterStatus, shards: &[Shard], is_silent: bool) -> Self {
+        if is_silent && about.state == "alive" {
+            "suspected".clone_into(&mut about.state);
+        }
+        let mut facts = vec![about.version.clone()];
+        if matches!(about.state.as_str(), "alive" | "draining") {
+            facts.push(format!("load {} %", about.load_permille / 10));
+            facts.push(format!("{} free", text::size(about.disk_free)));
+        }
+        facts.retain(|fact| !fact.is_empty());
+        let mut tiles =
+            Vec::from_iter(shards.iter().filter_map(|one| tile(status, one, &about.name)));
+        tiles.sort_by_key(|tile| tile.kind == "copy");
+        let is_leader = status.raft.leader.as_ref() == Some(&about.name);
+        Self { about, is_leader, facts: facts.join(" · "), tiles }
+    }
 }
 
 pub async fn show(visitor: Visitor) -> Result<Response, Problem> {
-    let (mut status, ShardList { shards, .. }): (ClusterStatus, ShardList) =
-        tokio::try_join!(visitor.get("/api/v1/cluster"), visitor.get("/api/v1/cluster/shards"))?;
-    let nodes = std::mem::take(&mut status.nodes).into_iter().map(|about| NodeView {
-        load: format!("{} %", about.load_permille / 10),
-        disk: format!("{} of {}", text::size(about.disk_free), text::size(about.disk_total)),
-        about,
-    });
+    let (mut status, ShardList { shards, .. }, ClusterEventList { events }): (ClusterStatus, _, _) =
+        tokio::try_join!(
+            visitor.get("/api/v1/cluster"),
+            visitor.get("/api/v1/cluster/shards"),
+            visitor.get("/api/v1/cluster/events"),
+        )?;
+    let silent = visitor.state.cluster.as_ref().map(|cluster| cluster.unreachable());
+    let is_silent =
+        |node: &Node| silent.iter().flatten().any(|(name, _)| name.as_str() == node.name);
+    let view = |node: Node, status: &ClusterStatus| {
+        let is_silent = is_silent(&node);
+        NodeView::new(node, status, &shards, is_silent)
+    };
+    let nodes =
+        std::mem::take(&mut status.nodes).into_iter().map(|node| view(node, &status)).collect();
+    let unassigned = shards.iter().filter(|one| one.owner.is_none()).map(|one| one.shard).collect();
     let sized = |shard: Shard| {
         let size = text::size(shard.bytes);
         (shard, size)
     };
-    let (nodes, shards) = (nodes.collect(), shards.into_iter().map(sized).collect());
+    let shards = shards.into_iter().map(sized).collect();
     let frame = visitor.frame("Cluster").at("/cluster").live(true);
-    page(&frame, &ClusterPage { status, nodes, shards })
+    page(&frame, &ClusterPage { status, nodes, unassigned, shards, events })
 }

@@ -53,7 +53,7 @@ pub async fn lines(
     let file: File = visitor.get(&asked).await?;
     let chunks = blocking::run(move || {
         let language = detect(&path, file.content.as_bytes()).map_or("", Language::name);
-        let snippets = Snippets { page: "", language, is_passage: true, may_fold: false };
+        let snippets = Snippets { page: "", language, is_passage: true, is_brief: false };
         let all: Vec<&str> = file.content.split_inclusive('\n').collect();
         ranges.iter().map(|range| snippets.lines(&chunk(&all, range), MAX_LINES)).collect()
     });

@@ -6,6 +6,7 @@ use aeterna_index::TicketKind;
 use aeterna_index::languages::Language;
 use aeterna_index::query::{About, HistoryKind};
 use aeterna_index::search::{FACET_VALUES, about, history_kind};
+use aeterna_node_api::change_lines::name_of;
 use aeterna_node_api::query::{Choice, Counting, Narrowed, counting, filter, name_and_value};
 use aeterna_node_api::search::{Count, FacetValue, Relation, SearchAnswer};
 use askama::Template;
@@ -157,7 +158,27 @@ pub fn values_of(qualifier: &str, about: About, answer: &SearchAnswer) -> Vec<(S
         let name = value.split_once(" <").filter(|_| is_login).map_or(&**value, |(name, _)| name);
         (name.to_owned(), Count { value: *count, relation: facets.relation })
     };
-    values.iter().map(counted).collect()
+    let values = values.iter().map(counted).collect();
+    if qualifier == "author" { by_name(values) } else { values }
+}
+
+/// Merges the addresses of each person. A name that is part of another author keeps its address, since `author:` would
+/// select both.
+fn by_name(authors: Vec<(String, Count)>) -> Vec<(String, Count)> {
+    let lower =
+        Vec::from_iter(authors.iter().map(|(author, _)| (name_of(author), author.to_lowercase())));
+    let mut merged: Vec<(String, Count)> = Vec::new();
+    for (author, count) in &authors {
+        let (name, part) = (name_of(author), name_of(author).to_lowercase());
+        let is_shared = lower.iter().any(|(other, whole)| *other != name && whole.contains(&part));
+        let name = if is_shared { author } else { name };
+        match merged.iter_mut().find(|(known, _)| known == name) {
+            Some((_, total)) => total.value += count.value,
+            None => merged.push((name.to_owned(), *count)),
+        }
+    }
+    merged.sort_by_key(|(_, count)| std::cmp::Reverse(count.value));
+    merged
 }
 
 struct Facet {

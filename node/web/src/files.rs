@@ -20,7 +20,7 @@ use super::code::{Code, Mark, file as code_of_file, plain};
 use super::finder::{self, Finder};
 use super::frame::{Frame, Html, Pages, html, page, render_part};
 use super::highlight::{Styles, colours};
-use super::history::{history, last_change, origins};
+use super::history::{history, last_change, last_commit, origins};
 use super::links::{self, Target};
 use super::matches::{self, Matches};
 use super::outline::{self, Entry};
@@ -82,6 +82,9 @@ pub async fn get(
             file(&visitor, &name, &path, &wanted.rev, &wanted.q, &View::source(), true).await
         }
         "history" => history(&visitor, &name, &path, &wanted.rev, wanted.cursor.as_deref()).await,
+        "last-change" if wanted.part == "line" => {
+            last_commit(&visitor, &name, &path, &wanted.rev).await
+        }
         "last-change" => last_change(&visitor, &name, &path, &wanted.rev).await,
         "image" => preview::image(&visitor, &name, &path, &View::of(&uri)?).await,
         "raw" => raw(&visitor, &name, &path, &wanted.rev).await,
@@ -105,6 +108,8 @@ pub struct Folder {
     pub entries: Vec<FolderEntry>,
     pub pages: Pages,
     pub finder: Finder,
+    pub history: String,
+    pub last_change: String,
 }
 
 pub async fn listed(
@@ -133,6 +138,13 @@ async fn listed_from(
         entries: all.into_iter().skip(first).take(PAGE_ENTRIES).collect(),
         pages: Pages::new(&links::path("tree", name, path, revision), cursor, next.as_deref()),
         finder: Finder::new(name, revision),
+        history: links::path(
+            if path.is_empty() { "commits" } else { "history" },
+            name,
+            path,
+            revision,
+        ),
+        last_change: links::path("last-change", name, path, revision),
     })
 }
 
@@ -269,6 +281,7 @@ struct FilePage {
     blame: String,
     has_origins: bool,
     history: String,
+    last_change: String,
     permalink: String,
     upstream: Option<Upstream>,
     tree: Html,
@@ -360,6 +373,7 @@ async fn file(
         blame: links::with_query(&other, query),
         has_origins: with_origins,
         history: links::path("history", name, path, revision),
+        last_change: links::path("last-change", name, path, revision),
         permalink: links::path(kind, name, path, &file.commit),
         upstream,
         tree,

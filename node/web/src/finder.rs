@@ -5,6 +5,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use aeterna_index::query::FilePlace;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::SearchAnswer;
 use aeterna_node_search::request::blocking;
@@ -61,8 +62,19 @@ pub async fn get(
     let scope = Scope::new(&repository, &wanted.rev);
     let skipped = wanted.q.chars().count().saturating_sub(MAX_TYPED);
     let typed: String = wanted.q.chars().skip(skipped).collect();
-    let words: Vec<String> = typed.split_whitespace().take(MAX_WORDS).map(str::to_owned).collect();
-    let answers = candidates(visitor, &scope, &words).await?;
+    let place = FilePlace::find(&typed);
+    // The path of a place may begin outside of the repository.
+    let texts =
+        place.as_ref().map_or_else(|| vec![typed.clone()], |place| place.endings().collect());
+    let (mut words, mut answers) = (Vec::new(), Vec::new());
+    for text in texts {
+        words = text.split_whitespace().take(MAX_WORDS).map(str::to_owned).collect();
+        answers = candidates(visitor, &scope, &words).await?;
+        if answers.iter().any(|answer| !answer.results.is_empty()) {
+            break;
+        }
+    }
+    let line = place.map(|place| format!("#L{}", place.line)).unwrap_or_default();
     let mut notes: Vec<String> = answers.iter().find_map(scope::gap).into_iter().collect();
     let results = answers.into_iter().flat_map(|answer| answer.results);
     let paths: BTreeSet<Vec<u8>> =
@@ -83,7 +95,7 @@ pub async fn get(
     let revision = if scope.is_substitute { &scope.revision } else { &wanted.rev };
     let files = ranked.iter().map(|(path, marks)| {
         let shown = marked(String::from_utf8_lossy(path).as_bytes(), marks);
-        (shown, links::path("file", &repository.name, path, revision))
+        (shown, links::path("file", &repository.name, path, revision) + &line)
     });
     let empty = Finder::new(&repository.name, &wanted.rev);
     let finder = Finder { typed, files: files.collect(), notes, ..empty };

@@ -18,6 +18,8 @@ use super::{assets, links};
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
      img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
+const MAIN_PAGES: [&str; 3] = ["/repositories", "/saved", "/help"];
+
 /// HTML that is already escaped.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Html(pub String);
@@ -41,6 +43,8 @@ pub struct Link {
     pub to: &'static str,
     pub name: &'static str,
     pub is_here: bool,
+    /// Whether the link stands in the header, and not in the menu that opens from it.
+    pub is_main: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -72,6 +76,10 @@ impl Frame {
         self
     }
 
+    pub fn links(&self, is_main: bool) -> Vec<&Link> {
+        self.links.iter().filter(|link| link.is_main == is_main).collect()
+    }
+
     pub fn live(self, is_live: bool) -> Self {
         Self { is_live, ..self }
     }
@@ -86,6 +94,7 @@ impl Visitor {
             ("/saved", "Saved", true),
             ("/requests", "Requests", signs_in),
             ("/cluster", "Cluster", self.state.cluster.is_some() && self.may(Action::ViewCluster)),
+            ("/forges", "Forges", self.may(Action::ManageConnections)),
             ("/tokens", "Tokens", signs_in && self.may(Action::ManageOwnTokens)),
             ("/credentials", "Credentials", self.may(Action::ManageCredentials)),
             ("/policies", "Policies", signs_in && self.may(Action::ViewPolicies)),
@@ -97,7 +106,14 @@ impl Visitor {
             title: plain(title).into_owned(),
             name: signs_in.then(|| self.caller.principal.clone()),
             visitor: format!("{}/{}", self.caller.tenant, self.caller.principal),
-            links: links.map(|(to, name, _)| Link { to, name, is_here: false }).collect(),
+            links: links
+                .map(|(to, name, _)| Link {
+                    to,
+                    name,
+                    is_here: false,
+                    is_main: MAIN_PAGES.contains(&to),
+                })
+                .collect(),
             has_search: true,
             ..Frame::default()
         }

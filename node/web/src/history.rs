@@ -8,15 +8,19 @@ use aeterna_node_api::repos::Repository;
 use aeterna_node_search::request::problem::Problem;
 use askama::Template;
 use axum::response::{IntoResponse, Redirect, Response};
+use serde::Deserialize;
+use time::OffsetDateTime;
 
 use super::code::{escape, plain};
 use super::files::Breadcrumbs;
-use super::frame::{Html, Pages, page};
+use super::frame::{Html, Pages, html, page, render_part};
 use super::visitor::Visitor;
 use super::{filters, links, text};
 
-/// Maximum number of characters of an author's name in the blame column.
-const AUTHOR_LENGTH: usize = 17;
+/// Numbers of characters of an age, an author's name and a summary in the blame column.
+const AGE_LENGTH: usize = 9;
+const AUTHOR_LENGTH: usize = 12;
+const SUMMARY_LENGTH: usize = 28;
 /// Maximum number of characters of a summary in a tooltip.
 const TOOLTIP_LENGTH: usize = 100;
 /// Size limits for a commit's author and summary, in bytes of HTML.
@@ -78,7 +82,9 @@ pub fn person(text: &str) -> Html {
 #[template(path = "history.html")]
 struct HistoryPage {
     place: Breadcrumbs,
+    /// Link to the file or folder.
     file: String,
+    is_folder: bool,
     commits: Vec<Row>,
     is_cut_off: bool,
     pages: Pages,
@@ -98,8 +104,11 @@ pub async fn history(
     let (repository, found): (Repository, FileHistory) = answers?;
     let place = Breadcrumbs::new(&repository, "history", path, revision);
     let list = links::path("history", name, path, revision);
+    let is_folder =
+        found.commits.first().and_then(|one| one.file.as_ref()).is_some_and(|file| file.folder);
     let shown = HistoryPage {
-        file: links::path("file", name, path, revision),
+        file: links::path(if is_folder { "tree" } else { "file" }, name, path, revision),
+        is_folder,
         commits: found.commits.into_iter().map(|commit| Row::new(name, commit)).collect(),
         is_cut_off: found.cut_off,
         pages: Pages::new(&list, cursor, found.next_cursor.as_deref()),
@@ -116,14 +125,51 @@ pub async fn last_change(
     path: &[u8],
     revision: &str,
 ) -> Result<Response, Problem> {
-    let asked = links::api(name, &format!("/history{}&limit=1", links::api_path(path, revision)));
-    let FileHistory { commits, .. } = visitor.get(&asked).await?;
-    let link = match commits.first() {
+    let link = match newest_commit(visitor, name, path, revision).await? {
         Some(commit) => links::commit(name, &commit.id),
         // The time limit ended the first page without a commit; the history page lets the visitor continue.
         None => links::path("history", name, path, revision),
     };
     Ok(Redirect::to(&link).into_response())
+}
+
+#[derive(Template)]
+#[template(path = "last_commit.html")]
+struct LastCommit {
+    /// The commit, and its age.
+    found: Option<(Row, String)>,
+}
+
+/// Sends the line about the last commit of a file or folder. A page loads it later, as it may need a long walk.
+pub async fn last_commit(
+    visitor: &Visitor,
+    name: &str,
+    path: &[u8],
+    revision: &str,
+) -> Result<Response, Problem> {
+    let found = newest_commit(visitor, name, path, revision).await?.map(|commit| {
+        let age = text::age(&commit.committed_at, OffsetDateTime::now_utc());
+        (Row::new(name, commit), age)
+    });
+    Ok(html(render_part(&LastCommit { found })?))
+}
+
+async fn newest_commit(
+    visitor: &Visitor,
+    name: &str,
+    path: &[u8],
+    revision: &str,
+) -> Result<Option<Commit>, Problem> {
+    #[derive(Deserialize)]
+    struct Newest {
+        commits: Vec<Commit>,
+    }
+    let asked = match (path, revision) {
+        ([], "") => "/commits?limit=1".to_owned(),
+        ([], _) => format!("/commits?limit=1&rev={}", links::value(revision)),
+        _ => format!("/history{}&limit=1", links::api_path(path, revision)),
+    };
+    Ok(visitor.get::<Newest>(&links::api(name, &asked)).await?.commits.into_iter().next())
 }
 
 /// Requests a file's history across renames. Retries without `follow` if the shard's owner runs an older release that
@@ -137,7 +183,7 @@ async fn history_across_renames(visitor: &Visitor, asked: &str) -> Result<FileHi
     }
 }
 
-/// Returns the blame column: the author and date of each line whose commit differs from that of the
+/// Returns the blame column: the age, author and summary of each line whose commit differs from that of the
 /// previous line.
 pub async fn origins(
     visitor: &Visitor,
@@ -148,10 +194,10 @@ pub async fn origins(
     let asked = links::api(name, &format!("/blame{}", links::api_path(path, revision)));
     let FileBlame { lines, commits } = visitor.get(&asked).await?;
     let commits: HashMap<&str, &Commit> = commits.iter().map(|one| (&*one.id, one)).collect();
-    let mut origins = Vec::new();
+    let (mut origins, now) = (Vec::new(), OffsetDateTime::now_utc());
     for part in lines {
         origins.push(match part.commit.and_then(|id| commits.get(&*id)) {
-            Some(commit) => origin(name, commit, part.previous.as_ref()),
+            Some(commit) => origin(name, commit, part.previous.as_ref(), now),
             None => Html("   unknown".to_owned()),
         });
         origins.resize(part.last as usize, Html::default());
@@ -160,7 +206,12 @@ pub async fn origins(
 }
 
 /// Renders one entry of the blame column. Its links are percent-encoded, so they need no HTML escaping.
-fn origin(name: &str, commit: &Commit, previous: Option<&PreviousLine>) -> Html {
+fn origin(
+    name: &str,
+    commit: &Commit,
+    previous: Option<&PreviousLine>,
+    now: OffsetDateTime,
+) -> Html {
     let mut html = Html::default();
     match previous {
         Some(PreviousLine { commit, path, path_base64, line }) => {
@@ -171,18 +222,25 @@ fn origin(name: &str, commit: &Commit, previous: Option<&PreviousLine>) -> Html 
         }
         None => html.0.push_str("   "),
     }
-    let author = name_of(&commit.author);
-    let mut short: String = author.chars().take(AUTHOR_LENGTH).collect();
-    if short.len() < author.len() {
-        short.push('…');
-    }
+    let (author, day) =
+        (name_of(&commit.author), commit.committed_at.get(..10).unwrap_or_default());
     let summary: String = commit.summary.chars().take(TOOLTIP_LENGTH).collect();
     let _ = write!(html.0, "<a href=\"{}\" title=\"", links::commit(name, &commit.id));
-    escape(&plain(&format!("{} {summary}", text::commit(&commit.id))), &mut html);
+    escape(&plain(&format!("{} {day} {author}: {summary}", text::commit(&commit.id))), &mut html);
     html.0.push_str("\">");
-    escape(&format!("{} {short}", commit.committed_at.get(..10).unwrap_or_default()), &mut html);
+    let (age, author) = (text::age(&commit.committed_at, now), cut(author, AUTHOR_LENGTH));
+    let entry =
+        format!("{age:<AGE_LENGTH$} {author:<AUTHOR_LENGTH$} {}", cut(&summary, SUMMARY_LENGTH));
+    escape(&entry.replace('\n', " "), &mut html);
     html.0.push_str("</a>");
     html
+}
+
+fn cut(text: &str, characters: usize) -> String {
+    match text.chars().count() > characters {
+        true => text.chars().take(characters - 1).chain(['…']).collect(),
+        false => text.to_owned(),
+    }
 }
 
 fn name_of(author: &str) -> &str {
@@ -206,8 +264,8 @@ mod tests {
             file: None,
         };
         let expected = "   <a href=\"/r/a/b/-/commit/0123456789abcdef\" \
-             title=\"0123456789 &quot;quoted&quot; &amp; &lt;i&gt;\">\
-             2026-12-01 &lt;b&gt; of the house …</a>";
-        assert_eq!(origin("a/b", &commit, None).0, expected);
+             title=\"0123456789 2026-12-01 &lt;b&gt; of the house of names: &quot;quoted&quot; &amp; &lt;i&gt;\">\
+             now       &lt;b&gt; of the … &quot;quoted&quot; &amp; &lt;i&gt;</a>";
+        assert_eq!(origin("a/b", &commit, None, OffsetDateTime::UNIX_EPOCH).0, expected);
     }
 }

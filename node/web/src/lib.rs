@@ -43,6 +43,7 @@ mod files;
 mod filters;
 mod finder;
 mod folders;
+mod forges;
 mod frame;
 mod fuzzy;
 mod help;
@@ -129,6 +130,7 @@ pub fn pages(api: Router, state: &Arc<ServerState>, manual: &'static [Page]) -> 
         .route("/tokens/{id}", post(tokens::revoke))
         .route("/credentials", get(credentials::list).post(credentials::add))
         .route("/credentials/{id}", post(credentials::change))
+        .route("/forges", get(forges::list).post(forges::connect))
         .route("/policies", get(policies::show))
         .route("/audit", get(audit::list))
         .route("/cluster", get(cluster::show))

@@ -82,6 +82,10 @@ impl RepositoryView {
         }
     }
 
+    pub fn state(&self) -> &str {
+        label_of(&self.about.state)
+    }
+
     /// Also true while the repository is being archived.
     pub fn is_archived(&self) -> bool {
         matches!(&*self.about.state, "archiving" | "archived")
@@ -97,6 +101,11 @@ impl RepositoryView {
     }
 }
 
+/// A repository is `approved` until its first job starts, also on a server without requests.
+fn label_of(state: &str) -> &str {
+    if state == "approved" { "queued" } else { state }
+}
+
 #[derive(Template)]
 #[template(path = "repositories.html")]
 struct ListPage {
@@ -105,6 +114,7 @@ struct ListPage {
     repositories: Vec<RepositoryView>,
     pages: Pages,
     may_add: bool,
+    may_connect: bool,
     draft: Draft,
 }
 
@@ -135,13 +145,14 @@ async fn list_page(
     let is_live = !draft.is_refused() && repositories.iter().any(RepositoryView::is_busy);
     let frame = visitor.frame("Repositories").at("/repositories").live(is_live);
     let may_add = visitor.may(Action::AddRepository);
+    let may_connect = visitor.may(Action::ManageConnections);
     // The list omits repositories that are being removed.
     let states = Stage::ALL.into_iter().filter(|stage| *stage != Stage::Removing);
     let states = states.map(Stage::as_str).collect();
     page_with_status(
         draft.status(),
         &frame,
-        &ListPage { wanted, states, repositories, pages, may_add, draft },
+        &ListPage { wanted, states, repositories, pages, may_add, may_connect, draft },
     )
 }
 
@@ -223,6 +234,8 @@ struct Overview {
     readme: Option<Readme>,
     may_sync: bool,
     may_archive: bool,
+    /// When the repository is archived if nobody uses it.
+    idle_time: String,
     may_set: bool,
     /// Branch globs, formatted for the form.
     globs: String,
@@ -292,6 +305,11 @@ impl Overview {
             revisions: revisions.collect(),
             may_sync: visitor.may_with(Action::SyncRepository, &repository),
             may_archive: visitor.may_with(Action::ArchiveRepository, &repository),
+            idle_time: match visitor.state.config.idle_days().of(&visitor.caller.tenant) {
+                0 => "only on request".to_owned(),
+                1 => "after a day without use".to_owned(),
+                days => format!("after {days} days without use"),
+            },
             may_set: visitor.may_with(Action::RemoveRepository, &repository)
                 && visitor.may(Action::AddRepository),
             globs: repository.branches.join(" "),

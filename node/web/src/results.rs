@@ -1,5 +1,6 @@
 //! Groups search results by repository, and fits their lines into the size limit of a page.
 
+use aeterna_index::RepositoryInfo;
 use aeterna_index::query::regex::escaped;
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::query::{Filter, Narrowed, filter, filters, name_and_value};
@@ -49,8 +50,6 @@ pub struct Hit {
     /// Link to the commit that last changed the file, if the query filters by that change.
     pub last_change: Option<String>,
     pub chunks: Vec<Vec<Line>>,
-    /// The chunks that are hidden until the file is unfolded.
-    pub more: Vec<Vec<Line>>,
     /// Whether the file has more lines than the page shows.
     pub is_cut: bool,
     /// Link to a search in this file alone, if the page has other files too.
@@ -137,8 +136,8 @@ fn hit(
         }
     };
     let language = result.language.as_deref().unwrap_or_default();
-    let snippets = Snippets { page: &page, language, is_passage, may_fold: narrowed.is_some() };
-    let (mut chunks, more, is_cut) = snippets.chosen(&result.chunks, room);
+    let snippets = Snippets { page: &page, language, is_passage, is_brief: narrowed.is_some() };
+    let (mut chunks, is_cut) = snippets.chosen(&result.chunks, room);
     if chunks.is_empty() {
         chunks.extend(result.symbol.as_ref().map(|symbol| vec![definition(symbol, &page)]));
     }
@@ -160,7 +159,6 @@ fn hit(
         about: about(result, is_passage),
         commit: result.commit.clone(),
         chunks,
-        more,
         is_cut,
         all,
     }
@@ -173,6 +171,10 @@ fn about(result: &SearchResult, is_passage: bool) -> Vec<String> {
     let mut about: Vec<String> = result.language.iter().cloned().collect();
     if result.kind == ResultType::Content && result.match_count > 1 && !is_passage {
         about.push(format!("{} matches", text::number(result.match_count)));
+    }
+    if result.branches.first().is_some_and(|name| name.starts_with(RepositoryInfo::ON_DISK)) {
+        about.push("on disk".to_owned());
+        return about;
     }
     let mut branches = result.branches.iter().take(SHOWN_BRANCHES).cloned().collect::<Vec<_>>();
     let more = result.branches.len().saturating_sub(SHOWN_BRANCHES);
@@ -198,7 +200,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::snippets::SHOWN_CHUNKS;
 
     fn result(repository: &str, changes: &serde_json::Value) -> SearchResult {
         let mut result = json!({
@@ -250,24 +251,24 @@ mod tests {
             let name = json!({"start": start, "end": start});
             let symbol = json!({"name": "x", "kind": "function", "range": name});
             let symbols = if number == 399 { vec![symbol] } else { Vec::new() };
-            json!({"content": "x\n", "start": start, "ranges": [], "symbols": symbols})
+            json!({"content": "x\n", "start": start, "ranges": [name], "symbols": symbols})
         };
         let chunks = json!({"chunks": (1..=400).map(line).collect::<Vec<_>>()});
         let shape = |files: usize| {
             let results = (0..files).map(|_| result("o/r", &chunks)).collect();
             let hit = groups("x OR y", results, PAGE_BYTES).swap_remove(0).files.swap_remove(0);
             let count = |chunks: &[Vec<Line>]| chunks.iter().map(Vec::len).sum::<usize>();
-            (count(&hit.chunks), count(&hit.more), hit.is_cut, hit.all)
+            (count(&hit.chunks), hit.is_cut, hit.all)
         };
         let results = vec![result("o/r", &chunks), result("o/r", &chunks)];
         let first = groups("x", results, PAGE_BYTES).swap_remove(0).files.swap_remove(0).chunks;
         let numbers: Vec<u64> = first.iter().flatten().map(|line| line.number).collect();
         assert_eq!(numbers, [1, 2, 3, 399], "the definition is among them");
-        assert_eq!(shape(1), (PAGE_LINES, 0, true, None));
+        assert_eq!(shape(1), (PAGE_LINES, true, None));
         let all =
             "/search?q=repo%3Ao%2Fr%20path%3A%2F%5Ea%5C%2F%3Cb%3E%5C.rs%24%2F%20%28x%20OR%20y%29"
                 .to_owned();
-        assert_eq!(shape(10), (SHOWN_CHUNKS, 32, true, Some(all.clone())));
-        assert_eq!(shape(100), (SHOWN_CHUNKS, 8, true, Some(all)));
+        assert_eq!(shape(10), (4, true, Some(all.clone())));
+        assert_eq!(shape(100), (4, true, Some(all)));
     }
 }

@@ -5,8 +5,8 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use aeterna_access::Action;
-use aeterna_index::query::AlertCode;
-use aeterna_index::search::{Intent, about, intent};
+use aeterna_index::query::{AlertCode, FilePlace};
+use aeterna_index::search::{Intent, about, intent, is_sentence};
 use aeterna_node_api::query::{Counting, Filter, counting, filters, parts, terms};
 use aeterna_node_api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
 use aeterna_node_api::search::{
@@ -44,6 +44,8 @@ use super::{filters, links, text};
 const CONTEXT: i64 = 1;
 /// Results per page: few enough to render at each keystroke.
 const RESULTS: i64 = 30;
+/// Results for a sentence that is typed without `patterntype:question`.
+const PASSAGES: usize = 10;
 /// Maximum number of results per page, whatever `count:` says.
 const MAX_RESULTS: usize = 100;
 /// Maximum number of matches shown for a file.
@@ -58,11 +60,6 @@ const CHANGES: usize = 3;
 const HISTORY_DEADLINE: Duration = Duration::from_secs(2);
 /// Minimum number of plain words for which a page with many matches offers to search them as a question.
 const QUESTION_WORDS: usize = 4;
-/// Common English words that nearly every long file contains, at least as parts of words.
-const COMMON_WORDS: &[&str] = &[
-    "a", "an", "are", "can", "do", "does", "for", "how", "in", "is", "it", "of", "on", "the", "to",
-    "what", "when", "where", "which", "why",
-];
 /// Alerts that an unfinished query causes: an open quote, an open parenthesis, or a qualifier without a value.
 const HALF_TYPED: [AlertCode; 2] = [AlertCode::LiteralQuery, AlertCode::LooksLikeQualifier];
 /// The template's placeholder for the facets.
@@ -102,9 +99,8 @@ struct Results {
     switches: Vec<Switch>,
     total: String,
     groups: Vec<Group>,
-    /// Set if the query is a question, whose exact matches are accidental. The matches are then collapsed under this
-    /// heading.
-    folded: Option<String>,
+    /// A link to the exact matches, if the query was taken as a question.
+    exactly: Option<String>,
     export: Option<String>,
     /// The URL-encoded query, for the links that save it.
     saving: String,
@@ -153,6 +149,7 @@ struct Searched {
     repositories: Vec<(String, String, String)>,
     has_more: bool,
     may_add: bool,
+    may_connect: bool,
 }
 
 #[derive(Template)]
@@ -200,7 +197,7 @@ pub async fn search(
         return Ok(html(facets(&visitor, &search.q).await));
     }
     let (status, results) = match found(&visitor, &search).await {
-        Ok((answer, phrase)) => (StatusCode::OK, shown(&visitor, &search, answer, phrase).await?),
+        Ok((answer, reading)) => (StatusCode::OK, shown(&visitor, &search, answer, reading).await?),
         Err(problem) if problem.status().is_client_error() => {
             let related =
                 Related::new(&search.q, problem.body().related.clone(), PAGE_BYTES).await?;
@@ -224,11 +221,16 @@ pub async fn search(
     Ok(html(Body::from_stream(parts.map(Ok::<_, Infallible>))))
 }
 
-/// Returns a page of results. If the query's words occur as a phrase, returns the results for that phrase.
-async fn found(
-    visitor: &Visitor,
-    search: &Search,
-) -> Result<(SearchAnswer, Option<Phrase>), Problem> {
+/// The meaning that a page gives to the words of its query.
+enum Reading {
+    AsTyped,
+    /// The words occur as a phrase.
+    Phrase(Phrase),
+    /// The words are a sentence that no file has.
+    Question,
+}
+
+async fn found(visitor: &Visitor, search: &Search) -> Result<(SearchAnswer, Reading), Problem> {
     let config = &visitor.state.config;
     let [most, largest] = [config.max_context_lines, config.max_page_size]
         .map(|limit| i64::try_from(limit).unwrap_or(i64::MAX));
@@ -245,11 +247,29 @@ async fn found(
     limits.ranges_per_document = limits.ranges_per_document.min(MATCHES);
     within_limits(visitor, request, |state, caller, request| {
         let phrase = phrase::find(state, caller, request);
+        if phrase.is_none() && request.cursor.is_none() && is_sentence(&request.query) {
+            let mut request = request.clone();
+            request.page_size = PASSAGES;
+            // If this fails, the exact search reports why.
+            let answer = related::answer(
+                state,
+                caller,
+                &request,
+                SearchMode::Question,
+                &mut Collected::default(),
+            );
+            if let Some(answer) = answer.ok().filter(|answer| !answer.related.is_empty()) {
+                return Ok((SearchAnswer { next_cursor: None, ..answer }, Reading::Question));
+            }
+        }
         let query = phrase.as_ref().map_or(&request.query, |phrase| &phrase.queries.phrase);
         let request = request.with_text(query);
         let mut results = Collected::default();
         let answer = related::answer(state, caller, &request, SearchMode::Auto, &mut results)?;
-        Ok((SearchAnswer { results: results.take(), ..answer }, phrase))
+        Ok((
+            SearchAnswer { results: results.take(), ..answer },
+            phrase.map_or(Reading::AsTyped, Reading::Phrase),
+        ))
     })
     .await
 }
@@ -258,15 +278,17 @@ async fn shown(
     visitor: &Visitor,
     search: &Search,
     mut answer: SearchAnswer,
-    phrase: Option<Phrase>,
+    reading: Reading,
 ) -> Result<Results, Problem> {
-    let (mut query, apart) = match phrase {
-        Some(Phrase { queries, files }) => {
+    let exactly = matches!(reading, Reading::Question)
+        .then(|| links::search(&format!("patterntype:exact {}", search.q)));
+    let (mut query, apart) = match reading {
+        Reading::Phrase(Phrase { queries, files }) => {
             let (one, several) = nouns_of(&search.q);
             let apart = (text::counted(files, one, several), links::search(&queries.apart));
             (queries.phrase, Some(apart))
         }
-        None => (search.q.clone(), None),
+        Reading::AsTyped | Reading::Question => (search.q.clone(), None),
     };
     let mut corrected = None;
     if let Some(instead) = answer.corrected.take() {
@@ -279,13 +301,13 @@ async fn shown(
         answer.alerts.iter_mut().for_each(|alert| alert.rewrite = None);
     }
     let intent = intent(&search.q);
-    let is_question = intent == Intent::Question;
+    let is_question = intent == Intent::Question || exactly.is_some();
     let files = answer.related.len() as u64;
     let is_empty =
         answer.results.is_empty() && search.cursor.is_none() && !(is_question && files > 0);
     let words = terms(&search.q);
-    let is_sentence = intent == Intent::Either && words.len() >= QUESTION_WORDS;
-    let as_question = (is_sentence && files == 0 && !is_empty)
+    let has_many_words = intent == Intent::Either && words.len() >= QUESTION_WORDS;
+    let as_question = (has_many_words && files == 0 && !is_empty)
         .then(|| links::search(&format!("{QUESTION_PREFIX}{}", search.q)));
     let nothing = if is_empty { Some(nothing(visitor, &search.q).await?) } else { None };
     let stats = &answer.stats;
@@ -304,8 +326,6 @@ async fn shown(
         }
     };
     let has_matches = !answer.results.is_empty();
-    let is_accident = has_matches && files > 0 && apart.is_none() && is_english(&words);
-    let folded = is_accident.then(|| format!("{documents} with all of these words"));
     let is_half_typed =
         |alert: &SearchNotice| HALF_TYPED.iter().any(|code| code.as_str() == alert.code);
     let is_doubtful = !has_matches && files == 0 || answer.alerts.iter().any(is_half_typed);
@@ -315,7 +335,14 @@ async fn shown(
     let related = Related::new(&search.q, answer.related, bytes).await?;
     let list = links::search(&query);
     // Highlighting takes a while, and must not block other requests.
-    let groups = blocking::run(move || groups(&query, answer.results, bytes)).await?;
+    let mut groups = blocking::run(move || groups(&query, answer.results, bytes)).await?;
+    if let Some(place) = FilePlace::find(&search.q).filter(|_| corrected.is_some()) {
+        let hits = groups.iter_mut().flat_map(|group| &mut group.files);
+        for hit in hits.filter(|hit| hit.chunks.is_empty()) {
+            hit.link = format!("{}#L{}", hit.link, place.line);
+            hit.about.insert(0, format!("line {}", place.line));
+        }
+    }
     Ok(Results {
         error: None,
         alerts: answer.alerts.into_iter().map(|alert| Advice::new(&search.q, alert)).collect(),
@@ -324,7 +351,7 @@ async fn shown(
         switches: switches(&search.q),
         total: format!("{documents} in {:.0} ms", stats.duration_ms.ceil()),
         groups,
-        folded,
+        exactly,
         export,
         saving: links::value(&search.q),
         is_doubtful,
@@ -336,11 +363,6 @@ async fn shown(
         related,
         counted,
     })
-}
-
-/// Returns whether words read like English rather than like a list of names.
-fn is_english(words: &[&str]) -> bool {
-    words.iter().any(|word| COMMON_WORDS.iter().any(|common| common.eq_ignore_ascii_case(word)))
 }
 
 async fn nothing(visitor: &Visitor, query: &str) -> Result<Nothing, Problem> {
@@ -405,7 +427,7 @@ impl Results {
             switches: Vec::new(),
             total: String::new(),
             groups: Vec::new(),
-            folded: None,
+            exactly: None,
             export: None,
             saving: String::new(),
             is_doubtful: true,
@@ -469,5 +491,10 @@ async fn searched(visitor: &Visitor) -> Result<Searched, Problem> {
         (links::repository(&repository.name), repository.name, about)
     });
     let may_add = visitor.may(Action::AddRepository);
-    Ok(Searched { repositories: repositories.collect(), has_more, may_add })
+    Ok(Searched {
+        repositories: repositories.collect(),
+        has_more,
+        may_add,
+        may_connect: visitor.may(Action::ManageConnections),
+    })
 }

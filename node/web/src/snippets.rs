@@ -9,10 +9,9 @@ use super::code::{Code, Mark, marked};
 use super::frame::Html;
 use super::highlight::snippet_colours;
 
-/// Number of chunks shown before a file is unfolded.
-pub const SHOWN_CHUNKS: usize = 4;
-/// Number of lines shown before a file is unfolded.
-const SHOWN_LINES: usize = 12;
+/// Lines of a file among others, so that five files fit on a screen.
+const BRIEF_LINES: usize = 4;
+const BRIEF_PASSAGE_LINES: usize = 10;
 const LINE_BYTES: usize = 400;
 /// Bytes shown before the first match in a line that is truncated.
 const LEADING_BYTES: usize = 120;
@@ -70,20 +69,23 @@ pub struct Snippets<'a> {
     pub language: &'a str,
     /// Whether all lines are shown, rather than only matches and their context.
     pub is_passage: bool,
-    pub may_fold: bool,
+    /// Whether the page has other files too.
+    pub is_brief: bool,
 }
 
 impl Snippets<'_> {
-    /// Returns the visible chunks, the folded chunks, and whether matches were left out.
-    /// Definitions are preferred if not all fit.
-    pub fn chosen(
-        &self,
-        found: &[Chunk],
-        room: &mut Room,
-    ) -> (Vec<Vec<Line>>, Vec<Vec<Line>>, bool) {
+    /// Returns the chunks to show, and whether matches were left out. Definitions are preferred if not all fit.
+    pub fn chosen(&self, found: &[Chunk], room: &mut Room) -> (Vec<Vec<Line>>, bool) {
         let mut order: Vec<&Chunk> = found.iter().collect();
         order.sort_by_key(|chunk| chunk.symbols.is_empty());
-        let (mut chunks, mut more, mut count, mut is_cut) = (Vec::new(), Vec::new(), 0, false);
+        let length: usize = found.iter().map(|chunk| chunk.content.lines().count()).sum();
+        if self.is_brief && !self.is_passage && length > BRIEF_LINES {
+            return self.first_matches(&order, room);
+        }
+        if self.is_brief {
+            room.lines = room.lines.min(BRIEF_PASSAGE_LINES);
+        }
+        let (mut chunks, mut is_cut) = (Vec::new(), false);
         for (at, chunk) in order.into_iter().enumerate() {
             let mut lines = self.lines(chunk, room.lines);
             let fitting = room.fitting(&lines);
@@ -95,33 +97,27 @@ impl Snippets<'_> {
                 is_cut = self.is_passage || loses_match || at + 1 < found.len();
             }
             room.take(&lines);
-            let shown = match self.may_fold {
-                false => lines.len(),
-                true if at < SHOWN_CHUNKS => SHOWN_LINES.saturating_sub(count),
-                true => 0,
-            };
-            count += lines.len();
-            more.push(self.fold(&mut lines, shown));
             chunks.push(lines);
             if !is_whole {
                 break;
             }
         }
-        for chunks in [&mut chunks, &mut more] {
-            chunks.retain(|lines| !lines.is_empty());
-            chunks.sort_by_key(|lines| lines.first().map(|line| line.number));
-        }
-        (chunks, more, is_cut)
+        chunks.retain(|lines| !lines.is_empty());
+        chunks.sort_by_key(|lines| lines.first().map(|line| line.number));
+        (chunks, is_cut)
     }
 
-    /// Splits off the lines after the first `shown` lines. Context lines stay with their match.
-    fn fold(&self, lines: &mut Vec<Line>, shown: usize) -> Vec<Line> {
-        if shown >= lines.len() {
-            return Vec::new();
-        }
-        let end = self.end_within(lines, shown);
-        let is_context = !self.is_passage && !lines[end..].iter().any(|line| line.is_match);
-        if end > 0 && is_context { Vec::new() } else { lines.split_off(end) }
+    /// Returns the first matching lines without their context, as one chunk.
+    fn first_matches(&self, order: &[&Chunk], room: &mut Room) -> (Vec<Vec<Line>>, bool) {
+        // Each matching line has at most one line of context on either side.
+        let all = order.iter().flat_map(|chunk| self.lines(chunk, 3 * (BRIEF_LINES + 1)));
+        let mut lines = Vec::from_iter(all.filter(|line| line.is_match).take(BRIEF_LINES + 1));
+        let shown = room.fitting(&lines).min(BRIEF_LINES);
+        let is_cut = shown < lines.len();
+        lines.truncate(shown);
+        lines.sort_by_key(|line| line.number);
+        room.take(&lines);
+        (Vec::from_iter((shown > 0).then_some(lines)), is_cut)
     }
 
     /// Returns how many lines to keep, at most `most`, so that the output does not end with the context of an omitted
@@ -251,23 +247,21 @@ mod tests {
 
     #[test]
     fn context_is_never_shown_without_its_match() {
-        let shape = |chunks: &[&str], lines| {
+        let shape = |chunks: &[&str], lines, is_brief| {
             let found: Vec<Chunk> =
                 (1..).step_by(100).zip(chunks).map(|(first, lines)| chunk(first, lines)).collect();
-            let snippets = Snippets { page: "/", language: "", is_passage: false, may_fold: true };
-            let (shown, more, is_cut) = snippets.chosen(&found, &mut Room { lines, bytes: 10_000 });
-            let text = |chunks: Vec<Vec<Line>>| {
-                let letter = |line: &Line| if line.is_match { 'x' } else { '.' };
-                let chunks = chunks.iter().map(|lines| lines.iter().map(letter).collect());
-                chunks.collect::<Vec<String>>().join(" ")
-            };
-            format!("{} | {} | {is_cut}", text(shown), text(more))
+            let snippets = Snippets { page: "/", language: "", is_passage: false, is_brief };
+            let (shown, is_cut) = snippets.chosen(&found, &mut Room { lines, bytes: 10_000 });
+            let letter = |line: &Line| if line.is_match { 'x' } else { '.' };
+            let shown = shown.iter().map(|lines| lines.iter().map(letter).collect());
+            format!("{} | {is_cut}", shown.collect::<Vec<String>>().join(" "))
         };
-        assert_eq!(shape(&[".xxxxxxxxx.", ".x."], 12), ".xxxxxxxxx. |  | true");
-        assert_eq!(shape(&[".xxxxxxxxx.", ".x."], 30), ".xxxxxxxxx. | .x. | false");
-        assert_eq!(shape(&[".xxxxxxxxx..x."], 30), ".xxxxxxxxx. | .x. | false");
-        assert_eq!(shape(&[".xxxxxxxxxxx."], 30), ".xxxxxxxxxxx. |  | false");
-        assert_eq!(shape(&[".xxxxxxxxxxx."], 12), ".xxxxxxxxxxx |  | false");
+        assert_eq!(shape(&[".xxxxxxxxx.", ".x."], 12, false), ".xxxxxxxxx. | true");
+        assert_eq!(shape(&[".xxxxxxxxx.", ".x."], 30, false), ".xxxxxxxxx. .x. | false");
+        assert_eq!(shape(&[".xxxxxxxxxxx."], 12, false), ".xxxxxxxxxxx | false");
+        assert_eq!(shape(&[".x."], 12, true), ".x. | false");
+        assert_eq!(shape(&[".x..x.", ".xx."], 12, true), "xxxx | false");
+        assert_eq!(shape(&[".x..x..x..x..x."], 12, true), "xxxx | true");
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use aeterna_index::languages::Language;
-use aeterna_index::query::{About, GLOBAL_SET, quoted};
+use aeterna_index::query::{About, FilePlace, GLOBAL_SET, quoted};
 use aeterna_index::search::history_kind;
 use aeterna_node_api::query::{filter, name_and_value, scope, terms};
 use aeterna_node_api::repos::{Repository, RepositoryList};
@@ -131,7 +131,9 @@ pub async fn suggest(
     let word = typed.word.trim_start_matches(['-', '(']);
     let before = &typed.word[..typed.word.len() - word.len()];
     let names = Names { visitor: &visitor, scope: scope(&typed.q) };
+    let place = FilePlace::find(word).filter(|_| before.is_empty() && terms(&typed.q).is_empty());
     let mut found = match name_and_value(word) {
+        _ if let Some(place) = &place => names.of_place(word, place).await?,
         Some((name, value)) => names.of_qualifier(&name, &value).await?,
         None if history_kind(&typed.q).is_some() => {
             qualifiers(&[OF_HISTORY, QUALIFIERS].concat(), word)
@@ -214,6 +216,24 @@ impl Names<'_> {
         let saved = self.saved(word).await?;
         let lists = [saved, definitions, files, repositories].into_iter().zip(OF_PLAIN_WORD);
         Ok(lists.flat_map(|(list, most)| list.into_iter().take(most)).collect())
+    }
+
+    async fn of_place(&self, word: &str, place: &FilePlace) -> Result<Vec<Suggestion>, Problem> {
+        let suggestion = |result: &SearchResult| {
+            let (name, link) = (
+                format!("{}:{}", result.path, place.line),
+                format!("{}#L{}", page_of(result), place.line),
+            );
+            Suggestion::of_value("path", &result.path, &result.repository)
+                .opening("File", &name, link)
+        };
+        for query in place.queries(word) {
+            let results = self.results(&query, word).await?;
+            if !results.is_empty() {
+                return Ok(results.iter().map(suggestion).collect());
+            }
+        }
+        Ok(Vec::new())
     }
 
     async fn sets(&self, qualifier: &str, typed: &str) -> Result<Vec<Suggestion>, Problem> {

@@ -2,6 +2,8 @@
 
 pub use aeterna_node_api::change_lines::short_commit as commit;
 use aeterna_node_api::search::{Count, Relation};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 /// Formats a number with commas between thousands.
 pub fn number(number: u64) -> String {
@@ -47,6 +49,24 @@ pub fn time(rfc3339: &str) -> String {
     }
 }
 
+/// Returns the time since an RFC 3339 time in its largest unit, such as `3 days`.
+pub fn age(rfc3339: &str, now: OffsetDateTime) -> String {
+    const UNITS: [(&str, i64); 4] =
+        [("year", 365 * 24), ("month", 30 * 24), ("day", 24), ("hour", 1)];
+    let Ok(then) = OffsetDateTime::parse(rfc3339, &Rfc3339) else { return String::new() };
+    let hours = (now - then).whole_hours();
+    match UNITS
+        .into_iter()
+        .map(|(unit, length)| (unit, hours / length))
+        .find(|(_, count)| *count > 0)
+    {
+        Some((unit, 1)) => format!("1 {unit}"),
+        Some((unit, count)) => format!("{count} {unit}s"),
+        None if (now - then).whole_minutes() > 0 => format!("{} min", (now - then).whole_minutes()),
+        None => "now".to_owned(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -58,6 +78,14 @@ mod tests {
         let sizes = [0, 999, 1_000, 12_345, 5_600_000].map(size);
         assert_eq!(sizes, ["0 B", "999 B", "1.0 kB", "12 kB", "5.6 MB"]);
         assert_eq!(time("2026-12-19T17:26:17.123Z"), "2026-12-19 17:26");
+        let now = OffsetDateTime::parse("2026-12-19T12:00:00Z", &Rfc3339).unwrap();
+        let times = [
+            "2024-01-01T00:00:00Z",
+            "2026-12-18T11:00:00Z",
+            "2026-12-19T11:30:00Z",
+            "2027-01-01T00:00:00Z",
+        ];
+        assert_eq!(times.map(|time| age(time, now)), ["2 years", "1 day", "30 min", "now"]);
         let count = |value, relation| counted(Count { value, relation }, "file", "files");
         assert_eq!(count(1, Relation::Eq), "1 file");
         assert_eq!(count(1, Relation::Gte), "1+ files");

@@ -40,6 +40,8 @@ pub struct Visitor {
     pub state: Arc<ServerState>,
     pub manual: &'static [Page],
     api: InProcess,
+    /// Whether the local server has admitted the visitor, who can then manage nothing.
+    is_local: bool,
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for Visitor {
@@ -58,6 +60,7 @@ pub async fn admit(
     next: Next,
 ) -> Response {
     let cookie = cookies::session(&state.config, request.headers());
+    let is_local = request.extensions().get::<SignedIn>().is_some();
     let signed_in = match request.extensions().get::<SignedIn>() {
         Some(SignedIn(caller)) => Ok(Arc::clone(caller)),
         None => state.access.session(cookie, current().request).await,
@@ -76,7 +79,7 @@ pub async fn admit(
         }
     };
     let api = InProcess::new(api, Arc::clone(&caller));
-    let visitor = Visitor { caller, state, manual, api };
+    let visitor = Visitor { caller, state, manual, api, is_local };
     request.extensions_mut().insert(visitor.clone());
     let mut response = next.run(request).await;
     if response.status().is_client_error() || response.status().is_server_error() {
@@ -121,6 +124,9 @@ impl Visitor {
     }
 
     pub fn may(&self, action: Action) -> bool {
+        if self.is_local {
+            return false;
+        }
         let resource = match action.resource() {
             ResourceKind::Cluster => Resource::Cluster,
             _ => Resource::Tenant(&self.caller.tenant),
@@ -129,7 +135,9 @@ impl Visitor {
     }
 
     pub fn may_with(&self, action: Action, repository: &Repository) -> bool {
-        let Ok(id) = Uuid::parse_str(&repository.id) else { return false };
+        let (Ok(id), false) = (Uuid::parse_str(&repository.id), self.is_local) else {
+            return false;
+        };
         let resource = Resource::Repository(RepositoryAttributes {
             id,
             tenant: &self.caller.tenant,

@@ -45,7 +45,9 @@ fn pages_and_commands_work_below_a_path() {
         }
         // The `action` URLs of forms are not requested, because they expect a submitted form.
         for link in links(&text, &["href", "src"]) {
-            assert_eq!(server.get(&link.replace("&#38;", "&")).status / 100, 2, "{link}");
+            let reply = server.get(&link.replace("&#38;", "&"));
+            let reply = reply.header("location").map(|to| server.get(to)).unwrap_or(reply);
+            assert_eq!(reply.status / 100, 2, "{link}");
         }
     }
     // Text that looks like a link is not changed.

@@ -6,7 +6,10 @@ use aeterna_testkit::services;
 
 use super::shop;
 use crate::access::{ADMINISTRATOR, Guarded};
-use crate::harness::{Git, Server, ServerOptions};
+use crate::credentials::{PLAIN, SECRETS};
+use crate::forges::Forge;
+use crate::harness::{Cluster, Git, Server, ServerOptions};
+use crate::requests::wait_until;
 
 #[track_caller]
 fn run_journey(journey: &str, server: &Server, values: &[&str]) {
@@ -64,6 +67,43 @@ fn queries_are_typed_and_results_are_narrowed_in_a_browser() {
     run_journey("typing", &server, &[]);
     run_journey("results", &server, &[]);
     run_journey("preview", &server, &[]);
+    run_journey("overview", &server, &[]);
+}
+
+#[test]
+fn long_lines_and_folders_are_read_in_a_browser() {
+    let long = format!(
+        "// {}needle\n\n// {}\nfn last() {{}}\n",
+        "some words ".repeat(40),
+        "x".repeat(300)
+    );
+    let files = [("a.rs", long.as_bytes()), ("docs/README.md", "# שלום\n\n- עולם\n".as_bytes())];
+    let (git, server) = (Git::with_files("shop", &files), Server::start());
+    server.add_whole(&git.url());
+    run_journey("wide", &server, &[]);
+}
+
+#[test]
+fn a_forge_is_connected_in_a_browser() {
+    let (forge, server) = (Forge::start(), Server::start_with(&ServerOptions::set(&[PLAIN])));
+    let mut fork = forge.repository(2, "acme/fork");
+    fork["fork"] = true.into();
+    // The token is valid below the address of the organisation.
+    forge.git.git(&["clone", "-q", "--bare", ".", "../acme/app.git"]);
+    let mut app = forge.repository(1, "acme/app");
+    app["clone_url"] = forge.host.url("acme/app.git").into();
+    forge.has(&[app, fork]);
+    run_journey("forge", &server, &[&forge.url(), "bot", SECRETS[0]]);
+    wait_until("found", || server.paths("plan") == ["acme/app:plan.txt"]);
+}
+
+#[test]
+fn a_cluster_is_watched_while_it_heals() {
+    let cluster = Cluster::start(3, &[]);
+    cluster.settled(0, 3);
+    let (url, killed) = (format!("http://{}", cluster.nodes[0].http), &cluster.nodes[2]);
+    run_journey_at(&url, "cluster", &[&killed.name, &killed.pid.to_string()]);
+    run_journey_at(&url, "barriers", &["/cluster"]);
 }
 
 #[test]
@@ -138,6 +178,6 @@ fn pages_of_administrators_are_accessible() {
     let (git, guarded) = (shop(), Guarded::start());
     let ann = guarded.token("default", "ann", "developer");
     guarded.output(&ann, &["request", "create", &git.url(), "--reason", "needed"]);
-    let pages = ["/requests", "/tokens", "/credentials", "/policies", "/audit"];
+    let pages = ["/requests", "/forges", "/tokens", "/credentials", "/policies", "/audit"];
     run_journey("barriers", &guarded.server, &[&[ADMINISTRATOR], &pages[..]].concat());
 }

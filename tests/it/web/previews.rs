@@ -89,8 +89,9 @@ fn documents() -> Git {
 
 /// Returns the markup of the rendered document in a page.
 fn document(page: &str) -> &str {
-    let (_, rest) =
-        page.split_once("<article class=\"document\">").unwrap_or_else(|| panic!("{page}"));
+    let (_, rest) = page
+        .split_once("<article class=\"document\" dir=\"auto\">")
+        .unwrap_or_else(|| panic!("{page}"));
     rest.split_once("</article>").unwrap().0
 }
 

@@ -102,11 +102,11 @@ fn what_is_indexed_is_suggested_counted_and_filtered() {
     assert_eq!(query_of(&below, "<span>lib/c++/<"), r"acorn path:^lib/c\+\+/");
     assert_has(&search(&server, &query_of(&below, "<span>lib/a (b)/<")), &[">2 files in "]);
 
-    let sentence = search(&server, "needle in the first line").text();
-    let (matches, related) = sentence.split_once("</details>").unwrap_or_default();
-    assert!(matches.contains("1 file with all of these words: <code>"), "{sentence}");
-    assert!(matches.contains("cart.rs") && related.contains("Most of these words"), "{sentence}");
-    assert!(!search(&server, "needle pine").text().contains("class=\"accidental\""));
+    let sentence = search(&server, "needle in the first line");
+    assert_has(&sentence, &["No file has this sentence", "cart.rs"]);
+    let exactly = query_of(&sentence, ">Show the files with all");
+    assert_has(&search(&server, &exactly), &[">1 file in "]);
+    assert!(!search(&server, "needle pine").text().contains("No file has this sentence"));
 
     let excerpt = |lines: &str| {
         server.get(&format!("/excerpt/r/owner/shop/-/file/src/cart.rs?rev=main&lines={lines}"))
@@ -128,6 +128,23 @@ fn what_is_indexed_is_suggested_counted_and_filtered() {
     );
     assert_eq!(export.text(), expected);
     assert_eq!(server.get("/search.csv?q=lang:rustt").status, 400);
+}
+
+#[test]
+fn an_author_with_two_addresses_is_listed_once_by_name() {
+    let (git, server) = (Git::new("shop"), Server::start());
+    for (file, author) in [("a", "Ann Lee <a@x>"), ("b", "Ann Lee <b@y>"), ("c", "Ann <c@z>")] {
+        git.write(file, b"needle\n");
+        git.git(&["add", file]);
+        git.git(&["commit", "-qm", file, "--author", author]);
+    }
+    server.add_whole(&git.url());
+    let found = search(&server, "needle");
+    assert_has(
+        &search(&server, &query_of(&found, "<span>Ann Lee</span> <b>2<")),
+        &[">2 files in "],
+    );
+    assert_has(&search(&server, &query_of(&found, "<span>Ann &")), &[">1 file in "]);
 }
 
 #[test]
