@@ -31,6 +31,7 @@ mod forge_rounds;
 mod forges;
 mod forks;
 mod github;
+mod habits;
 mod hidden;
 mod history;
 mod history_clients;

@@ -4,7 +4,8 @@ use std::fmt::Write as _;
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
-use aeterna_node_api::cluster::{ClusterStatus, Health, Node, Shard};
+use aeterna_node_api::cluster::{ClusterStatus, Health, Node, Shard, ShardList};
+use aeterna_node_api::cluster_events::ClusterFacts;
 use indicatif::HumanBytes;
 use reqwest::Method;
 
@@ -45,6 +46,12 @@ pub async fn status(args: &ClusterStatusArgs) -> Result<Exit, CommandError> {
 
 pub async fn fetch_status(client: &Client) -> Result<ClusterStatus, ClientError> {
     client.json(client.request(Method::GET, &["api", "v1", "cluster"])).await
+}
+
+pub async fn fetch_facts(client: &Client) -> Result<ClusterFacts, ClientError> {
+    let shards = client.request(Method::GET, &["api", "v1", "cluster", "shards"]);
+    let ShardList { shards, .. } = client.json(shards).await?;
+    Ok(ClusterFacts::new(&fetch_status(client).await?, &shards))
 }
 
 fn exit_of(health: Health) -> Exit {

@@ -35,9 +35,9 @@ pub enum Command {
     Definitions(PositionArgs),
     /// Find the references to the name at a position.
     References(PositionArgs),
-    /// Find the implementations of the name at a position, in a SCIP index.
+    /// Find the implementations of a name, in a SCIP index.
     Implementations(PositionArgs),
-    /// Upload, list and delete SCIP indexes, which make definitions and references exact.
+    /// Manage SCIP indexes, which make navigation exact.
     Scip(ScipArgs),
     /// Get a message when something new matches a query.
     Alert(AlertArgs),
@@ -45,7 +45,7 @@ pub enum Command {
     Repo(RepoArgs),
     /// Request repositories and decide on requests.
     Request(RequestArgs),
-    /// Serve search tools to a coding agent on standard input and output (Model Context Protocol).
+    /// Serve search tools to a coding agent, over MCP.
     Mcp(McpArgs),
     /// Sign in to a server through its identity provider.
     Login(LoginArgs),

@@ -14,8 +14,17 @@ pub const HEADING: &str = "Options of ripgrep";
 #[derive(Clone, Debug, Default, Args)]
 pub struct GrepArgs {
     /// Ignore case; this is the default.
-    #[arg(short, long, help_heading = HEADING)]
+    #[arg(short, long, overrides_with_all = ["case_sensitive", "smart_case"], help_heading = HEADING)]
     ignore_case: bool,
+    /// Match case.
+    #[arg(short = 's', long, overrides_with_all = ["ignore_case", "smart_case"], help_heading = HEADING)]
+    case_sensitive: bool,
+    /// Match case if the text has an upper-case letter.
+    #[arg(short = 'S', long, overrides_with_all = ["ignore_case", "case_sensitive"], help_heading = HEADING)]
+    smart_case: bool,
+    /// Print line numbers; this is the default. `-n` means this unless a number follows.
+    #[arg(long, overrides_with = "line_number", help_heading = HEADING)]
+    line_number: bool,
     /// Match whole words only.
     #[arg(short, long, help_heading = HEADING)]
     word_regexp: bool,
@@ -31,6 +40,9 @@ pub struct GrepArgs {
     /// Search files in this language; with several, in any of them.
     #[arg(short, long = "type", value_name = "LANGUAGE", help_heading = HEADING)]
     types: Vec<String>,
+    /// Leave out files in this language; repeatable.
+    #[arg(short = 'T', long, value_name = "LANGUAGE", help_heading = HEADING)]
+    type_not: Vec<String>,
     /// Lines of context below a match.
     #[arg(short = 'A', long, value_name = "LINES", help_heading = HEADING)]
     pub after_context: Option<u64>,
@@ -69,7 +81,12 @@ impl GrepArgs {
         let languages = self.types.iter().map(|language| filter("lang", language)).collect();
         let filters = [any_of(globs.into_iter().map(path_filter).collect()), any_of(languages)];
         let without = without.iter().map(|glob| format!("-{}", path_filter(&glob[1..])));
-        let filters = filters.into_iter().filter(|filter| !filter.is_empty()).chain(without);
+        let without =
+            without.chain(self.type_not.iter().map(|name| format!("-{}", filter("lang", name))));
+        let case = [(self.case_sensitive, "case:yes"), (self.smart_case, "case:auto")];
+        let case = case.into_iter().filter(|(is_set, _)| *is_set).map(|(_, case)| case.to_owned());
+        let filters =
+            filters.into_iter().filter(|filter| !filter.is_empty()).chain(without).chain(case);
         filters.fold(query, |query, filter| Narrowed::new(&query).with(&filter))
     }
 }

@@ -78,6 +78,11 @@ impl ProgressDisplay {
         }
     }
 
+    /// Prints a line above the bar.
+    pub fn note(&self, text: &str) {
+        above_bars(|| eprintln!("note: {}", printable(text.as_bytes())));
+    }
+
     /// Replaces the bar with a final line.
     pub fn finish(self, line: &str) {
         if let Some(bar) = &self.bar {
@@ -97,6 +102,7 @@ fn describe(repository: &Repository) -> String {
         (None, None) if matches!(repository.state.as_str(), "ready" | "error") => {
             "starting".to_owned()
         }
+        (None, None) if repository.state == "approved" => "queued".to_owned(),
         (None, None) => repository.state.clone(),
     }
 }

@@ -1,6 +1,6 @@
 //! `aeterna repo`: adds, changes, lists and removes repositories, and waits for their jobs.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::time::Duration;
 
@@ -235,10 +235,16 @@ impl RepoCommands {
         before: Option<&str>,
     ) -> Result<Exit, CommandError> {
         let mut follower = ProgressDisplay::new();
+        let first_job = repository.indexed_at.is_none().then_some(&repository.created_at);
+        let since = before.unwrap_or(first_job.unwrap_or(&repository.updated_at)).to_owned();
         loop {
             match outcome(&repository, before) {
                 Outcome::Working => follower.update(&repository),
                 Outcome::Ready => {
+                    self.notices(&repository.id, &since)
+                        .await
+                        .iter()
+                        .for_each(|one| follower.note(one));
                     follower.finish(&ready_line(&repository));
                     if self.json {
                         print_json(&repository)?;
@@ -258,6 +264,17 @@ impl RepoCommands {
             let id = repository.id.clone();
             repository = self.get(&id).await?;
         }
+    }
+
+    /// Returns the warnings since a time, oldest first. The job has succeeded, even if the caller may not read them.
+    async fn notices(&self, id: &str, since: &str) -> Vec<String> {
+        let request = self.client.request(Method::GET, &["api", "v1", "repos", id, "events"]);
+        let list: Result<EventList, _> = self.client.json(request).await;
+        let events = list.into_iter().flat_map(|list| list.events).rev();
+        events
+            .filter(|one| one.kind == "notice" && one.at.as_str() >= since)
+            .map(|one| one.message)
+            .collect()
     }
 
     async fn get(&self, repository: &str) -> Result<Repository, CommandError> {
@@ -413,6 +430,11 @@ fn state_of(repository: &Repository) -> String {
         .and_then(|progress| progress.percent)
         .map(|percent| format!(" {percent:.0}%"))
         .unwrap_or_default();
+    // Scripts read the state. To people, `approved` means nothing on a server without requests.
+    if repository.state == "approved" && io::stdout().is_terminal() {
+        let before = repository.queue_position.map(|position| format!(", {position} before it"));
+        return format!("queued{}", before.unwrap_or_default());
+    }
     match repository.queue_position {
         Some(position) => format!("{} (queued, {position} before it)", repository.state),
         None => format!("{}{percent}", repository.state),

@@ -239,6 +239,14 @@ impl Search<'_> {
             true => self.together(typed).await?,
             false => (typed.to_owned(), None),
         };
+        if is_for_people
+            && apart.is_none()
+            && self.shows_related()
+            && engine::is_sentence(typed)
+            && let Some(exit) = self.typed_question(typed).await?
+        {
+            return Ok(exit);
+        }
         let (mut is_first, mut is_cut, mut related) = (true, false, Vec::new());
         let mut first_count = None;
         let (mut pipe, mut fetched) = (Pipe::new(self), None);

@@ -62,7 +62,7 @@ pub enum Request {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Lookup {
     pub directories: Vec<Directory>,
-    /// Regular expressions of which a match has to match one.
+    /// Regular expressions; every match satisfies at least one.
     pub alternatives: Vec<String>,
     /// ripgrep's working directory, and its file of rules for all repositories.
     pub start: PathBuf,

@@ -123,7 +123,7 @@ fn directory(typed: &Path) -> Option<Directory> {
     Some(Directory { path, identity: (file.dev(), file.ino()) })
 }
 
-/// Returns regular expressions of which every match of the patterns matches one.
+/// Returns regular expressions that together cover every match of the patterns.
 fn alternatives(options: &Options, patterns: &[String]) -> Vec<String> {
     let group = |pattern: &String| match options.fixed_strings {
         true => format!("(?:{})", regex_syntax::escape(pattern)),
@@ -135,7 +135,7 @@ fn alternatives(options: &Options, patterns: &[String]) -> Vec<String> {
         Case::Insensitive => &["i"],
         Case::Smart => &["", "i"],
     };
-    // With `s`, a dot matches whatever it may match with other flags.
+    // With `s`, a dot matches any character, which covers all other flags.
     let unicode = if options.no_unicode { "-u" } else { "" };
     cases.iter().map(|case| format!("(?s{case}{unicode}){any}")).collect()
 }

@@ -1,4 +1,4 @@
-//! Configures ripgrep's printers. What is printed by default depends on the terminal and on the paths.
+//! Configures ripgrep's printers. Their defaults depend on the terminal and on the paths.
 
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;

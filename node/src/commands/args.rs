@@ -27,6 +27,35 @@ const PREFIX: &str = "code-search";
 const PREFIXED_COMMANDS: [&str; 8] =
     ["search", "repo", "request", "usage", "shard", "node", "cluster", "storage"];
 
+/// The commands by task, as the help lists them.
+const GROUPS: [(&str, &[&str]); 7] = [
+    (
+        "Searching",
+        &["grep", "search", "open", "definitions", "references", "implementations", "mcp"],
+    ),
+    ("Keeping searches", &["saved", "set", "alert"]),
+    ("Repositories", &["repo", "connect", "request", "credential", "scip", "usage"]),
+    ("Access", &["login", "logout", "token", "policy", "audit"]),
+    ("Running a server", &["serve", "stop", "healthcheck", "config"]),
+    ("Running a cluster", &["cluster", "node", "shard", "storage", "backup"]),
+    ("Reference", &["docs", "man", "completions", PREFIX]),
+];
+
+/// clap has only one heading for commands.
+fn help_template(program: &clap::Command) -> String {
+    let styles = program.get_styles();
+    let (header, literal) = (styles.get_header(), styles.get_literal());
+    let mut text = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
+    for (heading, names) in GROUPS {
+        text.push_str(&format!("\n{header}{heading}:{header:#}\n"));
+        for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
+            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+            text.push_str(&format!("  {literal}{:<17}{literal:#}{about}\n", command.get_name()));
+        }
+    }
+    format!("{text}\n{header}Options:{header:#}\n{{options}}{{after-help}}")
+}
+
 /// Implements the clap traits by hand, so that a command parses to the same [`Command`] with and without [`PREFIX`].
 #[derive(Debug)]
 pub struct Cli {
@@ -45,23 +74,16 @@ impl CommandFactory for Cli {
         let long_forms = program.get_subcommands().filter(|command| is_prefixed(command));
         let long_forms =
             long_forms.enumerate().map(|(index, command)| command.clone().display_order(index));
-        let prefix =
-            group(PREFIX).about("Search code and manage what is indexed").subcommands(long_forms);
+        let prefix = group(PREFIX)
+            .about("The long form of some commands, as in `code-search repo add`")
+            .subcommands(long_forms);
+        let program = program.subcommand(prefix);
+        let template = help_template(&program);
         program
-            .mut_subcommands(|command| {
-                match command.get_about().filter(|_| is_prefixed(&command)) {
-                    Some(about) => {
-                        let about =
-                            format!("{about} (short for `{PREFIX} {}`)", command.get_name());
-                        command.about(about)
-                    }
-                    None => command,
-                }
-            })
-            .subcommand(prefix)
-            .about("Exact code search over git repositories")
+            .about("Exact code search over folders and git repositories")
             .version(env!("CARGO_PKG_VERSION"))
             .propagate_version(true)
+            .help_template(template)
             .after_help(EXAMPLES)
     }
 
@@ -86,10 +108,10 @@ impl FromArgMatches for Cli {
 pub enum Command {
     /// Run the server.
     Serve(ServeArgs),
-    /// Check whether the server of a data folder is ready. Exit status: 0 ready, 1 not ready.
+    /// Check whether a server is ready: status 0 if so, else 1.
     #[command(after_help = SERVER_HERE)]
     Healthcheck(ConfigArgs),
-    /// Stop the server of a data folder, and wait until it has handed over its work.
+    /// Stop a server, and wait until it has handed over its work.
     #[command(after_help = SERVER_HERE)]
     Stop(StopArgs),
     #[command(flatten)]
@@ -102,7 +124,7 @@ pub enum Command {
     Backup(BackupArgs),
     /// Show or describe the configuration.
     Config(ConfigCommandArgs),
-    /// Print a page of the documentation, as Markdown, or list all pages.
+    /// Print a page of the manual, or list its pages.
     #[command(after_help = "Examples:\n  aeterna docs\n  aeterna docs access | less")]
     Docs {
         /// Name of the page.
@@ -122,7 +144,7 @@ Examples:
         /// The shell.
         shell: clap_complete::Shell,
     },
-    /// Print the man page, or write those of all commands into a folder.
+    /// Print the man page, or write all of them into a folder.
     #[command(after_help = "Example:\n  aeterna man | man -l -")]
     Man {
         /// Folder to write the pages of all commands into.
@@ -240,6 +262,9 @@ mod tests {
         let long_forms = program.find_subcommand(PREFIX).unwrap().get_subcommands();
         assert_eq!(long_forms.map(clap::Command::get_name).collect::<Vec<_>>(), PREFIXED_COMMANDS);
         assert!(Cli::try_parse_from(["aeterna", PREFIX, "serve"]).is_err());
+        for command in program.get_subcommands().map(clap::Command::get_name) {
+            assert!(GROUPS.iter().any(|(_, names)| names.contains(&command)), "{command}");
+        }
     }
 
     #[test]

@@ -10,10 +10,13 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use aeterna_files::write_durably;
+use aeterna_node_api::cluster_events::ClusterFacts;
+use aeterna_node_api::time_of;
 use aeterna_node_cli::client::Client;
-use aeterna_node_cli::cluster::{fetch_status, redraw, table};
+use aeterna_node_cli::cluster::fetch_facts;
 use aeterna_node_cli::{CommandError, Exit};
 use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
 use tokio::process::{Child, Command};
 use tokio::signal::unix::{SignalKind, signal};
 use uuid::Uuid;
@@ -203,26 +206,28 @@ impl Process {
     }
 }
 
-/// Prints each node's addresses, and then the cluster's status for as long as any node runs.
+/// Prints each node's addresses, and then the cluster's changes for as long as any node runs.
 async fn show(processes: &mut [Process]) -> Result<(), CommandError> {
-    let mut clients = Vec::new();
+    let (mut clients, mut first) = (Vec::new(), String::new());
     for process in processes.iter_mut() {
         let started = process.started().await?;
         let line = serde_json::to_string(&started)
             .map_err(|error| CommandError::Other(error.to_string()))?;
         writeln!(io::stdout(), "{line}")?;
         clients.push(Client::new(&started.http)?);
+        if first.is_empty() {
+            first = started.http;
+        }
     }
-    let mut shown = String::new();
+    writeln!(io::stdout(), "{first}/cluster shows the cluster; Ctrl-C stops it")?;
+    let mut shown = ClusterFacts::default();
     loop {
-        let mut text = String::new();
         for process in processes.iter_mut() {
             if !process.ended
                 && let Some(status) = process.child.try_wait()?
             {
                 process.ended = true;
-                redraw("", &format!("{} ended: {status}\n", process.name))?;
-                shown.clear();
+                writeln!(io::stdout(), "{} ended: {status}", process.name)?;
             }
         }
         if processes.iter().all(|process| process.ended) {
@@ -230,14 +235,14 @@ async fn show(processes: &mut [Process]) -> Result<(), CommandError> {
         }
         let running = processes.iter().zip(&clients).filter(|(process, _)| !process.ended);
         for (_, client) in running {
-            if let Ok(Ok(status)) = tokio::time::timeout(SHOW_EVERY, fetch_status(client)).await {
-                text = table(&status);
+            if let Ok(Ok(facts)) = tokio::time::timeout(SHOW_EVERY, fetch_facts(client)).await {
+                let now = time_of(OffsetDateTime::now_utc());
+                for change in facts.changes_since(&shown) {
+                    writeln!(io::stdout(), "{}  {change}", now.get(11..19).unwrap_or_default())?;
+                }
+                shown = facts;
                 break;
             }
-        }
-        if text != shown && !text.is_empty() {
-            redraw(&shown, &text)?;
-            shown = text;
         }
         tokio::time::sleep(SHOW_EVERY).await;
     }

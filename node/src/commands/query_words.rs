@@ -28,7 +28,7 @@ pub fn separate(arguments: Vec<OsString>) -> Result<Vec<OsString>, clap::Error> 
     program.build();
     let Some(search) = program.find_subcommand_mut("search") else { return Ok(arguments) };
 
-    let mut arguments = arguments.into_iter();
+    let mut arguments = arguments.into_iter().peekable();
     let mut flags: Vec<OsString> = arguments.by_ref().take(start).collect();
     let mut words: Vec<OsString> = Vec::new();
     while let Some(argument) = arguments.next() {
@@ -37,6 +37,12 @@ pub fn separate(arguments: Vec<OsString>) -> Result<Vec<OsString>, clap::Error> 
             break;
         }
         let text = argument.to_str().unwrap_or_default();
+        if let Some(others) =
+            without_line_numbers(text, arguments.peek(), !words.is_empty(), search)
+        {
+            flags.extend((others != "-").then(|| others.into()));
+            continue;
+        }
         match kind(text, !words.is_empty(), search)? {
             Kind::Word => words.push(argument),
             Kind::Flag => flags.push(argument),
@@ -51,6 +57,27 @@ pub fn separate(arguments: Vec<OsString>) -> Result<Vec<OsString>, clap::Error> 
         flags.append(&mut words);
     }
     Ok(flags)
+}
+
+/// Returns the other flags of a word such as `-n` or `-in`, whose `n` asks for line numbers as in grep. Before a number,
+/// `-n` is the limit.
+fn without_line_numbers(
+    text: &str,
+    next: Option<&OsString>,
+    after_word: bool,
+    search: &Command,
+) -> Option<String> {
+    let letters = text.strip_prefix('-').filter(|letters| letters.contains('n'))?;
+    let is_switch = |letter: char| {
+        search
+            .get_arguments()
+            .any(|flag| flag.get_short() == Some(letter) && !flag.get_action().takes_values())
+    };
+    let is_number =
+        next.and_then(|next| next.to_str()).is_some_and(|next| next.parse::<u64>().is_ok());
+    let is_flags = letters == "n"
+        || !after_word && letters.chars().all(|letter| letter == 'n' || is_switch(letter));
+    (is_flags && !(letters.ends_with('n') && is_number)).then(|| text.replace('n', ""))
 }
 
 /// Converts a word that follows `--`. A leading dash is searched for literally, unless the word is a qualifier or a
@@ -184,8 +211,23 @@ mod tests {
         assert_eq!((args.grep.after_context, args.grep.before_context), (Some(2), Some(1)));
         assert!(args.grep.only_matching);
         assert_eq!(args.grep.query(&args.query), "x /-y/ lang:go -path:*.c");
+        for (line, query) in [
+            ("-n x", "x"),
+            ("x -n", "x"),
+            ("-in x -T go", "x -lang:go"),
+            ("-ns x", "x case:yes"),
+            ("-s -S x", "x case:auto"),
+            ("-s -i x -in", "x -in"),
+        ] {
+            let args = search(line).unwrap();
+            assert_eq!(
+                (args.grep.query(&args.query).as_str(), args.limit),
+                (query, None),
+                "{line}"
+            );
+        }
         assert_eq!(search("-e x").unwrap().query, Vec::<String>::new());
-        for wrong in ["x --limt 5", "x -z", "-needles x", "x -json", "x -n five", "x -n", "-l"] {
+        for wrong in ["x --limt 5", "x -z", "-needles x", "x -json", "x -n 0", "-l"] {
             assert!(search(wrong).is_err(), "{wrong}");
         }
         let error = search("x -json").unwrap_err().to_string();

@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 
+use aeterna_node_api::question::QUESTION_PREFIX;
 use aeterna_node_api::search::SearchResult;
 use anstyle::Style;
 
@@ -12,6 +13,8 @@ use crate::{CommandError, Exit};
 
 /// Maximum number of related results after the matches. It is small, so that the matches stay on the screen.
 const MAX_AFTER_MATCHES: usize = 3;
+/// Number of results for a sentence without `--question` and `--limit`.
+const TYPED_RESULTS: u64 = 5;
 /// Number of results for a question without `--limit` and `count:`.
 const DEFAULT_RESULTS: u64 = 10;
 
@@ -45,6 +48,25 @@ impl Search<'_> {
             }
             return Ok(exit_status(shown > 0, is_cut));
         }
+    }
+
+    /// Prints the passages for a sentence that no file has. Returns `None` if there are none, or the server cannot answer
+    /// questions; the exact search then reports the error.
+    pub(super) async fn typed_question(&self, typed: &str) -> Result<Option<Exit>, CommandError> {
+        let count = Some(self.limit.unwrap_or(TYPED_RESULTS));
+        let found = self.ask(&format!("{QUESTION_PREFIX}{typed}"), count, None).await;
+        let Some(answer) = found.ok().map(|found| found.rest).filter(|one| !one.related.is_empty())
+        else {
+            return Ok(None);
+        };
+        print_notices(&answer);
+        let mut listing = Listing::new(self.args, None, self.paths.clone());
+        listing.passages(&answer.related)?;
+        listing.finish()?;
+        eprintln!(
+            "these passages fit best; `--question` shows more, and `--exact` the files with all of the words"
+        );
+        Ok(Some(Exit::Success))
     }
 
     /// Prints the best partial matches under a heading, if a person reads the output.

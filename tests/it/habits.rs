@@ -1,0 +1,60 @@
+//! Tests of what people type and expect after using other tools.
+
+use crate::harness::{Git, Request, Server};
+
+#[test]
+fn repositories_are_selected_by_their_files() {
+    let server = Server::start();
+    let gits = [
+        Git::with_files("one", &[("go.mod", b"go 1.21\n"), ("a.go", b"needle\n")]),
+        Git::with_files("two", &[("go.mod", b"go 1.22\n"), ("a.go", b"needle\n")]),
+        Git::with_files("one-more", &[("a.go", b"needle\n")]),
+    ];
+    for git in &gits {
+        server.add(&git.url());
+    }
+    let [one, two, more] = ["owner/one:a.go", "owner/two:a.go", "owner/one-more:a.go"];
+    for (query, expected) in [
+        ("patternType:keyword repo:has.file(path:go.mod) needle", &[one, two][..]),
+        (r"needle repo:has.file(path:go.mod content:go 1\.22)", &[two]),
+        (r"needle -repo:has.path(\.mod$)", &[more]),
+        ("needle repo:has.path(go.mod) -repo:has.content(1.22)", &[one]),
+        ("needle repo:has.path(absent)", &[]),
+    ] {
+        assert_eq!(server.paths(query), expected, "{query}");
+    }
+    assert_eq!(server.search("needle repo:has.file(size:1)", "").status, 400);
+}
+
+#[test]
+fn a_place_from_a_stack_trace_finds_its_file() {
+    let (git, server) = (Git::with_files("shop", &[("src/app.py", b"one\n")]), Server::start());
+    server.add(&git.url());
+    for place in ["app.py:1", "owner/shop:src/app.py:1", r#"File "/srv/src/app.py", line 1, in f"#]
+    {
+        let ran = server.cli(&["search", place]);
+        assert_eq!((ran.code, ran.stdout.as_str()), (0, "owner/shop:src/app.py\n"), "{ran:?}");
+    }
+}
+
+#[test]
+fn adding_says_what_was_left_out() {
+    let (git, server) = (Git::with_files("shop", &[("a.txt", b"one\n")]), Server::start());
+    let add = ["repo", "add", &git.url(), "--branch", "main", "--branch", "relaese/*", "--wait"];
+    let said = server.cli(&add).stderr;
+    assert!(said.contains(r#"note: no branch matches "relaese/*""#), "{said}");
+    assert!(said.contains("only commits are indexed") && !said.contains("approved"), "{said}");
+}
+
+#[test]
+fn the_name_of_a_saved_search_may_have_spaces() {
+    let (git, server) = (Git::with_files("shop", &[("a.txt", b"needle\n")]), Server::start());
+    server.add(&git.url());
+    let body = serde_json::json!({"query": "needle"});
+    let put = |target: &str| Request::new("PUT", target).json(&body).send(server.address);
+    assert_eq!(put("/api/v1/saved-searches/My%20search").status, 201);
+    assert_eq!(
+        server.cli(&["search", "--saved", "my search"]).stdout,
+        "owner/shop:a.txt:1:needle\n"
+    );
+}
