@@ -1,33 +1,50 @@
-// Shows diffs side by side on request. It uses the functions of app.js.
+// Shows diffs side by side on request.
 
-const tables = $$('.change table');
-const unified = new Map(tables.map((table) => [table, table.tBodies[0]]));
-const toggle = make('button', { type: 'button', id: 'split', className: 'tool-button' }, 'Side by side');
+/** @type {{ setting: (name: string, value?: string) => string | null | undefined }} The storage of app.js. */
+const { setting } = /** @type {any} */ (window);
+const tables = [...document.querySelectorAll('table')].filter((table) => table.closest('.change'));
+const unified = tables.map((table) => ({ table, body: table.tBodies[0] }));
+const toggle = Object.assign(document.createElement('button'), { id: 'split', className: 'tool-button', textContent: 'Side by side' });
 
-/** Returns the cells of one side of a row: its number and its text. */
-function side(row, column) {
-  if (!row) return [make('td', { className: 'void' }), make('td', { className: 'void code-cell' })];
-  const [number, text] = [row.cells[column], row.cells[2]].map((cell) => cell.cloneNode(true));
-  number.className = row.className;
-  text.className = `${row.className} code-cell`;
-  return [number, text];
+/**
+ * Adds the number and the text of one side to a row. Without a line, the cells are empty.
+ * @param {HTMLTableRowElement} row
+ * @param {HTMLTableRowElement | undefined} line
+ * @param {number} column The column of the line's number.
+ */
+function addSide(row, line, column) {
+  const className = line?.className ?? 'void';
+  Object.assign(row.insertCell(), { className, textContent: line?.cells[column].textContent ?? '' });
+  const text = Object.assign(row.insertCell(), { className: `${className} code-cell` });
+  if (line) text.append(...line.cells[2].cloneNode(true).childNodes);
 }
 
+/** @param {HTMLTableSectionElement} body */
 function sideBySide(body) {
-  const result = make('tbody');
-  let [removed, added] = [[], []];
-  const addRow = (left, right) => result.append(make('tr', {}, ...side(left, 0), ...side(right, 1)));
+  const result = document.createElement('tbody');
+  /** @type {HTMLTableRowElement[][]} */
+  const [removed, added] = [[], []];
   const endChange = () => {
-    for (let at = 0; at < Math.max(removed.length, added.length); at += 1) addRow(removed[at], added[at]);
-    [removed, added] = [[], []];
+    while (removed.length || added.length) {
+      const row = result.insertRow();
+      addSide(row, removed.shift(), 0);
+      addSide(row, added.shift(), 1);
+    }
   };
-  for (const row of body.rows) {
-    if (row.matches('.del')) removed.push(row);
-    else if (row.matches('.ins')) added.push(row);
-    else {
-      endChange();
-      if (row.cells[0].textContent) addRow(row, row);
-      else result.append(make('tr', { className: row.className }, make('td'), Object.assign(row.cells[2].cloneNode(true), { colSpan: 3 })));
+  for (const line of body.rows) {
+    if (['del', 'ins'].includes(line.className)) {
+      (line.className === 'del' ? removed : added).push(line);
+      continue;
+    }
+    endChange();
+    const row = result.insertRow();
+    if (line.cells[0].textContent) {
+      addSide(row, line, 0);
+      addSide(row, line, 1);
+    } else {
+      row.className = line.className;
+      row.insertCell();
+      Object.assign(row.insertCell(), { colSpan: 3 }).append(...line.cells[2].cloneNode(true).childNodes);
     }
   }
   endChange();
@@ -37,15 +54,16 @@ function sideBySide(body) {
 function arrange() {
   const isSplit = setting('diff') === 'split' && toggle.checkVisibility();
   toggle.ariaPressed = String(isSplit);
-  for (const table of tables) {
-    const columns = make('colgroup', {}, ...[0, 1, 2, 3].map(() => make('col')));
+  for (const { table, body } of unified) {
+    const columns = document.createElement('colgroup');
+    columns.append(...Array.from({ length: 4 }, () => document.createElement('col')));
     table.classList.toggle('two-sides', isSplit);
-    table.replaceChildren(...(isSplit ? [columns, sideBySide(unified.get(table))] : [unified.get(table)]));
+    table.replaceChildren(...(isSplit ? [columns, sideBySide(body)] : [body]));
   }
 }
 
 if (tables.length) {
-  $('#changed').append(toggle);
+  document.querySelector('#changed')?.append(toggle);
   toggle.addEventListener('click', () => {
     setting('diff', toggle.ariaPressed === 'true' ? 'unified' : 'split');
     arrange();
