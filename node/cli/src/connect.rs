@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use aeterna_node_api::connections::{
-    ConnectRequest, Connection, ConnectionFilter, ConnectionList, FilterChange, Permissions,
+    ConnectRequest, Connection, ConnectionList, FilterChange, Permissions,
 };
 use reqwest::Method;
 
@@ -67,19 +67,13 @@ pub async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
     let has_waited =
         args.add.wait || matches!(args.command, Some(ConnectCommand::Sync { wait: true, .. }));
     if has_waited && connection.added == 0 {
-        // A filter may leave out everything on purpose, and a forge may have become empty.
-        let is_new = args.command.is_none() && connection.filter == ConnectionFilter::default();
-        if connection.failed > 0 || is_new {
-            let reason = match connection.failed {
-                0 => "it lists none with commits; private ones need a credential",
-                _ => "none of them can be added",
-            };
-            let url = printable(connection.url.as_bytes());
-            return Err(CommandError::Other(format!(
-                "{url} is connected, but has added no repository: {reason}"
-            )));
+        let url = printable(connection.url.as_bytes());
+        if connection.failed > 0 {
+            let reason = "none of its repositories can be added";
+            return Err(CommandError::Other(format!("{url} is connected, but {reason}")));
         }
-        eprintln!("note: the connection has no repositories");
+        // An organisation may still be empty, and a filter may leave out everything on purpose.
+        eprintln!("note: {url} has no repository to add; private ones need a credential");
     }
     Ok(Exit::Success)
 }
