@@ -176,6 +176,8 @@ fn json_differs_from_that_of_ripgrep_only_in_the_summary_and_in_times() {
 #[test]
 fn standard_input_is_searched_if_it_is_a_pipe() {
     let (git, user) = (project(), User::new());
+    // A server that the last command starts could outlive the test.
+    user.wait_for_index(&git.path());
     let piped = |mut command: Command| -> Output {
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         child.stdin.take().unwrap().write_all(b"Lexer\nparse this\n").unwrap();
