@@ -39,7 +39,7 @@ impl Build {
     }
 }
 
-/// A request with its sender. Every version must be able to read `build`, whatever the request is.
+/// A request with its sender. Every version must be able to read `build`, even of an unknown request.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Envelope<R> {
     pub build: Build,

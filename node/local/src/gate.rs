@@ -65,7 +65,7 @@ pub(crate) async fn admit(
         Err(reason) => return refuse(Problem::unavailable("index-failed", reason)),
     };
     let ids: HashSet<_> = project.folders.iter().map(|(_, folder)| folder.repository()).collect();
-    // Commands ask on the socket for what they need.
+    // Commands have waited for definitions on the socket.
     let until = Instant::now() + SYMBOLS_WAIT;
     while is_browser
         && Instant::now() < until

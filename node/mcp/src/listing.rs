@@ -168,7 +168,7 @@ pub async fn write(
     let (mut count, mut owners, mut rest) = (0, Vec::new(), None);
     let prefix = known_prefix(&results.query).filter(|_| !matches!(view, View::Paths));
     let (has_words, mut has_passage) = (together(&results.query).is_some(), false);
-    // Whoever asks for passages by name gets all of them whole.
+    // With `patterntype:question`, every passage is shown whole.
     let is_brief = intent(&results.query) != Intent::Question;
     while let Some((result, section)) = results.next(api, &mut answer).await? {
         let (position, before) = (count, digest);

@@ -128,7 +128,7 @@ impl<A: Api> Tools<A> {
         self.at_path(path, arguments, list).await
     }
 
-    /// Runs a tool for a path as it is written and, if that fails, for what it may mean, with the lines that it names.
+    /// Runs a tool for the exact path. If that fails, locates the path and runs the tool again, with its lines.
     async fn at_path<F: Future<Output = Result<String, Failure>>>(
         &self,
         path: &str,

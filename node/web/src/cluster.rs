@@ -1,4 +1,4 @@
-//! The cluster page: each node with its shards, and what has happened.
+//! The cluster page: each node with its shards, and recent events.
 
 use aeterna_node_api::cluster::{ClusterStatus, Node, Shard, ShardList};
 use aeterna_node_api::cluster_events::{ClusterEvent, ClusterEventList};

@@ -145,7 +145,7 @@ impl<'a> Scan<'a> {
         self.matcher.as_mut()
     }
 
-    /// Replaces or removes an entry. Whatever was known below a former directory is dropped.
+    /// Replaces or removes an entry. The entries below a former directory are dropped.
     fn set(&mut self, (parent, name): (&[u8], &[u8]), new: Option<Entry>) {
         let Some(directory) = self.folder.directories.get_mut(parent) else { return };
         let old = match (new, directory.entries.get_mut(name)) {

@@ -107,7 +107,7 @@ pub fn load(file: Option<&Path>, flags: &[FlagValue]) -> Result<Loaded, ConfigEr
     load_from(path.as_deref(), &environment, flags)
 }
 
-/// Returns the defaults with these values, whatever the file and the environment say.
+/// Returns the defaults with these values. The file and the environment are ignored.
 pub fn defaults_with(flags: &[FlagValue]) -> Result<Loaded, ConfigError> {
     load_from(None, &[], flags)
 }
