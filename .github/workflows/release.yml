@@ -9,7 +9,22 @@ permissions:
   contents: read
 
 jobs:
+  # The release stays a draft until it has all packages, because a published one may refuse uploads.
+  draft:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v5
+      - name: The tag is the version
+        run: test "$GITHUB_REF_NAME" = "v$(cargo metadata --no-deps --format-version 1 | jq -r '.packages[0].version')"
+      - env:
+          GH_TOKEN: ${{ github.token }}
+        run: gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --draft --verify-tag --generate-notes
+
   packages:
+    needs: draft
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
@@ -21,8 +36,6 @@ jobs:
       attestations: write
     steps:
       - uses: actions/checkout@v5
-      - name: The tag is the version
-        run: test "$GITHUB_REF_NAME" = "v$(cargo metadata --no-deps --format-version 1 | jq -r '.packages[0].version')"
       - run: cargo xtask package
       # Sigstore signs the packages with this workflow's GitHub identity.
       - uses: actions/attest-build-provenance@v3
@@ -32,6 +45,17 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
-          gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes
           mv target/packages/SHA256SUMS "target/packages/SHA256SUMS-$(uname -m)"
-          gh release upload "$GITHUB_REF_NAME" target/packages/*
+          gh release upload --clobber "$GITHUB_REF_NAME" target/packages/*
+
+  publish:
+    needs: packages
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    steps:
+      - env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: gh release edit "$GITHUB_REF_NAME" --draft=false

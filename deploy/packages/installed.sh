@@ -5,10 +5,15 @@ set -e
 if ! getent passwd aeterna >/dev/null; then
     useradd --system --user-group --home-dir /var/lib/aeterna --no-create-home --shell /usr/sbin/nologin aeterna
 fi
-# The configuration may contain passwords.
-chown root:aeterna /etc/aeterna /etc/aeterna/aeterna.toml
-chmod 0750 /etc/aeterna
-chmod 0640 /etc/aeterna/aeterna.toml
+# The configuration may contain passwords. An administrator may have deleted it, and an upgrade does not restore it.
+protect() {
+    if [ -e "$2" ]; then
+        chown root:aeterna "$2"
+        chmod "$1" "$2"
+    fi
+}
+protect 0750 /etc/aeterna
+protect 0640 /etc/aeterna/aeterna.toml
 
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload

@@ -1,4 +1,4 @@
-//! Lints JavaScript, Python and shell scripts, and checks the types of those that are not tests.
+//! Lints workflows and JavaScript, Python and shell scripts, and checks the types of those that are not tests.
 //!
 //! A language's tools are only installed if there is a script to check.
 
@@ -39,12 +39,15 @@ const MYPY_OPTIONS: &str =
     "--check-untyped-defs --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null";
 const SHELLCHECK: CondaTool =
     CondaTool { program: "shellcheck", package: "shellcheck", version: "0.11.0" };
+const ACTIONLINT: CondaTool =
+    CondaTool { program: "actionlint", package: "actionlint", version: "1.7.12" };
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Language {
     JavaScript,
     Python,
     Shell,
+    Workflow,
 }
 
 pub(super) fn check(root: &Path) -> Result<()> {
@@ -67,7 +70,7 @@ pub(super) fn check(root: &Path) -> Result<()> {
         }
     }
     println!("{} scripts", scripts.len());
-    for language in [Language::JavaScript, Language::Python, Language::Shell] {
+    for language in [Language::JavaScript, Language::Python, Language::Shell, Language::Workflow] {
         let of_language = scripts.iter().filter(|script| script.0 == language);
         let files: Vec<&Path> = of_language.map(|script| script.1.as_path()).collect();
         if files.is_empty() {
@@ -78,6 +81,7 @@ pub(super) fn check(root: &Path) -> Result<()> {
             Language::JavaScript => javascript(root, &scratch, &files)?,
             Language::Python => python(&files)?,
             Language::Shell => shell(&files)?,
+            Language::Workflow => workflows(&files)?,
         };
         for mut command in commands {
             let outcome = children::run(command.current_dir(root));
@@ -94,6 +98,9 @@ fn language_of(file: &Path) -> Result<Option<Language>> {
             Some("js" | "mjs" | "cjs") => Some(Language::JavaScript),
             Some("py") => Some(Language::Python),
             Some("sh" | "bash") => Some(Language::Shell),
+            Some("yml") if file.parent().is_some_and(|up| up.ends_with(".github/workflows")) => {
+                Some(Language::Workflow)
+            }
             _ => None,
         });
     }
@@ -151,6 +158,12 @@ fn python(files: &[&Path]) -> Result<Vec<Command>> {
 fn shell(files: &[&Path]) -> Result<Vec<Command>> {
     let mut command = Command::new(tools::conda_tool(&SHELLCHECK)?);
     command.args(files);
+    Ok(vec![command])
+}
+
+fn workflows(files: &[&Path]) -> Result<Vec<Command>> {
+    let mut command = Command::new(tools::conda_tool(&ACTIONLINT)?);
+    command.arg("-shellcheck").arg(tools::conda_tool(&SHELLCHECK)?).args(files);
     Ok(vec![command])
 }
 

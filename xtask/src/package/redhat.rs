@@ -33,7 +33,8 @@ pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
         .requires(Dependency::greater_eq("glibc", format!("{major}.{minor}")))
         .requires(Dependency::greater_eq("git-core", OLDEST_GIT))
         .requires(Dependency::any("ca-certificates"))
-        .requires(Dependency::any("shadow-utils"))
+        // Its package is `shadow-utils` on Fedora and `shadow` on openSUSE.
+        .requires(Dependency::any("/usr/sbin/useradd"))
         .recommends(Dependency::any("openssh-clients"))
         .post_install_script(contents.installed.as_str())
         .pre_uninstall_script(contents.removing.as_str());

@@ -48,6 +48,9 @@ pub(super) fn each(packages: &Packages) -> Result<()> {
     system.with(&packages.debian, |root, package| {
         children::run(inside(root).args(["dpkg", "--install"]).arg(package))?;
         as_service(root)?;
+        // An upgrade must work after an administrator has deleted the configuration.
+        fs::remove_file(root.join(super::contents::CONFIGURATION))?;
+        children::run(inside(root).args(["dpkg", "--install"]).arg(package))?;
         children::run(inside(root).args(["dpkg", "--purge", "aeterna"]))
     })?;
     let rpm = tools::debian_program(&RPM)?;
@@ -60,6 +63,10 @@ pub(super) fn each(packages: &Packages) -> Result<()> {
             command
         };
         children::run(with("--install").arg(package))?;
+        let required = children::output(with("--query").args(["--requires", "aeterna"]))?;
+        if !required.lines().any(|line| line == "/usr/sbin/useradd") {
+            bail!("the package must require `useradd` by its path, but requires:\n{required}");
+        }
         as_service(root)?;
         children::run(with("--erase").arg("aeterna"))
     })?;
