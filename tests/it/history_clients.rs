@@ -88,3 +88,21 @@ fn every_client_shows_the_commit_that_removed_a_function() {
     let answer = server.post("/.api/graphql", &body).json();
     assert_eq!(answer["data"]["search"]["results"]["results"][0]["commit"]["oid"], commit);
 }
+
+#[test]
+fn sourcegraph_clients_get_a_commit_once_and_with_its_whole_message() {
+    let (git, server) = (crate::harness::Git::new("shop"), Server::start());
+    git.write("a.txt", b"zebra\n");
+    git.write("b.txt", b"zebra\n");
+    git.commit("Add zebras\n\nTicket: SHOP-12");
+    server.add_whole(&git.url());
+    crate::forges::soon("the history is read", || !streamed(&server, "type:diff zebra").is_empty());
+    let [found] = &streamed(&server, "type:diff zebra")[..] else { panic!("not one event") };
+    assert_eq!(found["message"], "Add zebras\n\nTicket: SHOP-12");
+    assert_has(found["content"].as_str().unwrap(), &["/dev/null a.txt", "/dev/null b.txt"]);
+    assert_eq!(found["ranges"], json!([[3, 1, 5], [6, 1, 5]]));
+    let body =
+        json!({"query": "{ search { results } }", "variables": {"query": "type:diff zebra"}});
+    let answer = server.post("/.api/graphql", &body).json();
+    assert_eq!(answer["data"]["search"]["results"]["results"].as_array().unwrap().len(), 1);
+}

@@ -21,6 +21,9 @@ pub struct Change {
     pub committed_at: String,
     /// The first paragraph of the commit message, as one line.
     pub subject: String,
+    /// The first 16 KiB of the commit message, if it has more than the subject.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
     /// What happened to the file, for `diff`: `added`, `deleted`, `modified` or `renamed`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status: Option<String>,
@@ -74,6 +77,7 @@ impl From<FoundChange> for Change {
             committer: change.committer,
             committed_at: commit_time(change.committed),
             subject: change.subject,
+            message: change.message,
             status: change.status.map(|status| status.as_str().to_owned()),
             old_path: change.old_path,
         }

@@ -38,13 +38,15 @@ use serde_json::json;
 use utoipa::IntoParams;
 
 use self::parse::{Count, PatternType, Search, parse};
-use self::types::{Filter, Found, LeftOut, Progress, SourcegraphAlert};
+use self::types::{Filter, Found, LeftOut, Progress, SourcegraphAlert, is_of_same_diff};
 use super::zoekt::{Missing, replace_repositories};
 
 /// Default number of matches, without `count:` and `display`.
 const MATCHES: u64 = 500;
 /// Maximum number of values of each kind in a `filters` event.
 const FILTERS: usize = 24;
+/// A commit with matches in more files is sent in several parts.
+const MAX_COMMIT_FILES: usize = 1_000;
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 const REFUSED: &str = "Unable To Process Query";
 
@@ -121,7 +123,8 @@ async fn run(
     let sender = sender.with_slot(&state.searches);
     let sent =
         Sent { left: display.map_or(matches, |display| display.min(matches)), ..Sent::default() };
-    let mut events = Events { sender, in_chunks, started: Instant::now(), sent };
+    let mut events =
+        Events { sender, in_chunks, started: Instant::now(), sent, commit: Vec::new() };
     let search = start(state, caller, request, move |state, caller, request| {
         // Errors are ignored, as they only mean that the client has disconnected.
         let _ = match search(state, caller, request, &mut events) {
@@ -193,6 +196,8 @@ struct Events {
     in_chunks: bool,
     started: Instant,
     sent: Sent,
+    /// The changed files of the last commit, which are sent together once the next commit begins.
+    commit: Vec<SearchResult>,
 }
 
 #[derive(Default)]
@@ -206,15 +211,16 @@ struct Sent {
 
 impl Sent {
     /// Counts a result, and truncates its matches to the display limit.
-    fn add(&mut self, result: SearchResult, in_chunks: bool) -> Option<Found> {
-        if self.left == 0 {
+    fn add(&mut self, mut files: Vec<SearchResult>, in_chunks: bool) -> Option<Found> {
+        if self.left == 0 || files.is_empty() {
             return None;
         }
+        let result = files.remove(0);
         *self.repositories.entry(result.repository.clone()).or_default() += 1;
         if let Some(language) = &result.language {
             *self.languages.entry(language.clone()).or_default() += 1;
         }
-        let mut found = Found::new(result, in_chunks, |result| {
+        let mut found = Found::new((result, &files), in_chunks, |result| {
             page_of(result).trim_start_matches('/').to_owned()
         });
         let matches = found.shorten(self.left);
@@ -245,7 +251,20 @@ impl Sent {
 }
 
 impl Events {
-    fn end(&self, response: &SearchResponse) -> ControlFlow<()> {
+    fn take_commit(&mut self) -> Option<Found> {
+        self.sent.add(std::mem::take(&mut self.commit), self.in_chunks)
+    }
+
+    fn send_matches(&self, found: &[Found]) -> ControlFlow<()> {
+        match found {
+            [] => ControlFlow::Continue(()),
+            _ => self.sender.send(event("matches", &found)),
+        }
+    }
+
+    fn end(&mut self, response: &SearchResponse) -> ControlFlow<()> {
+        let last = self.take_commit();
+        self.send_matches(last.as_slice())?;
         let sent = &self.sent;
         let skipped = left_out(response, sent.matches);
         let filters = sent.filters(!skipped.is_empty());
@@ -268,14 +287,18 @@ impl Events {
 
 impl Sink for Events {
     fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        let found: Vec<Found> = read_results(&ranked)
-            .filter_map(|result| self.sent.add(result, self.in_chunks))
-            .collect();
-        if found.is_empty() {
-            ControlFlow::Continue(())
-        } else {
-            self.sender.send(event("matches", &found))
+        let mut found = Vec::new();
+        for result in read_results(&ranked) {
+            let is_same = |first: &SearchResult| is_of_same_diff(first, &result);
+            if !self.commit.first().is_some_and(is_same) || self.commit.len() >= MAX_COMMIT_FILES {
+                found.extend(self.take_commit());
+            }
+            match result.kind {
+                ResultType::Diff => self.commit.push(result),
+                _ => found.extend(self.sent.add(vec![result], self.in_chunks)),
+            }
         }
+        self.send_matches(&found)
     }
 
     fn is_live(&self) -> bool {

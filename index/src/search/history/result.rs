@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::commit::{FileStatus, People, Run, SUBJECT_BYTES, commit_subject, file_path};
+use crate::commit::{FileStatus, People, Run, commit_subject, file_path};
 use crate::search::response::{Match, MatchKind};
 use crate::search::running::Running;
 use crate::search::verify::{Hit, Interrupted, Verified, Verifier};
@@ -11,8 +11,8 @@ use crate::search::verify::{Hit, Interrupted, Verified, Verifier};
 const SHORT_HUNK: usize = 12;
 /// Number of lines that are returned for a change without matching lines.
 const FIRST_LINES: usize = 12;
-/// Bytes of a message that are read for its subject, which lacks blank lines and trailing spaces.
-const MESSAGE_BYTES: u32 = 2 * SUBJECT_BYTES as u32;
+/// Bytes of a commit message that a result has.
+const MESSAGE_BYTES: u32 = 16 << 10;
 
 /// The commit details and changed lines that belong to a [`Match`] of `type:diff` or `type:commit`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +28,9 @@ pub struct FoundChange {
     pub committed: i64,
     /// The first paragraph of the message, as one line.
     pub subject: String,
+    /// The first 16 KiB of the message, if it has more than the subject.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
     /// Kind of change; `None` if the result is a commit.
     pub status: Option<FileStatus>,
     /// The former path of a renamed file.
@@ -99,6 +102,8 @@ impl Running<'_> {
             subject: commit_subject(&start),
             ..FoundChange::default()
         };
+        change.message =
+            Some(start.trim_end()).filter(|all| *all != change.subject).map(str::to_owned);
         if verified.document != first {
             self.describe_lines(verifier, verified, &mut change)?;
             result.ranges_cut =

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use utoipa::ToSchema;
 
 use super::parse::PatternType;
-use super::types::{SourcegraphAlert, in_graphql};
+use super::types::{SourcegraphAlert, in_graphql, is_of_same_diff};
 use super::{Plan, REFUSED, matches_of, milliseconds, page_of, plan, refused};
 use crate::contents::contents;
 
@@ -113,10 +113,13 @@ async fn run(
             }
         })
         .collect();
-    let shown: Vec<Value> = results
-        .iter()
-        .zip(&contents)
-        .map(|(result, content)| in_graphql(result, &page_of(result), content.as_deref()))
+    let mut contents = contents.iter();
+    let groups = results.chunk_by(is_of_same_diff).filter_map(<[_]>::split_first);
+    let shown: Vec<Value> = groups
+        .map(|(result, others)| {
+            let content = contents.nth(others.len()).and_then(Option::as_deref);
+            in_graphql((result, others), &page_of(result), content)
+        })
         .collect();
     let is_cut =
         response.next.is_some() || response.counts.documents.relation == Relation::GreaterOrEqual;

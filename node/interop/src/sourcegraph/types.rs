@@ -126,15 +126,15 @@ impl From<&Range> for FoundRange {
 
 impl Found {
     /// Converts a result, with its content in chunks or in lines. `page` is the URL of the file's
-    /// page.
+    /// page. `others` are further files that the same commit changed.
     pub fn new(
-        result: SearchResult,
+        (result, others): (SearchResult, &[SearchResult]),
         in_chunks: bool,
         page: impl FnOnce(&SearchResult) -> String,
     ) -> Self {
         if let Some(change) = &result.change {
             let page = format!("/{}", page(&result));
-            return Self::Commit { commit: FoundCommit::new(&result, change, &page) };
+            return Self::Commit { commit: FoundCommit::new((&result, others), change, &page) };
         }
         match result.kind {
             ResultType::Repository => Self::Repo { repository: result.repository },
@@ -330,11 +330,21 @@ pub struct Filter {
     pub kind: &'static str,
 }
 
+/// Returns whether two results are files that one commit changed, which Sourcegraph reports together.
+pub fn is_of_same_diff(one: &SearchResult, other: &SearchResult) -> bool {
+    [one.kind, other.kind] == [ResultType::Diff; 2]
+        && (&one.repository, &one.commit) == (&other.repository, &other.commit)
+}
+
 /// Converts a result to GraphQL's `FileMatch` or `Repository`, with the fields that `src search`
 /// selects.
-pub fn in_graphql(result: &SearchResult, page: &str, content: Option<&str>) -> Value {
+pub fn in_graphql(
+    (result, others): (&SearchResult, &[SearchResult]),
+    page: &str,
+    content: Option<&str>,
+) -> Value {
     if let Some(change) = &result.change {
-        return commits::in_graphql(result, change, page);
+        return commits::in_graphql((result, others), change, page);
     }
     let repository = json!({"name": result.repository, "url": repository_page(page)});
     if result.kind == ResultType::Repository {

@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 
 use super::lines_of;
 
-/// A commit with the matches in its message, or in its changes of one file.
+/// A commit with the matches in its message, or in its changes.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FoundCommit {
@@ -23,7 +23,6 @@ pub struct FoundCommit {
     detail: String,
     repository: String,
     oid: String,
-    /// The first line of the message.
     message: String,
     author_name: String,
     author_date: String,
@@ -44,10 +43,12 @@ struct Preview {
 }
 
 impl Preview {
-    fn of(result: &SearchResult, change: &Change) -> Self {
+    fn of((result, others): (&SearchResult, &[SearchResult]), change: &Change) -> Self {
         let mut preview = Self::default();
         if result.kind == ResultType::Diff {
-            preview.add_hunks(result, change);
+            for file in [result].into_iter().chain(others) {
+                preview.add_hunks(file, file.change.as_ref().unwrap_or(change));
+            }
             return preview;
         }
         for line in result.chunks.iter().flat_map(lines_of) {
@@ -107,8 +108,13 @@ impl Preview {
 }
 
 impl FoundCommit {
-    pub(super) fn new(result: &SearchResult, change: &Change, page: &str) -> Self {
-        let preview = Preview::of(result, change);
+    /// `others` are the commit's further changed files.
+    pub(super) fn new(
+        (result, others): (&SearchResult, &[SearchResult]),
+        change: &Change,
+        page: &str,
+    ) -> Self {
+        let preview = Preview::of((result, others), change);
         let [repository, author, subject] =
             [&*result.repository, name_of(&change.author), &change.subject].map(escaped);
         let home = super::repository_page(page);
@@ -118,7 +124,7 @@ impl FoundCommit {
             detail: format!("[`{}` {}]({page})", short_commit(&result.commit), change.day()),
             repository: result.repository.clone(),
             oid: result.commit.clone(),
-            message: change.subject.clone(),
+            message: change.message.as_ref().unwrap_or(&change.subject).clone(),
             author_name: name_of(&change.author).to_owned(),
             author_date: change.authored_at.clone(),
             committer_name: name_of(&change.committer).to_owned(),
@@ -130,8 +136,12 @@ impl FoundCommit {
 }
 
 /// Converts a result to GraphQL's `CommitSearchResult`, with the fields that `src search` selects.
-pub(super) fn in_graphql(result: &SearchResult, change: &Change, page: &str) -> Value {
-    let preview = Preview::of(result, change);
+pub(super) fn in_graphql(
+    (result, others): (&SearchResult, &[SearchResult]),
+    change: &Change,
+    page: &str,
+) -> Value {
+    let preview = Preview::of((result, others), change);
     let highlight = |[line, character, length]: &[u32; 3]| json!({"line": line, "character": character, "length": length});
     let highlights: Vec<Value> = preview.ranges.iter().map(highlight).collect();
     let shown = json!({"value": preview.text, "highlights": highlights});
