@@ -215,6 +215,21 @@ pub fn root_cause<'e>(error: &'e (dyn Error + 'static)) -> &'e (dyn Error + 'sta
     successors(Some(error), |&error| error.source()).last().unwrap_or(error)
 }
 
+/// Returns the pause that the header `Retry-After` asks for, in seconds or as a date.
+pub fn retry_after(headers: &reqwest::header::HeaderMap) -> Option<std::time::Duration> {
+    use time::OffsetDateTime;
+    use time::format_description::well_known::Rfc2822;
+
+    let text = |name: &str| Some(headers.get(name)?.to_str().ok()?.trim());
+    let date = |name: &str| OffsetDateTime::parse(text(name)?, &Rfc2822).ok();
+    if let Ok(seconds) = text("retry-after")?.parse() {
+        return Some(std::time::Duration::from_secs(seconds));
+    }
+    // The sender's clock may differ from this one.
+    let now = date("date").unwrap_or_else(OffsetDateTime::now_utc);
+    Some((date("retry-after")? - now).try_into().unwrap_or_default())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::CryptoProvider;
+use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{
@@ -42,16 +43,44 @@ pub fn client_config(file: Option<&Path>, folder: Option<&Path>) -> Result<Clien
 }
 
 fn read_config(file: Option<&Path>, folder: Option<&Path>) -> Result<ClientConfig, Error> {
-    let mut loaded = rustls_native_certs::load_native_certs();
-    let named = rustls_native_certs::load_certs_from_paths(file, folder);
-    for error in loaded.errors.iter().chain(&named.errors) {
-        tracing::warn!(%error, "trusted certificates could not be read");
-    }
-    loaded.certs.extend(named.certs);
-    trusting(loaded.certs)
+    trusting([of_system(), named(file, folder)].concat())
 }
 
-fn trusting(certificates: Vec<CertificateDer<'static>>) -> Result<ClientConfig, Error> {
+pub(crate) fn of_system() -> Vec<CertificateDer<'static>> {
+    loaded(rustls_native_certs::load_native_certs())
+}
+
+/// Reads the certificates in a file and in a folder. Those that cannot be read are logged.
+pub(crate) fn named(file: Option<&Path>, folder: Option<&Path>) -> Vec<CertificateDer<'static>> {
+    let in_file = file.map(|file| {
+        read_file(file)
+            .inspect_err(|error| tracing::warn!(error, "trusted certificates could not be read"))
+    });
+    let in_folder = loaded(rustls_native_certs::load_certs_from_paths(None, folder));
+    in_file.into_iter().flatten().flatten().chain(in_folder).collect()
+}
+
+pub(crate) fn read_file(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+    let failed = |reason: String| format!("cannot read {}: {reason}", path.display());
+    // Bundles may have comments in any encoding.
+    let text =
+        aeterna_files::text::read(path).map(String::into_bytes).or_else(|_| std::fs::read(path));
+    let text = text.map_err(|error| failed(error.to_string()))?;
+    let found: Vec<_> = CertificateDer::pem_slice_iter(&text).flatten().collect();
+    match found.is_empty() {
+        true => Err(failed("it has no certificate in the PEM format".to_owned())),
+        false => Ok(found),
+    }
+}
+
+fn loaded(result: rustls_native_certs::CertificateResult) -> Vec<CertificateDer<'static>> {
+    for error in &result.errors {
+        tracing::warn!(%error, "trusted certificates could not be read");
+    }
+    result.certs
+}
+
+pub(crate) fn trusting(certificates: Vec<CertificateDer<'static>>) -> Result<ClientConfig, Error> {
     let provider = CryptoProvider::get_default().cloned();
     let provider =
         provider.unwrap_or_else(|| Arc::new(rustls::crypto::aws_lc_rs::default_provider()));

@@ -1,10 +1,12 @@
-//! TLS configuration that trusts the certificates from git's environment variables. Requests to forges and to the
-//! OpenID Connect provider use it.
+//! The certificates that TLS clients trust: those of the system, and those that git's environment variables name.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::{env, fs};
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use rustls::ClientConfig;
+use rustls::pki_types::CertificateDer;
 
 use crate::tls;
 
@@ -26,6 +28,29 @@ pub fn client_config_of_readable() -> Result<ClientConfig, String> {
         tracing::warn!("{reason}; only the certificates of the system are trusted");
         tls::client_config(None, None).map_err(|error| error.to_string())
     })
+}
+
+/// Like [`client_config_of_readable`], and also trusts the certificates in the file that a service's own setting names.
+pub fn client_config_with(file: Option<&Path>) -> Result<ClientConfig, String> {
+    let Some(file) = file else { return client_config_of_readable() };
+    let all = [tls::of_system(), added(), tls::read_file(file)?].concat();
+    tls::trusting(all).map_err(|error| error.to_string())
+}
+
+/// Returns the certificates that the variables add to the system's, for libraries that take no TLS configuration.
+pub fn added() -> Vec<CertificateDer<'static>> {
+    let [file, folder] = [FILE, FOLDER].map(|variable| readable(variable).ok().flatten());
+    tls::named(file.as_deref(), folder.as_deref())
+}
+
+/// Returns the system's and the [`added`] certificates in the PEM format; `None` if none are added.
+pub fn bundle() -> Option<Vec<u8>> {
+    let added = Some(added()).filter(|added| !added.is_empty())?;
+    let all = tls::of_system().into_iter().chain(added).map(|certificate| {
+        let text = STANDARD.encode(certificate);
+        format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n")
+    });
+    Some(all.collect::<String>().into_bytes())
 }
 
 fn readable(variable: &str) -> Result<Option<PathBuf>, String> {

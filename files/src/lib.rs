@@ -1,4 +1,4 @@
-//! Writes small files so that a crash never leaves a partial one.
+//! Writes small files so that a crash never leaves a partial one, and reads the [`text`] files that people write.
 //!
 //! [`write_durably`] does every step. Callers that choose the temporary name or the mode themselves call
 //! [`write_and_rename`], then [`sync_folder`].
@@ -11,6 +11,8 @@
 //! # std::fs::remove_file(&path)?;
 //! # Ok::<(), std::io::Error>(())
 //! ```
+
+pub mod text;
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};

@@ -1,6 +1,5 @@
 //! The file with the encryption keys. It is read for each use, so that keys can be rotated without a restart.
 
-use std::fs;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
@@ -27,7 +26,7 @@ impl KeyFile {
     }
 
     pub(super) fn read(&self) -> Result<SealingKeys, CredentialError> {
-        let text = fs::read_to_string(&self.path).map_err(|error| self.failed(error))?;
+        let text = aeterna_files::text::read(&self.path).map_err(|error| self.failed(error))?;
         SealingKeys::from_lines(&text).map_err(|error| self.failed(error))
     }
 
@@ -57,6 +56,8 @@ impl KeyFile {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;

@@ -4,6 +4,7 @@
 //! secret is either in that document, or stays in HashiCorp Vault or AWS Secrets Manager and is read there for each
 //! fetch.
 
+mod client_grant;
 mod document;
 mod error;
 mod exchange;
@@ -18,6 +19,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 
+pub use client_grant::ClientGrant;
 pub use document::{FolderDocuments, MAX_DOCUMENT_BYTES, SealedDocuments};
 pub use error::CredentialError;
 pub use external::{SecretStores, VaultLogin, VaultSettings};

@@ -1,7 +1,5 @@
 //! Requests to the provider's token endpoint.
 
-use std::fs;
-
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use time::{Duration, OffsetDateTime};
@@ -180,7 +178,7 @@ impl Settings {
     /// Returns the current client secret, from its file if one is configured.
     fn secret(&self) -> Result<Option<Secret>, SignInError> {
         let Some(path) = &self.client_secret_file else { return Ok(self.client_secret.clone()) };
-        let text = fs::read_to_string(path).map_err(|error| SignInError::ClientSecret {
+        let text = aeterna_files::text::read(path).map_err(|error| SignInError::ClientSecret {
             path: path.display().to_string(),
             reason: error.to_string(),
         })?;

@@ -66,7 +66,7 @@ impl Client {
     /// Creates a client that signs in with `AETERNA_TOKEN`, or else with the token that `aeterna login` has stored.
     pub fn new(server: &str) -> Result<Self, ClientError> {
         let client = Self::anonymous(server)?;
-        let given = std::env::var(TOKEN_VARIABLE).ok().filter(|token| !token.is_empty());
+        let given = aeterna_files::text::variable(TOKEN_VARIABLE);
         let stored = match &given {
             Some(_) => None,
             None => credentials::of(server)?,
@@ -106,8 +106,8 @@ impl Client {
             builder.tls_certs_only([])
         } else {
             // reqwest's own TLS configuration fails on a machine without trusted certificates, also for `http://`.
-            let tls = aeterna_access::tls::client_config(None, None);
-            builder.tls_backend_preconfigured(tls.map_err(|error| broken(error.to_string()))?)
+            let tls = aeterna_access::trusted::client_config_of_readable();
+            builder.tls_backend_preconfigured(tls.map_err(broken)?)
         };
         let http = builder.build().map_err(|error| broken(error.to_string()))?;
         Ok(Self { http, base, token: Arc::default(), stored_for: None })

@@ -30,7 +30,7 @@ pub fn server() -> Result<String, ClientConfigError> {
 
 fn server_in(folder: &Path) -> Result<String, ClientConfigError> {
     let path = folder.join(FILE);
-    let parsed = match fs::read_to_string(&path) {
+    let parsed = match aeterna_files::text::read(&path) {
         Ok(text) => toml::from_str(&text).map_err(|error| error.message().to_owned()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(ClientConfig::default()),
         Err(error) => Err(error.to_string()),
@@ -40,7 +40,7 @@ fn server_in(folder: &Path) -> Result<String, ClientConfigError> {
 }
 
 pub fn server_of_environment() -> Option<String> {
-    std::env::var(SERVER_VARIABLE).ok().filter(|server| !server.is_empty())
+    aeterna_files::text::variable(SERVER_VARIABLE)
 }
 
 /// Saves the server in the file, unless commands already use it. Returns the file's path if it was changed.

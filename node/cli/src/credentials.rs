@@ -58,7 +58,7 @@ pub fn of(server: &str) -> Result<Option<Credential>, CredentialsError> {
 
 /// Returns `AETERNA_TOKEN`, or else the stored token for a server.
 pub fn token(server: &str) -> Option<Secret> {
-    let given = std::env::var(TOKEN_VARIABLE).ok().filter(|token| !token.is_empty());
+    let given = aeterna_files::text::variable(TOKEN_VARIABLE);
     given.or_else(|| Some(of(server).ok()??.token)).map(Secret::new)
 }
 

@@ -164,15 +164,9 @@ pub(super) fn secret_of(path: &Path) -> Result<Secret, CommandError> {
 }
 
 pub(super) fn read(from: impl Read, name: &str) -> Result<Secret, CommandError> {
-    let mut text = String::new();
-    let failed = |reason: String| CommandError::Other(format!("cannot read {name}: {reason}"));
-    let read = from.take(MAX_BYTES + 1).read_to_string(&mut text);
-    let read = read.map_err(|error| failed(error.to_string()))?;
-    let secret = Secret::new(text);
-    match read as u64 > MAX_BYTES {
-        true => Err(failed(format!("it has more than {MAX_BYTES} bytes"))),
-        false => Ok(secret),
-    }
+    let text = aeterna_files::text::read_from(from, MAX_BYTES);
+    text.map(Secret::new)
+        .map_err(|error| CommandError::Other(format!("cannot read {name}: {error}")))
 }
 
 fn print_credentials(credentials: &[Credential]) -> io::Result<()> {

@@ -1,7 +1,7 @@
 //! TLS for the HTTP API. Changed certificate files are loaded without a restart.
 
 use std::fs::{self, File};
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -149,15 +149,9 @@ impl Files {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
-    let read = || {
-        let mut bytes = Vec::new();
-        File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
-        if bytes.len() as u64 > MAX_FILE_BYTES {
-            return Err(io::Error::other(format!("it has more than {MAX_FILE_BYTES} bytes")));
-        }
-        Ok(bytes)
-    };
-    read().map_err(|source| TlsError::File { path: path.to_owned(), source })
+    let text =
+        File::open(path).and_then(|file| aeterna_files::text::read_from(file, MAX_FILE_BYTES));
+    text.map(String::into_bytes).map_err(|source| TlsError::File { path: path.to_owned(), source })
 }
 
 #[cfg(test)]

@@ -35,11 +35,10 @@ impl DatabaseUrl {
     #[doc(hidden)]
     pub fn password(&self) -> io::Result<Option<String>> {
         let Some(path) = &self.password_file else { return Ok(None) };
-        let text = std::fs::read_to_string(path).map_err(|error| {
+        let text = aeterna_files::text::read_secret(path).map_err(|error| {
             io::Error::new(error.kind(), format!("cannot read {}: {error}", path.display()))
         })?;
-        // Files with secrets usually end with a newline.
-        Ok(Some(text.trim_end_matches(['\r', '\n']).to_owned()))
+        Ok(Some(text))
     }
 
     pub fn sqlite(path: &Path) -> Self {

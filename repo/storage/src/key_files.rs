@@ -1,6 +1,5 @@
 //! Reads the keys of buckets from files, which may be replaced at any time. The next request uses the new key.
 
-use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -41,7 +40,7 @@ impl<C: 'static> KeyFile<C> {
             store: "key file",
             source: format!("cannot read {}: {error}", self.path.display()).into(),
         };
-        let text = fs::read_to_string(&self.path).map_err(failed)?;
+        let text = aeterna_files::text::read(&self.path).map_err(failed)?;
         let mut last = self.last.lock();
         if let Some((known, provider)) = &*last
             && *known == text
@@ -124,7 +123,7 @@ mod tests {
             let text = format!(
                 "[other]\naws_access_key_id = x\n\n[default]\naws_access_key_id = id\naws_secret_access_key={secret}\n"
             );
-            fs::write(&path, text).unwrap();
+            std::fs::write(&path, text).unwrap();
         };
         write("first");
         let named = path.to_str().unwrap().to_owned();
@@ -135,7 +134,7 @@ mod tests {
             let key = provider.get_credential().await.unwrap();
             assert_eq!((key.key_id.as_str(), key.secret_key.as_str()), ("id", secret));
         }
-        fs::write(&path, "").unwrap();
+        std::fs::write(&path, "").unwrap();
         assert!(provider.get_credential().await.is_err());
         assert!(aws(variable).is_err(), "a file without a key is told at the start");
         assert!(aws(|_| None).unwrap().is_none());

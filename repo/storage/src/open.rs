@@ -1,16 +1,18 @@
 //! Creates the object store from its configuration.
 
-use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
 use object_store::aws::{AmazonS3Builder, S3ConditionalPut};
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::local::LocalFileSystem;
 use object_store::multipart::MultipartStore;
-use object_store::{ClientOptions, HeaderMap, HeaderValue, ObjectStore, RetryConfig};
+use object_store::{Certificate, ClientOptions, HeaderMap, HeaderValue, ObjectStore, RetryConfig};
+use rustix::fs::Access;
+use rustix::io::Errno;
 use serde::Deserialize;
 
 use super::calls::Store;
@@ -29,6 +31,9 @@ pub(crate) fn store(
     let client = ClientOptions::new()
         .with_timeout(limits.call_timeout)
         .with_connect_timeout(CONNECT_TIMEOUT.min(limits.call_timeout));
+    let added = aeterna_access::trusted::added().into_iter();
+    let added = added.filter_map(|certificate| Certificate::from_der(&certificate).ok());
+    let client = added.fold(client, ClientOptions::with_root_certificate);
     let retry = RetryConfig {
         max_retries: REQUEST_RETRIES,
         retry_timeout: limits.call_timeout,
@@ -37,7 +42,7 @@ pub(crate) fn store(
     let shown = config.to_string();
     match config {
         ColdStorageConfig::Local { folder } => {
-            fs::create_dir_all(folder).map_err(ColdError::io("cannot create", folder))?;
+            create(folder)?;
             let store = LocalFileSystem::new_with_prefix(folder).map_err(refused)?;
             let objects = Arc::new(store.with_fsync(true));
             let folder = Some(folder.clone());
@@ -64,7 +69,7 @@ pub(crate) fn store(
             }
             if access.is_none()
                 && let Some(keys) =
-                    key_files::aws(|name| std::env::var(name).ok()).map_err(refused)?
+                    key_files::aws(aeterna_files::text::variable).map_err(refused)?
             {
                 builder = builder.with_credentials(keys);
             }
@@ -118,6 +123,27 @@ pub(crate) fn store(
 
 /// Creates a second client for multipart uploads, because only a default header gives their parts a content type. It
 /// uses the credentials of the first client, whose requests for credentials must not have that header.
+fn create(folder: &Path) -> Result<(), ColdError> {
+    let created = fs::create_dir_all(folder);
+    let created = created.and_then(|()| match rustix::fs::access(folder, Access::WRITE_OK) {
+        Err(Errno::ROFS) => Err(Errno::ROFS.into()),
+        _ => Ok(()),
+    });
+    created.map_err(|error| creation_error(folder, error))
+}
+
+fn creation_error(folder: &Path, error: io::Error) -> ColdError {
+    if error.kind() != io::ErrorKind::ReadOnlyFilesystem {
+        return ColdError::io("cannot create", folder)(error);
+    }
+    let folder = folder.display();
+    let reason = format!(
+        "{folder} is read-only; under systemd, create the folder and add `ReadWritePaths={folder}` \
+         with `systemctl edit aeterna`"
+    );
+    ColdError::Config { reason }
+}
+
 fn s3(
     shown: String,
     builder: AmazonS3Builder,
@@ -178,6 +204,12 @@ fn refused(error: object_store::Error) -> ColdError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_read_only_folder_is_explained() {
+        let error = creation_error(Path::new("/srv/cold"), Errno::ROFS.into()).to_string();
+        assert!(error.contains("`ReadWritePaths=/srv/cold`"), "{error}");
+    }
 
     #[test]
     fn insecure_and_malformed_endpoints_are_refused() {

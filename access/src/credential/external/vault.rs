@@ -103,7 +103,7 @@ impl Vault {
     async fn sign_in(&self) -> Result<VaultClient, String> {
         let mut client = self.client()?;
         let read = |path: &PathBuf| {
-            let text = std::fs::read_to_string(path);
+            let text = aeterna_files::text::read(path);
             text.map_err(|error| format!("cannot read {}: {error}", path.display()))
         };
         let signed_in = match &self.settings.login {
@@ -131,18 +131,22 @@ impl Vault {
 
     fn client(&self) -> Result<VaultClient, String> {
         let VaultSettings { address, namespace, certificates, .. } = &self.settings;
-        let certificates = certificates.iter().map(|path| path.display().to_string()).collect();
         let settings = VaultClientSettingsBuilder::default()
             .address(address)
             .namespace(namespace.clone())
-            .ca_certs(certificates)
+            .ca_certs(Vec::new())
             .identity(None)
             .timeout(Some(DEADLINE))
             .token("")
             .verify(true)
             .build();
         let settings = settings.map_err(|error| error.to_string())?;
-        VaultClient::new(settings).map_err(|error| reason(&error))
+        let mut client = VaultClient::new(settings).map_err(|error| reason(&error))?;
+        let tls = crate::trusted::client_config_with(certificates.as_deref())?;
+        let http =
+            reqwest::Client::builder().timeout(DEADLINE).tls_backend_preconfigured(tls).build();
+        client.http.http = http.map_err(|error| root_cause(&error).to_string())?;
+        Ok(client)
     }
 
     /// Renews the token once half of its lifetime has passed.

@@ -1,9 +1,9 @@
 //! Creates the access control from the configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::{fs, io};
 
 use aeterna_access::oidc::{ClaimNames, Provider, Settings, SettingsError};
 use aeterna_access::token::AdministratorTokenError;
@@ -90,7 +90,7 @@ impl Access {
 
 fn read(path: &str) -> Result<String, AccessError> {
     let failed = |source| AccessError::File { path: PathBuf::from(path), source };
-    fs::read_to_string(path).map_err(failed)
+    aeterna_files::text::read(path).map_err(failed)
 }
 
 fn provider(config: &Config) -> Result<Option<Provider>, AccessError> {

@@ -216,13 +216,11 @@ impl Shared {
     fn servers_now(&self) -> Result<Vec<Url>, String> {
         let mut servers = self.servers.clone();
         if let Some(path) = &self.password {
-            let text = std::fs::read_to_string(path)
+            let password = aeterna_files::text::read_secret(path)
                 .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-            // Files of secrets often end with a newline.
-            let password = text.trim_end_matches(['\r', '\n']);
             for server in &mut servers {
                 // This fails only for URLs without a host, which the configuration rejects.
-                let _ = server.set_password(Some(password));
+                let _ = server.set_password(Some(&password));
             }
         }
         Ok(servers)
@@ -236,7 +234,13 @@ fn address_of(server: &Url) -> String {
 }
 
 async fn connect(server: &Url, all: &[Url]) -> RedisResult<Connection> {
-    let client = Client::open(server.as_str())?;
+    let trusted = (server.scheme() == "rediss").then(aeterna_access::trusted::bundle).flatten();
+    let trusted =
+        trusted.map(|pem| redis::TlsCertificates { client_tls: None, root_cert: Some(pem) });
+    let client = match trusted.clone() {
+        Some(certificates) => Client::build_with_tls(server.as_str(), certificates)?,
+        None => Client::open(server.as_str())?,
+    };
     let config = AsyncConnectionConfig::new()
         .set_connection_timeout(Some(CONNECT_DEADLINE))
         .set_response_timeout(Some(CONNECT_DEADLINE));
@@ -245,8 +249,9 @@ async fn connect(server: &Url, all: &[Url]) -> RedisResult<Connection> {
     if about.contains("cluster_enabled:1") {
         let cluster = ClusterClient::builder(all.iter().map(Url::as_str))
             .connection_timeout(CONNECT_DEADLINE)
-            .response_timeout(WRITE_DEADLINE)
-            .build()?;
+            .response_timeout(WRITE_DEADLINE);
+        let cluster =
+            trusted.into_iter().fold(cluster, |cluster, trusted| cluster.certs(trusted)).build()?;
         return cluster.get_async_connection().await.map(Connection::Cluster);
     }
     let config = ConnectionManagerConfig::new()

@@ -134,7 +134,7 @@ pub fn cold_config(config: &Config) -> Result<ColdStorageConfig, StartError> {
 pub fn keys(config: &Config) -> Result<Option<ClusterKeys>, StartError> {
     let Some(path) = &config.cluster_key_file.0 else { return Ok(None) };
     let path = PathBuf::from(path);
-    let text = fs::read_to_string(&path).map_err(file_error(&path))?;
+    let text = aeterna_files::text::read(&path).map_err(file_error(&path))?;
     let bad = |reason: String| StartError::Key { path: path.clone(), reason };
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let mut keys = lines.map(|line| ClusterKey::new(line.as_bytes()));
@@ -156,7 +156,9 @@ pub fn tls(config: &Config) -> Result<Option<PeerTls>, StartError> {
             false => Err(StartError::Tls),
         };
     };
-    let read = |path: &String| fs::read(path).map_err(file_error(Path::new(path)));
+    let read = |path: &String| {
+        aeterna_files::text::read(path).map(String::into_bytes).map_err(file_error(Path::new(path)))
+    };
     Ok(Some(PeerTls {
         authorities: read(ca)?,
         certificate: read(certificate)?,

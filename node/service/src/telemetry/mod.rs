@@ -47,7 +47,7 @@ pub fn start(config: &Config) -> Option<Traces> {
     let directives = targets::with_current_paths(config.log_filter.0.as_deref().unwrap_or(usual));
     // The filter was validated with the configuration.
     let filter = EnvFilter::try_new(directives).unwrap_or_else(|_| EnvFilter::new("info"));
-    let (sending, warnings) = otel::exporter_config(config, |name| std::env::var(name).ok());
+    let (sending, warnings) = otel::exporter_config(config, aeterna_files::text::variable);
     let traces = sending.map(Traces::start).transpose();
     let (traces, failure) = match traces {
         Ok(traces) => (traces, None),

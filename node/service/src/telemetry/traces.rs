@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use aeterna_access::trusted;
 use opentelemetry::trace::{Status, TraceContextExt, TracerProvider};
 use opentelemetry::{KeyValue, propagation::TextMapPropagator};
 use opentelemetry_otlp::{
@@ -106,6 +107,8 @@ fn over_http(sending: &ExporterConfig) -> Result<SpanExporter, TracesError> {
     } else if sending.address.starts_with("http:") {
         // reqwest would refuse to start on a machine without trusted certificates.
         client = client.tls_certs_only([]);
+    } else if let Some(pem) = trusted::bundle() {
+        client = client.tls_certs_only(reqwest::Certificate::from_pem_bundle(&pem)?);
     }
     if let Some((key, certificate)) = &sending.identity {
         let pem = [read(key)?, read(certificate)?].join(&b'\n');
@@ -133,7 +136,10 @@ fn over_grpc(sending: &ExporterConfig) -> Result<(SpanExporter, Runtime), Traces
     if sending.address.starts_with("https:") {
         let mut tls = match &sending.authorities {
             Some(path) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(read(path)?)),
-            None => ClientTlsConfig::new().with_enabled_roots(),
+            None => match trusted::bundle() {
+                Some(pem) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(pem)),
+                None => ClientTlsConfig::new().with_enabled_roots(),
+            },
         };
         if let Some((key, certificate)) = &sending.identity {
             tls = tls.identity(Identity::from_pem(read(certificate)?, read(key)?));
@@ -151,7 +157,7 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
     let failed = |error: io::Error| {
         io::Error::new(error.kind(), format!("cannot read {}: {error}", path.display()))
     };
-    std::fs::read(path).map_err(failed)
+    aeterna_files::text::read(path).map(String::into_bytes).map_err(failed)
 }
 
 /// Returns whether a span is sent; never true for events.

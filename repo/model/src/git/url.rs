@@ -103,12 +103,13 @@ impl RemoteUrl {
     }
 
     fn parse_http(mut url: Url, text: &str, config: &GitConfig) -> Result<Self, GitError> {
-        // GitHub, GitLab and others accept a token as the user name.
-        if !url.username().is_empty() || url.password().is_some() {
+        if url.password().is_some() || may_be_token(url.username()) {
             let host = url.host_str().unwrap_or("the remote");
             let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
             return Err(GitError::UrlHasPassword { host: format!("{host}{port}") });
         }
+        // The user name comes from the credential. Removing it only fails for URLs without a host.
+        let _ = url.set_username("");
         let invalid = |reason| GitError::InvalidUrl { url: redact(text), reason };
         if url.query().is_some() || url.fragment().is_some() {
             return Err(invalid("a repository's URL has no ? and no #"));
@@ -145,7 +146,7 @@ impl RemoteUrl {
     /// a local path.
     pub fn default_name(&self) -> String {
         let (path, all) = match self {
-            Self::Http(url) => (url.path().to_owned(), true),
+            Self::Http(url) => (url.path().replacen("/_git/", "/", 1), true),
             // Decode ssh paths too, because some hosts expect percent-encoding in `host:path`.
             Self::Ssh(ssh) => (ssh.path.trim_start_matches('~').to_owned(), true),
             Self::Local(path) => (work_folder(path).display().to_string(), false),
@@ -175,6 +176,14 @@ impl fmt::Display for RemoteUrl {
             Self::Local(path) => path.display().fmt(f),
         }
     }
+}
+
+/// Returns whether the user name of a URL looks like a token, which GitHub and other forges accept in that place.
+fn may_be_token(user: &str) -> bool {
+    const PREFIXES: [&str; 7] = ["ghp_", "gho_", "ghu_", "ghs_", "github_pat_", "glpat-", "gldt-"];
+    const SHORTEST: usize = 32;
+    PREFIXES.iter().any(|prefix| user.starts_with(prefix))
+        || user.len() >= SHORTEST && user.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
 fn split_scheme(text: &str) -> Option<(&str, &str)> {
@@ -314,6 +323,24 @@ fn redact_word(word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_user_name_is_dropped_unless_it_looks_like_a_token() {
+        let parse = |user: &str| {
+            RemoteUrl::parse(
+                &format!("https://{user}@example.org/corp/shop/_git/app"),
+                &GitConfig::default(),
+            )
+        };
+        for user in ["corp", "ann.lee%40example.org"] {
+            let url = parse(user).unwrap();
+            assert_eq!(url.to_string(), "https://example.org/corp/shop/_git/app");
+            assert_eq!(url.default_name(), "corp/shop/app");
+        }
+        for user in ["ghp_abc", "ann:secret", &"a1".repeat(20)] {
+            assert!(matches!(parse(user), Err(GitError::UrlHasPassword { .. })), "{user}");
+        }
+    }
 
     #[test]
     fn no_part_of_a_password_is_shown() {

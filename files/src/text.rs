@@ -1,0 +1,108 @@
+//! Reads text that people have saved: configuration, policies, lists, keys and tokens.
+//!
+//! Editors and shells add a byte order mark, use UTF-16, or end lines with CR LF or CR. All of these give the same text.
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
+use std::path::Path;
+
+/// Size of the largest file that [`read`] accepts.
+pub const MAX_BYTES: u64 = 64 << 20;
+
+/// Reads and [decodes](decode) a file.
+pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
+    read_from(File::open(path)?, MAX_BYTES)
+}
+
+/// Reads a password or token, without the line breaks at its end.
+pub fn read_secret(path: impl AsRef<Path>) -> io::Result<String> {
+    let mut text = read(path)?;
+    text.truncate(text.trim_end_matches('\n').len());
+    Ok(text)
+}
+
+/// Reads and [decodes](decode) at most `limit` bytes. More are an error.
+pub fn read_from(source: impl Read, limit: u64) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    source.take(limit.saturating_add(1)).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > limit {
+        return Err(io::Error::other(format!("it has more than {limit} bytes")));
+    }
+    decode(&bytes)
+}
+
+/// Decodes UTF-8 or UTF-16. The result has no byte order mark, and its lines end with LF. An error never quotes the
+/// text, which may be a secret.
+pub fn decode(bytes: &[u8]) -> io::Result<String> {
+    let text = match bytes {
+        [0xFF, 0xFE, 0, 0, ..] | [0, 0, 0xFE, 0xFF, ..] => return Err(invalid("it is in UTF-32")),
+        [0xFF, 0xFE, ..] | [1..=0x7F, 0, ..] => utf16(bytes, u16::from_le_bytes)?,
+        [0xFE, 0xFF, ..] | [0, 1..=0x7F, ..] => utf16(bytes, u16::from_be_bytes)?,
+        _ => str::from_utf8(bytes).map(str::to_owned).map_err(|error| {
+            let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
+            invalid(&format!("line {line} is neither UTF-8 nor UTF-16"))
+        })?,
+    };
+    Ok(text.trim_start_matches(MARK).replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+/// Returns the value of an environment variable without what it has kept from a file: a byte order mark, and the line
+/// breaks at its end.
+pub fn of_variable(value: &str) -> &str {
+    value.trim_start_matches(MARK).trim_end_matches(['\r', '\n'])
+}
+
+/// Reads an environment variable with [`of_variable`]; `None` if it is missing, empty or not UTF-8.
+pub fn variable(name: &str) -> Option<String> {
+    let value = std::env::var(name).ok()?;
+    Some(of_variable(&value).to_owned()).filter(|value| !value.is_empty())
+}
+
+const MARK: char = '\u{feff}';
+
+fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> io::Result<String> {
+    let (pairs, rest) = bytes.as_chunks();
+    let text: Result<String, _> = char::decode_utf16(pairs.iter().copied().map(unit)).collect();
+    text.ok().filter(|_| rest.is_empty()).ok_or_else(|| invalid("it is not valid UTF-16"))
+}
+
+fn invalid(cause: &str) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, format!("{cause}; save it as UTF-8"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_way_of_saving_gives_the_same_text() {
+        let text = "key = \"ä😀\"\nnext\n";
+        for mark in ["", "\u{feff}"] {
+            for end in ["\n", "\r\n", "\r"] {
+                let saved = format!("{mark}{}", text.replace('\n', end));
+                let little = saved.encode_utf16().flat_map(u16::to_le_bytes).collect();
+                let big = saved.encode_utf16().flat_map(u16::to_be_bytes).collect();
+                for bytes in [saved.clone().into_bytes(), little, big] {
+                    assert_eq!(decode(&bytes).unwrap(), text, "{bytes:?}");
+                }
+            }
+        }
+        assert_eq!(of_variable("\u{feff} a b \r\n"), " a b ");
+    }
+
+    #[test]
+    fn errors_name_the_cause_and_not_the_text() {
+        for (bytes, cause) in [
+            (&b"first\nhunter\xE4"[..], "line 2 is neither UTF-8 nor UTF-16"),
+            (b"\xFF\xFEh\0u", "it is not valid UTF-16"),
+            (b"\xFF\xFE\0\0h\0\0\0", "it is in UTF-32"),
+        ] {
+            assert_eq!(
+                decode(bytes).unwrap_err().to_string(),
+                format!("{cause}; save it as UTF-8")
+            );
+        }
+        assert_eq!(read_from(&b"abc"[..], 3).unwrap(), "abc");
+        assert_eq!(read_from(&b"abcd"[..], 3).unwrap_err().to_string(), "it has more than 3 bytes");
+    }
+}
