@@ -3,10 +3,12 @@
 Usage: smtp.py CERTIFICATE KEY USER PASSWORD
 
 Prints its ports as a line of JSON, then a line for each message, until its input ends. The ports
-`starttls` and `tls` need a sign-in. Addresses of the user `unknown` are refused.
+`starttls` and `tls` need a sign-in. The password is also the token for XOAUTH2.
+Addresses of the user `unknown` are refused, and a message to `slow` is accepted after 20 seconds.
 """
 
 import asyncio
+import base64
 import email
 import email.policy
 import json
@@ -21,6 +23,10 @@ logging.disable(logging.WARNING)
 
 
 class Handler:
+    async def auth_XOAUTH2(self, server, arguments):
+        expected = f"user={user}\x01auth=Bearer {password}\x01\x01"
+        return AuthResult(success=base64.b64decode(arguments[1]).decode() == expected, handled=False)
+
     async def handle_RCPT(self, server, session, envelope, address, options):
         if address.startswith("unknown@"):
             return "550 no such user"
@@ -28,9 +34,12 @@ class Handler:
         return "250 OK"
 
     async def handle_DATA(self, server, session, envelope):
+        if envelope.rcpt_tos[0].startswith("slow@"):
+            await asyncio.sleep(20)
         message = email.message_from_bytes(envelope.content, policy=email.policy.default)
         line = {
             "recipients": envelope.rcpt_tos,
+            "greeting": session.host_name,
             "signedIn": bool(session.authenticated),
             "headers": {name.lower(): str(value) for name, value in message.items()},
             "body": message.get_content(),
@@ -50,7 +59,9 @@ async def main():
     context.load_cert_chain(certificate, key)
 
     async def listen(wrapper=None, **options):
-        protocol = lambda: SMTP(Handler(), hostname="localhost", authenticator=authenticate, **options)
+        def protocol():
+            return SMTP(Handler(), hostname="localhost", authenticator=authenticate, **options)
+
         server = await loop.create_server(protocol, "127.0.0.1", 0, ssl=wrapper)
         return server.sockets[0].getsockname()[1]
 

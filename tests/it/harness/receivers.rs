@@ -64,7 +64,8 @@ impl Posted {
         let headers = head.iter().filter_map(|line| line.split_once(": "));
         let headers: HashMap<String, String> =
             headers.map(|(name, value)| (name.to_lowercase(), value.to_owned())).collect();
-        let mut body = vec![0; headers.get("content-length")?.parse().ok()?];
+        let mut body =
+            vec![0; headers.get("content-length").map_or(Some(0), |length| length.parse().ok())?];
         reader.read_exact(&mut body).ok()?;
         Some(Self { target, headers, body, stream })
     }
@@ -74,9 +75,16 @@ impl Posted {
     }
 
     /// Responds with a status. Header lines may follow the status in the same string.
-    pub fn answer(mut self, status: &str) -> Self {
-        let head = format!("HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
-        self.stream.write_all(head.as_bytes()).unwrap();
+    pub fn answer(self, status: &str) -> Self {
+        self.answer_with(status, "")
+    }
+
+    pub fn answer_with(mut self, status: &str, body: &str) -> Self {
+        let length = body.len();
+        let all = format!(
+            "HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
+        );
+        self.stream.write_all(all.as_bytes()).unwrap();
         self
     }
 }

@@ -12,11 +12,13 @@ mod mail;
 mod maintenance;
 mod queue;
 pub mod rate;
+mod smtp;
 mod webhook;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_access::credential::ClientGrant;
 use aeterna_node_api::alerts::AlertEvent;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::Access;
@@ -45,6 +47,7 @@ pub struct Alerts {
     pub tests: HourlyLimit,
     mails: HourlyLimit,
     clients: webhook::Clients,
+    mail_grant: ClientGrant,
     /// Wakes the task that sends due deliveries.
     pub due: Notify,
 }
@@ -67,6 +70,12 @@ enum SendError {
     Permanent(String),
 }
 
+impl SendError {
+    fn silent(after: Duration) -> Self {
+        Self::Temporary(format!("the receiver did not answer within {} seconds", after.as_secs()))
+    }
+}
+
 impl Alerts {
     pub fn new(state: &ServerState) -> Self {
         let config = &state.config;
@@ -79,6 +88,7 @@ impl Alerts {
             tests: HourlyLimit::new(TESTS_PER_HOUR),
             mails: HourlyLimit::new(config.alerts_mails_per_hour),
             clients: webhook::Clients::default(),
+            mail_grant: ClientGrant::default(),
             due: Notify::new(),
         }
     }

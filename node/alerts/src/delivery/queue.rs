@@ -1,6 +1,7 @@
 //! Takes due deliveries from the catalog, makes one attempt for each, and schedules retries.
 
 use std::collections::HashMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,6 +20,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(400);
 /// How long a node reserves a delivery. If the node records no outcome in this time, the delivery
 /// is attempted again.
 const LEASE: Duration = SEND_TIMEOUT.saturating_add(Duration::from_secs(5));
+/// A longer attempt renews its lease at this interval.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(5);
 /// Maximum number of concurrent attempts on a node.
 const MAX_RUNNING: u32 = 256;
 /// Maximum number of concurrent attempts from a node to one receiver, so that a slow receiver does
@@ -33,8 +36,8 @@ struct Running {
     receivers: HashMap<Id, String>,
 }
 
-/// Sends deliveries until the node stops. Running attempts are finished, and further deliveries are
-/// left to other nodes.
+/// Sends deliveries until the node stops. Running attempts get [`LEASE`] to finish, and further
+/// deliveries are left to other nodes.
 pub async fn run(alerts: &Arc<Alerts>, stop: &CancellationToken) {
     let mut running = Running::default();
     let mut is_failing = false;
@@ -55,7 +58,9 @@ pub async fn run(alerts: &Arc<Alerts>, stop: &CancellationToken) {
             ended = running.tasks.try_join_next_with_id();
         }
     }
-    while running.tasks.join_next().await.is_some() {}
+    if timeout(LEASE, running.tasks.join_all()).await.is_err() {
+        tracing::warn!("a mail server is still checking a message, which will be sent again");
+    }
 }
 
 async fn start_due(alerts: &Arc<Alerts>, running: &mut Running) -> Result<(), CatalogError> {
@@ -86,11 +91,12 @@ async fn deliver(alerts: &Alerts, due: &DueDelivery) -> Result<(), CatalogError>
     };
     let Some(alert) = catalog.alert(channel.alert).await? else { return Ok(()) };
     let (created_at, is_test) = (event.created_at, event.repository.is_none());
-    let attempted = timeout(SEND_TIMEOUT, attempt(alerts, due, alert, &channel, event)).await;
-    let attempted = attempted.unwrap_or_else(|_| {
-        let seconds = SEND_TIMEOUT.as_secs();
-        Err(SendError::Temporary(format!("the receiver did not answer within {seconds} seconds")))
-    });
+    let limit = if channel.kind == EMAIL { mail::ACCEPT_TIMEOUT } else { SEND_TIMEOUT };
+    let attempted = tokio::select! {
+        attempted = timeout(limit, attempt(alerts, due, alert, &channel, event)) => attempted,
+        never = keep_leased(alerts, due) => match never {},
+    };
+    let attempted = attempted.unwrap_or_else(|_| Err(SendError::silent(limit)));
     // Test messages are not retried, because a person is waiting for the outcome.
     let pause = PAUSES.get(due.attempts as usize).copied().filter(|_| !is_test);
     let outcome = attempted.unwrap_or_else(|error| planned(error, pause.map(Duration::from_secs)));
@@ -101,6 +107,15 @@ async fn deliver(alerts: &Alerts, due: &DueDelivery) -> Result<(), CatalogError>
         tracing::info!(%alert, delivery = %due.id, %target, %error, "an alert's message was not delivered");
     }
     catalog.finish_alert_delivery(due, &outcome).await
+}
+
+async fn keep_leased(alerts: &Alerts, due: &DueDelivery) -> Infallible {
+    loop {
+        tokio::time::sleep(RENEWAL_INTERVAL).await;
+        if let Err(error) = alerts.manager.catalog().renew_alert_delivery(due, LEASE).await {
+            tracing::warn!(%error, delivery = %due.id, "a message may be sent twice");
+        }
+    }
 }
 
 /// Schedules a retry after `pause`. Without a pause, the delivery has failed for good.
@@ -165,7 +180,7 @@ async fn send(alerts: &Alerts, channel: &Channel, message: &Message) -> Result<(
                 let error = format!("the owner's alerts have sent {most} e-mails within an hour (`alerts.mails_per_hour`)");
                 SendError::Postponed(error, wait)
             })?;
-            return mail::send(config, to, message).await;
+            return mail::send((config, &alerts.mail_grant), to, message).await;
         }
         WEBHOOK => webhook::body(message),
         SLACK => chat::body(message, chat::slack),

@@ -3,13 +3,16 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use aeterna_access::network::{CheckedResolver, RefusedUrl, SystemResolver, root_cause};
+use aeterna_access::network::{
+    CheckedResolver, RefusedUrl, SystemResolver, retry_after, root_cause,
+};
 use aeterna_access::token::Secret;
 use aeterna_access::trusted;
 use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
+use hyper_util::client::proxy::matcher::Matcher;
+use reqwest::header::CONTENT_TYPE;
 use reqwest::redirect::Policy;
 use reqwest::{Client, Response, StatusCode};
 use serde_json::json;
@@ -22,29 +25,71 @@ pub(super) const SECRET_PREFIX: &str = "whsec_";
 /// Longest pause that a receiver can ask for with `Retry-After`.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(3600);
 
-/// An HTTP client for public hosts and another for private hosts. Each is built on first use,
-/// because building a client reads the system's certificates.
+/// Slack's reasons that no retry changes.
+const FINAL_REASONS: [&str; 10] = [
+    "action_prohibited",
+    "channel_is_archived",
+    "channel_not_found",
+    "invalid_token",
+    "no_active_hooks",
+    "no_service",
+    "no_team",
+    "posting_to_general_channel_denied",
+    "team_disabled",
+    "user_not_found",
+];
+const MAX_REASON_BYTES: usize = 64;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Route {
+    Public,
+    Private,
+    /// To a public host, through the proxy that the environment names.
+    Proxy,
+}
+
+impl Route {
+    async fn to(to: &AllowedUrl) -> Result<Self, SendError> {
+        if to.is_private {
+            return Ok(Self::Private);
+        }
+        let origin = to.url.origin().ascii_serialization().parse();
+        if !origin.is_ok_and(|origin| Matcher::from_env().intercept(&origin).is_some()) {
+            return Ok(Self::Public);
+        }
+        // The proxy resolves the name. Behind one, a node often can resolve only internal names, which are refused.
+        let host = to.url.host_str().unwrap_or_default();
+        for address in tokio::net::lookup_host((host, 0)).await.into_iter().flatten() {
+            let checked = address_policy(false).check_address(host, address.ip());
+            checked.map_err(|refused| SendError::Permanent(refusal(&refused)))?;
+        }
+        Ok(Self::Proxy)
+    }
+}
+
+/// An HTTP client for each [`Route`]. Each is built on first use, because building a client reads the system's
+/// certificates.
 #[derive(Default)]
-pub(super) struct Clients([OnceLock<Result<Client, String>>; 2]);
+pub(super) struct Clients([OnceLock<Result<Client, String>>; 3]);
 
 impl Clients {
-    fn get(&self, is_private: bool) -> &Result<Client, String> {
-        self.0[usize::from(is_private)].get_or_init(|| {
-            let policy = address_policy(is_private);
-            Client::builder()
+    fn get(&self, route: Route) -> &Result<Client, String> {
+        self.0[route as usize].get_or_init(|| {
+            let mut builder = Client::builder()
                 .tls_backend_preconfigured(trusted::client_config_of_readable()?)
                 .user_agent("aeterna")
                 .redirect(Policy::none())
-                // A proxy would resolve the name itself, and so bypass the check of its addresses.
-                .no_proxy()
-                .dns_resolver(CheckedResolver { resolver: Arc::new(SystemResolver), policy })
-                .pool_max_idle_per_host(1)
-                .build()
-                .map_err(|error| root_cause(&error).to_string())
+                .pool_max_idle_per_host(1);
+            if route != Route::Proxy {
+                let policy = address_policy(route == Route::Private);
+                let resolver = CheckedResolver { resolver: Arc::new(SystemResolver), policy };
+                builder = builder.no_proxy().dns_resolver(resolver);
+            }
+            builder.build().map_err(|error| root_cause(&error).to_string())
         })
     }
 
-    /// Posts JSON. The body of the response is never read.
+    /// Posts JSON.
     pub(super) async fn post(
         &self,
         to: AllowedUrl,
@@ -52,7 +97,7 @@ impl Clients {
         message: &Message,
         body: Vec<u8>,
     ) -> Result<(), SendError> {
-        let client = self.get(to.is_private).clone().map_err(SendError::Temporary)?;
+        let client = self.get(Route::to(&to).await?).clone().map_err(SendError::Temporary)?;
         let id = message.id.to_string();
         let mut request =
             client.post(to.url).header(CONTENT_TYPE, "application/json").header("webhook-id", &id);
@@ -63,7 +108,7 @@ impl Clients {
                 .header("webhook-signature", signature(secret, &id, timestamp, &body)?);
         }
         match request.body(body).send().await {
-            Ok(response) => outcome_of(&response),
+            Ok(response) => outcome_of(response).await,
             Err(error) => {
                 let error = error.without_url();
                 let cause = root_cause(&error);
@@ -98,20 +143,40 @@ fn signature(secret: &Secret, id: &str, timestamp: i64, body: &[u8]) -> Result<S
     Ok(format!("v1,{}", STANDARD.encode(tag)))
 }
 
-fn outcome_of(response: &Response) -> Result<(), SendError> {
+async fn outcome_of(response: Response) -> Result<(), SendError> {
     let status = response.status();
-    let error = format!("the receiver answered {status}");
-    let seconds =
-        response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
-    match seconds {
-        _ if status.is_success() => Ok(()),
-        _ if status.is_redirection() => {
-            Err(SendError::Permanent(format!("{error}; redirects are not followed")))
-        }
-        _ if status == StatusCode::GONE => Err(SendError::Permanent(error)),
-        Some(seconds) => {
-            Err(SendError::Postponed(error, Duration::from_secs(seconds).min(MAX_RETRY_AFTER)))
-        }
-        None => Err(SendError::Temporary(error)),
+    if status.is_success() {
+        return Ok(());
     }
+    let pause = retry_after(response.headers());
+    let reason = reason_of(response).await;
+    let error = match &reason {
+        Some(reason) => format!("the receiver answered {status}: {reason}"),
+        None => format!("the receiver answered {status}"),
+    };
+    let is_final = status == StatusCode::GONE
+        || status.is_client_error() && reason.is_some_and(|one| FINAL_REASONS.contains(&&*one));
+    Err(match pause {
+        _ if status.is_redirection() => {
+            SendError::Permanent(format!("{error}; redirects are not followed"))
+        }
+        _ if is_final => SendError::Permanent(error),
+        Some(pause) => SendError::Postponed(error, pause.min(MAX_RETRY_AFTER)),
+        None => SendError::Temporary(error),
+    })
+}
+
+/// Returns the body if it is a code as Slack sends, such as `no_service`. Any other body stays hidden, so that an
+/// alert cannot be used to read from an internal host.
+async fn reason_of(mut response: Response) -> Option<String> {
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await.ok()? {
+        body.extend_from_slice(&chunk);
+        if body.len() > MAX_REASON_BYTES {
+            return None;
+        }
+    }
+    let code = str::from_utf8(&body).ok()?.trim();
+    let is_code = code.contains('_') && code.bytes().all(|c| c.is_ascii_lowercase() || c == b'_');
+    is_code.then(|| code.to_owned())
 }

@@ -273,6 +273,12 @@ settings! {
     smtp_password: OptionalSecret = OptionalSecret::default(), "smtp.password", "AETERNA_SMTP_PASSWORD", None;
     /// File with the password, instead of `smtp.password`. A replaced password is used at once.
     smtp_password_file: OptionalText = OptionalText::default(), "smtp.password_file", "AETERNA_SMTP_PASSWORD_FILE", None;
+    /// Token endpoint for signing in to the mail server with OAuth 2 (XOAUTH2). The password is then the client secret.
+    smtp_oauth_token_url: OptionalText = OptionalText::default(), "smtp.oauth_token_url", "AETERNA_SMTP_OAUTH_TOKEN_URL", None;
+    /// Client id at `smtp.oauth_token_url`.
+    smtp_oauth_client_id: OptionalText = OptionalText::default(), "smtp.oauth_client_id", "AETERNA_SMTP_OAUTH_CLIENT_ID", None;
+    /// Scope of the token. Default: that of Exchange Online, `https://outlook.office365.com/.default`.
+    smtp_oauth_scope: OptionalText = OptionalText::default(), "smtp.oauth_scope", "AETERNA_SMTP_OAUTH_SCOPE", None;
 
     /// File with the key that encrypts the credentials of git remotes, at least 32 bytes per line. The first line
     /// encrypts, every line decrypts, so that keys can be rotated. Default: `cluster.key_file` in a cluster, else

@@ -174,6 +174,25 @@ impl Catalog {
         leased.map_err(CatalogError::database("leasing a delivery"))
     }
 
+    /// Extends the lease of the attempt for `due`, unless the delivery was cancelled or another attempt has begun.
+    pub async fn renew_alert_delivery(
+        &self,
+        due: &DueDelivery,
+        lease: Duration,
+    ) -> Result<(), CatalogError> {
+        let renewed = on!(self, pool => sqlx::query(
+            "UPDATE codesearch_alert_deliveries SET next_attempt_at = $3 \
+             WHERE id = $1 AND attempts = $2 AND state = 'pending'",
+        )
+        .bind(due.id)
+        .bind(i64::from(due.attempts) + 1)
+        .bind(millis_after(lease))
+        .execute(pool)
+        .await
+        .map(drop));
+        renewed.map_err(CatalogError::database("leasing a delivery"))
+    }
+
     /// Returns the channel and the event of a delivery; `None` if the delivery was removed.
     pub async fn alert_delivery_content(
         &self,
