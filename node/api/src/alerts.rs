@@ -36,7 +36,33 @@ pub struct AlertRequest {
     pub feed: bool,
 }
 
-/// A new alert with its secrets, which no other response contains.
+/// Changes of an alert; missing fields stay unchanged. An empty address or URL removes its channel.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct AlertChange {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// Applies to changes from now on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub query: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub email: Option<String>,
+    /// A new URL gets a new signing secret.
+    #[serde(default, serialize_with = "exposed", skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub webhook_url: Option<Secret>,
+    #[serde(default, serialize_with = "exposed", skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub slack_url: Option<Secret>,
+    #[serde(default, serialize_with = "exposed", skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub teams_url: Option<Secret>,
+    /// Whether the alert has an Atom feed. An existing feed keeps its URL.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub feed: Option<bool>,
+}
+
+/// A new or changed alert with its new secrets, which no other response contains.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CreatedAlert {

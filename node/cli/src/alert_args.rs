@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 
 use crate::server_args::ServerArgs;
 
@@ -10,6 +10,7 @@ use crate::server_args::ServerArgs;
 #[command(after_help = "Examples:
   aeterna alert add secrets 'AKIA lang:yaml' --email ann@example.com
   aeterna alert add unsafe --saved unsafe-code --slack-file slack-url.txt
+  aeterna alert set secrets --query 'AKIA -file:test' --remove email
   aeterna alert test secrets
   aeterna alert deliveries secrets")]
 pub struct AlertArgs {
@@ -27,6 +28,9 @@ pub enum AlertCommand {
     /// Create an alert that reports new matches of a query.
     #[command(after_help = "URLs are secrets, so they are read from files; `-` is standard input.")]
     Add(AddAlertArgs),
+    /// Change the name, the query or the destinations of an alert.
+    #[command(after_help = "URLs are secrets, so they are read from files; `-` is standard input.")]
+    Set(SetAlertArgs),
     /// List your alerts.
     #[command(visible_alias = "ls")]
     List {
@@ -61,6 +65,32 @@ pub struct AddAlertArgs {
     /// Copy the query of a saved search.
     #[arg(long, value_name = "NAME", conflicts_with = "query")]
     pub saved: Option<String>,
+    #[command(flatten)]
+    pub to: DestinationArgs,
+}
+
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("change").required(true).multiple(true).args([
+    "name", "query", "remove", "email", "webhook_file", "slack_file", "teams_file", "feed",
+]))]
+pub struct SetAlertArgs {
+    /// Name or id of the alert.
+    pub alert: String,
+    /// New name.
+    #[arg(long)]
+    pub name: Option<String>,
+    /// New query, which applies to changes from now on.
+    #[arg(long, allow_hyphen_values = true)]
+    pub query: Option<String>,
+    #[command(flatten)]
+    pub to: DestinationArgs,
+    /// Stop sending to a destination; repeatable.
+    #[arg(long, value_name = "KIND", value_parser = ["email", "webhook", "slack", "teams", "feed"])]
+    pub remove: Vec<String>,
+}
+
+#[derive(Debug, Args)]
+pub struct DestinationArgs {
     /// Send e-mail to this address.
     #[arg(long, value_name = "ADDRESS")]
     pub email: Option<String>,

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use aeterna_access::token::Secret;
 use aeterna_node_api::alerts::{
-    AlertDelivery, AlertDeliveryList, AlertEventList, AlertList, AlertRequest, CreatedAlert,
-    SavedAlert,
+    AlertChange, AlertDelivery, AlertDeliveryList, AlertEventList, AlertList, AlertRequest,
+    CreatedAlert, SavedAlert,
 };
 use aeterna_node_api::summary::Summary;
 use reqwest::Method;
@@ -14,7 +14,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::access::{get, print_json, send};
-use super::alert_args::{AddAlertArgs, AlertArgs, AlertCommand, NamedAlert, NewestArgs};
+use super::alert_args::{
+    AddAlertArgs, AlertArgs, AlertCommand, NamedAlert, NewestArgs, SetAlertArgs,
+};
 use super::client::Client;
 use super::git_credentials::{read, secret_of};
 use super::saved::find_search;
@@ -25,6 +27,7 @@ pub async fn run(args: &AlertArgs) -> Result<Exit, CommandError> {
     let (client, json) = (&Client::new(&args.server.server)?, args.json);
     match &args.command {
         AlertCommand::Add(new) => print(json, &add(client, new).await?, print_created)?,
+        AlertCommand::Set(change) => print(json, &set(client, change).await?, print_created)?,
         AlertCommand::List { all } => {
             let all = all.to_string();
             print(json, &get(client, &["alerts"], &[("all", &all)]).await?, print_list)?;
@@ -63,13 +66,30 @@ async fn add(client: &Client, args: &AddAlertArgs) -> Result<CreatedAlert, Comma
     let request = AlertRequest {
         name: args.name.clone(),
         query,
-        email: args.email.clone(),
-        webhook_url: url_in(args.webhook_file.as_ref())?,
-        slack_url: url_in(args.slack_file.as_ref())?,
-        teams_url: url_in(args.teams_file.as_ref())?,
-        feed: args.feed,
+        email: args.to.email.clone(),
+        webhook_url: url_in(args.to.webhook_file.as_ref())?,
+        slack_url: url_in(args.to.slack_file.as_ref())?,
+        teams_url: url_in(args.to.teams_file.as_ref())?,
+        feed: args.to.feed,
     };
     send(client, Method::POST, &["alerts"], &request).await
+}
+
+async fn set(client: &Client, args: &SetAlertArgs) -> Result<CreatedAlert, CommandError> {
+    let is_removed = |kind: &str| args.remove.iter().any(|one| one == kind);
+    let url = |file: &Option<PathBuf>, kind: &str| {
+        url_in(file.as_ref()).map(|url| url.or_else(|| is_removed(kind).then(|| Secret::new(""))))
+    };
+    let change = AlertChange {
+        name: args.name.clone(),
+        query: args.query.clone(),
+        email: args.to.email.clone().or_else(|| is_removed("email").then(String::new)),
+        webhook_url: url(&args.to.webhook_file, "webhook")?,
+        slack_url: url(&args.to.slack_file, "slack")?,
+        teams_url: url(&args.to.teams_file, "teams")?,
+        feed: (args.to.feed || is_removed("feed")).then_some(args.to.feed),
+    };
+    send(client, Method::PATCH, &["alerts", &args.alert], &change).await
 }
 
 fn url_in(file: Option<&PathBuf>) -> Result<Option<Secret>, CommandError> {

@@ -3,8 +3,8 @@
 use aeterna_access::Action;
 use aeterna_access::token::Secret;
 use aeterna_node_api::alerts::{
-    AlertDelivery, AlertDeliveryList, AlertEventList, AlertList, AlertRequest, CreatedAlert,
-    SavedAlert,
+    AlertChange, AlertDelivery, AlertDeliveryList, AlertEventList, AlertList, AlertRequest,
+    CreatedAlert, SavedAlert,
 };
 use aeterna_node_api::summary::Summary;
 use aeterna_node_search::request::extract::Parameters;
@@ -59,28 +59,61 @@ pub struct NewParameters {
 #[template(path = "alert_new.html")]
 struct NewPage {
     given: NewParameters,
+    /// The alert that the form changes.
+    edited: Option<SavedAlert>,
     has_mail: bool,
-    /// The name and label of each URL field in the form.
-    urls: [(&'static str, &'static str); 3],
+    /// The name, label and channel of each URL field in the form.
+    urls: [(&'static str, &'static str, &'static str); 3],
     draft: Draft,
 }
 
-fn form(visitor: &Visitor, given: NewParameters, draft: Draft) -> Result<Response, Problem> {
+impl NewPage {
+    fn title(&self) -> &'static str {
+        if self.edited.is_some() { "Edit alert" } else { "New alert" }
+    }
+
+    /// Returns the current destination of a kind; empty if there is none.
+    fn target(&self, kind: &str) -> &str {
+        let mut channels = self.edited.iter().flat_map(|alert| &alert.channels);
+        channels.find(|channel| channel.kind == kind).map_or("", |channel| &channel.target)
+    }
+
+    fn has_feed(&self) -> bool {
+        let stored = self.edited.as_ref().is_some_and(|alert| alert.feed);
+        !self.draft.value("feed", if stored { "on" } else { "" }).is_empty()
+    }
+}
+
+fn form(
+    visitor: &Visitor,
+    (given, edited): (NewParameters, Option<SavedAlert>),
+    draft: Draft,
+) -> Result<Response, Problem> {
     let urls = [
-        ("slackUrl", "Slack webhook URL"),
-        ("teamsUrl", "Teams workflow URL"),
-        ("webhookUrl", "Webhook URL"),
+        ("slackUrl", "Slack webhook URL", "slack"),
+        ("teamsUrl", "Teams workflow URL", "teams"),
+        ("webhookUrl", "Webhook URL", "webhook"),
     ];
     let has_mail = visitor.state.config.smtp_host.0.is_some();
-    let shown = NewPage { given, has_mail, urls, draft };
-    page_with_status(shown.draft.status(), &visitor.frame("New alert").at(MENU), &shown)
+    let shown = NewPage { given, edited, has_mail, urls, draft };
+    page_with_status(shown.draft.status(), &visitor.frame(shown.title()).at(MENU), &shown)
+}
+
+async fn edit_form(visitor: &Visitor, id: &str, draft: Draft) -> Result<Response, Problem> {
+    let alert: SavedAlert = visitor.get(&format!("/api/v1/alerts/{}", links::value(id))).await?;
+    let given = NewParameters { q: alert.query.clone(), name: alert.name.clone() };
+    form(visitor, (given, Some(alert)), draft)
+}
+
+pub async fn edit(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
+    edit_form(&visitor, &id, Draft::default()).await
 }
 
 pub async fn new(
     visitor: Visitor,
     Parameters(given): Parameters<NewParameters>,
 ) -> Result<Response, Problem> {
-    form(&visitor, given, Draft::default())
+    form(&visitor, (given, None), Draft::default())
 }
 
 #[derive(Deserialize)]
@@ -93,32 +126,69 @@ pub struct AlertForm {
     slack_url: Option<Secret>,
     teams_url: Option<Secret>,
     feed: Option<String>,
+    webhook_url_removed: Option<String>,
+    slack_url_removed: Option<String>,
+    teams_url_removed: Option<String>,
+}
+
+impl AlertForm {
+    fn request(&self) -> AlertRequest {
+        let filled =
+            |url: &Option<Secret>| url.clone().filter(|url| !url.expose().trim().is_empty());
+        AlertRequest {
+            name: self.name.clone(),
+            query: self.query.clone(),
+            email: self.email.clone().filter(|address| !address.trim().is_empty()),
+            webhook_url: filled(&self.webhook_url),
+            slack_url: filled(&self.slack_url),
+            teams_url: filled(&self.teams_url),
+            feed: self.feed.is_some(),
+        }
+    }
 }
 
 pub async fn create(visitor: Visitor, Form(sent): Form<AlertForm>) -> Result<Response, Problem> {
-    let filled = |url: Option<Secret>| url.filter(|url| !url.expose().trim().is_empty());
-    let request = AlertRequest {
-        name: sent.name,
-        query: sent.query,
-        email: sent.email.filter(|address| !address.trim().is_empty()),
-        webhook_url: filled(sent.webhook_url),
-        slack_url: filled(sent.slack_url),
-        teams_url: filled(sent.teams_url),
-        feed: sent.feed.is_some(),
+    let request = sent.request();
+    match visitor.post("/api/v1/alerts", &request).await {
+        Ok(created) => saved(&visitor, created).await,
+        Err(problem) => form(&visitor, Default::default(), refused(problem, &request)?),
+    }
+}
+
+pub async fn save(
+    visitor: Visitor,
+    Path(id): Path<String>,
+    Form(sent): Form<AlertForm>,
+) -> Result<Response, Problem> {
+    let request = sent.request();
+    // The form cannot show a URL, so an empty field keeps it.
+    let url = |new: &Option<Secret>, removed: Option<String>| {
+        new.clone().or_else(|| removed.map(|_| Secret::new("")))
     };
-    let created: CreatedAlert = match visitor.post("/api/v1/alerts", &request).await {
-        Ok(created) => created,
-        Err(problem) => {
-            return form(&visitor, NewParameters::default(), refused(problem, &request)?);
-        }
+    let change = AlertChange {
+        name: Some(sent.name),
+        query: Some(sent.query),
+        email: sent.email,
+        webhook_url: url(&request.webhook_url, sent.webhook_url_removed),
+        slack_url: url(&request.slack_url, sent.slack_url_removed),
+        teams_url: url(&request.teams_url, sent.teams_url_removed),
+        feed: Some(request.feed),
     };
+    match visitor.patch(&format!("/api/v1/alerts/{}", links::value(&id)), &change).await {
+        Ok(changed) => saved(&visitor, changed).await,
+        Err(problem) => edit_form(&visitor, &id, refused(problem, &request)?).await,
+    }
+}
+
+/// Shows the new secrets of an alert, or leads to its page if there are none.
+async fn saved(visitor: &Visitor, created: CreatedAlert) -> Result<Response, Problem> {
     let secrets = [("Signing secret", created.signing_secret), ("Feed URL", created.feed_url)];
     let secrets = secrets.into_iter().filter_map(|(name, secret)| Some((name, secret?)));
     let secrets: Vec<(&str, Secret)> = secrets.collect();
     if secrets.is_empty() {
         return Ok(Redirect::to(&format!("/alerts/{}", created.alert.id)).into_response());
     }
-    let mut response = shown(&visitor, created.alert, secrets).await?;
+    let mut response = shown(visitor, created.alert, secrets).await?;
     // Browsers must not cache the secrets, even for the back button.
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     Ok(response)

@@ -1,9 +1,11 @@
 //! Tests of the delivery of search alerts; `alert_evaluation` tests which matches count as new.
 
+mod editing;
 mod failures;
 mod gone_commits;
 mod holds;
 mod management;
+mod receivers;
 
 use std::time::{Duration, Instant};
 

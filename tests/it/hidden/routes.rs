@@ -123,6 +123,7 @@ pub const OTHERS: &[(&str, &[&str])] = &[
             "GET /api/v1/alerts",
             "POST /api/v1/alerts",
             "GET /api/v1/alerts/{id}",
+            "PATCH /api/v1/alerts/{id}",
             "DELETE /api/v1/alerts/{id}",
             "POST /api/v1/alerts/{id}/pause",
             "POST /api/v1/alerts/{id}/resume",

@@ -1,4 +1,4 @@
-//! Creates alerts: checks the request, generates the secrets and encrypts them.
+//! Creates and changes alerts: checks the request, generates the secrets and encrypts them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use aeterna_access::token::Secret;
 use aeterna_access::{Caller, Scope};
 use aeterna_node_alerts::delivery::channels::{self, ChannelSecrets, EMAIL, SLACK, TEAMS, WEBHOOK};
 use aeterna_node_alerts::evaluation::check_query;
-use aeterna_node_api::alerts::{AlertRequest, CreatedAlert, SavedAlert};
+use aeterna_node_api::alerts::{AlertChange, AlertRequest, CreatedAlert, SavedAlert};
 use aeterna_node_api::summary::one_line;
 use aeterna_node_search::request::access::{Authorized, check_scope};
 use aeterna_node_search::request::extract::{JsonBody, Parameters};
@@ -16,12 +16,14 @@ use aeterna_node_search::state::ServerState;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::alerts::{self as stored, AlertLimits, AlertRefusal, Channel};
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use super::{audit, check_may_change, check_not_held, described, feed};
+use super::{
+    audit, check_may_change, check_not_held, described, feed, is_administrator, not_found, own,
+};
 use crate::repos::NoParameters;
 
 const MAX_NAME_CHARS: usize = 100;
@@ -65,16 +67,96 @@ pub async fn create(
     let channels = channels_of(&state, new.id, &request, signing_secret.as_ref()).await?;
     let alert = SavedAlert::new(new.clone(), &channels, &caller.principal);
     audit(&state, &caller, "add", &alert).await?;
-    let limits = AlertLimits {
-        per_owner: state.config.alerts_max_per_person,
-        per_tenant: state.config.alerts_max_per_tenant,
-    };
+    let limits = limits(&state);
     let added = state.manager.catalog().add_alert(&new, &channels, limits).await;
     added.map_err(ManagerError::from)?.map_err(|refusal| refused(refusal, limits))?;
-    let feed_url = feed_token.map(|token| {
-        Secret::new(format!("{}/feeds/{}?token={}", state.url, new.id, token.expose()))
-    });
+    let feed_url = feed_token.map(|token| feed_url(&state, new.id, &token));
     Ok((StatusCode::CREATED, Json(CreatedAlert { alert, signing_secret, feed_url })))
+}
+
+/// Changes an alert, which then runs under the caller's current sign-in. Its events stay; a replaced channel's
+/// deliveries are removed.
+#[utoipa::path(patch, path = "/api/v1/alerts/{id}", tag = "alerts", operation_id = "change_alert", request_body = AlertChange,
+    params(("id" = String, Path, description = "Id or name of the alert")), responses(
+    (status = 200, body = CreatedAlert),
+    (status = 400, description = "The name, the query or a destination is refused"),
+    (status = 403, description = "An administrator paused the alert"),
+    (status = 404, description = "The caller has no such alert"),
+    (status = 409, description = "The name is taken"),
+))]
+pub async fn change(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    JsonBody(change): JsonBody<AlertChange>,
+) -> Result<Json<CreatedAlert>, Problem> {
+    check_may_change(&caller)?;
+    let mut to = own(&state, &caller, &id).await?;
+    let before = described(&state, &caller, to.clone()).await?;
+    check_not_held(&state, &caller, "set", &before).await?;
+    to.name = change.name.as_deref().map_or(Ok(to.name), checked_name)?;
+    if let Some(query) = change.query.as_deref().map(str::trim) {
+        check_query(&state, &caller, query).await?;
+        check_replaces_no_held(&state, &caller, query).await?;
+        query.clone_into(&mut to.query);
+    }
+    to.credential = state.access.alert_credential(&caller);
+    let has_new_feed = change.feed == Some(true) && to.feed_hash.is_none();
+    let feed_token = has_new_feed.then(Secret::random).transpose().map_err(no_randomness)?;
+    let kept_feed = to.feed_hash.filter(|_| change.feed != Some(false));
+    to.feed_hash = feed_token.as_ref().map(feed::hash_of).or(kept_feed);
+    let (replaced, wanted) = destinations_of(change, &before);
+    let signing_secret = wanted.webhook_url.as_ref().map(|_| channels::new_signing_secret());
+    let signing_secret = signing_secret.transpose().map_err(no_randomness)?;
+    let channels = channels_of(&state, to.id, &wanted, signing_secret.as_ref()).await?;
+    let mut after = SavedAlert::new(to.clone(), &channels, &caller.principal);
+    after
+        .channels
+        .extend(before.channels.into_iter().filter(|one| !replaced.contains(&&*one.kind)));
+    audit(&state, &caller, "set", &after).await?;
+    let (catalog, even_if_held) = (state.manager.catalog(), is_administrator(&state, &caller));
+    let changed = catalog.change_alert((&to, even_if_held), &replaced, &channels).await;
+    changed.map_err(ManagerError::from)?.map_err(|refusal| refused(refusal, limits(&state)))?;
+    let stored = catalog.alert(to.id).await.map_err(ManagerError::from)?.ok_or_else(not_found)?;
+    let alert = described(&state, &caller, stored).await?;
+    check_not_held(&state, &caller, "set", &alert).await?;
+    let feed_url = feed_token.map(|token| feed_url(&state, to.id, &token));
+    Ok(Json(CreatedAlert { alert, signing_secret, feed_url }))
+}
+
+/// Returns the kinds of the channels that a change removes or replaces, and a request for the new ones.
+fn destinations_of(change: AlertChange, before: &SavedAlert) -> (Vec<&'static str>, AlertRequest) {
+    let is_same = |address: &String| {
+        before.channels.iter().any(|one| one.kind == EMAIL && one.target == address.trim())
+    };
+    let email = change.email.filter(|address| !is_same(address));
+    let given = [
+        email.as_ref().map(|_| EMAIL),
+        change.webhook_url.as_ref().map(|_| WEBHOOK),
+        change.slack_url.as_ref().map(|_| SLACK),
+        change.teams_url.as_ref().map(|_| TEAMS),
+    ];
+    let filled = |url: Option<Secret>| url.filter(|url| !url.expose().trim().is_empty());
+    let wanted = AlertRequest {
+        email: email.filter(|address| !address.trim().is_empty()),
+        webhook_url: filled(change.webhook_url),
+        slack_url: filled(change.slack_url),
+        teams_url: filled(change.teams_url),
+        ..AlertRequest::default()
+    };
+    (given.into_iter().flatten().collect(), wanted)
+}
+
+fn limits(state: &ServerState) -> AlertLimits {
+    AlertLimits {
+        per_owner: state.config.alerts_max_per_person,
+        per_tenant: state.config.alerts_max_per_tenant,
+    }
+}
+
+fn feed_url(state: &ServerState, alert: Uuid, token: &Secret) -> Secret {
+    Secret::new(format!("{}/feeds/{alert}?token={}", state.url, token.expose()))
 }
 
 /// Refuses the query of one of the caller's held alerts, whatever the order and case of its words.

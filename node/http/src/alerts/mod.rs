@@ -45,7 +45,7 @@ pub struct AlertParameters {
 pub(crate) fn routes() -> OpenApiRouter<RouteState> {
     OpenApiRouter::new()
         .routes(routes!(list, create::create))
-        .routes(routes!(show, remove))
+        .routes(routes!(show, create::change, remove))
         .routes(routes!(pause))
         .routes(routes!(resume))
         .routes(routes!(events::test))

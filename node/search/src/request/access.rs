@@ -98,6 +98,7 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/alerts", Requirement::Callers),
     ("POST", "/api/v1/alerts", Requirement::Callers),
     ("GET", "/api/v1/alerts/{id}", Requirement::Callers),
+    ("PATCH", "/api/v1/alerts/{id}", Requirement::Callers),
     ("DELETE", "/api/v1/alerts/{id}", Requirement::Callers),
     ("POST", "/api/v1/alerts/{id}/pause", Requirement::Callers),
     ("POST", "/api/v1/alerts/{id}/resume", Requirement::Callers),

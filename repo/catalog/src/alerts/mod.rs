@@ -140,6 +140,25 @@ macro_rules! is_held {
     };
 }
 
+macro_rules! insert_channels {
+    ($tx:ident, $channels:expr) => {
+        for channel in $channels {
+            sqlx::query(
+                "INSERT INTO codesearch_alert_channels (id, alert_id, kind, target, sealed) \
+                 VALUES ($1, $2, $3, $4, $5)",
+            )
+            .bind(channel.id)
+            .bind(channel.alert)
+            .bind(&channel.kind)
+            .bind(&channel.target)
+            .bind(&channel.sealed)
+            .execute(&mut *$tx)
+            .await
+            .map_err(CatalogError::database("storing the channels of an alert"))?;
+        }
+    };
+}
+
 #[boxed]
 impl Catalog {
     /// Stores an alert with its channels, unless its name is taken or a limit is reached.
@@ -196,22 +215,54 @@ impl Catalog {
                 .execute(&mut *tx)
                 .await
                 .map_err(failed())?;
-                for channel in channels {
-                    sqlx::query(
-                        "INSERT INTO codesearch_alert_channels (id, alert_id, kind, target, sealed) \
-                         VALUES ($1, $2, $3, $4, $5)",
-                    )
-                    .bind(channel.id)
-                    .bind(alert.id)
-                    .bind(&channel.kind)
-                    .bind(&channel.target)
-                    .bind(&channel.sealed)
-                    .execute(&mut *tx)
-                    .await
-                    .map_err(failed())?;
-                }
+                insert_channels!(tx, channels);
                 Ok(())
             }
+        }))
+    }
+
+    /// Stores the name, query, sign-in and feed of an alert, and replaces its channels of the kinds in `replaced` by
+    /// `channels`. Changes nothing if the alert is gone, or if it is held and `even_if_held` is false.
+    pub async fn change_alert(
+        &self,
+        (alert, even_if_held): (&Alert, bool),
+        replaced: &[&str],
+        channels: &[Channel],
+    ) -> Result<Result<(), AlertRefusal>, CatalogError> {
+        check_text("the name", &alert.name)?;
+        check_text("the query", &alert.query)?;
+        let failed = || CatalogError::database("changing an alert");
+        Ok(in_transaction!(self, "changing an alert", tx => {
+            let updated = sqlx::query(concat!(
+                "UPDATE codesearch_alerts SET since = CASE WHEN query = $3 THEN since ELSE $6 END, \
+                 name = $2, query = $3, credential = $4, feed_hash = $5 WHERE id = $1 AND ($7 OR NOT ",
+                is_held!(),
+                ")"
+            ))
+            .bind(alert.id)
+            .bind(&alert.name)
+            .bind(&alert.query)
+            .bind(&alert.credential)
+            .bind(&alert.feed_hash)
+            .bind(now())
+            .bind(even_if_held)
+            .execute(&mut *tx)
+            .await;
+            if matches!(&updated, Err(sqlx::Error::Database(error)) if error.is_unique_violation()) {
+                return Ok(Err(AlertRefusal::NameTaken));
+            }
+            if updated.map_err(failed())?.rows_affected() > 0 {
+                for kind in replaced {
+                    sqlx::query("DELETE FROM codesearch_alert_channels WHERE alert_id = $1 AND kind = $2")
+                        .bind(alert.id)
+                        .bind(kind)
+                        .execute(&mut *tx)
+                        .await
+                        .map_err(failed())?;
+                }
+                insert_channels!(tx, channels);
+            }
+            Ok(())
         }))
     }
 
