@@ -20,11 +20,28 @@ pub enum Kind {
     Bitbucket,
     /// A text file with the URL of a repository in each line.
     List,
+    /// Azure DevOps Services or Server.
+    Azure,
+    /// Bitbucket Data Center, formerly Bitbucket Server.
+    #[serde(rename = "bitbucket-dc")]
+    BitbucketDc,
+    Gerrit,
 }
 
 impl Kind {
-    pub const ALL: [Self; 5] =
-        [Self::Github, Self::Gitlab, Self::Gitea, Self::Bitbucket, Self::List];
+    pub const ALL: [Self; 8] = [
+        Self::Github,
+        Self::Gitlab,
+        Self::Gitea,
+        Self::Bitbucket,
+        Self::List,
+        Self::Azure,
+        Self::BitbucketDc,
+        Self::Gerrit,
+    ];
+    /// The kinds that a server at an unknown host may have, in the order in which detection tries them.
+    pub const DETECTED: [Self; 6] =
+        [Self::Gitea, Self::Gitlab, Self::Github, Self::BitbucketDc, Self::Azure, Self::Gerrit];
 
     /// Returns the kind's name in commands, in the catalog and in the API.
     pub fn as_str(self) -> &'static str {
@@ -34,23 +51,23 @@ impl Kind {
             Self::Gitea => "gitea",
             Self::Bitbucket => "bitbucket",
             Self::List => "list",
+            Self::Azure => "azure",
+            Self::BitbucketDc => "bitbucket-dc",
+            Self::Gerrit => "gerrit",
         }
     }
 
     /// Returns whether the forge's API lists a repository's readers by login names that can be matched with users here.
     pub fn reveals_readers(self) -> bool {
         match self {
-            Self::Github | Self::Gitlab | Self::Gitea => true,
-            Self::Bitbucket | Self::List => false,
+            Self::Github | Self::Gitlab | Self::Gitea | Self::BitbucketDc => true,
+            Self::Bitbucket | Self::List | Self::Azure | Self::Gerrit => false,
         }
     }
 
     /// Returns whether a server at an unknown host may be of this kind, so that detection has to try it.
     pub fn is_self_hosted(self) -> bool {
-        match self {
-            Self::Github | Self::Gitlab | Self::Gitea => true,
-            Self::Bitbucket | Self::List => false,
-        }
+        Self::DETECTED.contains(&self)
     }
 
     /// Returns the kind of a well-known host.
@@ -61,6 +78,8 @@ impl Kind {
             "gitlab.com" => Self::Gitlab,
             "bitbucket.org" => Self::Bitbucket,
             "codeberg.org" | "gitea.com" => Self::Gitea,
+            "dev.azure.com" => Self::Azure,
+            host if host.ends_with(".visualstudio.com") => Self::Azure,
             _ => return None,
         })
     }
@@ -96,6 +115,9 @@ pub enum AddressError {
     Workspace,
 }
 
+/// Path below which Bitbucket Data Center serves the repositories of each project to git.
+const SCM: &str = "scm/";
+
 /// A forge, or one owner on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address {
@@ -129,26 +151,51 @@ impl Address {
         let owner = path.strip_prefix(folder).ok_or_else(wrong)?.trim_matches('/');
         server.set_path(folder);
         server.set_query(None);
-        let owner = Some(owner.to_owned()).filter(|owner| !owner.is_empty());
+        let owner = match (kind, owner.split_once('/')) {
+            (Kind::BitbucketDc, Some(("projects" | "scm", key))) => key.to_lowercase(),
+            (Kind::BitbucketDc, Some(("users", name))) => format!("~{}", name.to_lowercase()),
+            (Kind::BitbucketDc, _) if !owner.is_empty() => return Err(wrong()),
+            _ => owner.to_owned(),
+        };
+        let owner = Some(owner).filter(|owner| !owner.is_empty());
         let is_nested = owner.as_ref().is_some_and(|owner| owner.contains('/'));
         match kind {
             Kind::Bitbucket if owner.is_none() => Err(AddressError::Workspace),
-            Kind::Github | Kind::Gitea | Kind::Bitbucket if is_nested => Err(wrong()),
-            Kind::Github | Kind::Gitlab | Kind::Gitea | Kind::Bitbucket | Kind::List => {
-                Ok(Self { kind, server, owner })
+            Kind::Github | Kind::Gitea | Kind::Bitbucket | Kind::BitbucketDc if is_nested => {
+                Err(wrong())
+            }
+            _ => Ok(Self { kind, server, owner }),
+        }
+    }
+
+    /// Returns the path below which git finds the owner's repositories, and for which a credential is chosen.
+    pub fn path(&self) -> String {
+        let scm = if self.kind == Kind::BitbucketDc && self.owner.is_some() { SCM } else { "" };
+        [self.server.path(), scm, self.owner.as_deref().unwrap_or_default()].concat()
+    }
+
+    /// Returns whether a repository that the forge reports under this name belongs to the address's owner.
+    pub fn has(&self, name: &str) -> bool {
+        match (&self.owner, self.kind) {
+            // The clients of these forges report no repositories of other owners.
+            (None, _) | (_, Kind::Azure | Kind::BitbucketDc | Kind::Gerrit) => true,
+            (Some(owner), _) => {
+                name.to_lowercase().starts_with(&format!("{}/", owner.to_lowercase()))
             }
         }
     }
 
-    /// Returns all possible addresses for a URL, sorted by the length of the base path. Gitea and GitLab can be
+    /// Returns all possible addresses for a URL, sorted by the length of the base path. Most forges can be
     /// installed below a path of their server, so the URL alone does not show where the owner begins.
     pub fn all(kind: Kind, text: &str, allow_http: bool) -> Result<Vec<Self>, AddressError> {
         let url = web_url(text, allow_http)?;
         let first = Self::new(kind, text, allow_http);
         let is_known = url.host_str().and_then(Kind::of_host).is_some();
         let path = match kind {
-            Kind::Gitea | Kind::Gitlab if !is_known => url.path().trim_matches('/'),
-            Kind::Github | Kind::Gitlab | Kind::Gitea | Kind::Bitbucket | Kind::List => "",
+            Kind::Gitea | Kind::Gitlab | Kind::BitbucketDc | Kind::Gerrit if !is_known => {
+                url.path().trim_matches('/')
+            }
+            _ => "",
         };
         let ends = path.match_indices('/').map(|(end, _)| end).chain([path.len()]);
         let folders = ends.filter(|end| *end > 0).take(MAX_FOLDERS);
@@ -164,6 +211,9 @@ impl fmt::Display for Address {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let server = self.server.as_str();
         match &self.owner {
+            Some(owner) if self.kind == Kind::BitbucketDc => {
+                write!(formatter, "{server}{SCM}{owner}")
+            }
             Some(owner) => write!(formatter, "{server}{owner}"),
             None => formatter.write_str(if self.kind == Kind::List {
                 server
@@ -246,6 +296,18 @@ mod tests {
         assert_eq!(all(Kind::Gitlab, "https://example.com/a/b/c/d/e").len(), 1 + MAX_FOLDERS);
         assert!(Address::all(Kind::Github, url, false).is_err());
         assert!(Address::below("/cod/", Kind::Gitlab, url, false).is_err());
+    }
+
+    #[test]
+    fn a_project_of_bitbucket_data_center_has_the_url_that_git_uses() {
+        for (path, expected) in
+            [("projects/SHOP/", "scm/shop"), ("scm/shop", "scm/shop"), ("users/ann", "scm/~ann")]
+        {
+            let all = Address::all(Kind::BitbucketDc, &format!("git.example/code/{path}"), false);
+            let address = &all.unwrap()[0];
+            assert_eq!(address.to_string(), format!("https://git.example/code/{expected}"));
+            assert_eq!(address.path(), format!("/code/{expected}"));
+        }
     }
 
     #[test]

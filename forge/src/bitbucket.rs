@@ -10,6 +10,7 @@ use super::Forge;
 use super::error::ForgeError;
 use super::hooks;
 use super::http::Http;
+use super::list::without_login;
 use super::pages::ListPage;
 use super::repository::{ListedRepository, Page, Readers, Visibility};
 
@@ -52,7 +53,7 @@ impl From<Repository> for ListedRepository {
     fn from(repository: Repository) -> Self {
         let https = repository.links.clone.into_iter().find(|link| link.name == "https");
         Self {
-            url: https.map(|link| without_user(&link.href)).unwrap_or_default(),
+            url: https.map(|link| without_login(&link.href)).unwrap_or_default(),
             id: repository.uuid,
             name: repository.full_name,
             shown_to: if repository.is_private {
@@ -71,14 +72,6 @@ impl From<Repository> for ListedRepository {
             has_wiki: false,
         }
     }
-}
-
-/// Removes the user name that Bitbucket puts into clone URLs.
-fn without_user(href: &str) -> String {
-    let Ok(mut url) = url::Url::parse(href) else { return href.to_owned() };
-    // This only fails for URLs without a host.
-    let _ = url.set_username("");
-    url.to_string()
 }
 
 impl Bitbucket {

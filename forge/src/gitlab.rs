@@ -6,6 +6,7 @@ use aeterna_access::token::Secret;
 use async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::json;
+use tokio::sync::OnceCell;
 use url::Url;
 
 use super::Forge;
@@ -26,10 +27,15 @@ const ORDER: [(&str, &str); 2] = [("order_by", "id"), ("sort", "asc")];
 pub(crate) struct Gitlab {
     http: Http,
     owner: Option<String>,
+    /// Lowest access level that can read the code of private projects on this server.
+    private_level: OnceCell<u32>,
 }
 
-/// Lowest access level that can read the code of private projects.
+/// Lowest access level that can read the code of private projects in every version.
 const REPORTER: u32 = 20;
+/// Access level that can read the code of private projects since [`PLANNERS_READ_SINCE`].
+const PLANNER: u32 = 15;
+const PLANNERS_READ_SINCE: (u32, u32) = (18, 7);
 /// Lowest access level that can read members-only code in public and internal projects.
 const GUEST: u32 = 10;
 
@@ -49,6 +55,11 @@ impl Member {
         let is_approved = self.membership_state.as_deref().is_none_or(|state| state == "active");
         is_approved && self.state == "active" && self.access_level >= lowest
     }
+}
+
+#[derive(Deserialize)]
+struct Version {
+    version: String,
 }
 
 #[derive(Deserialize)]
@@ -134,7 +145,20 @@ pub(crate) fn shown_to(visibility: Option<&str>, repository: Option<&str>) -> Vi
 
 impl Gitlab {
     pub(crate) fn new(http: Http, owner: Option<String>) -> Self {
-        Self { http, owner }
+        Self { http, owner, private_level: OnceCell::new() }
+    }
+
+    /// A server that does not tell its version counts as old.
+    async fn private_level(&self) -> u32 {
+        let ask = async || {
+            let found: Option<Version> = self.http.get(&["version"], &[]).await.ok().flatten();
+            let version = found.and_then(|found| {
+                let mut numbers = found.version.split(['.', '-']).map(str::parse);
+                Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
+            });
+            if version >= Some(PLANNERS_READ_SINCE) { PLANNER } else { REPORTER }
+        };
+        *self.private_level.get_or_init(ask).await
     }
 
     /// Returns the API path of the group's webhooks, or of the server's if the address has no owner.
@@ -203,7 +227,12 @@ impl Forge for Gitlab {
         let found: Result<Option<Vec<Member>>, _> = self.http.all(&path, &[SIZE]).await;
         let found = found.map_err(ForgeError::of_repository)?;
         let found = found.ok_or_else(|| self.http.no_list(&path))?;
-        let lowest = if repository.shown_to == Visibility::Members { REPORTER } else { GUEST };
+        let has_planner = found.iter().any(|one| (PLANNER..REPORTER).contains(&one.access_level));
+        let lowest = match repository.shown_to {
+            Visibility::Members if has_planner => self.private_level().await,
+            Visibility::Members => REPORTER,
+            _ => GUEST,
+        };
         let readers = found.into_iter().filter(|one| one.reads(lowest));
         Ok(readers.map(|one| one.username.to_lowercase()).collect::<BTreeSet<_>>().into())
     }
@@ -286,6 +315,29 @@ mod tests {
                 "" => assert_eq!(forge.page(page.next.as_deref()).await.unwrap().next, None),
                 _ => assert!(page.next.is_some()),
             }
+        }
+    }
+
+    #[tokio::test]
+    async fn planners_read_private_code_only_on_new_servers() {
+        macro_rules! answers {
+            ($status:literal, $version:literal) => {
+                &[
+                    ("/api/v4/version", $status, concat!(r#"{"version":""#, $version, r#""}"#)),
+                    ("/api/v4/projects/1", 200, r#"{"id":1,"path_with_namespace":"a/b","http_url_to_repo":"","visibility":"private"}"#),
+                    ("/api/v4/projects/1/members/all?per_page=100", 200, r#"[{"username":"pia","state":"active","access_level":15}]"#),
+                    ("/api/v4/projects/1/members/all?per_page=100&page=2", 200, "[]"),
+                ]
+            };
+        }
+        for (answers, reads) in [
+            (answers!(200, "18.10.1-ee"), true),
+            (answers!(200, "18.6.2"), false),
+            (answers!(403, "19.0.0"), false),
+        ] {
+            let forge = FakeForge::start(answers).await.client(Kind::Gitlab, "a");
+            let project = forge.repository("1").await.unwrap().unwrap();
+            assert_eq!(forge.readers(&project).await.unwrap().code.contains("pia"), reads);
         }
     }
 

@@ -4,7 +4,7 @@
 use std::env;
 use std::time::{Duration, SystemTime};
 
-use aeterna_access::network::{AddressPolicy, RefusedUrl, is_loopback};
+use aeterna_access::network::{AddressPolicy, RefusedUrl, is_loopback, retry_after};
 use aeterna_access::proxies::{self, PublicResolver};
 use aeterna_access::token::Secret;
 use aeterna_access::trusted;
@@ -33,7 +33,7 @@ const MAX_RESPONSE_BYTES: usize = 16 << 20;
 const MAX_ERROR_BYTES: usize = 16 << 10;
 /// Longest message of a forge that errors quote, in characters.
 const MAX_MESSAGE: usize = 200;
-const MAX_PAGES: u32 = 1_000;
+pub(crate) const MAX_PAGES: u32 = 1_000;
 /// Pause after a rate limit if the forge does not say how long to wait.
 const PAUSE: Duration = Duration::from_secs(60);
 const LONGEST_PAUSE: Duration = Duration::from_secs(3600);
@@ -41,6 +41,10 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(3600);
 /// User name under which Bitbucket Cloud accepts an access token for git. Its API expects the token without a user
 /// name.
 const BITBUCKET_TOKEN: &str = "x-token-auth";
+/// User name of a credential that was added without one.
+const UNNAMED: &str = "x-access-token";
+/// Gerrit begins all JSON with this, so that other sites cannot load it as a script.
+const GERRIT_PREFIX: &[u8] = b")]}'";
 
 #[derive(Clone, Debug)]
 pub struct Login {
@@ -75,7 +79,11 @@ struct Reply {
 
 impl Http {
     pub(crate) fn new(address: &Address, access: ClientOptions) -> Result<Self, ForgeError> {
-        let base = base_of(address);
+        let mut base = base_of(address);
+        // Gerrit ignores credentials unless the path begins with `a/`.
+        if address.kind == Kind::Gerrit && access.login.is_some() {
+            base.set_path(&format!("{}a/", base.path()));
+        }
         let failed = |reason: String| ForgeError::Unreachable { url: base.to_string(), reason };
         let tls = trusted::client_config().map_err(failed)?;
         let mut builder = Client::builder()
@@ -161,8 +169,11 @@ impl Http {
                 return Ok(Some(all));
             }
         }
-        let reason = format!("a list with more than {MAX_PAGES} pages");
-        Err(ForgeError::Unexpected { url: self.url(path, &[]).to_string(), reason })
+        Err(self.unexpected(path, format!("a list with more than {MAX_PAGES} pages")))
+    }
+
+    pub(crate) fn unexpected(&self, path: &[&str], reason: String) -> ForgeError {
+        ForgeError::Unexpected { url: self.url(path, &[]).to_string(), reason }
     }
 
     /// Returns the number of entries in a list, if the forge reveals it. `query` must ask for pages with one entry.
@@ -214,13 +225,16 @@ impl Http {
         Ok(self.execute(Method::GET, &self.base, None, None).await?.map(|reply| reply.body))
     }
 
-    fn url(&self, path: &[&str], query: &[(&str, &str)]) -> Url {
+    pub(crate) fn url(&self, path: &[&str], query: &[(&str, &str)]) -> Url {
         let mut url = self.base.clone();
         if let Ok(mut segments) = url.path_segments_mut() {
             segments.pop_if_empty().extend(path);
         }
         if !query.is_empty() {
             url.query_pairs_mut().extend_pairs(query);
+        }
+        if self.kind == Kind::Azure {
+            url.query_pairs_mut().append_pair("api-version", super::azure::API_VERSION);
         }
         url
     }
@@ -243,6 +257,10 @@ impl Http {
         if let Some(body) = body {
             request = request.header(CONTENT_TYPE, "application/json").body(body.to_string());
         }
+        if self.kind == Kind::Azure {
+            // Without this header, a refused credential gets the sign-in page.
+            request = request.header("x-tfs-fedauthredirect", "Suppress");
+        }
         if let Some(tag) = tag {
             request = request.header(IF_NONE_MATCH, tag);
         }
@@ -254,15 +272,30 @@ impl Http {
             (Some(login), Kind::Bitbucket) if login.user == BITBUCKET_TOKEN => {
                 request.bearer_auth(login.password.expose())
             }
-            (Some(login), Kind::Gitea | Kind::Bitbucket | Kind::List) => {
-                request.basic_auth(&login.user, Some(login.password.expose()))
+            (Some(login), Kind::BitbucketDc)
+                if [UNNAMED, BITBUCKET_TOKEN].contains(&&*login.user) =>
+            {
+                request.bearer_auth(login.password.expose())
             }
+            (
+                Some(login),
+                Kind::Gitea
+                | Kind::Bitbucket
+                | Kind::BitbucketDc
+                | Kind::Azure
+                | Kind::Gerrit
+                | Kind::List,
+            ) => request.basic_auth(&login.user, Some(login.password.expose())),
         };
         let url = url.to_string();
         let failed = |error: reqwest::Error| failure(&url, &error);
         let mut response = request.send().await.map_err(failed)?;
         let status = response.status();
         let is_unchanged = tag.is_some() && status == StatusCode::NOT_MODIFIED;
+        if self.kind == Kind::Azure && status == StatusCode::NON_AUTHORITATIVE_INFORMATION {
+            let (has_login, message) = (self.has_login(), "its sign-in page".to_owned());
+            return Err(ForgeError::SignIn { url, status: status.as_u16(), has_login, message });
+        }
         if !status.is_success() && !is_unchanged {
             return self.refusal(url, response).await;
         }
@@ -334,7 +367,7 @@ impl Http {
 }
 
 fn parse<T: DeserializeOwned>(url: &Url, body: &[u8]) -> Result<T, ForgeError> {
-    serde_json::from_slice(body)
+    serde_json::from_slice(body.strip_prefix(GERRIT_PREFIX).unwrap_or(body))
         .map_err(|error| ForgeError::Unexpected { url: url.to_string(), reason: error.to_string() })
 }
 
@@ -355,7 +388,8 @@ fn base_of(address: &Address) -> Url {
         Kind::Gitlab => "api/v4/",
         Kind::Gitea => "api/v1/",
         Kind::Bitbucket => "2.0/",
-        Kind::List => return server.clone(),
+        Kind::BitbucketDc => "rest/api/1.0/",
+        Kind::List | Kind::Azure | Kind::Gerrit => return server.clone(),
     };
     known.or_else(|| server.join(below).ok()).unwrap_or_else(|| server.clone())
 }
@@ -370,7 +404,7 @@ async fn message(mut response: Response) -> String {
         body.extend_from_slice(&chunk);
     }
     let json: Value = serde_json::from_slice(&body).unwrap_or_default();
-    let places = ["/message", "/error/message", "/error_description"];
+    let places = ["/message", "/error/message", "/error_description", "/errors/0/message"];
     let message = places.into_iter().find_map(|place| json.pointer(place)?.as_str());
     let message = message.unwrap_or_default().chars().filter(|char| !char.is_control());
     message.take(MAX_MESSAGE).collect()
@@ -397,7 +431,7 @@ fn pause(status: StatusCode, headers: &HeaderMap, message: &str) -> Option<Durat
         let reset = number("x-ratelimit-reset").filter(|_| remaining.unwrap_or(0) == 0)?;
         Some(Duration::from_secs(reset).saturating_sub(now))
     };
-    let requested = || number("retry-after").map(Duration::from_secs).or_else(until_reset);
+    let requested = || retry_after(headers).or_else(until_reset);
     is_limit.then(|| requested().unwrap_or(PAUSE).clamp(Duration::from_secs(1), LONGEST_PAUSE))
 }
 
@@ -462,6 +496,11 @@ mod tests {
         let seconds = |status, all| pause_for(status, all, "").map(|wait| wait.as_secs());
         let (many, forbidden) = (StatusCode::TOO_MANY_REQUESTS, StatusCode::FORBIDDEN);
         assert_eq!(seconds(many, &[("retry-after", "7")]), Some(7));
+        let dates = [
+            ("date", "Wed, 21 Oct 2015 07:26:00 GMT"),
+            ("retry-after", "Wed, 21 Oct 2015 07:28:00 GMT"),
+        ];
+        assert_eq!(seconds(many, &dates), Some(120));
         assert_eq!(seconds(many, &[]), Some(PAUSE.as_secs()));
         assert_eq!(seconds(many, &[("retry-after", "999999999")]), Some(LONGEST_PAUSE.as_secs()));
         assert_eq!(seconds(forbidden, &[]), None);

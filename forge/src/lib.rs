@@ -1,4 +1,4 @@
-//! API clients for GitHub, GitLab, Gitea, Forgejo and Bitbucket.
+//! API clients for GitHub, GitLab, Gitea, Forgejo, Bitbucket, Azure DevOps and Gerrit.
 //!
 //! The crate does not depend on the catalog, git or this server's API.
 //!
@@ -31,10 +31,13 @@
 
 mod accounts;
 mod address;
+mod azure;
 mod bitbucket;
+mod bitbucket_dc;
 mod cache;
 mod compat;
 mod error;
+mod gerrit;
 mod gitea;
 mod github;
 mod gitlab;
@@ -42,6 +45,7 @@ mod gitlab_tickets;
 mod hooks;
 mod http;
 mod list;
+mod listing;
 mod members;
 mod pages;
 mod repository;
@@ -113,5 +117,8 @@ pub fn open(address: &Address, access: ClientOptions) -> Result<Box<dyn Forge>, 
         Kind::Gitea => Box::new(gitea::Gitea::new(http, owner)),
         Kind::Bitbucket => Box::new(bitbucket::Bitbucket::new(http, owner)),
         Kind::List => Box::new(list::List::new(http)),
+        Kind::Azure => Box::new(azure::Azure::new(http, owner)),
+        Kind::BitbucketDc => Box::new(bitbucket_dc::BitbucketDc::new(http, owner)),
+        Kind::Gerrit => Box::new(gerrit::Gerrit::new(http, owner)),
     })
 }

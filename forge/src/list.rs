@@ -8,7 +8,7 @@ use url::Url;
 use super::Forge;
 use super::error::ForgeError;
 use super::http::Http;
-use super::repository::{ListedRepository, Page, Readers, Visibility};
+use super::repository::{ListedRepository, Page, Readers};
 
 /// Longest part of a name, in characters.
 const MAX_PART: usize = 100;
@@ -24,37 +24,27 @@ impl List {
 
     async fn all(&self) -> Result<Vec<ListedRepository>, ForgeError> {
         let text = self.http.text().await?.ok_or_else(|| self.http.no_owner("list"))?;
-        Ok(read(&String::from_utf8_lossy(&text)))
+        let text = aeterna_files::text::decode(&text);
+        Ok(read(&text.map_err(|error| self.http.unexpected(&[], error.to_string()))?))
     }
 }
 
-/// Parses a list. Lines that begin with `#` are comments.
+/// Parses a list. A `#` at the start of a line or after a space begins a comment.
 fn read(text: &str) -> Vec<ListedRepository> {
-    let lines =
-        text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let lines = text.lines().map(|line| {
+        let mut marks = line.match_indices('#').map(|(at, _)| &line[..at]);
+        marks.find(|start| start.is_empty() || start.ends_with([' ', '\t'])).unwrap_or(line).trim()
+    });
+    let lines = lines.filter(|line| !line.is_empty());
     let repositories = lines.map(|line| {
         let url = without_login(line);
-        ListedRepository {
-            id: url.clone(),
-            name: name_of(&url),
-            url,
-            // The visibility is unknown, so the strictest one applies.
-            shown_to: Visibility::Members,
-            fork: false,
-            archived: false,
-            empty: false,
-            topics: Vec::new(),
-            description: String::new(),
-            bytes: None,
-            pushed: String::new(),
-            has_wiki: false,
-        }
+        ListedRepository::new(url.clone(), name_of(&url), url)
     });
     repositories.collect()
 }
 
 /// Removes user name and password from a web URL, because URLs are stored and shown.
-fn without_login(line: &str) -> String {
+pub(crate) fn without_login(line: &str) -> String {
     match Url::parse(line) {
         Ok(mut url)
             if matches!(url.scheme(), "http" | "https")
@@ -70,25 +60,30 @@ fn without_login(line: &str) -> String {
 
 /// Returns the name that `repo add` gives the repository at a URL: its decoded path, with dashes for characters that
 /// names cannot have.
-fn name_of(line: &str) -> String {
+pub(crate) fn name_of(line: &str) -> String {
     let path = match line.split_once("://") {
         Some((_, rest)) => rest.split_once('/').map_or("", |(_, path)| path),
         // The address has the form `host:path` of ssh.
         None => line.split_once(':').map_or(line, |(_, path)| path),
     };
+    let path = path.replacen("/_git/", "/", 1);
     let path = path.trim_matches('/');
     let path = path.strip_suffix(".git").unwrap_or(path).trim_start_matches('~');
+    match plain_name(path) {
+        one if !one.is_empty() && !one.contains('/') => format!("local/{one}"),
+        several => several,
+    }
+}
+
+/// Decodes a path, and replaces the characters that names cannot have.
+pub(crate) fn plain_name(path: &str) -> String {
     let word = |char: char| if char.is_alphanumeric() || "._-".contains(char) { char } else { '-' };
     let parts = path.split('/').map(|part| {
         let part = percent_decode_str(part).decode_utf8_lossy();
         let part: String = part.chars().take(MAX_PART).map(word).collect();
         part.trim_start_matches(['.', '-']).to_owned()
     });
-    let parts: Vec<String> = parts.filter(|part| !part.is_empty()).collect();
-    match &parts[..] {
-        [one] => format!("local/{one}"),
-        several => several.join("/"),
-    }
+    parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join("/")
 }
 
 #[async_trait]
@@ -120,14 +115,14 @@ mod tests {
 
     #[test]
     fn each_line_is_a_repository() {
-        let text = "# ours\nhttps://git.example.com/acme/api.git\r\n\n  ssh://git@git.example.com/a/b\n\
+        let text = "# ours\nhttps://git.example.com/acme/api.git\r\n\n  ssh://git@git.example.com/a/b  # old\n\
                     https://dev.azure.com/corp/My%20Project/_git/app\ngit@git.example.com:acme/web.git\n\
                     https://git.example.com/tools.git\n";
         let found: Vec<_> = read(text).into_iter().map(|one| (one.name, one.url)).collect();
         let expected = [
             ("acme/api", "https://git.example.com/acme/api.git"),
             ("a/b", "ssh://git@git.example.com/a/b"),
-            ("corp/My-Project/_git/app", "https://dev.azure.com/corp/My%20Project/_git/app"),
+            ("corp/My-Project/app", "https://dev.azure.com/corp/My%20Project/_git/app"),
             ("acme/web", "git@git.example.com:acme/web.git"),
             ("local/tools", "https://git.example.com/tools.git"),
         ];

@@ -31,6 +31,8 @@ pub(crate) struct ListPage<T> {
 pub(crate) struct Entries<T> {
     pub(crate) all: Vec<T>,
     next: Option<String>,
+    /// Position of the next page's first entry, on Bitbucket Data Center.
+    start: Option<u64>,
 }
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Entries<T> {
@@ -53,23 +55,24 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Lists<T> {
         while let Some(entry) = list.next_element()? {
             all.push(entry);
         }
-        Ok(Entries { all, next: None })
+        Ok(Entries { all, next: None, start: None })
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Self::Value, A::Error> {
-        let (mut all, mut next) = (None, None);
+        let (mut all, mut next, mut start) = (None, None, None);
         while let Some(key) = object.next_key::<String>()? {
             match key.as_str() {
-                // Names used by Gitea, by Bitbucket, and by GitHub for apps.
-                "data" | "values" | "repositories" => {
+                // Names used by Gitea, by Bitbucket, by Azure DevOps, and by GitHub for apps.
+                "data" | "values" | "value" | "repositories" => {
                     all = Some(object.next_value::<Option<Vec<T>>>()?.unwrap_or_default());
                 }
                 "next" => next = object.next_value()?,
+                "nextPageStart" => start = object.next_value()?,
                 _ => drop(object.next_value::<IgnoredAny>()?),
             }
         }
         let all = all.ok_or_else(|| A::Error::custom("an object without a list"))?;
-        Ok(Entries { all, next })
+        Ok(Entries { all, next, start })
     }
 }
 
@@ -88,7 +91,11 @@ impl<T> Entries<T> {
             // the end.
             Kind::Gitea => self.all.is_empty(),
             Kind::Gitlab => links.is_some() || self.all.is_empty(),
-            Kind::Bitbucket | Kind::List => true,
+            Kind::BitbucketDc => {
+                let next = self.start.map(|start| query_with(asked, "start", start));
+                return next.filter(|next| asked.query() != Some(next));
+            }
+            Kind::Bitbucket | Kind::List | Kind::Azure | Kind::Gerrit => true,
         };
         (!is_last).then(|| next_page_query(asked))
     }
@@ -97,12 +104,13 @@ impl<T> Entries<T> {
 fn next_page_query(asked: &Url) -> String {
     let number = asked.query_pairs().find(|(name, _)| name == "page");
     let number = number.and_then(|(_, number)| number.parse::<u32>().ok()).unwrap_or(1);
+    query_with(asked, "page", u64::from(number) + 1)
+}
+
+fn query_with(asked: &Url, parameter: &str, value: u64) -> String {
     let mut next = asked.clone();
-    let others = asked.query_pairs().filter(|(name, _)| name != "page");
-    next.query_pairs_mut()
-        .clear()
-        .extend_pairs(others)
-        .append_pair("page", &number.saturating_add(1).to_string());
+    let others = asked.query_pairs().filter(|(name, _)| name != parameter);
+    next.query_pairs_mut().clear().extend_pairs(others).append_pair(parameter, &value.to_string());
     next.query().unwrap_or_default().to_owned()
 }
 

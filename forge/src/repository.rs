@@ -29,6 +29,26 @@ pub struct ListedRepository {
     pub has_wiki: bool,
 }
 
+impl ListedRepository {
+    /// Returns a repository about which nothing else is known, with the strictest visibility.
+    pub(crate) fn new(id: String, name: String, url: String) -> Self {
+        Self {
+            id,
+            name,
+            url,
+            shown_to: Visibility::Members,
+            fork: false,
+            archived: false,
+            empty: false,
+            topics: Vec::new(),
+            description: String::new(),
+            bytes: None,
+            pushed: String::new(),
+            has_wiki: false,
+        }
+    }
+}
+
 /// Who may read a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

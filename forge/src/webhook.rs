@@ -5,7 +5,10 @@ use std::borrow::Cow;
 use aeterna_access::token::Secret;
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::hmac;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
+use serde_json::Value;
 
 use super::address::Kind;
 use super::gitlab_tickets::merge_request;
@@ -39,8 +42,10 @@ pub struct Message {
 
 #[derive(Clone, Copy, Debug)]
 pub struct Headers {
+    /// Name of the header with the event; empty if only the body names it.
     pub event: &'static str,
-    /// Name of the header with the signature; for GitLab, with the secret itself.
+    /// Name of the header with the signature; for GitLab and Azure DevOps, with the secret itself. Empty for Gerrit,
+    /// which can send the secret only in the URL.
     pub proof: &'static str,
     /// Name of the header with the message id, which stays the same when the message is resent.
     pub delivery: &'static str,
@@ -53,6 +58,9 @@ pub fn headers(kind: Kind) -> Option<Headers> {
         Kind::Gitea => ("x-gitea-event", "x-gitea-signature", "x-gitea-delivery"),
         Kind::Gitlab => ("x-gitlab-event", "x-gitlab-token", "x-gitlab-event-uuid"),
         Kind::Bitbucket => ("x-event-key", "x-hub-signature", "x-request-uuid"),
+        Kind::BitbucketDc => ("x-event-key", "x-hub-signature", "x-request-id"),
+        Kind::Azure => ("", "authorization", ""),
+        Kind::Gerrit => ("", "", ""),
         Kind::List => return None,
     };
     Some(Headers { event, proof, delivery })
@@ -120,12 +128,18 @@ impl Request<'_> {
 /// often copy from the secret's file into the forge.
 pub fn verify_signature(kind: Kind, secret: &Secret, proof: &str, body: &[u8]) -> bool {
     let secret = secret.expose();
+    let is_secret =
+        |sent: &[u8]| verify_slices_are_equal(secret.as_bytes(), sent.trim_ascii_end()).is_ok();
     match kind {
-        // GitLab sends the secret instead of a signature.
-        Kind::Gitlab => {
-            verify_slices_are_equal(secret.as_bytes(), proof.trim_end().as_bytes()).is_ok()
+        // These forges send the secret instead of a signature.
+        Kind::Gitlab | Kind::Gerrit => is_secret(proof.as_bytes()),
+        Kind::Azure => {
+            let login = proof.strip_prefix("Basic ").and_then(|login| STANDARD.decode(login).ok());
+            login.is_some_and(|login| {
+                login.splitn(2, |byte| *byte == b':').nth(1).is_some_and(is_secret)
+            })
         }
-        Kind::Github | Kind::Gitea | Kind::Bitbucket | Kind::List => {
+        Kind::Github | Kind::Gitea | Kind::Bitbucket | Kind::BitbucketDc | Kind::List => {
             let proof = proof.strip_prefix("sha256=").unwrap_or(proof);
             let Some(proof) = from_hex(proof) else { return false };
             ["", "\n", "\r\n"].iter().any(|end| {
@@ -148,7 +162,7 @@ fn from_hex(text: &str) -> Option<Vec<u8>> {
 #[derive(Deserialize)]
 struct Body {
     /// Fields of GitHub, Gitea and Bitbucket.
-    #[serde(default)]
+    #[serde(default, alias = "new")]
     repository: Option<Repository>,
     /// Fields of GitHub and Gitea.
     #[serde(default)]
@@ -188,6 +202,9 @@ struct Repository {
 
 /// Parses a message; `None` if it is invalid.
 pub fn read(kind: Kind, event: &str, body: &[u8]) -> Option<Message> {
+    if matches!(kind, Kind::Azure | Kind::Gerrit) {
+        return Some(read_named_in_body(&serde_json::from_slice(body).ok()?));
+    }
     let known = event_of(kind, event);
     let is_of_server = (kind, event) == (Kind::Gitlab, SYSTEM_HOOK);
     // Irrelevant messages, such as pings, can have any format.
@@ -210,12 +227,32 @@ pub fn read(kind: Kind, event: &str, body: &[u8]) -> Option<Message> {
         (Kind::Gitlab, _) => {
             number(body.issue).or_else(|| number(body.merge_request).map(merge_request))
         }
-        (Kind::Github | Kind::Gitea | Kind::Bitbucket | Kind::List, _) => {
-            number(body.issue.or(body.pull_request))
-        }
+        _ => number(body.issue.or(body.pull_request)),
     };
     let repository = id.or(body.project_id.map(|id| id.to_string()));
     Some(Message { event: known, repository, ticket })
+}
+
+/// Parses a message of Azure DevOps or Gerrit.
+fn read_named_in_body(body: &Value) -> Message {
+    let text = |pointer: &str| body.pointer(pointer)?.as_str();
+    // Gerrit also reports each review, which has a reference of its own.
+    let is_code = |name: &str| {
+        !name.starts_with("refs/")
+            || name.starts_with("refs/heads/")
+            || name.starts_with("refs/tags/")
+    };
+    let (event, repository) = match text("/eventType").or_else(|| text("/type")).unwrap_or_default()
+    {
+        "git.push" => (Event::Pushed, text("/resource/repository/id")),
+        name if name.starts_with("git.repo.") => (Event::Changed, text("/resource/repository/id")),
+        "ref-updated" if text("/refUpdate/refName").is_none_or(is_code) => {
+            (Event::Pushed, text("/refUpdate/project"))
+        }
+        "project-created" => (Event::Changed, text("/projectName")),
+        _ => (Event::Other, None),
+    };
+    Message { event, repository: repository.map(str::to_owned), ticket: None }
 }
 
 /// Returns the event that the header [`Headers::event`] names.
@@ -223,6 +260,7 @@ fn event_of(kind: Kind, event: &str) -> Event {
     match (kind, event) {
         (Kind::Github | Kind::Gitea, "push" | "create" | "delete")
         | (Kind::Gitlab, "Push Hook" | "Tag Push Hook")
+        | (Kind::BitbucketDc, "repo:refs_changed")
         | (Kind::Bitbucket, "repo:push") => Event::Pushed,
         (Kind::Github | Kind::Gitea, "repository" | "public" | "fork")
         | (
@@ -233,6 +271,7 @@ fn event_of(kind: Kind, event: &str) -> Event {
             | "installation_target",
         )
         | (Kind::Gitlab, "Project Hook" | "Subgroup Hook")
+        | (Kind::BitbucketDc, "repo:modified" | "repo:forked")
         | (
             Kind::Bitbucket,
             "repo:updated" | "repo:transfer" | "repo:created" | "repo:deleted" | "repo:imported",
@@ -260,9 +299,7 @@ fn event_of(kind: Kind, event: &str) -> Event {
         }
         (Kind::Github, "member" | "membership" | "team" | "team_add" | "organization")
         | (Kind::Gitlab, "Member Hook") => Event::Shared,
-        (Kind::Github | Kind::Gitlab | Kind::Gitea | Kind::Bitbucket | Kind::List, _) => {
-            Event::Other
-        }
+        _ => Event::Other,
     }
 }
 
@@ -413,6 +450,24 @@ mod tests {
                 (Event::Other, None),
             ),
             (Kind::Github, "installation_repositories", "{}", (Event::Changed, None)),
+            (
+                Kind::BitbucketDc,
+                "repo:modified",
+                r#"{"old":{"id":3},"new":{"id":3}}"#,
+                (Event::Changed, id("3")),
+            ),
+            (
+                Kind::Azure,
+                "",
+                r#"{"eventType":"git.repo.deleted","resource":{}}"#,
+                (Event::Changed, None),
+            ),
+            (
+                Kind::Gerrit,
+                "",
+                r#"{"type":"ref-updated","refUpdate":{"project":"a","refName":"refs/changes/01/1/meta"}}"#,
+                (Event::Other, None),
+            ),
             (Kind::Github, "team", "{}", (Event::Shared, None)),
             (Kind::Github, "ping", r#"{"zen":"…","repository":{"id":1}}"#, (Event::Other, None)),
         ] {

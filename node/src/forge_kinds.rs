@@ -29,6 +29,11 @@ fn every_kind_of_forge_is_documented() {
             include_str!("../interop/src/zoekt/types/templates.rs"),
         );
         assert!(route.contains(&format!("`{kind}`")), "the webhook route does not name {kind}");
-        assert!(links.contains(&format!("\"{kind}\"")), "the links for Zoekt lack {kind}");
+        // Zoekt's links are chosen by the name of the host, which says nothing about these kinds.
+        let is_told_by_host = ![Kind::BitbucketDc, Kind::Gerrit].contains(&kind);
+        assert!(
+            !is_told_by_host || links.contains(&format!("\"{kind}\"")),
+            "the links for Zoekt lack {kind}"
+        );
     }
 }

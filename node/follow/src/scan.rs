@@ -95,7 +95,7 @@ impl Forges {
 
     async fn access(&self, caller: &Caller, address: &Address) -> Result<ClientOptions, ScanError> {
         let is_http = address.server.scheme() == "http";
-        let path = [address.server.path(), address.owner.as_deref().unwrap_or_default()].concat();
+        let path = address.path();
         let remote = Remote {
             protocol: if is_http { Protocol::Http } else { Protocol::Https },
             host: address.server.host_str().unwrap_or_default(),
@@ -475,7 +475,7 @@ impl<'a> Scan<'a> {
             (Err(error), _) => return Err(error),
         };
         // The repository may have been transferred to another owner.
-        status.now.wanted &= !is_elsewhere(address, &status.now);
+        status.now.wanted &= address.has(&status.now.name);
         Ok(Some(status))
     }
 
@@ -513,11 +513,6 @@ fn settled(pushed: String, now: OffsetDateTime) -> String {
 
 fn after(wait: Duration) -> OffsetDateTime {
     OffsetDateTime::now_utc() + wait
-}
-
-fn is_elsewhere(address: &Address, now: &ForgeRepository) -> bool {
-    let owner = address.owner.as_ref().map(|owner| format!("{}/", owner.to_lowercase()));
-    owner.is_some_and(|owner| !now.name.to_lowercase().starts_with(&owner))
 }
 
 #[cfg(test)]

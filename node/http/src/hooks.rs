@@ -17,10 +17,10 @@ use axum::body::{Body, HttpBody};
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use futures_util::StreamExt;
+use serde::Deserialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use utoipa::IntoParams;
 use uuid::Uuid;
-
-use super::repos::NoParameters;
 
 /// Maximum size of a message. GitHub sends up to 25 MB of JSON, which form encoding enlarges: each
 /// quote and brace takes three bytes.
@@ -33,6 +33,15 @@ const LEASE: Duration = Duration::from_secs(120);
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 /// Interval at which a redelivery checks whether the first delivery has been handled.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct HookParameters {
+    /// The connection's secret; only for Gerrit, which cannot sign its messages.
+    #[param(value_type = Option<String>)]
+    token: Option<Secret>,
+}
 
 pub struct MessageBudget(Arc<Semaphore>);
 
@@ -83,7 +92,7 @@ impl MessageBudget {
 
 /// Receives a forge's webhook, and fetches the repository that was pushed to.
 #[utoipa::path(post, path = "/hooks/{kind}/{connection}", tag = "repositories", operation_id = "hook", request_body = String,
-    params(("kind" = String, Path, description = "`github`, `gitlab`, `gitea` or `bitbucket`"), ("connection" = String, Path, description = "Id of the connection")), responses(
+    params(("kind" = String, Path, description = "`github`, `gitlab`, `gitea`, `bitbucket`, `bitbucket-dc`, `azure` or `gerrit`"), ("connection" = String, Path, description = "Id of the connection"), HookParameters), responses(
     (status = 202, description = "The message was accepted"),
     (status = 400, description = "The body is neither JSON nor a form with JSON"),
     (status = 401, description = "The message is not signed with the connection's secret"),
@@ -95,7 +104,7 @@ pub async fn take(
     State(messages): State<Arc<MessageBudget>>,
     State(forges): State<Arc<Forges>>,
     Path((kind, connection)): Path<(String, String)>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    Parameters(HookParameters { token }): Parameters<HookParameters>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, Problem> {
@@ -105,12 +114,15 @@ pub async fn take(
     let names = webhook::headers(kind).ok_or_else(refused)?;
     let id = Uuid::parse_str(&connection).map_err(|_| refused())?;
     let header = |name| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    if header(names.proof).is_empty() {
+    let proof = match &token {
+        Some(token) if names.proof.is_empty() => token.expose().to_owned(),
+        _ => header(names.proof).to_owned(),
+    };
+    if proof.is_empty() {
         return Err(refused());
     }
     let secrets = forges.webhook_secrets(id).await.map_err(Problem::from)?;
-    let [event, proof, delivery] =
-        [names.event, names.proof, names.delivery].map(|name| header(name).to_owned());
+    let [event, delivery] = [names.event, names.delivery].map(|name| header(name).to_owned());
     let content_type = header(header::CONTENT_TYPE.as_str()).to_owned();
     let request =
         webhook::Request { event: &event, proof: &proof, content_type: &content_type, body: &[] };

@@ -235,7 +235,9 @@ function markLines() {
   linkHistory(first);
   for (const link of $$('[data-lines]')) link.hash = location.hash;
   for (const link of $$('[data-range]')) {
-    link.hash = first ? link.dataset[first === last ? 'line' : 'range'].replace('{1}', first).replace('{2}', last) : '';
+    link.dataset.page ??= link.href;
+    const ending = first ? link.dataset[first === last ? 'line' : 'range'] : '';
+    link.href = link.dataset.page + ending.replaceAll('{1}', first).replaceAll('{2}', last);
   }
 }
 

@@ -9,7 +9,7 @@ use super::visitor::Visitor;
 pub struct Upstream {
     pub host: String,
     pub link: String,
-    /// URL fragments for one line and for a range of lines, with `{1}` and `{2}` as placeholders for the numbers.
+    /// Endings of the link for one line and for a range of lines, with `{1}` and `{2}` as placeholders for the numbers.
     pub line: &'static str,
     pub range: &'static str,
 }
@@ -22,16 +22,16 @@ pub async fn of(
     path: &[u8],
 ) -> Option<Upstream> {
     let mut url = web_url(&repository.url)?;
-    let kind = match Kind::of_host(url.host_str()?) {
-        Some(kind) => kind,
+    let (kind, base) = match Kind::of_host(url.host_str()?) {
+        Some(kind) => (kind, "/".to_owned()),
         None => connected(visitor, &mut url, repository.url.starts_with("http")).await?,
     };
-    link(kind, &url, commit, path)
+    link((kind, &base), &url, commit, path)
 }
 
-/// Returns the kind of the connected forge at a URL's host. An SSH URL is rewritten to the forge's scheme, port and
+/// Returns the kind and base path of the connected forge at a URL's host. An SSH URL is rewritten to the forge's scheme, port and
 /// base path.
-async fn connected(visitor: &Visitor, url: &mut Url, is_web: bool) -> Option<Kind> {
+async fn connected(visitor: &Visitor, url: &mut Url, is_web: bool) -> Option<(Kind, String)> {
     let connections = visitor.state.manager.catalog().connections(Some(&visitor.caller.tenant));
     let connections = connections.await.inspect_err(|error| {
         tracing::warn!(%error, "a page is shown without the link to its forge");
@@ -46,11 +46,11 @@ async fn connected(visitor: &Visitor, url: &mut Url, is_web: bool) -> Option<Kin
     if !is_web {
         *url = forge.join(&format!("{}{}", base.trim_end_matches('/'), url.path())).ok()?;
     }
-    Some(kind)
+    Some((kind, base))
 }
 
 /// Converts the URL of a git remote to that of its web page.
-fn web_url(remote: &str) -> Option<Url> {
+pub fn web_url(remote: &str) -> Option<Url> {
     let remote = match remote.split_once(':') {
         Some((host, path)) if !path.starts_with("//") => format!("ssh://{host}/{path}"),
         _ => remote.to_owned(),
@@ -66,16 +66,43 @@ fn web_url(remote: &str) -> Option<Url> {
     Url::parse(&format!("{origin}/{path}")).ok()
 }
 
-fn link(kind: Kind, repository: &Url, commit: &str, path: &[u8]) -> Option<Upstream> {
-    let (page, line, range) = match kind {
-        Kind::Github => ("blob", "L{1}", "L{1}-L{2}"),
-        Kind::Gitlab => ("-/blob", "L{1}", "L{1}-{2}"),
-        Kind::Gitea => ("src/commit", "L{1}", "L{1}-L{2}"),
-        Kind::Bitbucket => ("src", "lines-{1}", "lines-{1}:{2}"),
+/// `base` is the path below which the forge is installed.
+fn link(
+    (kind, base): (Kind, &str),
+    repository: &Url,
+    commit: &str,
+    path: &[u8],
+) -> Option<Upstream> {
+    let parts: Vec<String> = path.split(|byte| *byte == b'/').map(super::links::value).collect();
+    let path = parts.join("/");
+    let below = |page: &str| format!("{repository}/{page}/{commit}/{path}");
+    let (server, name) = (repository.join(base).ok()?, repository.path().strip_prefix(base));
+    let (link, line, range) = match kind {
+        Kind::Github => (below("blob"), "#L{1}", "#L{1}-L{2}"),
+        Kind::Gitlab => (below("-/blob"), "#L{1}", "#L{1}-{2}"),
+        Kind::Gitea => (below("src/commit"), "#L{1}", "#L{1}-L{2}"),
+        Kind::Bitbucket => (below("src"), "#lines-{1}", "#lines-{1}:{2}"),
+        Kind::BitbucketDc => {
+            let name = name?.strip_prefix("scm/").or(name)?;
+            let (project, slug) = name.split_once('/')?;
+            (
+                format!("{server}projects/{project}/repos/{slug}/browse/{path}?at={commit}"),
+                "#{1}",
+                "#{1}-{2}",
+            )
+        }
+        Kind::Azure => (
+            format!("{repository}?path=/{path}&version=GC{commit}"),
+            "&line={1}&lineEnd={1}&lineStartColumn=1&lineEndColumn=1000",
+            "&line={1}&lineEnd={2}&lineStartColumn=1&lineEndColumn=1000",
+        ),
+        // Gerrit shows files only with its plugin Gitiles.
+        Kind::Gerrit => {
+            let name = name?.strip_prefix("a/").or(name)?;
+            (format!("{server}plugins/gitiles/{name}/+/{commit}/{path}"), "#{1}", "#{1}")
+        }
         Kind::List => return None,
     };
-    let parts: Vec<String> = path.split(|byte| *byte == b'/').map(super::links::value).collect();
-    let link = format!("{repository}/{page}/{commit}/{}", parts.join("/"));
     Some(Upstream { host: repository.host_str()?.to_owned(), link, line, range })
 }
 
@@ -87,7 +114,7 @@ mod tests {
     fn remote_urls_become_web_urls() {
         let of = |remote: &str| {
             let url = web_url(remote)?;
-            Some(link(Kind::of_host(url.host_str()?)?, &url, "c0", b"a b/#.rs")?.link)
+            Some(link((Kind::of_host(url.host_str()?)?, "/"), &url, "c0", b"a b/#.rs")?.link)
         };
         for (remote, page) in [
             ("https://ann@github.com/o/r.git", "https://github.com/o/r/blob"),

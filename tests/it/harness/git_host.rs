@@ -136,7 +136,7 @@ fn answer(mut stream: TcpStream, root: &Path, state: &Mutex<State>) -> Option<()
     }
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     // The API can also be below a base path.
-    if path.contains("/api/") {
+    if path.contains("/api/") || path.contains("/_apis/") || path.ends_with("/projects/") {
         return answer_api(stream, (path, query), state);
     }
     if state.lock().unwrap().is_cut {
@@ -187,6 +187,10 @@ fn answer_api(
     let document = further.or_else(|| documents.get(path).cloned());
     let (status, document) = match document {
         _ if state.refused.contains_key(path) => (&*state.refused[path], json!({"message": "no"})),
+        // Gerrit's lists skip a number of entries.
+        Some(_) if query.split('&').any(|one| one.starts_with("S=") && one != "S=0") => {
+            ("200 OK", json!({}))
+        }
         Some(document) if is_first => ("200 OK", document),
         Some(Value::Array(_)) => ("200 OK", json!([])),
         Some(_) => ("200 OK", json!({"ok": true, "data": []})),

@@ -11,7 +11,12 @@ const WIKI: &str = ".wiki";
 
 /// Returns a key that all ports of a repository and its wiki share.
 pub(crate) fn family(place: &str) -> String {
-    without_port(place.strip_suffix(WIKI).unwrap_or(place))
+    let place = without_port(place.strip_suffix(WIKI).unwrap_or(place));
+    // Bitbucket Data Center serves `host/base/scm/project/name` over HTTP, and `host/project/name` over ssh.
+    match place.split('/').collect::<Vec<_>>()[..] {
+        [host, .., "scm", project, name] => format!("{host}/{project}/{name}"),
+        _ => place,
+    }
 }
 
 pub(crate) fn is_wiki(place: &str) -> bool {

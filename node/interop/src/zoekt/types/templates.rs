@@ -21,6 +21,16 @@ pub fn templates(url: &str) -> Templates {
 fn known(url: &str) -> Option<Templates> {
     let url = Url::parse(url).ok()?;
     let host = url.host_str()?;
+    if host.split('.').nth(1) == Some("azure") && url.scheme() == "https" {
+        let root = format!("https://{host}{}", url.path());
+        return Some(Templates {
+            file: format!("{root}?path=/{{{{.Path}}}}&version=GC{{{{.Version}}}}&_a=contents"),
+            commit: format!("{root}/commit/{{{{.Version}}}}"),
+            line:
+                "&line={{.LineNumber}}&lineEnd={{.LineNumber}}&lineStartColumn=1&lineEndColumn=200"
+                    .to_owned(),
+        });
+    }
     let (file, commit, line) = match host.split('.').next()? {
         "github" => (&["blob"][..], &["commit"][..], "#L"),
         "gitlab" => (&["-", "blob"][..], &["-", "commit"][..], "#L"),
