@@ -173,6 +173,11 @@ impl FileDiff {
         Self { path: path.to_vec(), status, language, flags, content }
     }
 
+    /// Returns the path of the file; the new one if it was renamed.
+    pub fn path(&self) -> &[u8] {
+        &self.path
+    }
+
     /// Drops the lines, and marks the change as too large.
     pub fn omit_lines(&mut self) {
         self.content = Err(OmitReason::TooLarge);

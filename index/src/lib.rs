@@ -124,9 +124,10 @@ pub use error::IndexError;
 pub use mailmap::Mailmap;
 pub use options::{NoProgress, ProgressSink, ShardOptions, yield_to_searches};
 pub use shard::{
-    Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, Exported, ExportedFile, History,
-    HistoryCut, HistoryGaps, HistoryUpdate, LastChange, MANIFEST_FILE, Maintenance, OmittedChange,
-    OmittedContent, OmittedFile, Shard, ShardSet, ShardStats, Sharing, Snapshot, StoredCommits,
+    Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, ExclusionRules, Exclusions,
+    Exported, ExportedFile, History, HistoryCut, HistoryGaps, HistoryUpdate, LastChange,
+    MANIFEST_FILE, Maintenance, OmittedChange, OmittedContent, OmittedFile, Shard, ShardSet,
+    ShardStats, Sharing, Snapshot, StoredCommits,
 };
 pub use shard::{CommitSource, RevisionSource, Scratch};
 pub use ticket::{Ticket, TicketKind};

@@ -35,6 +35,12 @@ pub enum ManagerError {
     InvalidName { name: String, reason: &'static str },
     #[error("{glob:?} selects no branches: {reason}")]
     InvalidGlob { glob: String, reason: &'static str },
+    #[error("paths cannot be excluded by {pattern:?}: {reason}")]
+    InvalidExclusion { pattern: String, reason: String },
+    #[error(
+        "{name} is already indexed with other excluded paths; `repo set --exclude-path` changes that"
+    )]
+    OtherExclusions { name: String },
     #[error("the name {name} is already used by {url}; choose another one")]
     NameTaken { name: String, url: String },
     /// The URL belongs to a repository that is hidden from the caller.
@@ -142,6 +148,8 @@ impl ManagerError {
             Self::Index(_) => "index-failed",
             Self::InvalidName { .. } => "invalid-name",
             Self::InvalidGlob { .. } => "invalid-branch-glob",
+            Self::InvalidExclusion { .. } => "invalid-path-pattern",
+            Self::OtherExclusions { .. } => "other-excluded-paths",
             Self::NameTaken { .. } => "name-taken",
             Self::UrlTaken { .. } => "url-taken",
             Self::OtherBranches { .. } => "other-branches",
@@ -215,6 +223,7 @@ impl ManagerError {
             Self::Catalog(CatalogError::Transition { .. })
             | Self::InvalidName { .. }
             | Self::InvalidGlob { .. }
+            | Self::InvalidExclusion { .. }
             | Self::NotFound { .. } => true,
             _ => false,
         }

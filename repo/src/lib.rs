@@ -45,6 +45,7 @@ pub mod config;
 pub mod defaults;
 mod disk;
 pub mod error;
+mod excluded;
 pub mod leftovers;
 mod license;
 pub mod manager;
@@ -64,6 +65,7 @@ pub use aeterna_repo_storage as cold_storage;
 pub use config::{ClusterShards, DatabaseUrl, GitConfig, ManagerConfig, Observer, RetryConfig};
 pub use disk::{DiskProbe, DiskSpace};
 pub use error::{ManagerError, is_disk_full};
+pub use excluded::check_exclusions;
 pub use manager::{
     ACCOUNT_BRANCHES, Activated, AddRepository, Added, CopyStatus, DOCUMENTS, DocumentSink,
     DocumentSource, Documents, FileContent, ForgeFacts, Health, ISSUE_BRANCHES, IdleDays,

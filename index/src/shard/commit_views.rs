@@ -149,7 +149,9 @@ impl Shard {
         let (code, commits) = (self.snapshot(), self.commit_shard().snapshot());
         let is_pending = |(id, state): &(&RepositoryId, &RepositoryState)| {
             let gap = gap(state, commits.manifest.repositories.get(id));
-            matches!(gap, Some(Gap::Behind | Gap::Unread(_))) || is_outdated(&commits, id)
+            matches!(gap, Some(Gap::Behind | Gap::Unread(_)))
+                || is_outdated(&commits, id)
+                || state.exclusions.commits_pending
         };
         let pending = code.manifest.repositories.iter().filter(is_pending);
         pending.filter_map(|(id, _)| code.infos.get(id).cloned()).collect()

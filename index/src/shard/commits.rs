@@ -429,6 +429,7 @@ fn record_update(
         own_contents: true,
         history: None,
         coverage: Some(coverage),
+        exclusions: super::Exclusions::default(),
     };
     manifest.repositories.insert(id, state);
     manifest.lost.remove(&id);

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::commits::Coverage;
+use super::exclusions::Exclusions;
 use super::history::HistoryEntry;
 use crate::IndexError;
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
@@ -69,6 +70,8 @@ pub(crate) struct RepositoryState {
     /// Set only in the index of commits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) coverage: Option<Coverage>,
+    #[serde(default, skip_serializing_if = "Exclusions::is_default")]
+    pub(crate) exclusions: Exclusions,
 }
 
 impl RepositoryState {

@@ -12,6 +12,7 @@ mod commits;
 mod contents;
 mod count;
 mod damage;
+mod exclusions;
 mod export;
 mod gate;
 mod history;
@@ -45,6 +46,7 @@ pub use self::commits::{
 };
 pub use self::contents::{OmittedContent, OmittedFile, ShardStats};
 pub use self::damage::Damage;
+pub use self::exclusions::{ExclusionRules, Exclusions};
 pub use self::export::{Exported, ExportedFile};
 use self::gate::{Gate, Writing};
 pub use self::history::{Changed, History, HistoryGaps, HistoryUpdate, LastChange};

@@ -297,6 +297,7 @@ fn update_revisions(
             own_contents: true,
             history: None,
             coverage: None,
+            exclusions: super::Exclusions::default(),
         });
     state.info = update.repository.clone();
     state.texts = texts.unwrap_or(&state.texts).clone();

@@ -13,12 +13,15 @@ use super::time_of;
 pub struct ConnectRequest {
     /// The forge, or one of its organisations, groups or users: `https://git.example.com/acme`.
     pub url: String,
-    /// `github`, `gitlab`, `gitea`, `bitbucket` or `list`; detected when missing.
+    /// `github`, `gitlab`, `gitea`, `bitbucket`, `bitbucket-dc`, `azure`, `gerrit` or `list`; detected when missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
     /// Which repositories to add. Default for a new connection: all.
     #[serde(default)]
     pub filter: FilterChange,
+    /// Patterns of paths to leave out of the index of each repository, as in `.gitignore`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exclude_paths: Option<Vec<String>>,
     /// Source of permissions. Default for a new connection: `policies`. Changing from `forge` to
     /// `policies` also needs `showPrivate`, because earlier versions of the command always send
     /// `policies`.
@@ -129,9 +132,12 @@ pub struct Connection {
     pub id: String,
     /// URL of the forge, or of the organisation, group or user whose repositories are added.
     pub url: String,
-    /// `github`, `gitlab`, `gitea`, `bitbucket` or `list`.
+    /// `github`, `gitlab`, `gitea`, `bitbucket`, `bitbucket-dc`, `azure`, `gerrit` or `list`.
     pub kind: String,
     pub filter: ConnectionFilter,
+    /// Patterns of paths that are left out of the index of each repository.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exclude_paths: Vec<String>,
     pub permissions: Permissions,
     /// Whether this server has set up a webhook on the forge.
     pub has_webhook: bool,
@@ -208,6 +214,7 @@ impl Connection {
             url: connection.url,
             kind: connection.kind,
             filter: serde_json::from_str(&connection.filter).unwrap_or_default(),
+            exclude_paths: Vec::new(),
             permissions: if connection.by_forge {
                 Permissions::Forge
             } else {

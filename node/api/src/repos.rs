@@ -21,6 +21,9 @@ pub struct AddRequest {
     /// excludes what it matches; exclusions alone index all other branches.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub branches: Vec<String>,
+    /// Patterns of paths to leave out of the index, as in `.gitignore`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exclude_paths: Vec<String>,
 }
 
 /// Changes of a repository; missing fields stay unchanged.
@@ -33,6 +36,9 @@ pub struct ChangeRequest {
     /// Globs of the branches and tags to index, as in the request that adds a repository; the default branch when empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub branches: Option<Vec<String>>,
+    /// Patterns of paths to leave out of the index, replacing the previous ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exclude_paths: Option<Vec<String>>,
 }
 
 /// A repository and the state of its index.
@@ -47,6 +53,9 @@ pub struct Repository {
     pub url: String,
     /// Globs of the branches and tags to index; empty means the default branch.
     pub branches: Vec<String>,
+    /// Patterns of paths that are left out of the index, without those of a connection or `.sourcegraph/ignore`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exclude_paths: Vec<String>,
     /// `requested`, `pending`, `approved`, `cloning`, `indexing`, `ready`, `error`, `archiving`, `archived`,
     /// `restoring` or `rejected`.
     pub state: String,
@@ -267,6 +276,20 @@ impl NotIndexedList {
         Self { files: changes.into_iter().map(file).collect(), next_cursor }
     }
 
+    /// Like [`NotIndexedList::of`], for excluded files.
+    pub fn of_excluded(mut files: Vec<repo::manager::ExcludedFile>, limit: usize) -> Self {
+        let more = files.len() > limit;
+        files.truncate(limit);
+        let next_cursor = files.last().filter(|_| more).map(|last| encode_cursor(&last.path));
+        let file = |file: repo::manager::ExcludedFile| {
+            let (path, path_base64) = text_of(file.path);
+            let reason = "excluded".to_owned();
+            let message = "excluded by a pattern or by .sourcegraph/ignore".to_owned();
+            NotIndexedFile { path, path_base64, reason, message, revisions: file.revisions }
+        };
+        Self { files: files.into_iter().map(file).collect(), next_cursor }
+    }
+
     /// Merges the pages of a repository's parts into one page, ordered by path.
     pub fn united(mut self, others: Vec<Self>, limit: usize) -> Self {
         let mut more = self.next_cursor.is_some();
@@ -375,6 +398,7 @@ impl From<repo::Repository> for Repository {
             name: repository.name,
             url: repository.url,
             branches: repository.branches,
+            exclude_paths: Vec::new(),
             state: repository.state.as_str().to_owned(),
             progress: repository.progress.map(Progress::from),
             revisions: repository

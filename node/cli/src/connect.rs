@@ -103,7 +103,8 @@ fn request(args: &AddForgeArgs) -> Result<ConnectRequest, CommandError> {
         _ => Permissions::Policies,
     });
     let show_private = permissions == Some(Permissions::Policies);
-    Ok(ConnectRequest { url, kind: args.kind.clone(), filter, permissions, show_private })
+    let (kind, exclude_paths) = (args.kind.clone(), list(&args.exclude_paths));
+    Ok(ConnectRequest { url, kind, filter, exclude_paths, permissions, show_private })
 }
 
 /// Waits until the server has listed the forge's repositories again and has added them.
@@ -127,7 +128,12 @@ async fn wait_until_listed(
 async fn find(client: &Client, which: &str) -> Result<Connection, CommandError> {
     let plain = |url: &str| {
         let url = url.trim().trim_end_matches('/');
-        url.split_once("://").map_or(url, |(_, rest)| rest).to_lowercase()
+        url.split_once("://")
+            .map_or(url, |(_, rest)| rest)
+            .to_lowercase()
+            // Bitbucket Data Center has several URLs for a project.
+            .replace("/projects/", "/scm/")
+            .replace("/users/", "/scm/~")
     };
     let list: ConnectionList = get(client, &["connections"], &[]).await?;
     let is_meant = |one: &Connection| one.id == which || plain(&one.url) == plain(which);
@@ -143,6 +149,9 @@ async fn find(client: &Client, which: &str) -> Result<Connection, CommandError> 
 fn webhook_of(connection: &Connection) -> String {
     match &connection.webhook {
         _ if connection.has_webhook => "added".to_owned(),
+        Some(webhook) if connection.kind == "gerrit" => {
+            format!("none; to add one: {}?token={}", webhook.path, webhook.secret.expose())
+        }
         Some(webhook) => format!(
             "none; to add one: {}, with the secret {}",
             webhook.path,
@@ -195,6 +204,10 @@ fn details(connection: &Connection) -> String {
         ("id", Some(connection.id.clone())),
         ("kind", Some(connection.kind.clone())),
         ("filter", Some(filter).filter(|filter| filter != "{}")),
+        (
+            "excluded paths",
+            Some(connection.exclude_paths.join(", ")).filter(|paths| !paths.is_empty()),
+        ),
         (
             "repositories",
             Some(format!("{} of {} added", connection.added, connection.repositories)),

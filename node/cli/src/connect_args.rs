@@ -11,7 +11,7 @@ use crate::server_args::ServerArgs;
     after_help = "A forge that needs a login uses the credential of its host: `aeterna credential add git.example.com`.
 
 Connecting a URL again changes the options that are named; all others keep their values. To reset one:
-  --include '' --exclude '' --topic '' --max-size 0
+  --include '' --exclude '' --exclude-path '' --topic '' --max-size 0
   --no-forks=false --no-archived=false --issues=false
   --permissions policies      the policies alone then decide who finds private repositories
 
@@ -37,8 +37,8 @@ pub struct ConnectArgs {
 pub struct AddForgeArgs {
     /// URL of a forge, or of an organisation, group or user on it.
     pub url: Option<String>,
-    /// Kind of forge: github, gitlab, gitea (also Forgejo), bitbucket, or list for a text with a URL in each line.
-    /// Default: detected.
+    /// Kind of forge: github, gitlab, gitea (also Forgejo), bitbucket, bitbucket-dc (Data Center), azure (Azure DevOps),
+    /// gerrit, or list for a text with a URL in each line. Default: detected.
     #[arg(long)]
     pub kind: Option<String>,
     /// Only repositories whose name matches this glob; repeatable.
@@ -47,6 +47,9 @@ pub struct AddForgeArgs {
     /// Skip repositories whose name matches this glob; repeatable.
     #[arg(long, value_name = "GLOB")]
     pub exclude: Vec<String>,
+    /// Leave paths out of the index of each repository, by a pattern as in .gitignore; repeatable.
+    #[arg(long = "exclude-path", value_name = "PATTERN")]
+    pub exclude_paths: Vec<String>,
     /// Only repositories with this topic; repeatable.
     #[arg(long = "topic", value_name = "TOPIC")]
     pub topics: Vec<String>,

@@ -8,11 +8,12 @@ use crate::usage_args::NamedArgs;
 
 #[derive(Debug, Args)]
 #[command(
-    group = ArgGroup::new("change").required(true).multiple(true).args(["name", "branches", "default_branch"]),
+    group = ArgGroup::new("change").required(true).multiple(true).args(["name", "branches", "default_branch", "exclude_paths", "all_paths"]),
     after_help = "Only new branches are indexed. The former name still finds the repository.
 
 Examples:
   aeterna repo set owner/name --branch main --branch 'release/*' --wait
+  aeterna repo set owner/name --exclude-path vendor/ --exclude-path '*.min.js'
   aeterna repo set owner/name --name owner/other"
 )]
 pub struct SetArgs {
@@ -27,6 +28,12 @@ pub struct SetArgs {
     /// Index the default branch alone.
     #[arg(long, conflicts_with = "branches")]
     default_branch: bool,
+    /// Leave paths out of the index, by a pattern as in .gitignore, replacing the previous patterns; repeatable.
+    #[arg(long = "exclude-path", value_name = "PATTERN")]
+    exclude_paths: Vec<String>,
+    /// Remove the patterns of --exclude-path.
+    #[arg(long, conflicts_with = "exclude_paths")]
+    all_paths: bool,
     /// Wait until it is searchable.
     #[arg(long)]
     pub wait: bool,
@@ -35,7 +42,9 @@ pub struct SetArgs {
 impl SetArgs {
     pub fn request(&self) -> ChangeRequest {
         let has_branches = self.default_branch || !self.branches.is_empty();
+        let has_patterns = self.all_paths || !self.exclude_paths.is_empty();
         ChangeRequest {
+            exclude_paths: has_patterns.then(|| self.exclude_paths.clone()),
             name: self.name.clone(),
             branches: has_branches.then(|| self.branches.clone()),
         }
@@ -74,11 +83,14 @@ pub enum RepoCommand {
         /// Default: the default branch, or with exclusions alone all other branches.
         #[arg(long = "branch", value_name = "GLOB")]
         branches: Vec<String>,
+        /// Leave paths out of the index, by a pattern as in .gitignore; repeatable.
+        #[arg(long = "exclude-path", value_name = "PATTERN")]
+        exclude_paths: Vec<String>,
         /// Wait until it is searchable.
         #[arg(long)]
         wait: bool,
     },
-    /// Change the name or the branches of a repository.
+    /// Change the name, the branches or the excluded paths of a repository.
     Set(SetArgs),
     /// List repositories.
     #[command(visible_alias = "ls")]

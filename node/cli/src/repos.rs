@@ -67,9 +67,13 @@ struct RepoCommands {
 impl RepoCommands {
     async fn run(&self, command: &RepoCommand) -> Result<Exit, CommandError> {
         match command {
-            RepoCommand::Add { url, name, branches, wait } => {
-                let request =
-                    |url| AddRequest { url, name: name.clone(), branches: branches.clone() };
+            RepoCommand::Add { url, name, branches, exclude_paths, wait } => {
+                let request = |url| AddRequest {
+                    url,
+                    name: name.clone(),
+                    branches: branches.clone(),
+                    exclude_paths: exclude_paths.clone(),
+                };
                 let requests = Vec::from_iter(clones::sources(url).into_iter().map(request));
                 self.add_all(&requests, *wait).await
             }
@@ -147,8 +151,9 @@ impl RepoCommands {
         let before = self.get(&existing_repository(&change.repository)).await?;
         let request = self.client.request(Method::PATCH, &["api", "v1", "repos", &before.id]);
         let after: Repository = self.client.json(request.json(&change.request())).await?;
-        // No job starts if the name and the branches are unchanged.
-        let is_changed = (&before.name, &before.branches) != (&after.name, &after.branches);
+        // No job starts if nothing has changed.
+        let is_changed = (&before.name, &before.branches, &before.exclude_paths)
+            != (&after.name, &after.branches, &after.exclude_paths);
         let since = is_changed.then_some(&*before.updated_at);
         self.started(after, since, change.wait).await
     }
@@ -475,6 +480,7 @@ fn details(repository: &Repository) -> String {
         "sizeBytes",
         "defaultBranch",
         "branches",
+        "excludePaths",
         "description",
         "topics",
         "license",

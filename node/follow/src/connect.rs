@@ -86,6 +86,7 @@ impl Forges {
     ) -> Result<ConnectOutcome, ConnectError> {
         let caller = by.caller;
         Filter::new(&request.filter.of(ConnectionFilter::default())).map_err(invalid_glob)?;
+        aeterna_repo::check_exclusions(request.exclude_paths.as_deref().unwrap_or_default())?;
         let DetectedForge { address, forge, page } = self.find(caller, request).await?;
         let catalog = self.manager.catalog();
         let known = catalog.connections(Some(&caller.tenant)).await.map_err(ManagerError::from)?;
@@ -99,7 +100,10 @@ impl Forges {
         let filter = request.filter.of(before.as_ref().map(filter_of).unwrap_or_default());
         let by_forge = request.permissions == Some(Permissions::Forge);
         if by_forge && !address.kind.reveals_readers() {
-            let detail = format!("{} does not report read permissions", address.kind);
+            let detail = format!(
+                "{} does not report read permissions; leave out `--permissions forge`, and restrict its repositories by policies",
+                address.kind
+            );
             return Err(invalid_parameter("permissions", detail));
         }
         let new = NewConnection {
@@ -128,6 +132,10 @@ impl Forges {
             }
         }
         let (mut connection, is_new) = catalog.connect(&new).await.map_err(ManagerError::from)?;
+        if let Some(patterns) = &request.exclude_paths {
+            let set = catalog.set_exclusions(connection.id, patterns).await;
+            set.map_err(ManagerError::from)?;
+        }
         if lifts {
             catalog.decide_by_policies(&connection).await.map_err(ManagerError::from)?;
             connection.by_forge = false;
@@ -223,7 +231,9 @@ impl Forges {
                     .permissions
                     .is_none_or(|one_of| one.by_forge == (one_of == Permissions::Forge))
         };
-        Ok(known.iter().any(is_same_forge))
+        let Some(known) = known.into_iter().find(is_same_forge) else { return Ok(false) };
+        let excluded = self.manager.catalog().exclusions(known.id).await?;
+        Ok(request.exclude_paths.as_ref().is_none_or(|wanted| *wanted == excluded))
     }
 
     /// Determines kind and address of the requested forge by querying it.
@@ -245,7 +255,7 @@ impl Forges {
         };
         let kinds = match known {
             Some(kind) => vec![kind],
-            None => Kind::ALL.into_iter().rev().filter(|kind| kind.is_self_hosted()).collect(),
+            None => Kind::DETECTED.to_vec(),
         };
         let mut addresses = Vec::new();
         for kind in kinds {

@@ -30,9 +30,13 @@ pub async fn shown(
     repositories: Vec<aeterna_repo::Repository>,
 ) -> Result<Vec<Repository>, Problem> {
     let keepings = state.manager.for_caller(caller).archive_statuses(&repositories).await?;
+    let ids = Vec::from_iter(repositories.iter().map(|repository| repository.id.0));
+    let exclusions = state.manager.catalog().exclusions_of_all(&ids).await;
+    let mut exclusions = exclusions.map_err(aeterna_repo::ManagerError::from)?;
     let shown = repositories.into_iter().map(|repository| {
         let keeping = keepings.get(&repository.id);
-        Repository::kept(repository, keeping)
+        let exclude_paths = exclusions.remove(&repository.id.0).unwrap_or_default();
+        Repository { exclude_paths, ..Repository::kept(repository, keeping) }
     });
     Ok(shown.collect())
 }

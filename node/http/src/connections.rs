@@ -32,7 +32,17 @@ async fn shown(
     found: catalog::Connection,
 ) -> Result<Connection, Problem> {
     let counts = Connected::read(state, caller, &found).await?.counts();
-    Ok(Connection::new(found, counts))
+    described(state, found, counts).await
+}
+
+async fn described(
+    state: &ServerState,
+    found: catalog::Connection,
+    counts: catalog::ConnectedCounts,
+) -> Result<Connection, Problem> {
+    let patterns = state.manager.catalog().exclusions(found.id).await;
+    let exclude_paths = patterns.map_err(ManagerError::from)?;
+    Ok(Connection { exclude_paths, ..Connection::new(found, counts) })
 }
 
 /// Finds a connection of the caller's tenant by id or URL.
@@ -93,7 +103,7 @@ pub async fn add(
     let has_private = counts.private > 0 || finds_private(&state, &caller, &listed);
     let is_open = state.access.is_on() && has_private && !connection.by_forge;
     let notice = (is_open && body.permissions.is_none()).then(|| notice(&connection.kind));
-    Ok((status, Json(Connection { notice, ..Connection::new(connection, counts) })))
+    Ok((status, Json(Connection { notice, ..described(&state, connection, counts).await? })))
 }
 
 /// Lists the first repositories that connecting a forge would add, and changes nothing.
@@ -170,7 +180,7 @@ pub async fn show(
     let webhook = secret.map(|secret| Webhook { path, secret });
     let connected = Connected::read(&state, &caller, &found).await?;
     let errors = connected.errors(&state, &found).await?;
-    Ok(Json(Connection { webhook, errors, ..Connection::new(found, connected.counts()) }))
+    Ok(Json(Connection { webhook, errors, ..described(&state, found, connected.counts()).await? }))
 }
 
 /// Lists the forge's repositories again immediately.

@@ -195,7 +195,9 @@ pub async fn add(
     let repositories = state.manager.for_caller(&caller);
     // Another node may just have added the same URL.
     state.access.refresh_readers().await?;
-    let added = repositories.add_among(id, add, may_find(&state, &caller)).await?;
+    let added = repositories
+        .add_excluding(id, (add, &request.exclude_paths), may_find(&state, &caller))
+        .await?;
     if added.created {
         load_readers_of_new(&state, &forges, added.repository.id).await?;
     }
@@ -223,7 +225,7 @@ pub async fn show(
     shown_to(&state, &by.caller, repository.into_inner()).await
 }
 
-/// Changes the name or the branches of a repository. Only new branches are indexed. The former name remains an alias
+/// Changes the name, the branches or the excluded paths of a repository. Only new branches are indexed. The former name remains an alias
 /// until another repository takes it.
 #[utoipa::path(patch, path = "/api/v1/repos/{id}", tag = "repositories", request_body = ChangeRequest,
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
@@ -247,9 +249,18 @@ pub async fn change(
     let tenant = Resource::Tenant(&by.caller.tenant);
     by.check(&state.access, Action::AddRepository, &tenant, &object_of(&repository)).await?;
     let to = RepositoryChanges { name: request.name, branches: request.branches };
+    aeterna_repo::check_exclusions(request.exclude_paths.as_deref().unwrap_or_default())?;
     let changed = changed_object(&repository, &to);
     repository.update_repository(to).await?;
     if let Some(object) = changed {
+        by.record(&state.access, Action::AddRepository, &object, true).await?;
+    }
+    if let Some(patterns) = &request.exclude_paths
+        && repository.set_exclusions(patterns).await?
+    {
+        let to = if patterns.is_empty() { "none".to_owned() } else { patterns.join(" ") };
+        let name = format!("{}: excluded paths to {to}", repository.name);
+        let object = Object { name, ..object_of(&repository) };
         by.record(&state.access, Action::AddRepository, &object, true).await?;
     }
     queued(&state, &by.caller, &repository).await
@@ -367,7 +378,9 @@ pub async fn not_indexed(
         return Ok(Json(NotIndexedList::of_changes(changes, limit)));
     }
     let page = (after.as_deref(), parameters.cursor.as_deref(), limit);
-    let further = not_indexed_further(&state, &by.caller, &repository, page).await?;
+    let mut further = not_indexed_further(&state, &by.caller, &repository, page).await?;
+    let excluded = repository.excluded_files(after.clone(), limit + 1).await?;
+    further.push(NotIndexedList::of_excluded(excluded, limit));
     let files = repository.not_indexed(after, limit + 1).await?;
     Ok(Json(NotIndexedList::of(files, limit).united(further, limit)))
 }

@@ -10,6 +10,7 @@ use super::frame::Html;
 const FIELDS_OF_CODES: &[(&str, &[&str])] = &[
     ("name", &["invalid-name", "name-taken", "named-by-forge"]),
     ("branches", &["invalid-branch-glob", "other-branches"]),
+    ("excluded", &["invalid-path-pattern"]),
     ("description", &["invalid-token"]),
     ("prefix", &["credential-exists"]),
     (

@@ -29,7 +29,7 @@ use super::repositories::{events, not_indexed, nothing, overview};
 use super::scope::Scope;
 use super::upstream::{self, Upstream};
 use super::visitor::Visitor;
-use super::{filters, names, text, tree};
+use super::{filters, names, submodules, text, tree};
 
 /// Maximum size of a file that is shown as a page.
 const MAX_SHOWN: usize = 8 << 20;
@@ -100,6 +100,8 @@ pub struct FolderEntry {
     pub path: Vec<u8>,
     pub link: String,
     pub kind: String,
+    /// Git object id; for a submodule, its commit.
+    pub object: String,
     pub size: String,
 }
 
@@ -134,8 +136,10 @@ async fn listed_from(
     let all = entries(visitor, name, path, revision).await?;
     let next = Some(first.saturating_add(PAGE_ENTRIES)).filter(|next| *next < all.len());
     let next = next.map(|next| next.to_string());
+    let mut entries: Vec<_> = all.into_iter().skip(first).take(PAGE_ENTRIES).collect();
+    submodules::link(visitor, name, revision, &mut entries).await;
     Ok(Folder {
-        entries: all.into_iter().skip(first).take(PAGE_ENTRIES).collect(),
+        entries,
         pages: Pages::new(&links::path("tree", name, path, revision), cursor, next.as_deref()),
         finder: Finder::new(name, revision),
         history: links::path(
@@ -161,13 +165,14 @@ pub async fn entries(
         let page = if entry.kind == "folder" { "tree" } else { "file" };
         FolderEntry {
             name: entry.name,
-            // A submodule is a commit of another repository, so it has no page.
+            // A submodule is a commit of another repository, so it has no page in this one.
             link: match entry.kind.as_str() {
                 "submodule" => String::new(),
                 _ => links::path(page, name, &path, revision),
             },
             path,
             kind: entry.kind,
+            object: entry.object,
             size: entry.size_bytes.map(text::size).unwrap_or_default(),
         }
     });

@@ -49,6 +49,7 @@ impl ConnectForm {
                 ..FilterChange::default()
             },
             permissions: self.by_forge.then_some(Permissions::Forge),
+            exclude_paths: None,
             show_private: false,
         }
     }

@@ -70,6 +70,7 @@ mod searches;
 mod sign_in;
 mod signature;
 mod snippets;
+mod submodules;
 mod suggest;
 mod switches;
 mod text;
@@ -126,6 +127,7 @@ pub fn pages(api: Router, state: &Arc<ServerState>, manual: &'static [Page]) -> 
         .route("/alerts", get(alerts::list).post(alerts::create))
         .route("/alerts/new", get(alerts::new))
         .route("/alerts/{id}", get(alerts::show).post(alerts::change))
+        .route("/alerts/{id}/edit", get(alerts::edit).post(alerts::save))
         .route("/tokens", get(tokens::list).post(tokens::create))
         .route("/tokens/{id}", post(tokens::revoke))
         .route("/credentials", get(credentials::list).post(credentials::add))

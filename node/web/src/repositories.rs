@@ -173,6 +173,7 @@ pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response
         url: form.url.trim().to_owned(),
         name: None,
         branches: globs_of(&form.branches),
+        exclude_paths: Vec::new(),
     };
     match visitor.post::<Repository>("/api/v1/repos", &request).await {
         Ok(added) => Ok(Redirect::to(&links::repository(&added.name)).into_response()),
@@ -189,6 +190,8 @@ struct SetForm {
     name: String,
     #[serde(default)]
     branches: String,
+    /// One pattern on each line.
+    excluded: Option<String>,
 }
 
 /// Syncs, reindexes, archives, restores or pins a repository, or changes its name and branches.
@@ -200,11 +203,22 @@ pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Resp
         let change = ChangeRequest {
             name: Some(form.name.trim().to_owned()),
             branches: Some(globs_of(&form.branches)),
+            exclude_paths: form.excluded.as_ref().map(|text| {
+                text.lines()
+                    .map(str::trim)
+                    .filter(|line| !line.is_empty())
+                    .map(str::to_owned)
+                    .collect()
+            }),
         };
         return match visitor.patch::<Repository>(&links::api(&name, ""), &change).await {
             Ok(changed) => Ok(Redirect::to(&links::repository(&changed.name)).into_response()),
             Err(problem) => {
-                let values = [("name", &*form.name), ("branches", &*form.branches)];
+                let values = [
+                    ("name", &*form.name),
+                    ("branches", &*form.branches),
+                    ("excluded", form.excluded.as_deref().unwrap_or_default()),
+                ];
                 overview_with(&visitor, &name, Draft::refused(problem, &values)?).await
             }
         };
@@ -239,6 +253,7 @@ struct Overview {
     may_set: bool,
     /// Branch globs, formatted for the form.
     globs: String,
+    excluded: String,
     draft: Draft,
     events: Vec<(String, Event)>,
     files: Vec<(NotIndexedFile, String)>,
@@ -313,6 +328,7 @@ impl Overview {
             may_set: visitor.may_with(Action::RemoveRepository, &repository)
                 && visitor.may(Action::AddRepository),
             globs: repository.branches.join(" "),
+            excluded: repository.exclude_paths.join("\n"),
             shown: RepositoryView::new(repository),
             tab,
             folder: None,

@@ -7,7 +7,7 @@ use uuid::Uuid;
 use super::restrictions::is_outdated;
 use super::rows::from_row;
 use super::text::{check_text, shortened};
-use super::{Catalog, CatalogError, now, on, time_of};
+use super::{Catalog, CatalogError, in_transaction, now, on, time_of};
 
 /// Time that all nodes need to learn that a forge controls access to its repositories.
 const PROPAGATION_MILLIS: i64 = 2_000;
@@ -374,13 +374,21 @@ impl Catalog {
 
     /// Removes a connection. Its repositories stay, without a connection.
     pub async fn disconnect(&self, id: Uuid) -> Result<(), CatalogError> {
-        let removed = on!(self, pool => sqlx::query(
-            "DELETE FROM codesearch_connections WHERE id = $1",
-        )
-        .bind(id)
-        .execute(pool)
-        .await
-        .map(drop));
-        removed.map_err(CatalogError::database("removing a connection"))
+        let failed = || CatalogError::database("removing a connection");
+        in_transaction!(self, "removing a connection", tx => {
+            for statement in [
+                // The repositories stay, so those without patterns of their own keep the connection's.
+                "INSERT INTO codesearch_exclusions (owner_id, patterns) \
+                 SELECT r.id, e.patterns FROM codesearch_exclusions e \
+                 JOIN codesearch_connected c ON c.connection_id = e.owner_id \
+                 JOIN codesearch_repositories r ON r.id = c.repository_id WHERE e.owner_id = $1 \
+                 ON CONFLICT (owner_id) DO NOTHING",
+                "DELETE FROM codesearch_exclusions WHERE owner_id = $1",
+                "DELETE FROM codesearch_connections WHERE id = $1",
+            ] {
+                sqlx::query(statement).bind(id).execute(&mut *tx).await.map_err(failed())?;
+            }
+        });
+        Ok(())
     }
 }

@@ -50,6 +50,7 @@ pub mod deliveries;
 mod descriptions;
 mod error;
 mod events;
+mod exclusions;
 mod failover;
 mod fair_order;
 mod forge_repositories;

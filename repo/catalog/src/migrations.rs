@@ -50,6 +50,7 @@ migrations! {
     "20261226000060_alert_baselines",
     "20261227000001_token_owners",
     "20261227000002_alert_pauses",
+    "20261228000001_exclusions",
 }
 
 const FIRST_RELEASE: i64 = 20_261_122_000_012;

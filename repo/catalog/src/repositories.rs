@@ -499,11 +499,12 @@ impl Catalog {
     pub async fn delete(&self, id: RepositoryId) -> Result<(), CatalogError> {
         let failed = || CatalogError::database("deleting a repository");
         in_transaction!(self, "deleting a repository", tx => {
-            sqlx::query("DELETE FROM codesearch_repositories WHERE id = $1")
-                .bind(id.0)
-                .execute(&mut *tx)
-                .await
-                .map_err(failed())?;
+            for statement in [
+                "DELETE FROM codesearch_repositories WHERE id = $1",
+                "DELETE FROM codesearch_exclusions WHERE owner_id = $1",
+            ] {
+                sqlx::query(statement).bind(id.0).execute(&mut *tx).await.map_err(failed())?;
+            }
             if let Some(fence) = self.fence {
                 sqlx::query(
                     "UPDATE codesearch_shard_epochs SET deletions = deletions + 1 WHERE shard = $1",

@@ -64,6 +64,7 @@ mod source;
 mod ssh;
 mod ssh_agent;
 mod staged;
+mod submodules;
 mod tips;
 mod tree;
 mod verify;
@@ -85,6 +86,7 @@ pub use patch::{Patch, PatchHunk};
 pub use refs::{DETACHED_HEAD, RefSnapshot, SelectedRevision, Selector, check_glob};
 pub use remote::MAX_LISTED_TAGS;
 pub use source::MirrorSource;
+pub use submodules::submodule_urls;
 pub use tree::{Difference, Listing, Trees};
 
 // For the manager only.

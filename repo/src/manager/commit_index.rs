@@ -245,6 +245,10 @@ impl Step<'_> {
         if !inner.owns_repository(id) {
             return Ok(None);
         }
+        if shard.exclusions(id).commits_pending {
+            shard.remove_commits(id)?;
+            shard.change_exclusions(id, |exclusions| exclusions.commits_pending = false)?;
+        }
         if limit == 0 {
             return Ok(shard.remove_commits(id).map(|()| None)?);
         }
@@ -318,8 +322,10 @@ impl Step<'_> {
         // on listing.
         let (shortest, reading) = (SHORT_STEP.max(started.elapsed()), Instant::now());
         let (mut commits, mut bytes) = (Vec::new(), 0);
+        let excluded = self.inner.excluded(self.id);
         for id in unread {
-            let (commit, size) = read_commit(trees, id)?;
+            let (mut commit, size) = read_commit(trees, id)?;
+            excluded.apply_to(&mut commit);
             commits.push(commit);
             bytes += size;
             let spent = reading.elapsed();

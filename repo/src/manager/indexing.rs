@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use aeterna_index::{
-    Applied, IndexError, OmitReason, OmittedContent, Part, ProgressSink, RepositoryId,
-    RepositoryInfo, RepositoryUpdate, RevisionChange, Shard,
+    Applied, ExclusionRules, IndexError, OmitReason, OmittedContent, Part, ProgressSink,
+    RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange, Shard,
 };
 use gix::hash::ObjectId;
 use gix::objs::Kind;
@@ -15,6 +15,7 @@ use super::inner::Inner;
 use super::parts::{self, IndexTarget};
 use crate::ManagerError;
 use crate::catalog::Record;
+use crate::excluded::{Excluded, IGNORE_FILE, MAX_IGNORE_FILE_BYTES};
 use crate::git::{self, Fetched, GitError, MirrorSource, ObjectDb, SelectedRevision, Tips, Trees};
 use crate::license;
 use crate::repository::{Phase, Progress};
@@ -26,6 +27,8 @@ pub(crate) struct Indexer<'a> {
     pub(crate) record: &'a Record,
     pub(crate) wanted: &'a IndexTarget,
     pub(crate) fetched: &'a Fetched,
+    /// Patterns of excluded paths.
+    pub(crate) patterns: &'a [String],
     /// Whether all revisions are listed completely instead of compared with the indexed commits.
     pub(crate) whole: bool,
     pub(crate) cancel: &'a AtomicBool,
@@ -95,15 +98,21 @@ impl Indexer<'_> {
         let part = self.part(&objects, &selected, selected.iter().all(is_held))?;
         // If the number of parts changes, files move between parts, so everything is listed.
         let whole = whole || shard.part(id) != part;
+        let rules = self.exclusion_rules(&objects, &selected, &mut notices)?;
+        let excluded = Excluded::new(&rules);
+        notices.extend(truncate_notices(excluded.problems.clone()));
         let mut batch = Batch {
             indexing: self,
             part,
+            excluded: &excluded,
             shard: &shard,
             objects: &objects,
             changes: Vec::new(),
             entries: 0,
             applied: Applied::default(),
         };
+        let has_new_rules = batch.record(rules)?;
+        let whole = whole || has_new_rules;
         let wanted: BTreeSet<&str> =
             selected.iter().map(|revision| revision.name.as_str()).collect();
         let gone = held.keys().filter(|name| !wanted.contains(name.as_str()));
@@ -148,6 +157,9 @@ impl Indexer<'_> {
         }
         // Apply an empty batch too, as it registers empty repositories and changed names.
         batch.flush()?;
+        if has_new_rules {
+            shard.change_exclusions(id, |exclusions| exclusions.files_pending = false)?;
+        }
         let applied = batch.applied;
         notices.extend(truncate_notices(unreadable));
         Ok(Outcome {
@@ -157,6 +169,46 @@ impl Indexer<'_> {
             documents: shard.documents(id),
             notices,
         })
+    }
+
+    /// Returns the patterns, with the default branch's [`IGNORE_FILE`].
+    fn exclusion_rules(
+        &self,
+        objects: &ObjectDb,
+        selected: &[SelectedRevision],
+        notices: &mut Vec<String>,
+    ) -> Result<ExclusionRules, GitError> {
+        let mut rules = ExclusionRules::default();
+        rules.patterns = self.patterns.to_vec();
+        let default = self.record.repository.default_branch.as_ref();
+        let default = selected.iter().find(|revision| Some(&revision.name) == default);
+        let target = default.map(|revision| revision.target).or(self.fetched.refs.head);
+        // A working folder has the files that ripgrep searches.
+        let Some(target) = target.filter(|_| !self.fetched.mirror.is_of_folders()) else {
+            return Ok(rules);
+        };
+        let (mut reader, stop) = (objects.reader(), || self.cancel.load(Ordering::Acquire));
+        let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, &stop);
+        let mut read = || {
+            let Some(commit) = trees.peel(target)? else { return Ok(None) };
+            let root = trees.tree_of(&commit)?;
+            if trees.lookup(&root, IGNORE_FILE.as_bytes())?.is_none() {
+                return Ok(None);
+            }
+            let file = trees.file(&commit, IGNORE_FILE, MAX_IGNORE_FILE_BYTES)?;
+            Ok(Some(file.and_then(|(_, bytes)| aeterna_files::text::decode(bytes).ok())))
+        };
+        match read() {
+            Ok(Some(Some(text))) => rules.ignore_file = text,
+            Ok(Some(None)) => notices.push(format!(
+                "{IGNORE_FILE} is not applied: it must be a text file of at most \
+                 {MAX_IGNORE_FILE_BYTES} bytes"
+            )),
+            // Listing the revision reports unreadable objects.
+            Ok(None) | Err(GitError::Object { .. }) => {}
+            Err(error) => return Err(error),
+        }
+        Ok(rules)
     }
 
     /// Returns indexed revisions with omitted contents that can be read now, because the mirror has
@@ -268,6 +320,7 @@ struct Batch<'a> {
     indexing: &'a Indexer<'a>,
     /// Files of other parts are left out.
     part: Option<Part>,
+    excluded: &'a Excluded,
     shard: &'a Shard,
     objects: &'a ObjectDb,
     changes: Vec<RevisionChange>,
@@ -276,9 +329,31 @@ struct Batch<'a> {
 }
 
 impl Batch<'_> {
+    /// Stores the rules before any file is listed by them. Returns whether all revisions must be listed again.
+    fn record(&mut self, rules: ExclusionRules) -> Result<bool, ManagerError> {
+        let id = self.indexing.record.repository.id;
+        let stored = self.shard.exclusions(id);
+        if stored.rules == rules {
+            return Ok(stored.files_pending);
+        }
+        if self.shard.revisions(id).is_none() {
+            self.flush()?;
+        }
+        let has_history = self.indexing.record.info().whole() == id;
+        self.shard.change_exclusions(id, |exclusions| {
+            exclusions.rules = rules;
+            exclusions.files_pending = true;
+            exclusions.commits_pending = has_history;
+        })?;
+        Ok(true)
+    }
+
     fn push(&mut self, mut change: RevisionChange) -> Result<(), ManagerError> {
         if let Some(part) = self.part {
             retain(&mut change, |path| part.has(path));
+        }
+        if !self.excluded.is_empty() {
+            retain(&mut change, |path| !self.excluded.has(path));
         }
         self.entries += match &change {
             RevisionChange::Replace { files, .. } => files.len(),

@@ -279,6 +279,7 @@ async fn apply(
     let (inner, cancel, record, fetched) =
         (inner.clone(), cancel.clone(), record.clone(), fetched.clone());
     let wanted = wanted.clone();
+    let patterns = inner.catalog.effective_exclusions(record.info().whole()).await?;
     blocking::run("index", move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
         let indexing = Indexer {
@@ -286,6 +287,7 @@ async fn apply(
             record: &record,
             wanted: &wanted,
             fetched: &fetched,
+            patterns: &patterns,
             whole: kind == JobKind::Reindex,
             cancel: &cancel,
         };

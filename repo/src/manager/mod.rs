@@ -15,6 +15,7 @@ mod copies;
 mod counters;
 mod document_source;
 mod documents;
+mod exclusions;
 mod fetching;
 mod folder_requests;
 mod folders;
@@ -75,6 +76,7 @@ pub use document_source::{
     ACCOUNT_BRANCHES, DocumentSink, DocumentSource, Documents, ISSUE_BRANCHES, SCHEME as DOCUMENTS,
     Wiki,
 };
+pub use exclusions::ExcludedFile;
 pub use folder_requests::{PendingWork, UpdateError, project_name};
 pub use operations::{ForgeFacts, NewUrl, Operations};
 pub use pushes::{PushReader, PushedFiles};

@@ -127,7 +127,10 @@ impl CommitSource for Commits {
         let listed = trees.list(&commit).map_err(ManagerError::from);
         let listed =
             listed.inspect_err(|error| self.inner.mirrors.report(self.repository.id, error));
-        Ok(listed.map_err(explain)?.files)
+        let (mut files, excluded) =
+            (listed.map_err(explain)?.files, self.inner.excluded(self.repository.id));
+        files.retain(|file| !excluded.has(&file.path));
+        Ok(files)
     }
 
     fn ancestors(

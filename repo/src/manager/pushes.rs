@@ -193,7 +193,10 @@ impl PushReader {
             Err(reason) => return Ok(unread(reason)),
         };
         let files = self.with_trees(|trees| {
-            let (old, new) = changed_files(trees, base, commit)?;
+            let (mut old, mut new) = changed_files(trees, base, commit)?;
+            let excluded = self.inner.excluded(self.push.repository);
+            old.retain(|file| !excluded.has(&file.path));
+            new.retain(|file| !excluded.has(&file.path));
             let files = PushedFiles { new, old, cut: self.cut.map(str::to_owned) };
             Ok(within_limits(trees, files))
         })?;
@@ -234,14 +237,15 @@ impl PushReader {
                 let until = Instant::now() + WALK_TIMEOUT;
                 let log = commit_log(trees, (commit, base), (0, MAX_COMMITS), until)?;
                 let Some(log) = log else { return Ok(()) };
-                let mut bytes = 0;
+                let (mut bytes, excluded) = (0, self.inner.excluded(self.push.repository));
                 for id in
                     log.commits.iter().filter_map(|one| ObjectId::from_hex(one.id.as_bytes()).ok())
                 {
                     if bytes >= MAX_COMMIT_BYTES {
                         return Ok(());
                     }
-                    let (commit, size) = read_commit(trees, id)?;
+                    let (mut commit, size) = read_commit(trees, id)?;
+                    excluded.apply_to(&mut commit);
                     commits.push(commit);
                     bytes += size;
                 }

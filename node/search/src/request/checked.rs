@@ -13,7 +13,7 @@ use aeterna_repo::catalog::Transition;
 use aeterna_repo::catalog::naming::RepositoryChanges;
 use aeterna_repo::catalog::scip::Upload;
 use aeterna_repo::git::{CommitDetails, CommitLog, LineOrigins, PathLog};
-use aeterna_repo::manager::{CommitFiles, Comparison, Diff};
+use aeterna_repo::manager::{CommitFiles, Comparison, Diff, ExcludedFile};
 use aeterna_repo::{
     Event, FileContent, ManagerError, NotIndexed, Operations, Repository, TreeEntry,
 };
@@ -94,6 +94,10 @@ impl CheckedRepository {
         self.operations().update_repository(self.id, to, may_find(&self.state, &self.caller)).await
     }
 
+    pub async fn set_exclusions(&self, patterns: &[String]) -> Result<bool, ManagerError> {
+        self.operations().set_exclusions(self.id, patterns).await
+    }
+
     pub async fn sync(&self) -> Result<(), ManagerError> {
         self.operations().sync(self.id).await
     }
@@ -132,6 +136,14 @@ impl CheckedRepository {
         limit: usize,
     ) -> Result<Vec<NotIndexed>, ManagerError> {
         self.operations().not_indexed(self.id, after, limit).await
+    }
+
+    pub async fn excluded_files(
+        &self,
+        after: Option<Vec<u8>>,
+        limit: usize,
+    ) -> Result<Vec<ExcludedFile>, ManagerError> {
+        self.operations().excluded_files(self.id, after, limit).await
     }
 
     pub async fn changes_not_indexed(

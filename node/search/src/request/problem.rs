@@ -303,6 +303,7 @@ fn status_of(code: &str) -> StatusCode {
     match code {
         "invalid-name"
         | "invalid-branch-glob"
+        | "invalid-path-pattern"
         | "invalid-url"
         | "protocol-not-allowed"
         | "url-has-password"
@@ -327,6 +328,7 @@ fn status_of(code: &str) -> StatusCode {
         | "name-taken"
         | "url-taken"
         | "other-branches"
+        | "other-excluded-paths"
         | "other-name"
         | "named-by-forge"
         | "other-parts"

@@ -20,6 +20,8 @@ pub struct ConfiguredConnection {
     exclude: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     topics: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    exclude_paths: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     no_forks: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -56,7 +58,8 @@ impl ConfiguredConnection {
             max_megabytes: Some(max_megabytes.unwrap_or(0)),
         };
         let show_private = permissions == Some(Permissions::Policies);
-        ConnectRequest { url, kind, filter, permissions, show_private }
+        let exclude_paths = Some(self.exclude_paths.clone());
+        ConnectRequest { url, kind, filter, exclude_paths, permissions, show_private }
     }
 }
 
