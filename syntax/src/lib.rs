@@ -7,7 +7,8 @@
 //!    for their parsers.
 //! 3. `grammars` has one file for each language with a tree-sitter grammar.
 //! 4. [`Extractor`] finds the definitions of a file, and [`highlight`] its colours.
-//! 5. [`navigation`] finds the definition that a name means, and its references.
+//! 5. [`navigation`] finds the definition that a name means, and its references. [`structure`] tells code from comments
+//!    and strings, and finds code by its shape.
 //!
 //! A file first goes to [`languages::detect()`]. With its [`Language`](languages::Language), an [`Extractor`] returns
 //! the file's [`Symbol`]s, within [`Limits`] on size and work. A [`Resolver`](navigation::Resolver) follows a name
@@ -38,6 +39,7 @@ pub mod navigation;
 mod outline;
 pub mod package;
 mod patterns;
+pub mod structure;
 mod symbols;
 
 pub use extractor::{Extractor, Limits, SymbolError};

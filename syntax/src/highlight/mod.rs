@@ -13,6 +13,7 @@ use std::sync::atomic::AtomicUsize;
 pub use style::{Style, Styles};
 
 use lexer::Extent;
+pub(crate) use lexer::{MAX_COLOURED, has_colours};
 
 /// Returns the colours of a whole file. `language` is linguist's name. When `stop` becomes non-zero, parsing ends and
 /// the lexer takes over. The result is empty if the language has no rules or the text is too large.

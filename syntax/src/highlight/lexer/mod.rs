@@ -18,7 +18,7 @@ use super::style::{Style, Styles};
 use lexicon::{LEXICONS, Lexicon};
 
 /// Larger texts, in bytes, get no colours.
-const MAX_COLOURED: usize = 4 << 20;
+pub const MAX_COLOURED: usize = 4 << 20;
 /// Limit on the nesting of embedded languages, such as CSS in HTML in Markdown.
 const MAX_DEPTH: usize = 2;
 
@@ -39,6 +39,10 @@ pub fn colours(language: &str, text: &[u8], extent: Extent) -> Styles {
         lexer.run();
     }
     styles
+}
+
+pub fn has_colours(language: &str) -> bool {
+    LEXICONS.by_name.contains_key(language)
 }
 
 pub fn languages() -> impl Iterator<Item = &'static str> {

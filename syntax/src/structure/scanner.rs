@@ -1,0 +1,294 @@
+//! Finds the comments and strings of the most common languages by their lexical rules, in one pass.
+
+use memchr::{memchr, memmem};
+
+use super::regions::{Region, Regions};
+
+/// Limit on strings within interpolations within strings. Deeper interpolations count as text.
+const MAX_DEPTH: usize = 32;
+/// Longest delimiter of a raw string in C++, and longest prefix that is looked at.
+const MAX_DELIMITER: usize = 16;
+/// In JavaScript, `/` starts a regular expression after these words, and divides after any other.
+const BEFORE_REGEX: [&[u8]; 10] =
+    [b"return", b"typeof", b"case", b"in", b"of", b"void", b"throw", b"else", b"yield", b"await"];
+
+#[derive(Clone, Copy, PartialEq)]
+enum Dialect {
+    C,
+    Rust,
+    Go,
+    Java,
+    Python,
+    JavaScript,
+}
+
+/// Returns `None` if the text needs a parser. `grammar` is the name of its grammar.
+pub(super) fn scan(grammar: &str, text: &[u8], until: usize) -> Option<Regions> {
+    let has = |part: &[u8]| memmem::find(text, part).is_some();
+    let dialect = match grammar {
+        "C" | "C++" => Dialect::C,
+        "Rust" => Dialect::Rust,
+        "Go" => Dialect::Go,
+        "Java" => Dialect::Java,
+        "Python" => Dialect::Python,
+        "TypeScript" => Dialect::JavaScript,
+        // In the text of JSX, quotes and slashes are ordinary characters.
+        "JavaScript" | "TSX" if !has(b"</") && !has(b"/>") => Dialect::JavaScript,
+        _ => return None,
+    };
+    let regions = Regions::default();
+    let mut scanner =
+        Scanner { dialect, text, until, at: 0, regions, comment: (0, 0), no_regex_before: 0 };
+    scanner.code(0);
+    Some(scanner.regions)
+}
+
+/// How a string ends, and what is special in it.
+struct Quote<'t> {
+    close: &'t [u8],
+    has_escapes: bool,
+    crosses_lines: bool,
+    /// The start of an interpolation; empty if there are none.
+    opens_code: &'static [u8],
+}
+
+struct Scanner<'t> {
+    dialect: Dialect,
+    text: &'t [u8],
+    until: usize,
+    at: usize,
+    regions: Regions,
+    /// The end of the last code before the last comment, and the end of that comment.
+    comment: (usize, usize),
+    /// End of the line of a `/` that closes no regular expression. Looking again would take quadratic time.
+    no_regex_before: usize,
+}
+
+fn is_word(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || byte == b'_' || byte >= 0x80
+}
+
+impl<'t> Scanner<'t> {
+    fn rest(&self) -> &'t [u8] {
+        self.text.get(self.at..).unwrap_or_default()
+    }
+
+    /// Returns the last letters of the word that ends at `end`.
+    fn word_before(&self, end: usize) -> &'t [u8] {
+        let before = &self.text[end.saturating_sub(MAX_DELIMITER)..end];
+        &before[before.iter().rposition(|byte| !is_word(*byte)).map_or(0, |at| at + 1)..]
+    }
+
+    /// Consumes code: all of it at depth 0, and otherwise that of one interpolation.
+    fn code(&mut self, depth: usize) {
+        let (mut brackets, is_python) = (0_usize, self.dialect == Dialect::Python);
+        let is_special = |byte: &u8| {
+            matches!(byte, b'/' | b'"' | b'\'' | b'`')
+                || is_python && *byte == b'#'
+                || depth > 0 && matches!(byte, b'{' | b'}' | b'(' | b')' | b'[' | b']' | b':')
+        };
+        while depth > 0 || self.at <= self.until {
+            let Some(skipped) = self.rest().iter().position(is_special) else {
+                self.at = self.text.len();
+                return;
+            };
+            self.at += skipped;
+            match self.rest() {
+                [b'#', ..] => self.line_comment(),
+                [b'/', b'/', ..] if !is_python => self.line_comment(),
+                [b'/', b'*', ..] if !is_python => self.block_comment(),
+                [b'/', ..] if self.dialect == Dialect::JavaScript => self.regex(),
+                [b'"' | b'\'' | b'`', ..] => self.string(depth),
+                [byte, ..] => {
+                    self.at += 1;
+                    match byte {
+                        b'{' | b'(' | b'[' => brackets += 1,
+                        // In Python, the format follows a colon.
+                        b':' if brackets == 0 && is_python => return,
+                        b'}' if brackets == 0 => return,
+                        b'}' | b')' | b']' => brackets = brackets.saturating_sub(1),
+                        _ => {}
+                    }
+                }
+                [] => return,
+            }
+        }
+    }
+
+    /// Returns the end of the last code before the position, without white space and comments.
+    fn end_of_code(&self) -> usize {
+        let gap = self.text[self.comment.1..self.at].trim_ascii_end();
+        if gap.is_empty() { self.comment.0 } else { self.comment.1 + gap.len() }
+    }
+
+    fn end_comment(&mut self, end: usize) {
+        self.regions.add(self.at..end, Region::Comment);
+        self.comment = (self.end_of_code(), end);
+        self.at = end;
+    }
+
+    fn line_comment(&mut self) {
+        let mut end = self.at;
+        loop {
+            end = memchr(b'\n', &self.text[end..]).map_or(self.text.len(), |length| end + length);
+            let line = &self.text[..end];
+            let is_continued = line.ends_with(b"\\") || line.ends_with(b"\\\r");
+            if self.dialect != Dialect::C || !is_continued || end == self.text.len() {
+                return self.end_comment(end);
+            }
+            end += 1;
+        }
+    }
+
+    fn block_comment(&mut self) {
+        let (mut end, mut open) = (self.at + 2, 1);
+        while open > 0 {
+            let Some(star) = memchr(b'*', &self.text[end..]).map(|length| end + length) else {
+                return self.end_comment(self.text.len());
+            };
+            let nests = self.dialect == Dialect::Rust && star > end && self.text[star - 1] == b'/';
+            end = star + 1;
+            if nests {
+                open += 1;
+            } else if self.text.get(end) == Some(&b'/') {
+                (open, end) = (open - 1, end + 1);
+            }
+        }
+        self.end_comment(end);
+    }
+
+    /// Consumes the literal of a regular expression, or the operator `/`.
+    fn regex(&mut self) {
+        let (start, before) = (self.at, self.end_of_code());
+        self.at += 1;
+        let follows_value = match self.text[..before] {
+            [.., b')' | b']' | b'"' | b'\'' | b'`' | b'$'] | [.., b'+', b'+'] => true,
+            [.., last] => is_word(last) && !BEFORE_REGEX.contains(&self.word_before(before)),
+            [] => false,
+        };
+        if follows_value || start < self.no_regex_before {
+            return;
+        }
+        let (mut end, mut is_in_class) = (self.at, false);
+        while let Some(byte) = self.text.get(end).filter(|byte| **byte != b'\n') {
+            end += 1;
+            match byte {
+                b'\\' => end += 1,
+                b'[' | b']' => is_in_class = *byte == b'[',
+                b'/' if !is_in_class => {
+                    self.at = end;
+                    return self.regions.add(start..end, Region::String);
+                }
+                _ => {}
+            }
+        }
+        self.no_regex_before = end;
+    }
+
+    /// Consumes a string, or a quote that starts none.
+    fn string(&mut self, depth: usize) {
+        let (rest, prefix) = (self.rest(), self.word_before(self.at));
+        let close = &rest[..1];
+        let mut quote = Quote { close, has_escapes: true, crosses_lines: false, opens_code: b"" };
+        let mut start = self.at;
+        let is_string = match (self.dialect, rest[0]) {
+            (Dialect::Go | Dialect::JavaScript, b'`') => {
+                quote.has_escapes = self.dialect == Dialect::JavaScript;
+                quote.opens_code = if quote.has_escapes { b"${" } else { b"" };
+                quote.crosses_lines = true;
+                true
+            }
+            (_, b'`') => false,
+            (Dialect::C, b'"') if matches!(prefix, b"R" | b"LR" | b"uR" | b"UR" | b"u8R") => {
+                let open = rest.iter().take(MAX_DELIMITER + 2).position(|byte| *byte == b'(');
+                if let Some(open) = open {
+                    let close = [b")", &rest[1..open], b"\""].concat();
+                    return self.raw_string(start - prefix.len(), open + 1, &close);
+                }
+                true
+            }
+            // A quote in a number separates digits.
+            (Dialect::C, b'\'') => matches!(prefix, b"" | b"L" | b"u" | b"U" | b"u8" | b"case"),
+            (Dialect::Rust, b'"') => {
+                let marks =
+                    self.text[..start].iter().rev().take_while(|byte| **byte == b'#').count();
+                let prefix = self.word_before(start - marks);
+                if matches!(prefix, b"r" | b"br" | b"cr") {
+                    let close = [&b"\""[..], &b"#".repeat(marks)].concat();
+                    return self.raw_string(start - marks - prefix.len(), 1, &close);
+                }
+                start -= usize::from(marks == 0 && matches!(prefix, b"b" | b"c"));
+                quote.crosses_lines = true;
+                true
+            }
+            // Lifetimes have only an opening quote.
+            (Dialect::Rust, _) => {
+                let mut after = rest.iter().skip(2).skip_while(|byte| **byte & 0xc0 == 0x80);
+                start -= usize::from(prefix == b"b");
+                rest.get(1) == Some(&b'\\') || after.next() == Some(&b'\'')
+            }
+            (Dialect::Python, _) => {
+                let is_in =
+                    |letters: &[u8], byte: &u8| letters.contains(&byte.to_ascii_lowercase());
+                if prefix.len() <= 2 && prefix.iter().all(|byte| is_in(b"rbuft", byte)) {
+                    start -= prefix.len();
+                    let has_code = prefix.iter().any(|byte| is_in(b"ft", byte));
+                    quote.opens_code = if has_code { b"{" } else { b"" };
+                }
+                true
+            }
+            _ => true,
+        };
+        if !is_string {
+            self.at += 1;
+            return;
+        }
+        if rest.starts_with(&[rest[0]; 3])
+            && matches!(self.dialect, Dialect::Python | Dialect::Java)
+        {
+            (quote.close, quote.crosses_lines) = (&rest[..3], true);
+        }
+        self.regions.begin(start, Region::String);
+        self.at += quote.close.len();
+        self.rest_of_string(&quote, depth);
+        self.regions.begin(self.at, Region::Code);
+    }
+
+    /// `open` is the length of the opening delimiter from the quote on.
+    fn raw_string(&mut self, start: usize, open: usize, close: &[u8]) {
+        self.at += open;
+        let length = memmem::find(self.rest(), close).map(|length| length + close.len());
+        self.at = length.map_or(self.text.len(), |length| self.at + length);
+        self.regions.add(start..self.at, Region::String);
+    }
+
+    fn rest_of_string(&mut self, quote: &Quote<'_>, depth: usize) {
+        let has_code = !quote.opens_code.is_empty() && depth < MAX_DEPTH;
+        let has_braces = has_code && self.dialect == Dialect::Python;
+        loop {
+            let rest = self.rest();
+            let length = match rest {
+                [] => return,
+                [b'\n', ..] if !quote.crosses_lines => return,
+                [b'\\', b'{', ..] if has_braces => 1,
+                [b'\\', b'N', b'{', ..] if has_braces => 3,
+                [b'{', b'{', ..] if has_braces => 2,
+                [b'\\', b'\r', b'\n', ..] if quote.has_escapes => 3,
+                [b'\\', _, ..] if quote.has_escapes => 2,
+                [first, ..] if *first == quote.close[0] && rest.starts_with(quote.close) => {
+                    self.at += quote.close.len();
+                    return;
+                }
+                _ if has_code && rest.starts_with(quote.opens_code) => {
+                    self.regions.begin(self.at, Region::Code);
+                    self.at += quote.opens_code.len();
+                    self.code(depth + 1);
+                    self.regions.begin(self.at, Region::String);
+                    0
+                }
+                _ => 1,
+            };
+            self.at += length;
+        }
+    }
+}
