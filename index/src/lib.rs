@@ -88,6 +88,7 @@ mod fourgram;
 pub mod fuzzing;
 mod mailmap;
 mod options;
+mod owners;
 mod parallel;
 pub mod plan;
 pub mod query;
@@ -123,6 +124,7 @@ pub use document::{
 pub use error::IndexError;
 pub use mailmap::Mailmap;
 pub use options::{NoProgress, ProgressSink, ShardOptions, yield_to_searches};
+pub use owners::CodeOwners;
 pub use shard::{
     Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, ExclusionRules, Exclusions,
     Exported, ExportedFile, History, HistoryCut, HistoryGaps, HistoryUpdate, LastChange,

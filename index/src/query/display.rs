@@ -5,6 +5,7 @@ use std::fmt;
 use super::dates::DateRange;
 use super::history::Field;
 use super::names::NameMatch;
+use super::structure::Structure;
 use super::tree::{
     Case, Filter, Inclusion, Matcher, Node, Pattern, ResultType, Scope, Select, Visibility,
 };
@@ -34,14 +35,19 @@ fn write_list(f: &mut fmt::Formatter<'_>, name: &str, children: &[Node]) -> fmt:
 impl fmt::Display for Pattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let field = Field::of(&self.scope);
+        let structure = Structure::of(&self.scope).map(Structure::name);
         let scope = match self.scope {
             Scope::Either => "text",
             Scope::Content => "content",
             Scope::Path => "path",
-            Scope::Symbol { .. } => field.map_or("symbol", Field::as_str),
+            Scope::Symbol { .. } => {
+                structure.as_deref().or(field.map(Field::as_str)).unwrap_or("symbol")
+            }
         };
         write!(f, "({scope} {}", self.matcher)?;
-        if let (Scope::Symbol { container: Some(container) }, None) = (&self.scope, field) {
+        if let (Scope::Symbol { container: Some(container) }, None, None) =
+            (&self.scope, field, &structure)
+        {
             write!(f, " in {container:?}")?;
         }
         f.write_str(match self.case {

@@ -13,6 +13,7 @@ use super::lex::{Form, Name, Term};
 use super::options::ParseOptions;
 use super::qualifiers::{self, Qualifier};
 use super::regex::syntax;
+use super::structure::{Structure, owner_in};
 use super::tree::{Case, Filter, Matcher, Node, Pattern, QueryOptions, Scope};
 
 /// The context for interpreting a query. It also collects the query's options, filters and alerts.
@@ -21,6 +22,8 @@ pub(super) struct Interpreter<'a> {
     pub options: &'a ParseOptions<'a>,
     /// Whether bare words are regular expressions.
     pub regexp: bool,
+    /// Whether the text of the query is a structural pattern.
+    pub is_ast: bool,
     pub about: About,
     pub history: Option<HistoryKind>,
     pub kind_qualifiers: KindQualifiers,
@@ -43,7 +46,9 @@ impl Interpreter<'_> {
     pub fn scope(&mut self, raw: &Raw, outer: Case, grouped: bool) -> Result<Node, QueryError> {
         let case = case::of_scope(raw, outer, self)?;
         let place = Nesting { grouped, negated: false };
-        Ok(self.node(raw, case, place)?.unwrap_or(Node::All))
+        let mut node = self.node(raw, case, place)?.unwrap_or(Node::All);
+        self.apply_regions(raw, &mut node)?;
+        Ok(node)
     }
 
     /// Interprets a part of the query. Returns `None` if it only sets options.
@@ -96,7 +101,15 @@ impl Interpreter<'_> {
         {
             self.kind_qualifiers.of_repositories.push(term.position.clone());
         }
+        if let Some(owner) = owner_in(term) {
+            return Ok(Some(Self::structural(Structure::Owner, owner, term)));
+        }
         match &term.name {
+            Name::None if self.is_ast => {
+                Ok(Some(Self::structural(Structure::Shape, &term.value.text, term)))
+            }
+            // This applies to its whole scope, once that has been read.
+            Name::Known(Qualifier::In) => Ok(None),
             Name::None => self.word(term, case).map(Some),
             Name::Known(Qualifier::Field(field)) if self.history.is_some() => {
                 self.field(*field, term, case).map(Some)

@@ -7,6 +7,7 @@ use super::foreign_qualifiers;
 use super::hints::looks_like_regex;
 use super::history::{Field, may_be_of_history};
 use super::qualifiers::{self, Qualifier};
+use super::structure::RegionSet;
 
 /// How unquoted words are interpreted, as set by `patterntype:`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,6 +16,7 @@ pub(super) enum PatternType {
     Regexp,
     Phrase,
     Question,
+    Ast,
 }
 
 /// A syntax error in a query.
@@ -194,6 +196,10 @@ impl Lexer<'_> {
             return (Name::Known(Qualifier::Field(field)), value_start);
         }
         let word = value.split(char::is_whitespace).next().unwrap_or(value);
+        if name.eq_ignore_ascii_case("in") && RegionSet::named(word.trim_end_matches(')')).is_some()
+        {
+            return (Name::Known(Qualifier::In), value_start);
+        }
         if foreign_qualifiers::advice(name, word).is_some()
             || !qualifiers::misspelled(name).is_empty()
         {

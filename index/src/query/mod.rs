@@ -37,6 +37,7 @@ mod rewrite;
 mod sets;
 mod settings;
 mod simplify;
+mod structure;
 mod together;
 pub mod tree;
 
@@ -57,4 +58,5 @@ pub use past::PastRevision;
 pub use restate::{as_phrase, in_slashes, quoted, with_whole_words};
 pub use sets::{GLOBAL_SET, named_sets, names_repositories, restricted_to, with_groups};
 pub use simplify::simplify;
+pub(crate) use structure::{RegionSet, Structure, ValueOf, ValueTerm};
 pub use together::{Together, together};

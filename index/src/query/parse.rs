@@ -134,7 +134,9 @@ impl<'a> Source<'a> {
             Err(Failure::Broken(broken)) => broken,
         };
         let message = match lexed.pattern_type {
-            PatternType::Question => format!("in a group of qualifiers, {}", broken.reason),
+            PatternType::Question | PatternType::Ast => {
+                format!("in a group of qualifiers, {}", broken.reason)
+            }
             PatternType::Regexp => {
                 format!("{}; escape it with a backslash to search for it", broken.reason)
             }
@@ -152,6 +154,7 @@ pub(super) fn read(
     let tokens = match pattern_type {
         PatternType::Phrase => phrase(input),
         PatternType::Question => question::split(input).tokens,
+        PatternType::Ast => super::structure::with_shape(input),
         PatternType::Literal | PatternType::Regexp => tokens(input, pattern_type)?,
     };
     let raw = group(&tokens, options)?;
@@ -171,6 +174,7 @@ fn interpret(
         input,
         options,
         regexp: pattern_type == PatternType::Regexp,
+        is_ast: pattern_type == PatternType::Ast,
         about: About::of(tokens),
         history: HistoryKind::of(tokens),
         kind_qualifiers: KindQualifiers::default(),
@@ -180,6 +184,7 @@ fn interpret(
         unknown_attributes: Vec::new(),
     };
     let mut root = interpreter.scope(raw, Case::Insensitive, false)?;
+    interpreter.check_structure(tokens, pattern_type)?;
     interpreter.check_history(tokens)?;
     interpreter.check_kind_qualifiers()?;
     if pattern_type != PatternType::Question {
@@ -213,13 +218,14 @@ pub(super) fn find_pattern_type(input: &str) -> Result<PatternType, QueryError> 
             "literal" | "exact" | "keyword" => Ok(PatternType::Literal),
             "question" | "nls" => Ok(PatternType::Question),
             "regexp" => Ok(PatternType::Regexp),
+            "ast" => Ok(PatternType::Ast),
             "phrase" => Ok(PatternType::Phrase),
             other => {
                 let at = start + name.len() + 1;
                 let error = QueryError::new(
                     ErrorCode::InvalidValue,
                     at..at + value.len(),
-                    "`patterntype:` is `question`, `exact`, `literal`, `regexp` or `phrase`",
+                    "`patterntype:` is `question`, `exact`, `literal`, `regexp`, `phrase` or `ast`",
                 );
                 let instead = match other {
                     "regex" | "re" => "regexp",

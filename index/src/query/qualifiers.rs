@@ -33,6 +33,8 @@ pub(super) enum Qualifier {
     Timeout,
     Case,
     PatternType,
+    /// Only with the name of a region; otherwise `in:` is text.
+    In,
     /// Valid only in history queries.
     Field(Field),
 }
@@ -47,6 +49,7 @@ impl Qualifier {
                 | Self::Symbol
                 | Self::Revision
                 | Self::License
+                | Self::In
         )
     }
 

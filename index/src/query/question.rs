@@ -162,7 +162,7 @@ pub(crate) fn plain_words<'a>(input: &'a str, options: &ParseOptions<'_>) -> Vec
     let Parts { tokens: qualifiers, words } = split(input);
     let is_exact = |token: &Token| match token {
         Token::Term(Term { name: Name::Known(qualifier), value, .. }) => match qualifier {
-            Qualifier::PatternType | Qualifier::Symbol | Qualifier::Content => true,
+            Qualifier::PatternType | Qualifier::Symbol | Qualifier::Content | Qualifier::In => true,
             Qualifier::Case => !value.text.eq_ignore_ascii_case("no"),
             _ => false,
         },

@@ -56,10 +56,22 @@ pub(super) fn compile_source(
 
 /// Compiles the syntax tree of a pattern; `position` is its place in the query, for errors.
 pub(crate) fn compile_syntax(syntax: &Hir, position: Range<usize>) -> Result<Regex, QueryError> {
+    build(syntax, position, WhichCaptures::Implicit)
+}
+
+/// Like [`compile_syntax`], for a search that needs the groups.
+pub(crate) fn compile_with_groups(
+    syntax: &Hir,
+    position: Range<usize>,
+) -> Result<Regex, QueryError> {
+    build(syntax, position, WhichCaptures::All)
+}
+
+fn build(syntax: &Hir, position: Range<usize>, groups: WhichCaptures) -> Result<Regex, QueryError> {
     // Every node of a cluster compiles every query, so engines that take longer to build than they save are disabled.
     let config = Config::new()
         .utf8_empty(false)
-        .which_captures(WhichCaptures::Implicit)
+        .which_captures(groups)
         .dfa(false)
         .onepass(false)
         .nfa_size_limit(Some(COMPILED_SIZE_LIMIT))

@@ -30,7 +30,9 @@ pub fn in_slashes(source: &str) -> String {
 /// Returns the query with all words restricted to whole words, as `grep -w` does.
 #[must_use]
 pub fn with_whole_words(input: &str, options: &ParseOptions<'_>) -> String {
-    let Ok(pattern_type) = find_pattern_type(input) else { return input.to_owned() };
+    // The names in a structural pattern are whole words anyway.
+    let pattern_type = find_pattern_type(input).ok().filter(|kind| *kind != PatternType::Ast);
+    let Some(pattern_type) = pattern_type else { return input.to_owned() };
     let Ok((tokens, _)) = read(input, pattern_type, options) else {
         // A query with a syntax error is treated as one phrase.
         let phrase = quoted_phrase(input);

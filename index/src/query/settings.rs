@@ -8,6 +8,7 @@ use super::history::HistoryKind;
 use super::interpret::{Interpreter, Nesting};
 use super::lex::Term;
 use super::qualifiers::Qualifier;
+use super::structure::ValueTerm;
 use super::tree::{Count, ResultType, Select};
 use crate::symbols::SymbolKind;
 
@@ -38,6 +39,9 @@ impl Interpreter<'_> {
                 term.position.clone(),
                 format!("`{written}` {what}"),
             ));
+        }
+        if let Some(value) = ValueTerm::read(term) {
+            return value.map(drop);
         }
         let repeated = match qualifier {
             Qualifier::Type => {

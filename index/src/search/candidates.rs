@@ -3,7 +3,11 @@
 //! Each part of the query gives two sets: documents that *may* match, and documents that *surely* match. NOT swaps and
 //! complements them, since a trigram expression only ever says "may".
 
+use std::collections::BTreeSet;
 use std::sync::OnceLock;
+
+use aeterna_syntax::structure::Unparsed;
+use parking_lot::Mutex;
 
 use super::compile::{Atom, Compiled, Expr};
 use super::definitions::languages_of;
@@ -55,6 +59,8 @@ pub(crate) struct SegmentCandidates<'a> {
     pub(crate) unsearched: Vec<u32>,
     pub(super) left_out: FilesLeftOut,
     pub(super) scanned: ScannedUnits,
+    /// The verified documents whose structure is not known.
+    pub(super) unparsed: Mutex<BTreeSet<(Unparsed, u32)>>,
     /// Languages of the documents that pass the filters, if the query asks for definitions.
     pub(crate) languages: Vec<Language>,
     /// Bytes read from the lists of paths.
@@ -174,9 +180,10 @@ pub(crate) fn candidates<'a>(
     }
     let mut paths = Vec::with_capacity(query.atoms.len());
     for atom in &query.atoms {
-        paths.push(match left.is_empty() {
-            true => Bits::none(finder.documents()),
-            false => finder.paths(atom, &allowed, pace)?,
+        paths.push(match &atom.owner {
+            _ if left.is_empty() => Bits::none(finder.documents()),
+            Some(owner) => finder.owned_by(owner, &left, pace)?,
+            None => finder.paths(atom, &allowed, pace)?,
         });
         if pace.has_run_out() {
             left = Bits::none(finder.documents());
@@ -218,6 +225,7 @@ pub(crate) fn candidates<'a>(
         unsearched,
         left_out,
         scanned: ScannedUnits::default(),
+        unparsed: Mutex::default(),
         languages,
         path_bytes,
         read,

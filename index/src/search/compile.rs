@@ -1,5 +1,6 @@
 //! Compiles a parsed query: plans and compiles its patterns, and prepares its filters.
 
+use aeterna_syntax::structure::Shape;
 use memchr::memmem::Finder;
 
 use crate::languages::Language;
@@ -11,7 +12,7 @@ use crate::query::tree::{
 };
 use crate::query::{
     self, About, Condition, Field, HistoryKind, Interpretations, LanguageNames, NameMatcher,
-    ParseOptions, QueryError, Together, simplify,
+    ParseOptions, QueryError, Structure, Together, ValueOf, simplify,
 };
 use crate::symbols::SymbolKind;
 use crate::symbols::package::components;
@@ -23,8 +24,12 @@ use super::pace::{Pace, Stopped};
 use super::parsed::ParsedQuery;
 use super::question::Question;
 use super::response::{Alert, SearchError};
+use super::structure::Refinement;
 use super::weights::Weights;
 use super::wording::Wording;
+
+/// Number of literals of a structural pattern that select its candidates.
+const MAX_SHAPE_LITERALS: usize = 6;
 
 /// Linguist's language names, for the parser.
 #[derive(Clone, Copy, Debug)]
@@ -144,6 +149,15 @@ pub(crate) struct Atom {
     pub(crate) folded: Option<String>,
     /// Whether matches are shown; false under a NOT.
     pub(crate) positive: bool,
+    pub(crate) refinement: Option<Box<Refinement>>,
+    /// The argument of `has.owner`. The atom then searches no text, and its paths are the owner's files.
+    pub(crate) owner: Option<String>,
+}
+
+impl Atom {
+    pub(super) fn is_narrowed(&self) -> bool {
+        self.refinement.as_ref().is_some_and(|refinement| refinement.narrows())
+    }
 }
 
 /// Restriction of an atom to names of definitions.
@@ -205,6 +219,10 @@ pub(crate) struct Compiled {
     pub(crate) weights: Weights,
     /// The words of a question. `expr` has only its qualifiers.
     pub(crate) question: Option<Question>,
+    /// The value by which each result counts its matches.
+    pub(crate) counted: Option<ValueOf>,
+    /// The languages of which every result has one; empty if the query leaves that open.
+    languages: Vec<Language>,
 }
 
 impl From<QueryError> for SearchError {
@@ -261,11 +279,14 @@ pub(crate) fn compile(parsed: &ParsedQuery) -> Result<Compiled, SearchError> {
         wording: Wording::default(),
         weights: Weights::default(),
         question,
+        counted: None,
+        languages: required_languages(&root).unwrap_or_default(),
     };
     compiled.expr = compiled.lower(root, true)?;
     compiled.wording = Wording::of(&compiled.expr, &compiled.atoms, text);
     compiled.every_symbol()?;
     compiled.select_kind();
+    compiled.select_values(parsed.value_terms())?;
     Ok(compiled)
 }
 
@@ -339,15 +360,69 @@ impl Compiled {
                     self.filters.push(CompiledFilter::Ticket(test));
                     return Ok(Expr::Filter(self.filters.len() - 1));
                 }
-                let atom = self.atom(pattern, positive)?;
-                self.atoms.push(atom);
-                Expr::Atom(self.atoms.len() - 1)
+                if let Some(structure) = Structure::of(&pattern.scope) {
+                    return self.lower_structure(structure, pattern, positive);
+                }
+                self.add(self.atom(pattern, positive)?)
             }
             Node::Filter(filter) => {
                 self.filters.push(ready(filter)?);
                 Expr::Filter(self.filters.len() - 1)
             }
         })
+    }
+
+    fn add(&mut self, atom: Atom) -> Expr {
+        self.atoms.push(atom);
+        Expr::Atom(self.atoms.len() - 1)
+    }
+
+    fn lower_structure(
+        &mut self,
+        structure: Structure,
+        pattern: Pattern,
+        positive: bool,
+    ) -> Result<Expr, SearchError> {
+        let (Matcher::Literal(text) | Matcher::Regex(text)) = &pattern.matcher;
+        let in_content = |text: &str| Pattern {
+            matcher: Matcher::Literal(text.to_owned()),
+            scope: Scope::Content,
+            ..pattern.clone()
+        };
+        let mut refinement = Box::<Refinement>::default();
+        match structure {
+            Structure::Owner => {
+                let (atom, owner) = (self.atom(in_content(text), false)?, Some(text.clone()));
+                Ok(self.add(Atom { in_content: false, symbol: None, owner, ..atom }))
+            }
+            Structure::Within(regions) => {
+                refinement.regions = Some(regions);
+                let atom = self.atom(Pattern { scope: Scope::Content, ..pattern }, positive)?;
+                Ok(self.add(Atom { refinement: Some(refinement), ..atom }))
+            }
+            Structure::Shape => {
+                let start = pattern.position.start;
+                let shape =
+                    Shape::new(text, &self.languages).map_err(|error| SearchError::Query {
+                        code: "invalid-pattern".to_owned(),
+                        message: error.message,
+                        position: Some((start + error.position.start, start + error.position.end)),
+                        rewrite: None,
+                    })?;
+                // Only files with the pattern's literals are parsed.
+                let mut all = Vec::new();
+                for literal in shape.literals().iter().take(MAX_SHAPE_LITERALS) {
+                    all.push(self.add(self.atom(in_content(literal), false)?));
+                }
+                let longest = shape.literals().first().map_or("", String::as_str);
+                let mut atom = self.atom(in_content(longest), positive)?;
+                refinement.shape = Some(shape);
+                (atom.plan.crosses_lines, atom.folded, atom.refinement) =
+                    (true, None, Some(refinement));
+                all.push(self.add(atom));
+                Ok(Expr::And(all))
+            }
+        }
     }
 
     fn lower_all(&mut self, nodes: Vec<Node>, positive: bool) -> Result<Vec<Expr>, SearchError> {
@@ -413,12 +488,15 @@ impl Compiled {
             folded,
             positive,
             pattern,
+            refinement: None,
+            owner: None,
         })
     }
 
     pub(crate) fn plan_text(&self) -> String {
         let lines = self.atoms.iter().map(|atom| {
             let scope = match (&atom.symbol, atom.in_content, atom.in_path) {
+                _ if atom.owner.is_some() => "owners",
                 (Some(_), ..) => "symbol",
                 (None, true, true) => "content or path",
                 (None, true, false) => "content",
@@ -436,6 +514,19 @@ impl Compiled {
             }
         });
         lines.collect::<Vec<_>>().join("\n")
+    }
+}
+
+fn required_languages(node: &Node) -> Option<Vec<Language>> {
+    match node {
+        Node::Filter(Filter::Language(name)) => Some(vec![Language::from_name(name)?]),
+        Node::And(children) => children.iter().find_map(required_languages),
+        Node::Or(children) => children
+            .iter()
+            .map(required_languages)
+            .collect::<Option<Vec<_>>>()
+            .map(|all| all.concat()),
+        _ => None,
     }
 }
 

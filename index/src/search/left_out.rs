@@ -9,7 +9,7 @@ use super::past::{NO_COMMIT_THAT_OLD, NOT_IN_HISTORY, NOT_INDEXED};
 use super::response::{Alert, SKIPPED_ITEMS, SearchError, SkipReason, Skipped};
 use super::running::Running;
 use super::selection::{Selected, selected};
-use super::{files_left_out, history};
+use super::{files_left_out, history, owners, structure};
 use crate::document::{OmitReason, RepositoryId};
 use crate::query::About;
 use crate::query::past::{is_dated, is_past};
@@ -133,6 +133,8 @@ pub(super) fn reasons(running: Running) -> Vec<Skipped> {
         );
     }
     skipped.extend(files_left_out::reasons(segments));
+    skipped.extend(structure::reason(segments));
+    skipped.extend(owners::reason(running));
     if query.history.is_some() {
         skipped.extend(history::reasons(running));
     }

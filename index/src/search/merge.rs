@@ -125,9 +125,9 @@ impl Verifier<'_> {
             .iter()
             .map(|(number, found)| {
                 let atom = &self.query.atoms[*number];
-                match atom.symbol {
-                    Some(_) => Stream::Kept(found.hits.iter()),
-                    None => Stream::Text {
+                match atom.symbol.is_some() || atom.is_narrowed() {
+                    true => Stream::Kept(found.hits.iter()),
+                    false => Stream::Text {
                         matches: Matches::new(atom, text, &self.pace),
                         number: *number,
                         text,

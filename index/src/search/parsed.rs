@@ -9,7 +9,7 @@ use super::compile::Linguist;
 use super::mode::page;
 use super::past::has_past_revision;
 use super::response::{SearchError, SearchRequest};
-use crate::query::{About, HistoryKind, ParseOptions, Query, QueryError, Source};
+use crate::query::{About, HistoryKind, ParseOptions, Query, QueryError, Source, ValueTerm};
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
 
@@ -85,6 +85,25 @@ impl ParsedQuery {
     /// Returns whether the query has `patterntype:question`.
     pub fn is_question(&self) -> bool {
         self.0.source.is_question(&self.options())
+    }
+
+    /// Returns whether the query has `in:`, `patterntype:ast`, `file:has.owner(…)` or `select:value.…`.
+    pub fn has_structure(&self) -> bool {
+        self.0.source.has_structure(&self.options())
+    }
+
+    /// Returns the groups or variables by which matches can be counted, such as `1` and `$NAME`.
+    pub fn captures(&self) -> Vec<String> {
+        let atoms =
+            super::compile::compile(self).map(|compiled| compiled.atoms).unwrap_or_default();
+        let mut counted = atoms.iter().filter(|atom| atom.positive && atom.in_content);
+        counted
+            .find_map(|atom| Some(super::structure::captures(atom)).filter(|all| !all.is_empty()))
+            .unwrap_or_default()
+    }
+
+    pub(super) fn value_terms(&self) -> Vec<ValueTerm> {
+        self.0.source.value_terms(&self.options())
     }
 
     /// Returns the name of each set in the query, with the position of its term.

@@ -12,7 +12,7 @@ use super::selection::{Selected, selected};
 use crate::document::RepositoryInfo;
 use crate::query::past::is_past;
 use crate::query::tree::{Filter, Node};
-use crate::query::{About, NameMatch, ParseOptions, PastRevision};
+use crate::query::{About, NameMatch, ParseOptions, PastRevision, ValueOf};
 use crate::shard::Snapshot;
 use crate::shard::past::{Allowance, MAX_SEARCH_BYTES, Needs, PastRevisions, Refusal, Wanted};
 
@@ -20,6 +20,8 @@ use crate::shard::past::{Allowance, MAX_SEARCH_BYTES, Needs, PastRevisions, Refu
 const MAX_LOOKUPS: usize = 2_000;
 /// Maximum number of commits that a node searches at once.
 const MAX_COMMITS: usize = 64;
+/// The same for a search that counts matches by revision, which asks for many dates of each repository.
+const MAX_COUNTED_COMMITS: usize = 3_200;
 const PENDING: &str = "the files of this commit are still being read in these repositories; ask \
     again to continue, or raise `timeout:`";
 const LONG_HISTORY: &str = "the time ran out while the ancestors of this commit were listed in \
@@ -30,7 +32,8 @@ pub(super) const NOT_INDEXED: &str =
     "no repository that you may see has this revision in the index";
 pub(super) const NOT_IN_HISTORY: &str =
     "this commit was not found in the history of an indexed branch or tag that you may see";
-pub(super) const NO_COMMIT_THAT_OLD: &str =
+/// The message for a date before the first commit of every selected repository.
+pub const NO_COMMIT_THAT_OLD: &str =
     "no commit of this branch is that old in the selected repositories; choose a later date";
 const TURNED_OFF: &str = "this server searches only indexed branches and tags, as \
     `history.max_commits` is 0";
@@ -137,7 +140,9 @@ impl Lookup<'_> {
             );
             return self.refuse(message, &names);
         }
-        let mut count = 0;
+        let is_counted =
+            self.query.counted == Some(ValueOf::Revision) && names.len() <= MAX_COMMITS;
+        let (mut count, most) = (0, if is_counted { MAX_COUNTED_COMMITS } else { MAX_COMMITS });
         for one in selected {
             let wanted = match self.resolve(one, &names) {
                 Outcome::Found(wanted) => wanted,
@@ -148,9 +153,9 @@ impl Lookup<'_> {
                 }
             };
             count += wanted.commits.len();
-            if count > MAX_COMMITS {
+            if count > most {
                 let message = format!(
-                    "at most {MAX_COMMITS} commits that are not indexed are searched at once; \
+                    "at most {most} commits that are not indexed are searched at once; \
                      select fewer repositories with `repo:`"
                 );
                 return self.refuse(message, &names);

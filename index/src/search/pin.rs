@@ -140,6 +140,7 @@ fn hash(request: &SearchRequest, is_of_history: bool, count: u32, growth: Growth
     let history = match is_of_history {
         true if needs_ancestry(&request.query) => "\0history\0ancestry",
         true => "\0history",
+        false if ParsedQuery::new(&request.query).has_structure() => "\0structure",
         false => "",
     };
     let growth = if growth == Growth::Quarter { "\0quarter" } else { "" };

@@ -65,6 +65,11 @@ impl PreparedQuery {
         self.compiled.asks_for_definitions()
     }
 
+    /// Whether the query needs the repository's `CODEOWNERS`.
+    pub fn asks_for_owners(&self) -> bool {
+        self.compiled.asks_for_owners()
+    }
+
     /// Returns false if the query's filters exclude the whole repository.
     pub fn covers(&self, repository: &RepositoryInfo, texts: &ForgeTexts) -> bool {
         may_match(&self.compiled, &self.compiled.expr, (repository, texts)) != Some(false)
@@ -99,6 +104,7 @@ impl PreparedQuery {
                 let atom = &self.compiled.atoms[*number];
                 atom.field.is_some_and(Field::is_person)
                     || atom.symbol.is_some()
+                    || atom.owner.is_some()
                     // The former path of a renamed file is in the content of its change.
                     || (atom.in_content || atom.in_path && self.history().is_some()) && has_all(&atom.plan.expr, contents)
                     || atom.in_path && has_all(&atom.plan.expr, paths)

@@ -190,6 +190,7 @@ impl<'a> Running<'a> {
         if self.query.history.is_some() {
             self.describe_change(verifier, verified, &mut result)?;
         }
+        self.describe_values(verifier, verified, &mut result)?;
         Ok(vec![result])
     }
 

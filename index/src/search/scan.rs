@@ -29,11 +29,24 @@ impl Scan<'_> {
         keep: usize,
         pace: &Pace,
     ) -> Result<(), Interrupted> {
+        self.record(text, Matches::new(self.atom, text, pace), found, keep, pace)
+    }
+
+    /// Adds matches in `text`, which must ascend without overlaps.
+    #[inline]
+    pub(super) fn record(
+        &self,
+        text: &[u8],
+        matches: impl IntoIterator<Item = (usize, usize)>,
+        found: &mut AtomMatches,
+        keep: usize,
+        pace: &Pace,
+    ) -> Result<(), Interrupted> {
         let mut counted = 0;
         let mut line = self.line;
         let mut is_first = true;
         let mut unchecked = 0;
-        for (start, end) in Matches::new(self.atom, text, pace) {
+        for (start, end) in matches {
             // An empty match at the end of a piece belongs to the next piece.
             if start == end && end == text.len() && !self.last && !text.is_empty() {
                 break;

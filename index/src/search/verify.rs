@@ -237,6 +237,7 @@ impl<'a> Verifier<'a> {
             None if atom.in_content && self.query.history == Some(HistoryKind::Diff) => {
                 self.changed_lines(number, segment, document)?
             }
+            None if atom.is_narrowed() => self.narrowed(number, (segment, document))?,
             None if atom.in_content => self.content_once(number, segment, blob)?,
             None => AtomMatches::default(),
         };

@@ -28,8 +28,10 @@ mod zstd_units;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
 
 pub(crate) use self::binary_names::has_binary_name;
 use self::build::KnownEncoding;
@@ -53,6 +55,7 @@ use crate::bits::Bits;
 use crate::document::{ContentId, OmitReason, RepositoryId};
 use crate::encoding::{Encoding, has_notebook_name, is_plain};
 use crate::languages::Language;
+use crate::owners::CodeOwners;
 use crate::plan::RowExpr;
 use crate::trigram::FOLD_VERSION;
 
@@ -84,6 +87,8 @@ pub(crate) struct Segment {
     commits: OnceLock<Commits>,
     former_paths: OnceLock<Vec<FormerPath>>,
     mailmaps: OnceLock<Vec<mailmaps::MailmapFile>>,
+    /// The parsed `CODEOWNERS` that were asked for, by document.
+    pub(crate) code_owners: Mutex<BTreeMap<u32, Option<Arc<CodeOwners>>>>,
     zstd: OnceLock<ZstdDecompressor>,
     /// Blobs with documents of several repositories.
     shared: OnceLock<Vec<u32>>,
@@ -119,6 +124,7 @@ impl Segment {
             commits: OnceLock::new(),
             former_paths: OnceLock::new(),
             mailmaps: OnceLock::new(),
+            code_owners: Mutex::default(),
             zstd: OnceLock::new(),
             shared: OnceLock::new(),
             outdated: OnceLock::new(),

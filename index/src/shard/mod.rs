@@ -21,6 +21,7 @@ mod maintain;
 pub(crate) mod manifest;
 mod merge;
 mod own_contents;
+pub(crate) mod owners;
 pub(crate) mod past;
 mod renumbering;
 mod scratch;

@@ -456,6 +456,23 @@ impl<'a> Operations<'a> {
         Ok(file)
     }
 
+    /// Returns the owners of a file, by the `CODEOWNERS` of the default branch.
+    pub async fn owners(
+        &self,
+        id: RepositoryId,
+        path: Vec<u8>,
+    ) -> Result<Vec<String>, ManagerError> {
+        let (index, tenant) = (self.manager.inner.index.clone(), self.tenant.to_owned());
+        blocking::run("owners", move || {
+            let shard = index.shard_of(id)?;
+            match shard.repository(id).is_some_and(|info| info.tenant == tenant) {
+                true => Ok(shard.snapshot().owners_of(id, &path)?),
+                false => Ok(Vec::new()),
+            }
+        })
+        .await
+    }
+
     /// Lists at most `limit` commits that changed a file or folder, newest first. The history walk stops after a few
     /// seconds. To continue, join the result's `next` with dots and pass it as `cursor`.
     pub async fn file_log(

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::{
-    CommitKey, CommitNode, CommitUpdate, ContentId, FileEntry, FileKind, ForgeTexts, Mailmap,
-    NoProgress, PathAttributes, RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange,
-    Scratch,
+    CodeOwners, CommitKey, CommitNode, CommitUpdate, ContentId, FileEntry, FileKind, ForgeTexts,
+    Mailmap, NoProgress, PathAttributes, RepositoryId, RepositoryInfo, RepositoryUpdate,
+    RevisionChange, Scratch,
 };
 use aeterna_repo_boxed::boxed;
 use gix::hash::ObjectId;
@@ -215,14 +215,28 @@ impl PushReader {
         Ok(scratch)
     }
 
-    fn mailmap(&self) -> Result<Option<FileEntry>, GitError> {
+    /// Adds the default branch's `CODEOWNERS` to the old and the new files, unless the push changes it. The file then
+    /// has no new matches.
+    pub fn add_code_owners(&self, files: &mut PushedFiles) -> Result<(), ManagerError> {
+        for path in CodeOwners::PATHS {
+            let is_changed =
+                files.new.iter().chain(&files.old).any(|file| file.path == path.as_bytes());
+            if let Some(file) = self.file_of_main(path, MAX_FILE_BYTES)?.filter(|_| !is_changed) {
+                files.old.push(file.clone());
+                files.new.push(file);
+            }
+        }
+        Ok(())
+    }
+
+    fn file_of_main(&self, path: &str, limit: u64) -> Result<Option<FileEntry>, GitError> {
         let Some(commit) = self.main else { return Ok(None) };
         let content = self.with_trees(|trees| {
-            let file = trees.file(&commit, Mailmap::PATH, Mailmap::MAX_BYTES)?;
+            let file = trees.file(&commit, path, limit)?;
             Ok(file.and_then(|(id, _)| ContentId::from_bytes(id.as_bytes())))
         })?;
         Ok(content.flatten().map(|content| FileEntry {
-            path: Mailmap::PATH.into(),
+            path: path.into(),
             content,
             kind: FileKind::File,
             attributes: PathAttributes::default(),
@@ -274,7 +288,8 @@ impl PushReader {
             limit: MAX_COMMITS as u64,
             cut: None,
         };
-        let scratch = self.index_files(self.mailmap()?.as_slice())?;
+        let scratch =
+            self.index_files(self.file_of_main(Mailmap::PATH, Mailmap::MAX_BYTES)?.as_slice())?;
         scratch.shard().apply_commits(&update)?;
         Ok((scratch, cut))
     }

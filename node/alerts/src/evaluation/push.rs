@@ -184,7 +184,10 @@ impl Changes {
         let reader = manager.open_push(&record, &push)?;
         let (mut files, mut commits, mut old_files) = (None, None, Vec::new());
         if watches.iter().any(|watch| watch.query.history().is_none()) {
-            let pushed = reader.files()?;
+            let mut pushed = reader.files()?;
+            if watches.iter().any(|watch| watch.query.asks_for_owners()) {
+                reader.add_code_owners(&mut pushed)?;
+            }
             files = Some(Added { index: reader.index_files(&pushed.new)?, cut: pushed.cut });
             old_files = pushed.old;
         }

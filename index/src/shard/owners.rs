@@ -1,0 +1,60 @@
+//! Finds the `CODEOWNERS` of a repository among its documents.
+
+use std::sync::Arc;
+
+use super::Snapshot;
+use crate::IndexError;
+use crate::document::RepositoryId;
+use crate::owners::CodeOwners;
+
+pub(crate) enum Owners {
+    Read(Arc<CodeOwners>),
+    /// The repository has no such file.
+    Absent,
+    /// The file is beyond a limit, or may be in another part of the repository.
+    Unknown,
+}
+
+impl Snapshot {
+    /// Returns the owners of a file by the `CODEOWNERS` of the default branch.
+    ///
+    /// # Errors
+    /// When the index cannot be read.
+    pub fn owners_of(&self, id: RepositoryId, path: &[u8]) -> Result<Vec<String>, IndexError> {
+        Ok(match self.owners(id)? {
+            Owners::Read(owners) => owners.of(path).into_iter().map(str::to_owned).collect(),
+            Owners::Absent | Owners::Unknown => Vec::new(),
+        })
+    }
+
+    pub(crate) fn owners(&self, id: RepositoryId) -> Result<Owners, IndexError> {
+        let Some(revision) = self.main_revision(id) else { return Ok(Owners::Absent) };
+        for path in CodeOwners::PATHS {
+            for loaded in &self.segments {
+                let Some(live) = loaded.live.of(id).and_then(|all| all.get(revision)) else {
+                    continue;
+                };
+                let view = loaded.segment.view()?;
+                let mut documents = view.documents_at(view.documents_in(id), path.as_bytes());
+                let Some(document) = documents.find(|one| live.contains(*one)) else { continue };
+                let mut parsed = loaded.segment.code_owners.lock();
+                let owners = match parsed.get(&document) {
+                    Some(known) => known.clone(),
+                    None => {
+                        let (number, mut text) = (view.documents.get(document).blob, Vec::new());
+                        let blob = view.blobs.get(number);
+                        if blob.omitted != 0 || blob.length > CodeOwners::MAX_BYTES {
+                            return Ok(Owners::Unknown);
+                        }
+                        view.read_blob(number, &mut text)?;
+                        let owners = CodeOwners::parse(path, &String::from_utf8_lossy(&text));
+                        parsed.entry(document).or_insert(owners.map(Arc::new)).clone()
+                    }
+                };
+                return Ok(owners.map_or(Owners::Unknown, Owners::Read));
+            }
+        }
+        let is_split = self.infos.get(&id).and_then(|info| info.part).is_some();
+        Ok(if is_split { Owners::Unknown } else { Owners::Absent })
+    }
+}
