@@ -21,6 +21,7 @@ pub static PAGES: &[Page] = pages![
         "history"
         "navigation"
         "questions"
+        "migrations"
         "saved-searches"
         "search-alerts"
         "agents-and-editors"

@@ -159,13 +159,9 @@ impl Api for CallerApi {
         let uri = uri(&call);
         let answered = with_ids(self.ids.clone(), self.api.ask(method, &uri, body));
         answered.instrument(self.span.clone()).await.map_err(|problem| {
-            let query = match &call {
-                Call::Search(parameters) => Some(parameters.q.as_str()),
-                Call::File(_) | Call::Folder(_) | Call::NotIndexed(_) | Call::Position(..) => None,
-            };
             let problem =
                 ProblemBody { request_id: self.ids.request.clone(), ..problem.body().clone() };
-            Failure::of_problem(&problem, query)
+            Failure::of_problem(&problem, call.query())
         })
     }
 }

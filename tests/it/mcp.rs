@@ -116,7 +116,7 @@ fn both_transports_answer_as_the_command_line_does() {
     for agent in &agents {
         let tools = agent.runtime.block_on(agent.client.list_all_tools()).unwrap();
         let names: Vec<&str> = tools.iter().map(|tool| tool.name.as_ref()).collect();
-        assert_eq!(names, ["search", "read", "list", "definitions", "references"]);
+        assert_eq!(names, ["search", "read", "list", "definitions", "references", "count"]);
 
         // Three bytes per token leave a margin: English text has about four.
         let definitions = serde_json::to_string(&tools).unwrap();

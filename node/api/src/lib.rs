@@ -33,6 +33,7 @@ pub mod cluster;
 pub mod cluster_events;
 pub mod commits;
 pub mod connections;
+pub mod counts;
 pub mod credentials;
 mod decoded;
 pub mod history;

@@ -356,6 +356,9 @@ pub struct File {
     /// The content's encoding, such as `windows-1252`, if it was decoded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encoding: Option<String>,
+    /// The file's owners, by the `CODEOWNERS` of the default branch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub owners: Vec<String>,
 }
 
 /// The listing of a folder at a revision.
@@ -514,6 +517,7 @@ impl From<repo::FileContent> for File {
             content,
             content_base64,
             encoding,
+            owners: Vec::new(),
         }
     }
 }

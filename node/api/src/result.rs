@@ -4,7 +4,7 @@
 //! The output equals the serialisation of those types.
 
 use aeterna_index::Ticket;
-use aeterna_index::search::{FoundChange, Match, MatchKind};
+use aeterna_index::search::{FoundChange, Match, MatchKind, values_of};
 use aeterna_json::{
     write_bytes, write_chunks, write_list, write_number, write_string, write_symbol,
 };
@@ -70,6 +70,8 @@ pub fn write_result(found: &Match, into: &mut Vec<u8>) {
         if !hunks.is_empty() {
             field(into, ",\"hunks\":", &hunks);
         }
+    } else if let Some(values) = values_of(found) {
+        field(into, ",\"values\":", &values);
     } else if !found.description.is_empty() {
         write_string(into, ",\"description\":", &found.description);
     }

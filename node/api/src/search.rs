@@ -207,6 +207,9 @@ pub struct SearchResult {
     /// The description from the forge, for `repository`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
+    /// For `select:value.…`: the values in this file, each with its number of matches.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub values: Option<Vec<FacetValue>>,
     /// The score that orders results, highest first.
     pub score: f32,
 }
@@ -376,7 +379,7 @@ pub struct Facets {
 pub struct FacetValue {
     /// A value of the attribute, such as `Rust`.
     pub value: String,
-    /// Number of matching documents with this value.
+    /// Number of matching documents with this value; in a result, the number of matches.
     pub count: u64,
 }
 

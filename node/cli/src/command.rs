@@ -7,6 +7,7 @@ use crate::access_args::{AuditArgs, LoginArgs, PolicyArgs, TokenArgs};
 use crate::alert_args::AlertArgs;
 use crate::cluster_args::{NodeArgs, ShardArgs};
 use crate::connect_args::ConnectArgs;
+use crate::counts::{self, TrendArgs};
 use crate::credential_args::CredentialArgs;
 use crate::local::{self, OpenArgs};
 use crate::mcp::{self, McpArgs};
@@ -25,6 +26,8 @@ use crate::{
 pub enum Command {
     /// Search the indexed repositories.
     Search(SearchArgs),
+    /// Count the matches of a query in each week or month of the history.
+    Trend(TrendArgs),
     /// Open the web UI for a folder on this disk.
     Open(OpenArgs),
     /// Manage saved searches.
@@ -73,6 +76,7 @@ impl Command {
     pub fn run(self) -> Result<Exit, CommandError> {
         match self {
             Self::Search(args) => block_on(search::run(&args)),
+            Self::Trend(args) => block_on(counts::trend(&args)),
             Self::Open(args) => block_on(local::open(&args)),
             Self::Saved(args) => block_on(saved::searches(&args)),
             Self::Set(args) => block_on(saved::sets(&args)),

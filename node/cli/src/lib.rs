@@ -42,6 +42,7 @@ pub mod cluster_args;
 mod command;
 mod connect;
 pub mod connect_args;
+mod counts;
 mod credential_args;
 pub mod credentials;
 mod git_credentials;

@@ -74,9 +74,8 @@ fn failure(error: CommandError) -> Failure {
 impl Api for Local {
     async fn ask(&self, call: Call) -> Result<Vec<u8>, Failure> {
         let needs = match &call {
-            Call::Search(parameters) => local::needs_of(&parameters.q),
             Call::Position(..) => Needs { symbols: true, history: false },
-            Call::File(_) | Call::Folder(_) | Call::NotIndexed(_) => Needs::default(),
+            _ => call.query().map(local::needs_of).unwrap_or_default(),
         };
         self.client(needs).await?.ask(call).await
     }
@@ -90,11 +89,8 @@ impl Api for Client {
         if let Some(body) = body {
             request = request.header(CONTENT_TYPE, "application/json").body(body);
         }
-        self.bytes(request).await.map_err(|error| match (&error, &call) {
-            (ClientError::Problem(problem), Call::Search(parameters)) => {
-                Failure::of_problem(problem, Some(&parameters.q))
-            }
-            (ClientError::Problem(problem), _) => Failure::of_problem(problem, None),
+        self.bytes(request).await.map_err(|error| match &error {
+            ClientError::Problem(problem) => Failure::of_problem(problem, call.query()),
             _ => Failure(error.to_string()),
         })
     }

@@ -42,6 +42,11 @@ pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
     if args.question {
         words.insert(0, QUESTION_PREFIX.trim_end().to_owned());
     }
+    if let Some(by) = &args.count_by {
+        let query = args.grep.query(&words);
+        let (client, _) = connect(args, Some(&query)).await?;
+        return super::counts::by_value(&client, args, (&query, by)).await;
+    }
     let (query, limit) = limited(args.grep.query(&words), args.limit);
     let is_question = engine::intent(&query) == Intent::Question;
     let (client, paths) = connect(args, Some(&query)).await?;

@@ -20,6 +20,7 @@ Examples:
   aeterna search '/TODO\\(\\w+\\)/ -is:vendored' --limit 200
   aeterna search 'type:diff removed:parse_config after:2024'
   aeterna search --question 'how does the timer wheel track sleep deadlines'
+  aeterna search --count-by 1 'file:go.mod /^go (\\S+)/'
   aeterna search main -lang:rust -file:vendor
   aeterna search --json 'repo:owner/name foo' | jq '.stats'"
 )]
@@ -42,6 +43,13 @@ pub struct SearchArgs {
     /// Print only the number of matches in each file.
     #[arg(short, long, conflicts_with = "json")]
     pub count: bool,
+    /// Print the number of matches for each repo, folder, lang or owner, for each value of a group (1, 2, …; 0 is the
+    /// whole match), or of a structural pattern's variable (X for $X).
+    #[arg(long, value_name = "WHAT", conflicts_with_all = [
+        "files_with_matches", "count", "vimgrep", "facets", "explain", "context", "cursor", "question", "only_matching",
+        "null", "after_context", "before_context",
+    ])]
+    pub count_by: Option<String>,
     /// Print each match as FILE:LINE:COLUMN:TEXT, as ripgrep does, for editors. Files are relative to the root of
     /// their repository.
     #[arg(long, conflicts_with_all = [

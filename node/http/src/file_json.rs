@@ -17,11 +17,13 @@ use futures_util::stream;
 /// Bytes of text that are encoded at a time. A smaller file is sent in one piece, with its length.
 const PART_BYTES: usize = 256 << 10;
 
-pub async fn response(file: FileContent) -> Result<Response, Problem> {
-    if file.content.len() <= PART_BYTES {
-        return blocking::run(move || Json(File::from(file)).into_response()).await;
+pub async fn response(file: FileContent, owners: Vec<String>) -> Result<Response, Problem> {
+    let is_small = file.content.len() <= PART_BYTES;
+    let described = move || File { owners, ..File::from(file) };
+    if is_small {
+        return blocking::run(move || Json(described()).into_response()).await;
     }
-    let unsent = blocking::run(move || Unsent::new(File::from(file))).await?;
+    let unsent = blocking::run(move || Unsent::new(described())).await?;
     // No thread is occupied while the client reads a piece.
     let parts = stream::try_unfold(unsent, async |mut unsent| {
         let next = blocking::run(move || unsent.next().map(|part| (part, unsent))).await;

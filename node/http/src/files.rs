@@ -82,7 +82,8 @@ pub async fn file(
     let repository = by.repository(&state, &id).await?;
     let (path, revision) = parameters.file()?;
     let file = repository.file(revision.as_deref(), &path).await?;
-    file_json::response(file).await
+    let owners = repository.owners(path).await?;
+    file_json::response(file, owners).await
 }
 
 /// Lists a folder of a revision.

@@ -17,6 +17,8 @@ pub trait Api: Send + Sync + 'static {
 #[derive(Clone, Debug)]
 pub enum Call {
     Search(Box<SearchParameters>),
+    /// The route below `search`, the query, and further URL parameters.
+    Counts(&'static str, String, Vec<(&'static str, String)>),
     File(Location),
     Folder(Location),
     /// The files of a repository that are not in the index.
@@ -46,6 +48,7 @@ impl Call {
     pub fn segments(&self) -> Vec<&str> {
         match self {
             Self::Search(_) => vec!["api", "v1", "search"],
+            Self::Counts(route, ..) => vec!["api", "v1", "search", route],
             Self::File(location) => vec!["api", "v1", "repos", &location.repository, "file"],
             Self::Folder(location) => vec!["api", "v1", "repos", &location.repository, "tree"],
             Self::NotIndexed(repository) => vec!["api", "v1", "repos", repository, "not-indexed"],
@@ -56,6 +59,11 @@ impl Call {
     pub fn parameters(&self) -> Vec<(&str, &str)> {
         match self {
             Self::Search(_) => Vec::new(),
+            Self::Counts(_, query, more) => more
+                .iter()
+                .map(|(name, value)| (*name, &**value))
+                .chain([("q", &**query)])
+                .collect(),
             Self::NotIndexed(_) => vec![("limit", "1000")],
             Self::Position(_, all) => all.iter().map(|(name, value)| (&**name, &**value)).collect(),
             Self::File(location) | Self::Folder(location) => {
@@ -69,6 +77,15 @@ impl Call {
     pub fn body(&self) -> Option<Vec<u8>> {
         match self {
             Self::Search(parameters) => Some(json(parameters)),
+            _ => None,
+        }
+    }
+
+    /// Returns the query of a search or a count.
+    pub fn query(&self) -> Option<&str> {
+        match self {
+            Self::Search(parameters) => Some(&parameters.q),
+            Self::Counts(_, query, _) => Some(query),
             Self::File(_) | Self::Folder(_) | Self::NotIndexed(_) | Self::Position(..) => None,
         }
     }

@@ -32,6 +32,7 @@
 mod answer;
 pub mod api;
 mod correct;
+mod count;
 mod cursor;
 mod definitions;
 mod files;

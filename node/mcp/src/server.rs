@@ -101,6 +101,7 @@ impl<A: Api> Tools<A> {
                     None => Ok(listing.text()),
                 }
             }
+            Task::Count => super::count::count(api, arguments, answer).await,
             Task::References => references(api, lookup, answer, from).await,
         }
     }

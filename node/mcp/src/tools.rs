@@ -25,6 +25,7 @@ pub enum Task {
     List,
     Definitions,
     References,
+    Count,
 }
 
 #[derive(Debug)]
@@ -83,7 +84,7 @@ const AT: Argument =
     text("at", "`owner/name:path:LINE` that has the name: follows its imports, scopes and types");
 const FILTER: Argument = text("filter", "Such as `repo:owner/name lang:rust path:src/**`");
 
-pub const TOOLS: [ToolSpec; 5] = [
+pub const TOOLS: [ToolSpec; 6] = [
     ToolSpec {
         task: Task::Search,
         name: "search",
@@ -93,6 +94,7 @@ pub const TOOLS: [ToolSpec; 5] = [
                 shown (`a AND b` avoids that). Also: `\"exact phrase\"`, `/regex/` (`/` inside needs no escape), \
                 `-excluded`, `a OR b`, `(…)`. Filters: `repo:` (`owner/name` or any part of a name), `set:NAME`, \
                 `path:src/**/*.rs`, `lang:go`, `case:yes`, `type:path` (match file names), `type:issue`, `rev:` (any commit or date; default: indexed branches and tags). \
+                `in:code`, `in:comment`, `patterntype:ast f($A, $$$)`, `file:has.owner(@team)`. \
                 History, newest first: `type:diff` (`added:`, `removed:`), `type:commit`, with `author:`, `after:`. A question in English gets the best passage and a line of four more, marked `(related, not exact)`, as do words that match little; \
                 `patterntype:question` lists more, `patterntype:exact` none. Unmarked results are exact. A query without results \
                 is corrected and run, with a note. An answer of any tool is complete unless it has a cursor or a note \
@@ -155,6 +157,16 @@ pub const TOOLS: [ToolSpec; 5] = [
             CONTEXT,
             TOKENS,
             CURSOR,
+        ],
+    },
+    ToolSpec {
+        task: Task::Count,
+        name: "count",
+        description: "Count all matches",
+        arguments: &[
+            required("query", "As for search"),
+            required("by", "repo, folder, lang, owner, group number, $A, week or month"),
+            text("since", "Such as 2025-01"),
         ],
     },
 ];

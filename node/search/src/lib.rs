@@ -53,6 +53,7 @@
 mod advice;
 pub mod answer;
 pub mod body;
+mod counts;
 pub mod execute;
 pub mod first_pages;
 pub mod gather;

@@ -25,12 +25,14 @@ use crate::request::extract::{JsonBody, Parameters};
 use crate::request::in_process::WithoutDefaultSet;
 use crate::request::problem::Problem;
 use crate::state::ServerState;
-use crate::{related, stream};
+use crate::{counts, related, stream};
 
 pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(get_search, post_search))
         .routes(routes!(stream::stream))
+        .routes(routes!(counts::count_matches))
+        .routes(routes!(counts::count_over_time))
         .with_state(Arc::clone(state))
 }
 

@@ -31,7 +31,7 @@ const PREFIXED_COMMANDS: [&str; 8] =
 const GROUPS: [(&str, &[&str]); 7] = [
     (
         "Searching",
-        &["grep", "search", "open", "definitions", "references", "implementations", "mcp"],
+        &["grep", "search", "trend", "open", "definitions", "references", "implementations", "mcp"],
     ),
     ("Keeping searches", &["saved", "set", "alert"]),
     ("Repositories", &["repo", "connect", "request", "credential", "scip", "usage"]),

@@ -33,7 +33,7 @@ const COLUMNS_OF_HISTORY: [&str; 10] =
 /// forms.
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 /// Excel reads a file as UTF-8 only if it starts with this mark.
-const BYTE_ORDER_MARK: char = '\u{feff}';
+pub const BYTE_ORDER_MARK: char = '\u{feff}';
 
 #[derive(Debug, Deserialize)]
 pub struct ExportParameters {
@@ -62,16 +62,18 @@ pub async fn csv(
         Ok(table.end(&answer))
     })
     .await?;
-    let disposition = match is_complete {
-        true => "attachment; filename=\"results.csv\"",
-        false => "attachment; filename=\"results-incomplete.csv\"",
-    };
+    Ok(download("results", text, is_complete))
+}
+
+pub fn download(name: &str, text: String, is_complete: bool) -> Response {
+    let ending = if is_complete { "" } else { "-incomplete" };
+    let disposition = format!("attachment; filename=\"{name}{ending}.csv\"");
     let headers = [
         (header::CONTENT_TYPE, "text/csv; charset=utf-8"),
-        (header::CONTENT_DISPOSITION, disposition),
+        (header::CONTENT_DISPOSITION, &disposition),
         (header::CACHE_CONTROL, "private, no-cache"),
     ];
-    Ok((headers, text).into_response())
+    (headers, text).into_response()
 }
 
 impl Sink for Table {
@@ -195,7 +197,7 @@ fn matching_lines(chunk: &Chunk) -> impl Iterator<Item = (u32, &str)> {
     (chunk.start.line..).zip(chunk.content.lines())
 }
 
-fn write_row(cells: &[&str], into: &mut String) {
+pub fn write_row(cells: &[&str], into: &mut String) {
     for (at, cell) in cells.iter().enumerate() {
         if at > 0 {
             into.push(',');

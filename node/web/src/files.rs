@@ -281,6 +281,8 @@ struct FilePage {
     place: Breadcrumbs,
     path: String,
     about: Vec<String>,
+    /// Each owner, with the link to their files.
+    owners: Vec<(String, String)>,
     raw: String,
     /// The link that turns blame on or off.
     blame: String,
@@ -355,6 +357,11 @@ async fn file(
     if file.kind != "file" {
         about.push(file.kind.clone());
     }
+    let files_of = |owner: &String| {
+        let query = format!("{} file:has.owner({owner})", query::filter("repo", &repository.name));
+        (owner.clone(), links::search(&query))
+    };
+    let owners = file.owners.iter().map(files_of).collect();
     let scope = Scope::new(&repository, revision);
     let (tree, matches, upstream) = tokio::join!(
         tree::beside(visitor, name, path, revision, false),
@@ -374,6 +381,7 @@ async fn file(
     let shown = FilePage {
         path: String::from_utf8_lossy(path).into_owned(),
         about,
+        owners,
         raw: links::path("raw", name, path, revision),
         blame: links::with_query(&other, query),
         has_origins: with_origins,

@@ -27,6 +27,7 @@ mod audit;
 mod base_path;
 mod branches;
 mod changes;
+mod charts;
 mod cluster;
 mod code;
 mod commits;
@@ -107,6 +108,8 @@ pub fn pages(api: Router, state: &Arc<ServerState>, manual: &'static [Page]) -> 
         .route("/", get(search::home))
         .route("/search", get(search::search))
         .route("/search.csv", get(export::csv))
+        .route("/counts", get(charts::page))
+        .route("/counts.csv", get(charts::csv))
         .route("/excerpt/{*file}", get(excerpt::lines))
         .route("/suggest", get(suggest::suggest))
         .route("/help", get(search::help))

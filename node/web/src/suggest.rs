@@ -51,7 +51,11 @@ const QUALIFIERS: &[(&str, &str)] = &[
     ("select:", "repo, file, content or symbol"),
     ("is:", "vendored, generated, archived, fork, public or private"),
     ("case:", "yes to tell upper from lower case"),
-    ("patterntype:", "question for plain English, exact for matches alone"),
+    (
+        "patterntype:",
+        "question for plain English, exact for matches alone, ast for code by its shape",
+    ),
+    ("in:", "matches in code, in a comment or in a string"),
     ("content:", "text in files, not in their paths"),
     ("org:", "an organisation or user"),
     ("set:", "a repository set"),
@@ -83,7 +87,8 @@ const VALUES: &[(&str, &[&str])] = &[
     ("case", &["yes", "no", "auto"]),
     ("archived", &["yes", "no", "only"]),
     ("fork", &["yes", "no", "only"]),
-    ("patterntype", &["literal", "regexp", "phrase", "question", "exact"]),
+    ("patterntype", &["literal", "regexp", "phrase", "question", "exact", "ast"]),
+    ("in", &["code", "comment", "string"]),
 ];
 
 #[derive(Debug, Deserialize)]

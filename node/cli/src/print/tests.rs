@@ -17,6 +17,7 @@ fn result(path: &str, content: &str, start: (u64, u32), ranges: &[(u64, u64)]) -
         path_base64: None,
         path_ranges: Vec::new(),
         object: None,
+        values: None,
         language: None,
         indexed_at: String::new(),
         chunks: vec![Chunk {

@@ -191,8 +191,12 @@ impl Gathering<'_> {
             self.cancel_hedges(source, "lost");
         }
         match part {
-            _ if self.lacks_history(&part) => {
-                let why = "it runs an earlier release, which cannot search the history".to_owned();
+            _ if self.lacks_feature(&part) => {
+                let what = match self.request.parsed().history_kind() {
+                    Some(_) => "search the history",
+                    None => "answer this query",
+                };
+                let why = format!("it runs an earlier release, which cannot {what}");
                 return self.failed(source, PartFailure::Broken(why));
             }
             Message::Begin(begin) => return self.handle_begin(source, begin),
@@ -409,7 +413,7 @@ impl Gathering<'_> {
         number: usize,
         part: Message,
     ) -> Result<(), GatherError> {
-        if self.lacks_history(&part) {
+        if self.lacks_feature(&part) {
             self.cancel_hedges(source, "failed");
             return Ok(());
         }

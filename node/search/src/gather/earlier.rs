@@ -11,14 +11,17 @@ use super::{GatherError, Gathering, Message, PartFailure};
 const WITHOUT_MIRRORS: &str = "0.1.0";
 
 impl Gathering<'_> {
-    /// Returns whether a message shows that its node cannot search the history. An older node either refuses a valid
-    /// history query, or runs it as a code search.
-    pub(super) fn lacks_history(&self, part: &Message) -> bool {
-        let is_of_history = || self.request.parsed().history_kind().is_some();
+    /// Returns whether a message shows that its node cannot search the history or the structure of code. An older
+    /// node either refuses such a query, or runs it as a search for text.
+    pub(super) fn lacks_feature(&self, part: &Message) -> bool {
+        let is_recent = || {
+            let parsed = self.request.parsed();
+            parsed.history_kind().is_some() || parsed.has_structure()
+        };
         match part {
             Message::Begin(begin) => {
                 let shards = self.cluster.manager().index().count();
-                is_of_history() && !is_cursor_of(&begin.pinned, self.request, shards)
+                is_recent() && !is_cursor_of(&begin.pinned, self.request, shards)
             }
             Message::Failed(PartFailure::Refused(GatherError::Refused(refusal))) => {
                 let codes = [
@@ -26,7 +29,7 @@ impl Gathering<'_> {
                     ErrorCode::UnknownQualifier,
                     ErrorCode::InvalidValue,
                 ];
-                codes.iter().any(|code| code.as_str() == refusal.body.code) && is_of_history()
+                codes.iter().any(|code| code.as_str() == refusal.body.code) && is_recent()
             }
             _ => false,
         }

@@ -47,6 +47,8 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/search", Requirement::Callers),
     ("POST", "/api/v1/search", Requirement::Callers),
     ("GET", "/api/v1/search/stream", Requirement::Callers),
+    ("GET", "/api/v1/search/counts", Requirement::Callers),
+    ("GET", "/api/v1/search/trend", Requirement::Callers),
     ("POST", "/api/search", Requirement::Callers),
     ("POST", "/api/list", Requirement::Callers),
     // The handler requests the file on behalf of the caller, which checks the permission.

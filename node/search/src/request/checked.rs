@@ -154,6 +154,10 @@ impl CheckedRepository {
         self.operations().changes_not_indexed(self.id, after, limit).await
     }
 
+    pub async fn owners(&self, path: Vec<u8>) -> Result<Vec<String>, ManagerError> {
+        self.operations().owners(self.id, path).await
+    }
+
     pub async fn file(
         &self,
         revision: Option<&str>,

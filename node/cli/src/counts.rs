@@ -1,0 +1,146 @@
+//! `aeterna search --count-by` and `aeterna trend`.
+
+use std::io::{self, IsTerminal, Write};
+use std::path::Path;
+
+use aeterna_node_api::counts::{CountAnswer, CountedValue, TrendAnswer};
+use aeterna_node_api::search::{SearchNotice, Skipped};
+use clap::Args;
+use serde::de::DeserializeOwned;
+
+use super::access::{get, print_json};
+use super::client::{Client, ClientError};
+use super::search::skipped_line;
+use super::search_args::SearchArgs;
+use super::server_args::ServerArgs;
+use super::terminal::{aligned, printable};
+use super::{CommandError, Exit, local};
+
+/// Number of values that a terminal shows without `--limit`, and that the server lists at most.
+const SHOWN_VALUES: u64 = 50;
+const MAX_VALUES: u64 = 100_000;
+/// Characters of the longest bar.
+const BAR_LENGTH: u64 = 30;
+
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Exit status: 0 when something was found, 1 when nothing was, 2 on an error.
+
+Examples:
+  aeterna trend 'in:code ioutil. lang:go' --since 2025-01
+  aeterna trend --local 'patterntype:ast lang:rust $X.unwrap()' --step week"
+)]
+pub struct TrendArgs {
+    /// The query, as one argument.
+    #[arg(allow_hyphen_values = true)]
+    query: String,
+    /// The first year, month or day, such as 2025-01. Default: a year ago.
+    #[arg(long, value_name = "DATE")]
+    since: Option<String>,
+    /// Count at the end of each week or month.
+    #[arg(long, default_value = "month", value_parser = ["week", "month"])]
+    step: String,
+    /// Search the history of this branch. Default: each repository's default branch.
+    #[arg(long, value_name = "NAME")]
+    branch: Option<String>,
+    /// Search the history of this folder's project, instead of asking --server.
+    #[arg(long)]
+    local: bool,
+    /// Print the HTTP API's JSON response.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    server: ServerArgs,
+}
+
+pub async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
+    let client = match args.local {
+        true => {
+            let needs = local::needs_of(&args.query);
+            local::client(&local::session(Path::new("."), needs, (false, true)).await?)?
+        }
+        false => Client::new(&args.server.server)?,
+    };
+    let optional = [("since", &args.since), ("branch", &args.branch)];
+    let optional = optional.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?)));
+    let parameters = Vec::from_iter(optional.chain([("step", &*args.step)]));
+    let answer: TrendAnswer = ask(&client, "trend", &args.query, &parameters).await?;
+    match args.json {
+        true => print_json(&answer)?,
+        false => print("DATE", &answer.points, &answer.skipped, &answer.alerts)?,
+    }
+    Ok(exit(&answer.points, answer.complete))
+}
+
+pub async fn by_value(
+    client: &Client,
+    args: &SearchArgs,
+    (query, by): (&str, &str),
+) -> Result<Exit, CommandError> {
+    let is_for_people = io::stdout().is_terminal() && !args.json;
+    let limit = args.limit.unwrap_or(if is_for_people { SHOWN_VALUES } else { MAX_VALUES });
+    let limit = limit.min(MAX_VALUES).to_string();
+    let answer: CountAnswer =
+        ask(client, "counts", query, &[("by", by), ("limit", &limit)]).await?;
+    if args.require_complete && !answer.complete {
+        let reasons = Vec::from_iter(answer.skipped.iter().map(skipped_line));
+        return Err(CommandError::Other(reasons.join("; ")));
+    }
+    if args.json {
+        print_json(&answer)?;
+    } else {
+        print("VALUE", &answer.values, &answer.skipped, &answer.alerts)?;
+        if answer.other_values > 0 {
+            eprintln!("{} more values; `--limit` lists more", answer.other_values);
+        }
+    }
+    Ok(exit(&answer.values, answer.complete))
+}
+
+async fn ask<T: DeserializeOwned>(
+    client: &Client,
+    route: &str,
+    query: &str,
+    parameters: &[(&str, &str)],
+) -> Result<T, CommandError> {
+    match get(client, &["search", route], &[&[("q", query)], parameters].concat()).await {
+        Err(CommandError::Client(ClientError::Problem(problem))) => {
+            Err(CommandError::Search { problem, query: query.to_owned() })
+        }
+        answer => answer,
+    }
+}
+
+/// No matches in an incomplete answer is an error, as for a search.
+fn exit(values: &[CountedValue], is_complete: bool) -> Exit {
+    let is_found = values.iter().any(|one| one.count > 0);
+    if is_found || is_complete { Exit::found(is_found) } else { Exit::Error }
+}
+
+/// Prints a table with bars on a terminal, and otherwise the count, a tab and the value.
+fn print(
+    heading: &str,
+    values: &[CountedValue],
+    skipped: &[Skipped],
+    alerts: &[SearchNotice],
+) -> io::Result<()> {
+    let mut out = io::stdout().lock();
+    let most = values.iter().map(|one| one.count).max().unwrap_or(0).max(1);
+    if out.is_terminal() && !values.is_empty() {
+        let row = |one: &CountedValue| {
+            let bar = "█".repeat((one.count * BAR_LENGTH).div_ceil(most) as usize);
+            let label = printable(one.label().as_bytes());
+            [label, format!("{:>7}", one.count), format!("{:>5}", one.files), bar]
+        };
+        let heading = [heading, "MATCHES", "FILES", ""].map(str::to_owned);
+        let rows = Vec::from_iter([heading].into_iter().chain(values.iter().map(row)));
+        out.write_all(aligned(&rows).as_bytes())?;
+    } else {
+        for one in values {
+            writeln!(out, "{}\t{}", one.count, printable(one.value.as_bytes()))?;
+        }
+    }
+    skipped.iter().for_each(|one| eprintln!("{}", skipped_line(one)));
+    alerts.iter().for_each(|one| eprintln!("note: {}", printable(one.message.as_bytes())));
+    Ok(())
+}
