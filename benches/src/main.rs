@@ -32,6 +32,7 @@ mod relevance;
 mod report;
 mod results;
 mod scale;
+mod structure;
 mod traces;
 mod web;
 
@@ -95,6 +96,8 @@ enum Instead {
     Navigation(navigation::Options),
     /// Time of definitions and references for the most common names of a repository on a running server
     NavigationLatency(navigation_latency::Options),
+    /// Structural patterns, `in:` and trends, compared with ast-grep and git
+    Structure(structure::Options),
     /// First pages with and without traces
     Traces(traces::Options),
     /// Time and size of web pages, on a running server with the Linux tree
@@ -199,6 +202,7 @@ fn run(options: &Options) -> Result<()> {
         Some(Instead::Issues(options)) => issues::run(options),
         Some(Instead::Navigation(options)) => navigation::run(options),
         Some(Instead::NavigationLatency(options)) => navigation_latency::run(options),
+        Some(Instead::Structure(options)) => structure::run(options),
         Some(Instead::Traces(options)) => traces::run(options),
         Some(Instead::Web(options)) => web::run(options),
         Some(Instead::Measured(measured)) => measured.run(),

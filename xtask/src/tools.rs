@@ -143,6 +143,13 @@ pub fn ripgrep() -> Result<PathBuf> {
     conda_tool(&CondaTool { program: "rg", package: "ripgrep", version: "15.2.0" })
 }
 
+/// Returns the path of the ast-grep that the benchmark and the tests of structural patterns compare with.
+pub fn ast_grep() -> Result<PathBuf> {
+    let (program, by_hand) = ("ast-grep", "cargo install ast-grep --locked");
+    let tool = PypiTool { program, package: "ast-grep-cli", version: "0.51.1", by_hand };
+    Ok(pypi_tool(&tool)?.join(program))
+}
+
 /// A prebuilt program from PyPI, in the version with which this repository was tested.
 pub(crate) struct PypiTool {
     pub(crate) program: &'static str,

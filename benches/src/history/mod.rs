@@ -15,7 +15,7 @@ use aeterna_xtask::{build, children, paths};
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-use self::oracle::Repository;
+pub(super) use self::oracle::Repository;
 use super::engines::PAGE;
 use super::engines::aeterna::{Aeterna, Stage};
 use super::measure::{Distribution, folder_size, to_f64};
@@ -168,7 +168,7 @@ fn ask_git(samples: &[Sample]) -> Result<(Vec<Vec<BTreeSet<String>>>, Duration)>
     Ok((expected, time))
 }
 
-fn wait_for_history(client: &Client) -> Result<()> {
+pub(super) fn wait_for_history(client: &Client) -> Result<()> {
     poll(client, "type:commit count:1", SLOW_POLL, |answer| {
         let mut skipped = answer["skipped"].as_array().into_iter().flatten();
         skipped.all(|one| one["reason"] == "fileNotIndexed")

@@ -43,16 +43,16 @@ fn time_of_children() -> Result<Duration> {
     Ok(Duration::from_micros(microseconds.try_into()?))
 }
 
-pub(super) struct Repository {
-    pub(super) name: String,
-    pub(super) git_dir: PathBuf,
+pub(crate) struct Repository {
+    pub(crate) name: String,
+    pub(crate) git_dir: PathBuf,
     /// Commit ids of the default branch.
     pub(super) commits: Vec<String>,
 }
 
 impl Repository {
     /// Opens each repository in a folder, bare or not, in the order of their names.
-    pub(super) fn all_in(folder: &Path) -> Result<Vec<Self>> {
+    pub(crate) fn all_in(folder: &Path) -> Result<Vec<Self>> {
         let entries =
             fs::read_dir(folder).with_context(|| format!("cannot read {}", folder.display()))?;
         let mut all = Vec::new();

@@ -144,3 +144,15 @@ fn git_s_record_of_unchanged_files_never_replaces_what_is_on_disk() {
         assert_eq!(user.search(&git.path(), &["same"]).len(), 599);
     }
 }
+
+#[test]
+fn counts_include_unsaved_files_and_trends_read_the_history() {
+    let (git, user) = (crate::counts::migrating("shop"), User::new());
+    let root = git.path();
+    git.write("pay/new.go", b"package a\n\n// ioutil.Old\nvar a = ioutil.Discard\n");
+    let query = r"file:has.owner(@acme/payments) in:code /ioutil\.(\w+)/";
+    let counted = user.search(&root, &["--count-by", "1", query]);
+    assert_eq!(counted, ["1\tDiscard", "1\tReadAll", "1\tReadFile"]);
+    let ran = user.run(&root, &["trend", "--local", "ioutil.Read", "--since", "2020-04"]);
+    assert!(ran.stdout.starts_with("4\t2020-04-30\n3\t2020-05-31\n"), "{ran:?}");
+}

@@ -55,6 +55,8 @@ pub const RCLONE: &str = "AETERNA_TEST_RCLONE";
 pub const RESTIC: &str = "AETERNA_TEST_RESTIC";
 /// Path of `rg`.
 pub const RIPGREP: &str = "AETERNA_TEST_RIPGREP";
+/// Path of `ast-grep`.
+pub const AST_GREP: &str = "AETERNA_TEST_AST_GREP";
 
 /// Returns the URL or path of a service, such as [`POSTGRES`].
 ///

@@ -51,6 +51,7 @@ pub(super) struct Provider {
     rclone: OnDemand<PathBuf>,
     restic: OnDemand<PathBuf>,
     ripgrep: OnDemand<PathBuf>,
+    ast_grep: OnDemand<PathBuf>,
 }
 
 impl Provider {
@@ -81,6 +82,7 @@ impl Provider {
             services::RCLONE => text(&self.rclone.get(|| tools::debian_program(&RCLONE))?)?,
             services::RESTIC => text(&self.restic.get(|| tools::debian_program(&RESTIC))?)?,
             services::RIPGREP => text(&self.ripgrep.get(tools::ripgrep)?)?,
+            services::AST_GREP => text(&self.ast_grep.get(tools::ast_grep)?)?,
             _ => bail!("there is no service `{service}`"),
         })
     }
@@ -107,6 +109,7 @@ pub(super) fn install() -> Result<()> {
     prometheus::programs()?;
     smtp()?;
     tools::ripgrep()?;
+    tools::ast_grep()?;
     for program in [&REDIS, &SSHD, &RCLONE, &RESTIC] {
         tools::debian_program(program)?;
     }
