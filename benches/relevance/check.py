@@ -28,6 +28,8 @@ KINDS = {"symbol", "phrase", "path", "concept", "regex", "filtered"} | {
 class Content(str):
     """A document's text that keeps its lower-case form."""
 
+    lowered: str
+
     def __new__(cls, text):
         made = super().__new__(cls, text)
         made.lowered = text.lower()

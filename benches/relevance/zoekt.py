@@ -101,8 +101,9 @@ def main():
             groups[f"{split}, {name}"] = [row["rank"] for row in rows if row["split"] == split and row["id"] in ids]
     groups |= {f"kind {kind}": [row["rank"] for row in rows if row["kind"] == kind]
                for kind in sorted({row["kind"] for row in rows})}
-    result = {"figures": {name: summary(ranks) for name, ranks in groups.items()}, "pairs": rows}
-    for name, figures in result["figures"].items():
+    summaries = {name: summary(ranks) for name, ranks in groups.items()}
+    result = {"figures": summaries, "pairs": rows}
+    for name, figures in summaries.items():
         print(f"{name:22}", *(f"{key}={value}" for key, value in figures.items()))
     if options.misses:
         for row in rows:

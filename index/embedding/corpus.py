@@ -9,19 +9,18 @@ import random
 import re
 
 import numpy as np
-import scipy.sparse as sparse
-
 import sources
+from scipy import sparse
 
 WORD = re.compile(r"[A-Z]{2,}(?![a-z])|[A-Z][a-z]+|[a-z]{2,}")
 MAX_LETTERS = 12
 MIN_PART = 3
 
-SLASH_COMMENT = re.compile(r"^[ \t]*+(?:/\*(?s:.*?)\*/|//.*+(?:\n[ \t]*+//.*+)*+)", re.M)
-PYTHON_COMMENT = re.compile(r'^[ \t]*+(?:r?"""(?s:.*?)"""|#.*+(?:\n[ \t]*+#.*+)*+)', re.M)
+SLASH_COMMENT = re.compile(r"^[ \t]*+(?:/\*(?s:.*?)\*/|//.*+(?:\n[ \t]*+//.*+)*+)", re.MULTILINE)
+PYTHON_COMMENT = re.compile(r'^[ \t]*+(?:r?"""(?s:.*?)"""|#.*+(?:\n[ \t]*+#.*+)*+)', re.MULTILINE)
 END_OF_SUMMARY = re.compile(r"\n[ \t/*#!]*(?:\n|@|:param)|<p>")
 MARKUP = re.compile(r"\{@\w+|</?\w+>|https?://\S+")
-NO_DESCRIPTION = re.compile(r"copyright|licen[sc]e|todo|fixme|eslint|[;{}]\s*$", re.I)
+NO_DESCRIPTION = re.compile(r"copyright|licen[sc]e|todo|fixme|eslint|[;{}]\s*$", re.IGNORECASE)
 
 # Length of the beginning of a file that is read, in characters.
 FILE_LENGTH = 32_000
@@ -73,8 +72,9 @@ class Corpus:
     def __init__(self, cache):
         self._numbers = collections.defaultdict(itertools.count().__next__)
         self._seen = set()
-        self._texts = {name: [] for name in ("summaries", "comments", "code", "files")}
-        self.file_of, self.package_of = [], []
+        self._texts: dict[str, list] = {name: [] for name in ("summaries", "comments", "code", "files")}
+        self.file_of: list[int] = []
+        self.package_of: list[int] = []
         for number, package in enumerate(sources.packages()):
             files = sorted(sources.files(sources.archive(package, cache)))
             random.Random(0).shuffle(files)

@@ -11,9 +11,8 @@ import struct
 import sys
 
 import numpy as np
-import scipy.sparse as sparse
-
 from corpus import MAX_LETTERS, ROWS, Corpus
+from scipy import sparse
 
 DIMENSIONS = 256
 EPOCHS = 2

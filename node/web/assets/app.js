@@ -1,13 +1,18 @@
 // Helpers for the other scripts, keyboard shortcuts, copy buttons and live pages. Every page also works without scripts.
+/* exported pageOf, isPlain, setting, after, atMostEvery, quietly */
 'use strict';
 
+/** @type {(selector: string, within?: ParentNode) => any} */
 const $ = (selector, within = document) => within.querySelector(selector);
+/** @type {(selector: string, within?: ParentNode) => any[]} */
 const $$ = (selector, within = document) => [...within.querySelectorAll(selector)];
 const box = $('#q');
 // The server may run under a base path.
 const home = $('.home')?.getAttribute('href') ?? '/';
 const pageOf = (query) => (query.trim() ? `${home}search?q=${encodeURIComponent(query)}` : home);
 const isPlain = (click) => !(click.ctrlKey || click.metaKey || click.shiftKey || click.altKey);
+/** Returns the element with this selector in which an event happened. */
+const around = (event, selector) => event.target.closest?.(selector);
 
 /** Creates an element. String children become text nodes. */
 function make(tag, properties, ...children) {
@@ -94,7 +99,7 @@ function step(by) {
 }
 
 addEventListener('keydown', (event) => {
-  const isTyping = event.target.closest?.('input, textarea, select, dialog');
+  const isTyping = around(event, 'input, textarea, select, dialog');
   if (isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
   if (event.key === '/' && box) {
     box.focus();

@@ -1,11 +1,13 @@
-// The search box of every page: colours, suggestions and recent searches. It uses the functions of app.js.
+// The search box of every page: colours, suggestions and recent searches.
+/* global $, $$, after, around, box, home, latest, make, pageOf, quietly -- from app.js */
+export {};
 
 const list = $('#suggestions');
 
 // Highlighting. An input cannot style parts of its text, so a coloured copy is laid over it.
 
 const QUALIFIERS = 'repo|r|org|user|path|file|f|lang|language|l|sym|symbol|content|c|rev|branch|b|type|select|is|archived|'
-  + 'fork|licen[cs]e|topic|set|context|author|label|state|milestone|mentions|created|updated|before|after|added|removed|message|committer|count|timeout|case|patterntype';
+  + 'fork|licen[cs]e|topic|set|context|author|label|state|milestone|mentions|created|updated|before|after|added|removed|message|committer|count|timeout|case|patterntype|in(?=:(?:code|comment|string))';
 /** Each group is named after the class that colours it in code. */
 const TOKENS = new RegExp([
   `(?<f>(?<=^|[\\s(])-?(?:${QUALIFIERS}):)`,
@@ -81,8 +83,8 @@ function listRecent() {
 }
 
 addEventListener('click', (event) => {
-  if (event.target.closest?.('.hit a')) remember();
-  if (!event.target.closest?.('#recent button')) return;
+  if (around(event, '.hit a')) remember();
+  if (!around(event, '#recent button')) return;
   forget();
   listRecent();
   box.focus();

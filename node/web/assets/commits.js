@@ -1,7 +1,7 @@
 // Shows diffs side by side on request.
+/* global setting -- from app.js */
+export {};
 
-/** @type {{ setting: (name: string, value?: string) => string | null | undefined }} The storage of app.js. */
-const { setting } = /** @type {any} */ (window);
 const tables = [...document.querySelectorAll('table')].filter((table) => table.closest('.change'));
 const unified = tables.map((table) => ({ table, body: table.tBodies[0] }));
 const toggle = Object.assign(document.createElement('button'), { id: 'split', className: 'tool-button', textContent: 'Side by side' });

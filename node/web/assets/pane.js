@@ -1,4 +1,6 @@
-// The pane beside the results that shows the chosen file. It uses the functions of app.js.
+// The pane beside the results that shows the chosen file.
+/* global $, $$, after, around, isPlain, latest, make, setting -- from app.js */
+export {};
 
 /** Narrower windows have no room for the pane. */
 const isWide = matchMedia('(min-width: 60.01rem)');
@@ -39,7 +41,7 @@ async function show(link) {
       shown = undefined;
       await load(address, link.closest('.hit'));
     }
-  } catch (error) {
+  } catch (/** @type {any} */ error) {
     if (error.name !== 'AbortError') showNote(`Cannot show the file: ${error.message}`);
     return;
   }
@@ -75,7 +77,7 @@ toggle.addEventListener('click', () => {
 });
 
 addEventListener('keydown', (event) => {
-  if (event.target.closest?.('input, textarea, select, dialog') || event.ctrlKey || event.metaKey || event.altKey) return;
+  if (around(event, 'input, textarea, select, dialog') || event.ctrlKey || event.metaKey || event.altKey) return;
   // app.js has moved the focus already.
   if (event.key === 'j' || event.key === 'k') showChosen();
   else if (event.key === 'p' && toggle.checkVisibility()) toggle.click();
@@ -83,7 +85,7 @@ addEventListener('keydown', (event) => {
 
 // Enter and clicks with a modifier still open the file.
 addEventListener('click', (event) => {
-  const link = event.target.closest?.('.hit[data-commit] :is(h3 a:first-child, .number)');
+  const link = around(event, '.hit[data-commit] :is(h3 a:first-child, .number)');
   const isEnter = event.isTrusted && event.detail === 0;
   if (!link || !isOpen() || isEnter || !isPlain(event)) return;
   event.preventDefault();

@@ -1,4 +1,6 @@
 // The pages of files and folders: tree, pickers, lines, matches, names and keys. No page needs this script.
+/* global $, $$, around, pageOf, setting -- from app.js */
+export {};
 
 /** Milliseconds that the pointer rests on a name before its definition is looked up. */
 const HOVER_DELAY = 350;
@@ -10,8 +12,6 @@ const MAX_CARDS = 200;
 const MAX_OCCURRENCES = 2000;
 const NAME = /[\p{L}\p{N}_$]+/gu;
 
-const $ = (selector, within = document) => within.querySelector(selector);
-const $$ = (selector, within = document) => [...within.querySelectorAll(selector)];
 const element = (tag, properties) => Object.assign(document.createElement(tag), properties);
 const isModified = (event) => event.ctrlKey || event.metaKey || event.altKey;
 const say = (text) => { $('#said').textContent = text; };
@@ -32,7 +32,7 @@ async function fragment(url, signal) {
     if (response.redirected) location.reload();
     if (!response.ok) throw new Error((await response.json()).detail);
     return new DOMParser().parseFromString(await response.text(), 'text/html').body;
-  } catch (error) {
+  } catch (/** @type {any} */ error) {
     const body = element('div', { isFailure: true });
     body.append(element('p', { className: 'error', textContent: `The request failed: ${error.message}` }));
     return body;
@@ -67,7 +67,9 @@ function arrows(list) {
 for (const form of $$('.picker')) {
   const [field, choices, load] = [form.elements.q, $('.choices', form), latest()];
   const id = `choice-${$$('.picker').indexOf(form)}`;
-  let [chosen, timer, pending] = [0];
+  let chosen = 0;
+  let timer;
+  let pending;
   const choose = (number) => {
     const links = $$('a', choices);
     chosen = (number + links.length) % links.length || 0;
@@ -265,12 +267,13 @@ function lineOf(part, text) {
 /** Makes each line number of a block as high as its line, which may be wrapped. */
 function fitNumbers(text) {
   const numbers = $$('.numbers a', text.parentNode);
-  const [tops, range, walker] = [[], new Range(), document.createTreeWalker(text, NodeFilter.SHOW_TEXT)];
+  const tops = [];
+  const [range, walker] = [new Range(), document.createTreeWalker(text, NodeFilter.SHOW_TEXT)];
   const { top, height } = text.getBoundingClientRect();
   const row = parseFloat(getComputedStyle(text).lineHeight);
   // A line ends in the row of its line feed.
   while (code.matches('.wrapped') && walker.nextNode()) {
-    for (const { index } of walker.currentNode.data.matchAll(/\n/g)) {
+    for (const { index } of String(walker.currentNode.nodeValue).matchAll(/\n/g)) {
       range.setStart(walker.currentNode, index);
       range.setEnd(walker.currentNode, index + 1);
       tops.push(row * (Math.floor((range.getBoundingClientRect().top - top + row / 4) / row) + 1));
@@ -311,7 +314,8 @@ if (code) {
     if (location.hash.includes('-')) showLines();
   });
   markLines();
-  const isFirstVisit = performance.getEntriesByType('navigation')[0]?.type === 'navigate';
+  const [visit] = performance.getEntriesByType('navigation');
+  const isFirstVisit = visit instanceof PerformanceNavigationTiming && visit.type === 'navigate';
   if (isFirstVisit) showLines();
   code.addEventListener('click', (event) => {
     const link = event.target.closest('.numbers a');
@@ -413,8 +417,9 @@ const blocks = new WeakMap();
 /** Returns the text nodes of a block with their offsets, and its names. */
 function wordsOf(text) {
   if (!blocks.has(text)) {
-    const [nodes, walker] = [[], document.createTreeWalker(text, NodeFilter.SHOW_TEXT)];
-    for (let start = 0; walker.nextNode(); start += walker.currentNode.length) nodes.push([walker.currentNode, start]);
+    const nodes = [];
+    const walker = document.createTreeWalker(text, NodeFilter.SHOW_TEXT);
+    for (let start = 0; walker.nextNode(); start += String(walker.currentNode.nodeValue).length) nodes.push([walker.currentNode, start]);
     const found = [...text.textContent.matchAll(NAME)].filter(([name]) => !/^\p{N}/u.test(name));
     blocks.set(text, { nodes, words: found.map(({ 0: name, index }) => ({ text, name, start: index })) });
   }
@@ -430,7 +435,7 @@ function rangeOf({ text, name, start }) {
   return range;
 }
 
-const isIn = (word, selector) => rangeOf(word).startContainer.parentNode.matches(selector);
+const isIn = (word, selector) => rangeOf(word).startContainer.parentElement?.matches(selector);
 
 function wordAt(node, offset) {
   const text = node?.parentElement?.closest('.text');
@@ -441,6 +446,7 @@ function wordAt(node, offset) {
 }
 
 function wordUnder({ clientX: x, clientY: y }) {
+  /** @type {Partial<CaretPosition & Range> | null} */
   const caret = document.caretPositionFromPoint?.(x, y) ?? document.caretRangeFromPoint(x, y);
   const word = wordAt(caret?.offsetNode ?? caret?.startContainer, caret?.offset ?? caret?.startOffset);
   const box = word && rangeOf(word).getBoundingClientRect();
@@ -573,7 +579,7 @@ const lineOfWord = (word) => lineOf(rangeOf(word), word.text);
  * viewport if that line is not visible. */
 function firstName() {
   const selection = getSelection();
-  const selected = !selection.isCollapsed && wordAt(selection.anchorNode, selection.anchorOffset);
+  const selected = selection?.isCollapsed === false && wordAt(selection.anchorNode, selection.anchorOffset);
   if (selected) return selected;
   const top = $('.bar', reader).getBoundingClientRect().bottom;
   const line = $('.numbers a.on')?.getBoundingClientRect().top;
@@ -614,7 +620,7 @@ if (code) {
   card.addEventListener('pointerleave', () => { cardTimer = setTimeout(() => card.remove(), HOVER_DELAY); });
   card.addEventListener('click', (event) => event.target.closest('a') && card.remove());
   code.addEventListener('click', (event) => {
-    const word = event.target.closest('.text') && getSelection().isCollapsed && wordUnder(event);
+    const word = event.target.closest('.text') && getSelection()?.isCollapsed && wordUnder(event);
     if (word && (event.ctrlKey || event.metaKey)) openDefinition(word);
     else if (word && !isModified(event)) showPanel(word);
   });
@@ -673,7 +679,7 @@ for (const [key, title] of keys) {
 addEventListener('keydown', (event) => {
   const found = keys.find(([key]) => key === event.key);
   // A field keeps the focus for a moment after its dialog has closed.
-  if (!found || isModified(event) || event.target.closest?.('input, textarea, select, dialog')?.checkVisibility()) return;
+  if (!found || isModified(event) || around(event, 'input, textarea, select, dialog')?.checkVisibility()) return;
   event.preventDefault();
   found[2]();
 });

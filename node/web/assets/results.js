@@ -1,5 +1,6 @@
-// The start page and the results page: results while typing, filters, and more lines of a result. It uses the functions of
-// app.js.
+// The start page and the results page: results while typing, filters, and more lines of a result.
+/* global $, $$, after, around, atMostEvery, box, home, isPlain, latest, make, pageOf, quietly -- from app.js */
+export {};
 
 const parse = (html) => new DOMParser().parseFromString(html, 'text/html').body;
 const say = (text) => { $('#said').textContent = text; };
@@ -42,7 +43,8 @@ async function loadFacets() {
 const PAUSE = 900;
 const fetchResults = latest();
 const loadFacetsSoon = after(400, () => quietly(loadFacets()));
-/** The parameters whose results are shown or on their way; null after a failure. */
+/** The parameters whose results are shown or on their way; null after a failure.
+ * @type {string | null} */
 let asked = location.search;
 /** A response that is held back until typing pauses, because its query may be incomplete. */
 let held;
@@ -63,7 +65,7 @@ function show(part) {
     facets.dataset.query = counted;
     facets.setAttribute('aria-busy', 'true');
   } else $('#main').replaceChildren(...part.childNodes);
-  if (!focused.isConnected) {
+  if (focused && !focused.isConnected) {
     const same = $$('.switches a').find((link) => link.textContent === focused.textContent);
     (same ?? $('#main')).focus({ preventScroll: true });
   }
@@ -88,7 +90,7 @@ async function load() {
     const part = parse(await fetchResults(`${home}search?part=results&${asked.slice(1)}`));
     if ($('[data-doubtful]', part)) held = part;
     else show(part);
-  } catch (error) {
+  } catch (/** @type {any} */ error) {
     if (error.name === 'AbortError') return;
     const texts = [make('h1', {}, 'The search failed'), make('p', {}, error.message), make('p', {}, 'Press Enter to try again.')];
     [asked, held] = [null, make('div', {}, make('section', { className: 'notice bad' }, ...texts))];
@@ -142,7 +144,7 @@ addEventListener('popstate', () => {
 
 // Filters change the results in place.
 addEventListener('click', (event) => {
-  const link = event.target.closest?.('#facets li a, .filters a, .switches a');
+  const link = around(event, '#facets li a, .filters a, .switches a');
   if (!link || !isPlain(event)) return;
   event.preventDefault();
   // These links belong to an earlier query.
@@ -223,16 +225,16 @@ let opening;
 
 addEventListener('mousedown', () => clearTimeout(opening));
 addEventListener('click', (event) => {
-  const hit = event.target.closest?.('.hit');
+  const hit = around(event, '.hit');
   if (!hit || !isPlain(event)) return;
-  const [button, all, line] = ['button.expand', 'a.expand', '.lines code'].map((selector) => event.target.closest(selector));
+  const [button, all, line] = ['button.expand', 'a.expand', '.lines code'].map((selector) => around(event, selector));
   if (button) {
     $('.error', hit)?.remove();
     expand(hit).catch((error) => hit.append(make('p', { className: 'cut error', role: 'alert' }, `Cannot show more lines: ${error.message}`)));
   } else if (all) {
     event.preventDefault();
     showAllMatches(all).catch(() => location.assign(all.href));
-  } else if (line && event.detail === 1 && getSelection().isCollapsed) {
+  } else if (line && event.detail === 1 && getSelection()?.isCollapsed) {
     opening = setTimeout(() => line.previousElementSibling.click(), DOUBLE_CLICK);
   }
 });

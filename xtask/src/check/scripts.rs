@@ -15,7 +15,6 @@ use crate::{children, npm};
 
 /// Folder with the versions of the tools from npm.
 const NPM_TOOLS: &str = "xtask/scripts";
-const UNCHECKED: &str = "xtask/scripts/unchecked.txt";
 /// Linux reads no more of a `#!` line.
 const MAX_SHEBANG_BYTES: u64 = 256;
 
@@ -24,10 +23,11 @@ const { browser, node } = require('globals');
 module.exports = [
   require('@eslint/js').configs.recommended,
   { languageOptions: { globals: { ...browser, ...node } } },
+  { files: ['**/assets/app.js'], languageOptions: { sourceType: 'script' } },
 ];
 ";
 const TSC_OPTIONS: &str = "--noEmit --allowJs --checkJs --strict --noImplicitAny false --skipLibCheck \
-                           --target es2023 --module preserve --moduleDetection force --types node";
+                           --target es2023 --module preserve --types node";
 const RUFF: PypiTool = PypiTool {
     program: "ruff",
     package: "ruff",
@@ -51,23 +51,9 @@ enum Language {
 }
 
 pub(super) fn check(root: &Path) -> Result<()> {
-    let list = fs::read_to_string(root.join(UNCHECKED))
-        .with_context(|| format!("cannot read {UNCHECKED}"))?;
-    let lines = list.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let unchecked: Vec<&Path> = lines.map(Path::new).collect();
-    let mut problems = Vec::new();
-    for file in unchecked.iter().filter(|file| !root.join(file).is_file()) {
-        let file = file.display();
-        problems
-            .push(format!("{UNCHECKED} lists {file}, which is gone: correct or remove the line"));
-    }
-    let mut scripts = Vec::new();
+    let (mut problems, mut scripts) = (Vec::new(), Vec::new());
     for file in super::files(root, "")? {
-        if !unchecked.contains(&file.as_path())
-            && let Some(language) = language_of(&root.join(&file))?
-        {
-            scripts.push((language, file));
-        }
+        scripts.extend(language_of(&root.join(&file))?.map(|language| (language, file)));
     }
     println!("{} scripts", scripts.len());
     for language in [Language::JavaScript, Language::Python, Language::Shell, Language::Workflow] {

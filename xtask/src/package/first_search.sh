@@ -1,5 +1,6 @@
 # Indexes a new repository with an installed `aeterna`, and searches it. The script's arguments are the command that
 # starts the server.
+# shellcheck shell=sh
 set -eu
 folder=$(mktemp -d)
 git init --quiet "$folder/project"
