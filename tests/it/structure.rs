@@ -90,13 +90,13 @@ print(json.dumps(found))";
 fn files_without_a_known_structure_and_invalid_patterns_are_reported() {
     let git = Git::with_files(
         "shop",
-        &[("a.py", b"send(a)\n"), ("b.py", b"x = send(a ] [ ("), ("c.unknown", b"send(a)\n")],
+        &[("a.py", b"send(a)\n"), ("b.py", b"f()\nx = send(a ] [ ("), ("c.unknown", b"send(a)\n")],
     );
     let server = Server::start();
     server.add(&git.url());
     for (query, results, reason) in [
-        ("patterntype:ast lang:python send($A)", 1, "1: a syntax error"),
-        ("in:code send", 2, "1: its language has no syntax rules"),
+        ("patterntype:ast lang:python send($A)", 1, "1 with a syntax error"),
+        ("in:code send", 2, "1 in a language without syntax rules"),
     ] {
         let answer = server.search(query, "").json();
         assert_eq!(answer["results"].as_array().unwrap().len(), results, "{answer}");

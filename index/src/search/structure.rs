@@ -323,7 +323,7 @@ pub(super) fn reason(segments: &[SegmentCandidates]) -> Option<Skipped> {
         message:
             "some files that may match could not be parsed; `lang:` or `-path:` leaves them out"
                 .to_owned(),
-        items: counts.iter().map(|(why, count)| format!("{count}: {}", why.explain())).collect(),
+        items: counts.iter().map(|(why, count)| format!("{count} {}", why.explain())).collect(),
     })
 }
 

@@ -3,11 +3,13 @@
 //! Nothing here is stored. A search asks about one candidate file at a time, and passes a function that tells when to
 //! give up.
 
+mod excerpt;
 mod parse;
 mod regions;
 mod scanner;
 mod shape;
 mod shape_pattern;
+mod tokens;
 
 pub use regions::{Region, Regions};
 pub use shape::{Shape, ShapeError, ShapeMatch, ShapeMatches};
@@ -26,14 +28,14 @@ pub enum Unparsed {
 }
 
 impl Unparsed {
-    /// Returns the reason as a phrase about a file.
+    /// Returns the reason as a phrase that follows a number of files.
     pub fn explain(self) -> &'static str {
         match self {
-            Self::UnknownLanguage => "its language has no syntax rules here",
-            Self::OtherLanguage => "the pattern is not valid in its language",
+            Self::UnknownLanguage => "in a language without syntax rules",
+            Self::OtherLanguage => "in a language in which the pattern is not valid",
             Self::TooComplex => "too large or too complex to parse",
-            Self::SyntaxError => "a syntax error at a place that may match",
-            Self::Stopped => "the search was stopped",
+            Self::SyntaxError => "with a syntax error at a place that may match",
+            Self::Stopped => "not parsed in time",
         }
     }
 }

@@ -58,6 +58,15 @@ impl Regions {
         self.starts[..after].last().map_or(Region::Code, |(_, region)| *region)
     }
 
+    /// Lists the regions of a text of this length.
+    pub(super) fn spans(&self, length: usize) -> impl Iterator<Item = (Range<usize>, Region)> {
+        let starts = [(0, Region::Code)].into_iter().chain(self.starts.iter().copied());
+        let ends = self.starts.iter().map(|(start, _)| *start).chain([length]);
+        starts
+            .zip(ends)
+            .map(move |((start, region), end)| (start.min(length)..end.min(length), region))
+    }
+
     /// Starts a region. Offsets must not descend.
     pub(super) fn begin(&mut self, offset: usize, region: Region) {
         self.starts.pop_if(|(start, _)| *start == offset);

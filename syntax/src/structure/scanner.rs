@@ -64,7 +64,7 @@ struct Scanner<'t> {
     no_regex_before: usize,
 }
 
-fn is_word(byte: u8) -> bool {
+pub(super) fn is_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_' || byte >= 0x80
 }
 

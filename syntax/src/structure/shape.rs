@@ -11,8 +11,10 @@ use memchr::memmem;
 use tree_sitter::Tree;
 
 use super::Unparsed;
+use super::excerpt::Excerpt;
 use super::parse::{parse, walk};
 use super::shape_pattern::{Syntax, is_for_several};
+use super::tokens::Tokens;
 use crate::grammar::Grammar;
 use crate::grammars;
 use crate::languages::Language;
@@ -25,7 +27,9 @@ const NODES_PER_CHECK: usize = 256;
 /// A pattern in ast-grep's syntax: code in which `$NAME` stands for one node, and `$$$NAME` for any number.
 pub struct Shape {
     /// The pattern for each grammar in which it is valid.
-    patterns: Vec<(&'static Grammar, Pattern)>,
+    patterns: Vec<(&'static Grammar, Pattern, Tokens)>,
+    /// Whether the pattern may be a directive of C, which can contain several declarations.
+    has_directive: bool,
     literals: Vec<String>,
     variables: BTreeSet<String>,
     repeats_variable: bool,
@@ -71,7 +75,10 @@ impl Shape {
         let (mut patterns, mut errors) = (Vec::new(), Vec::new());
         for grammar in grammars::ALL.iter().copied().filter(is_wanted) {
             match Syntax(grammar).pattern(code) {
-                Ok(pattern) => patterns.push((grammar, pattern)),
+                Ok(pattern) => {
+                    let tokens = Tokens::new(grammar, &pattern.node, code);
+                    patterns.push((grammar, pattern, tokens));
+                }
                 Err(error) => errors.push(error),
             }
         }
@@ -88,7 +95,7 @@ impl Shape {
         }
         let (mut literals, mut variables) = (None::<BTreeSet<&str>>, BTreeSet::new());
         let mut repeats_variable = false;
-        for (grammar, pattern) in &patterns {
+        for (grammar, pattern, _) in &patterns {
             let mut parts = Parts::default();
             parts.add(grammar, &pattern.node, true);
             literals
@@ -99,7 +106,13 @@ impl Shape {
         }
         let mut literals = Vec::from_iter(literals.into_iter().flatten().map(str::to_owned));
         literals.sort_by_key(|text| std::cmp::Reverse(text.len()));
-        Ok(Self { patterns, literals, variables, repeats_variable })
+        Ok(Self {
+            patterns,
+            has_directive: code.contains('#'),
+            literals,
+            variables,
+            repeats_variable,
+        })
     }
 
     /// Returns texts that every match contains, the longest first.
@@ -123,8 +136,32 @@ impl Shape {
         stop: &dyn Fn() -> bool,
     ) -> Result<ShapeMatches, Unparsed> {
         let grammar = language.and_then(grammars::for_language).ok_or(Unparsed::UnknownLanguage)?;
-        let pattern = self.patterns.iter().find(|(other, _)| *other == grammar);
-        let (_, pattern) = pattern.ok_or(Unparsed::OtherLanguage)?;
+        let pattern = self.patterns.iter().find(|(other, ..)| *other == grammar);
+        let (_, pattern, tokens) = pattern.ok_or(Unparsed::OtherLanguage)?;
+        if !tokens.may_match(text) {
+            return Ok(ShapeMatches::default());
+        }
+        let excerpt =
+            match self.has_directive || matches!(pattern.node, PatternNode::MetaVar { .. }) {
+                true => Excerpt::whole(text),
+                false => Excerpt::of(grammar, text, |part| tokens.may_match(part)),
+            };
+        let mut found = self.find_in((grammar, pattern), &excerpt.text, variables, stop)?;
+        for ShapeMatch { range, variables } in &mut found.matches {
+            for range in variables.iter_mut().chain([range]) {
+                *range = excerpt.in_file(range.clone());
+            }
+        }
+        Ok(found)
+    }
+
+    fn find_in(
+        &self,
+        (grammar, pattern): (&'static Grammar, &Pattern),
+        text: &[u8],
+        variables: &[&str],
+        stop: &dyn Fn() -> bool,
+    ) -> Result<ShapeMatches, Unparsed> {
         let src = with_same_offsets(text);
         let tree = parse(grammar, src.as_bytes(), stop)?;
         if self.repeats_variable && is_deeper(&tree, MAX_COMPARED_DEPTH) {
@@ -276,6 +313,30 @@ mod tests {
     }
 
     #[test]
+    fn text_that_is_not_parsed_has_no_matches() {
+        let c = "int a;\nvoid f() { for (;/* ever */;) { n = n -> next; } }\n\n#ifdef B\n\
+                 void g() { for (i = 0;;) { n = n->next_one; } }\n\nvoid h() { m = m->next; }\n#endif\n";
+        let rust = "fn f() { g(r#\"a\"#); }\n\nfn h() { g(a,); }\n\nasync fn i() { g(b) }\n";
+        for (language, text, code, count) in [
+            ("C", c, "for (;;) { $$$ }", 1),
+            ("C", c, "$A = $A->next;", 2),
+            ("Rust", rust, "g(r#\"a\"#)", 1),
+            ("Rust", rust, "g(a)", 1),
+            ("Rust", rust, "fn $A() { $$$ }", 2),
+            ("Python", "f(a, \\\n  b) # c\nf(a,  # d\n b)", "f(a, b)", 2),
+        ] {
+            let shape = shape(language, code).unwrap();
+            let (grammar, pattern, tokens) = &shape.patterns[0];
+            let whole = shape.find_in((grammar, pattern), text.as_bytes(), &["A"], &|| false);
+            let found = find(language, code, text.as_bytes()).unwrap().matches;
+            assert_eq!(format!("{found:?}"), format!("{:?}", whole.unwrap().matches), "{code}");
+            assert_eq!(found.len(), count, "{code}");
+            let other = b"for (i;;) { g(c); f(a, c); n->next_one; }";
+            assert_eq!(tokens.may_match(other), code.contains("r#"), "{code}");
+        }
+    }
+
+    #[test]
     fn an_invalid_pattern_has_a_position() {
         let error = shape("Python", "f($A, ? )").map(drop).unwrap_err();
         assert!(error.message.starts_with("the pattern is not valid Python"), "{error}");
@@ -298,7 +359,7 @@ mod tests {
         let text = format!("{deep} == {deep}");
         assert_eq!(find("Python", "$A == $A", text.as_bytes()).unwrap_err(), Unparsed::TooComplex);
         assert_eq!(find("Python", "$A == $B", text.as_bytes()).unwrap().matches.len(), 1);
-        assert!(find("Python", "send($A)", b"x = send(a ] [ (").unwrap().has_gaps);
+        assert!(find("Python", "send($A)", b"f()\nx = send(a ] [ (").unwrap().has_gaps);
         let found = find("Python", "send($A)", b"# \xff\nsend(a)\nx = ? 1\n").unwrap();
         assert_eq!((found.matches[0].range.clone(), found.has_gaps), (4..11, false));
     }

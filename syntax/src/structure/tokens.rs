@@ -1,0 +1,119 @@
+//! Tells from a text alone that a pattern cannot match in it, which is far cheaper than parsing.
+
+use std::collections::BTreeSet;
+
+use ast_grep_core::matcher::PatternNode;
+use memchr::memmem::Finder;
+
+use super::scanner::is_word;
+use super::shape_pattern::is_for_several;
+use crate::grammar::Grammar;
+
+/// The grammars in which a token is written as its kind is named, and only [`COMMENTS`] may stand between any two.
+const REGULAR: [&str; 9] =
+    ["C", "C++", "Rust", "Go", "Java", "Python", "JavaScript", "TypeScript", "TSX"];
+const COMMENTS: [&[u8]; 4] = [b"//", b"/*", b"#", b"<!--"];
+/// Number of bytes and keywords between two tokens after which a place counts as a possible match.
+const MAX_SKIPPED: usize = 256;
+
+/// The runs of tokens that every match of a pattern has.
+pub(super) struct Tokens {
+    runs: Vec<Run>,
+    keywords: BTreeSet<&'static [u8]>,
+}
+
+/// Tokens between which the matcher skips only comments, punctuation and keywords.
+struct Run {
+    first: Finder<'static>,
+    tokens: Vec<Token>,
+}
+
+struct Token {
+    text: Vec<u8>,
+    is_whole_word: bool,
+}
+
+impl Tokens {
+    /// `code` is the text of the pattern.
+    pub(super) fn new(grammar: &'static Grammar, pattern: &PatternNode, code: &str) -> Self {
+        let mut lists = vec![Vec::new()];
+        if REGULAR.contains(&grammar.name()) {
+            collect(grammar, pattern, true, &mut lists);
+        }
+        let language = grammar.language();
+        let kinds = (0..language.node_kind_count()).filter_map(|id| u16::try_from(id).ok());
+        let unnamed = kinds.filter(|id| !language.node_kind_is_named(*id));
+        let names = unnamed.filter_map(|id| language.node_kind_for_id(id));
+        let keywords = names.flat_map(|name| name.as_bytes().split(|byte| !is_word(*byte)));
+        let mut all = Self { runs: Vec::new(), keywords: keywords.collect() };
+        for tokens in lists {
+            let Some(first) = tokens.first() else { continue };
+            let run = Run { first: Finder::new(&first.text).into_owned(), tokens };
+            // The tree lacks some parts of the text, such as the prefix of a raw string.
+            if all.has(&run, code.as_bytes()) {
+                all.runs.push(run);
+            }
+        }
+        all.runs.sort_by_key(|run| std::cmp::Reverse(run.tokens[0].text.len()));
+        all
+    }
+
+    pub(super) fn may_match(&self, text: &[u8]) -> bool {
+        self.runs.iter().all(|run| self.has(run, text))
+    }
+
+    fn has(&self, run: &Run, text: &[u8]) -> bool {
+        run.first.find_iter(text).any(|at| self.may_start(&run.tokens, &text[at..]))
+    }
+
+    fn may_start(&self, tokens: &[Token], mut text: &[u8]) -> bool {
+        let (mut place, mut skipped) = (0, 0);
+        while let Some(token) = tokens.get(place) {
+            let is_comment = COMMENTS.iter().any(|start| text.starts_with(start));
+            if is_comment || skipped == MAX_SKIPPED || text.first().is_some_and(|it| !it.is_ascii())
+            {
+                return true;
+            }
+            let goes_on =
+                |rest: &[u8]| rest.first().is_some_and(|it| it.is_ascii() && is_word(*it));
+            let rest = text.strip_prefix(token.text.as_slice());
+            if let Some(rest) = rest.filter(|rest| !token.is_whole_word || !goes_on(rest)) {
+                (text, place, skipped) = (rest, place + 1, 0);
+                continue;
+            }
+            let word = text.iter().take(MAX_SKIPPED).take_while(|it| goes_on(&[**it])).count();
+            if place == 0 || text.is_empty() || word > 0 && !self.keywords.contains(&text[..word]) {
+                return false;
+            }
+            (text, skipped) = (&text[word.max(1)..], skipped + 1);
+        }
+        true
+    }
+}
+
+/// Appends the tokens of a node to the last list, and starts a new list wherever other code may follow. The matcher
+/// ignores keywords and punctuation after `$$$`, which clears `is_needed`.
+fn collect(grammar: &Grammar, node: &PatternNode, is_needed: bool, lists: &mut Vec<Vec<Token>>) {
+    match node {
+        PatternNode::Terminal { text, is_named, kind_id } => {
+            let kind = grammar.language().node_kind_for_id(*kind_id).unwrap_or_default();
+            let is_word = text.bytes().all(is_word);
+            let is_sign = text.bytes().all(|byte| byte.is_ascii_punctuation());
+            let is_fixed = *is_named || is_needed && kind == text && (is_word || is_sign);
+            if let Some(list) = lists.last_mut().filter(|_| is_fixed && !text.is_empty()) {
+                let is_whole_word = is_word && (!is_named || kind.ends_with("identifier"));
+                list.push(Token { text: text.as_bytes().to_vec(), is_whole_word });
+                return;
+            }
+        }
+        PatternNode::Internal { children, .. } => {
+            let mut is_needed = true;
+            for child in children {
+                collect(grammar, child, is_needed, lists);
+                is_needed &= !is_for_several(child);
+            }
+        }
+        PatternNode::MetaVar { .. } => {}
+    }
+    lists.push(Vec::new());
+}
