@@ -9,6 +9,8 @@ use crate::grammar::Grammar;
 /// The grammars in which a file is a list of declarations that parse independently.
 const OF_DECLARATIONS: [&str; 4] = ["C", "C++", "Rust", "Go"];
 const CONDITIONALS: [&[u8]; 3] = [b"if", b"el", b"endif"];
+/// Words that continue a statement. An included file may have statements outside of functions.
+const CONTINUATIONS: [&[u8]; 3] = [b"else", b"while", b"catch"];
 
 /// Parts of a file, joined.
 #[derive(Default)]
@@ -122,7 +124,8 @@ impl Splitter {
             b';' => true,
             last => last == b'}' && is_blank_next,
         };
-        if self.depth == 0 && is_complete {
+        let continues = |word: &&[u8]| file[at..].trim_ascii_start().starts_with(word);
+        if self.depth == 0 && is_complete && !CONTINUATIONS.iter().any(continues) {
             self.parts.push((self.start..at + 1, self.conditionals > 0));
             (self.start, self.last, self.conditionals) = (at + 1, 0, 0);
         }
@@ -146,6 +149,7 @@ mod tests {
             ("/* ; }\n*/ int f()\n{\n#if B\n  g(\"}\");\n#endif\n}\n", false),
             ("\n#endif\n", true),
             ("struct a { int b; }\n c;\n", false),
+            ("if (a) b;\nelse c;\n", false),
             ("int d", false),
         ];
         let file = expected.map(|(text, _)| text).concat();
