@@ -195,9 +195,8 @@ fn in_corpus(binary: &Path, data: &Path, corpus: &Corpus) -> Result<Vec<String>>
     let (time, their_time) = (time.as_secs_f64(), their_time.as_secs_f64());
     let same = if agree(RARE, &found, &expected) { "the same" } else { "other" };
     rows.push(format!(
-        "| all matches of `{}` | {time:.2} s, {} of ast-grep's time; {same} matches |",
-        RARE.1,
-        ratio(time, their_time)
+        "| all matches of `{}` | {time:.2} s, and ast-grep {their_time:.1} s; {same} matches |",
+        RARE.1
     ));
 
     let (mut pages, mut whole) = ([0.0; 2], [0.0; 2]);

@@ -87,6 +87,17 @@ print(json.dumps(found))";
 }
 
 #[test]
+fn a_comment_that_starts_far_before_a_match_is_known() {
+    let lines = |count: usize| (0..count).map(|n| format!("int v{n};\n")).collect::<String>();
+    let text = format!("/*\n{0}needle\n{0}*/ needle\n{1}", lines(10_000), lines(30_000));
+    let (git, server) = (Git::with_files("shop", &[("a.c", text.as_bytes())]), Server::start());
+    server.add(&git.url());
+    let all = ranges(&server, "needle");
+    assert_eq!(ranges(&server, "in:comment needle"), all[..1]);
+    assert_eq!(ranges(&server, "in:code /needle$/"), all[1..]);
+}
+
+#[test]
 fn files_without_a_known_structure_and_invalid_patterns_are_reported() {
     let git = Git::with_files(
         "shop",

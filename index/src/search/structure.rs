@@ -148,7 +148,7 @@ impl Verifier<'_> {
         Ok(found)
     }
 
-    /// Returns the matches that the atom's refinement accepts. The file's text is then in `whole`.
+    /// Returns the matches that the atom's refinement accepts. The text up to their lines is then in `whole`.
     fn captured(
         &mut self,
         number: usize,
@@ -160,9 +160,14 @@ impl Verifier<'_> {
         let Some(refinement) = atom.refinement.as_ref().filter(|_| !is_omitted) else {
             return Ok(Vec::new());
         };
-        self.load_whole(segment, record.blob)?;
         let language = candidates.loaded.segment.languages.get(usize::from(record.language));
-        let (language, text) = (language.copied().flatten(), self.whole.as_slice());
+        let language = language.copied().flatten();
+        let is_of_lines = refinement.shape.is_none() && !atom.plan.crosses_lines;
+        let end = self.load_start(
+            (number, segment, record.blob),
+            is_of_lines && Regions::are_sequential(language),
+        )?;
+        let text = self.whole.as_slice();
         let stop = || !self.pace.go_on();
         let unparsed = |why: Unparsed| match why {
             Unparsed::Stopped => Err(Interrupted::Budget),
@@ -187,6 +192,7 @@ impl Verifier<'_> {
             all.extend(found.matches.into_iter().map(|one| (one.range, one.variables)));
         } else {
             let matches = Matches::new(atom, text, &self.pace).take(MAX_MATCHES);
+            let matches = matches.take_while(|(start, _)| *start < end);
             all.extend(matches.map(|(start, end)| (start..end, Vec::new())));
         }
         if all.len() >= MAX_MATCHES {
@@ -223,6 +229,25 @@ impl Verifier<'_> {
             })
         });
         if self.pace.has_run_out() { Err(Interrupted::Budget) } else { Ok(all) }
+    }
+
+    /// Loads a content into `whole`, and returns the offset from which the atom has no matches. If `may_stop`, the
+    /// text ends one piece after that offset, so that no match touches its end.
+    fn load_start(
+        &mut self,
+        (number, segment, blob): (usize, u32, u32),
+        may_stop: bool,
+    ) -> Result<usize, Interrupted> {
+        let candidates = &self.segments[segment as usize];
+        let (record, pieces) = (candidates.view.blobs.get(blob), &candidates.view.pieces);
+        let all = record.piece_range();
+        let may_hold = |piece: &u32| candidates.may_hold(number, pieces.get(*piece).unit);
+        let needed = all.clone().rfind(may_hold).map_or(all.start, |last| last + 1);
+        if !may_stop || record.cut_line || needed + 1 >= all.end {
+            return self.load_whole(segment, blob).map(|()| usize::MAX);
+        }
+        self.load_pieces(segment, all.start..needed + 1)?;
+        Ok(self.whole.len() - pieces.get(needed).length as usize)
     }
 
     /// Counts the matches in a document by the group or variable that the query selects.

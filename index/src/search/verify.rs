@@ -366,10 +366,24 @@ impl<'a> Verifier<'a> {
         if self.whole_of == Some((segment, blob)) {
             return Ok(());
         }
+        self.load_pieces(
+            segment,
+            self.segments[segment as usize].view.blobs.get(blob).piece_range(),
+        )?;
+        self.whole_of = Some((segment, blob));
+        Ok(())
+    }
+
+    /// Joins some pieces in `whole`.
+    pub(super) fn load_pieces(
+        &mut self,
+        segment: u32,
+        pieces: Range<u32>,
+    ) -> Result<(), Interrupted> {
         self.whole_of = None;
         self.whole.clear();
         let view = &self.segments[segment as usize].view;
-        for piece in view.blobs.get(blob).piece_range() {
+        for piece in pieces {
             let piece = view.pieces.get(piece);
             let slot = self.load(segment, piece.unit)?;
             let range = piece.start as usize..piece.start as usize + piece.length as usize;
@@ -379,7 +393,6 @@ impl<'a> Verifier<'a> {
             };
             self.whole.extend_from_slice(text);
         }
-        self.whole_of = Some((segment, blob));
         Ok(())
     }
 

@@ -52,6 +52,12 @@ impl Regions {
         }
     }
 
+    /// Returns whether the first lines of a file in this language have the same regions without the rest.
+    pub fn are_sequential(language: Option<Language>) -> bool {
+        let grammar = language.and_then(grammars::for_language);
+        grammar.is_some_and(|grammar| scanner::SEQUENTIAL.contains(&grammar.name()))
+    }
+
     /// Returns the region of the byte at an offset.
     pub fn at(&self, offset: usize) -> Region {
         let after = self.starts.partition_point(|(start, _)| *start <= offset);

@@ -1,6 +1,6 @@
 //! Finds the comments and strings of the most common languages by their lexical rules, in one pass.
 
-use memchr::{memchr, memmem};
+use memchr::{memchr, memchr3, memmem};
 
 use super::regions::{Region, Regions};
 
@@ -21,6 +21,9 @@ enum Dialect {
     Python,
     JavaScript,
 }
+
+/// The grammars whose regions do not depend on later lines.
+pub(super) const SEQUENTIAL: [&str; 7] = ["C", "C++", "Rust", "Go", "Java", "Python", "TypeScript"];
 
 /// Returns `None` if the text needs a parser. `grammar` is the name of its grammar.
 pub(super) fn scan(grammar: &str, text: &[u8], until: usize) -> Option<Regions> {
@@ -88,7 +91,14 @@ impl<'t> Scanner<'t> {
                 || depth > 0 && matches!(byte, b'{' | b'}' | b'(' | b')' | b'[' | b']' | b':')
         };
         while depth > 0 || self.at <= self.until {
-            let Some(skipped) = self.rest().iter().position(is_special) else {
+            let skipped = match self.dialect {
+                Dialect::C | Dialect::Rust | Dialect::Java => {
+                    memchr3(b'/', b'"', b'\'', self.rest())
+                }
+                Dialect::Python if depth == 0 => memchr3(b'#', b'"', b'\'', self.rest()),
+                _ => self.rest().iter().position(is_special),
+            };
+            let Some(skipped) = skipped else {
                 self.at = self.text.len();
                 return;
             };
