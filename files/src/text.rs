@@ -46,8 +46,8 @@ pub fn decode(bytes: &[u8]) -> io::Result<String> {
     Ok(text.trim_start_matches(MARK).replace("\r\n", "\n").replace('\r', "\n"))
 }
 
-/// Returns the value of an environment variable without what it has kept from a file: a byte order mark, and the line
-/// breaks at its end.
+/// Returns the value of an environment variable without a byte order mark and final line breaks, which remain when it
+/// is filled from a file.
 pub fn of_variable(value: &str) -> &str {
     value.trim_start_matches(MARK).trim_end_matches(['\r', '\n'])
 }

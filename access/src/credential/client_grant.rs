@@ -8,7 +8,7 @@ use uuid::Uuid;
 use super::exchange::{Exchange, MARGIN, Token};
 use crate::token::Secret;
 
-/// A token is not used for longer, whatever lifetime its issuer states.
+/// Upper bound on the lifetime that an issuer states for a token.
 const MAX_LIFETIME_SECONDS: i64 = 24 * 3600;
 
 /// Requests and caches the access token of one client.

@@ -221,7 +221,7 @@ pub(crate) struct Compiled {
     pub(crate) question: Option<Question>,
     /// The value by which each result counts its matches.
     pub(crate) counted: Option<ValueOf>,
-    /// The languages of which every result has one; empty if the query leaves that open.
+    /// The languages to which the query is limited; empty if there is no limit.
     languages: Vec<Language>,
 }
 

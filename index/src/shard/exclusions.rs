@@ -1,6 +1,6 @@
 //! Records which paths were left out of a repository's index.
 //!
-//! The shard does not interpret the rules. It stores them with the documents, so that whoever owns the shard notices
+//! The shard does not interpret the rules. It stores them with the documents, so that any owner of the shard notices
 //! when they change, and applies the same rules to old commits.
 
 use serde::{Deserialize, Serialize};
@@ -25,7 +25,7 @@ pub struct ExclusionRules {
 #[serde(default)]
 #[non_exhaustive]
 pub struct Exclusions {
-    /// The rules in force.
+    /// The rules with which the documents were indexed.
     pub rules: ExclusionRules,
     /// Whether some revisions were listed with other rules.
     pub files_pending: bool,

@@ -46,7 +46,7 @@ pub(super) fn scan(grammar: &str, text: &[u8], until: usize) -> Option<Regions> 
     Some(scanner.regions)
 }
 
-/// How a string ends, and what is special in it.
+/// The closing delimiter and the escapes of a string.
 struct Quote<'t> {
     close: &'t [u8],
     has_escapes: bool,

@@ -156,7 +156,7 @@ pub(super) async fn send(
     let connected = timeout(SEND_TIMEOUT, connect(config, grant)).await;
     let mut connection = connected.map_err(|_| SendError::silent(SEND_TIMEOUT))??;
     connection.send(mail.envelope(), &mail.formatted()).await.map_err(smtp::refusal)?;
-    // The message is accepted, whatever the answer to this is.
+    // The server has accepted the message, so an error no longer matters.
     let _ = timeout(QUIT_TIMEOUT, connection.quit()).await;
     Ok(())
 }

@@ -64,7 +64,7 @@ impl Server {
         greeted.await.map_err(refusal)
     }
 
-    /// Talks in plain text over a duplicate of the socket. Whatever the library has buffered is dropped with it.
+    /// Talks in plain text over a duplicate of the socket. The library's buffer is dropped with the duplicate.
     async fn start_tls(&self, tcp: TcpStream) -> Result<TcpStream, SendError> {
         let socket = tcp.into_std().map_err(unreachable)?;
         let duplicate = socket.try_clone().and_then(TcpStream::from_std).map_err(unreachable)?;
