@@ -109,7 +109,7 @@ mod tests {
         ];
         for (content, what) in contents {
             let wanted = json(&File::from(file(content.clone())));
-            let response = response(file(content)).await.unwrap();
+            let response = response(file(content), Vec::new()).await.unwrap();
             assert_eq!(response.headers()[header::CONTENT_TYPE], "application/json");
             let body = to_bytes(response.into_body(), usize::MAX).await.unwrap();
             assert!(body == wanted, "{what}");
