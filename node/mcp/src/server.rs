@@ -217,6 +217,7 @@ mod tests {
                 Task::Read => serde_json::json!({"file": "a/b:c"}),
                 Task::List => serde_json::json!({}),
                 Task::Definitions | Task::References => serde_json::json!({"name": "x"}),
+                Task::Count => serde_json::json!({"query": "x", "by": "repo"}),
             };
             let arguments = arguments.as_object().cloned();
             let ended = tools.call(tool, arguments, Duration::from_millis(1)).await;
