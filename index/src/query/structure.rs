@@ -297,7 +297,7 @@ mod tests {
         for (query, expected) in [
             ("in:comment a", r#"(comment "a")"#),
             ("a -in:strings path:b", r#"(and (code|comment "a") (path "b"))"#),
-            ("in:code a (in:string -b)", r#"(and (code "a") (not (string "b")))"#),
+            ("in:code a (in:string -word)", r#"(and (code "a") (not (string "word")))"#),
             ("in:memory", r#"(text "in:memory")"#),
             ("in:code", "misplaced"),
             ("in:code -in:code a", "misplaced"),

@@ -59,7 +59,7 @@ fn messages_name_what_is_wrong() {
         ("type:issue type:pr", "has one of"),
         ("is:magic", "`vendored`"),
         ("updated:soon", "`2026-01-31`"),
-        ("patterntype:magic a", "`literal`, `regexp` or `phrase`"),
+        ("patterntype:magic a", "`regexp`, `phrase` or `ast`"),
         ("case:maybe a", "`yes`, `no` or `auto`"),
         ("extension:rs", "write `path:*.rs`"),
     ] {

@@ -86,7 +86,7 @@ pub const SECTIONS: &[Section] = &[
         ("-repo:has.topic(cli) foo", "error not-supported-here at 1..20, write -topic:cli foo"),
         ("repo:has.file(path:go.mod) foo", "error not-supported-here at 0..26"),
         ("repo:contains.path(README) foo", "error not-supported-here at 0..26"),
-        ("file:has.owner(x) foo", "error not-supported-here at 0..17"),
+        ("file:has.owner(x) foo", r#"(and (owner "x" case) (text "foo"))"#),
         ("context:global foo", "(text \"foo\")"),
         ("fork:yes archived:yes foo", r#"(text "foo")"#),
         ("fork:only foo", r#"(and (fork only) (text "foo"))"#),

@@ -68,7 +68,6 @@ fn dangerous_and_malformed_urls_are_refused() {
 fn secrets_are_not_in_errors() {
     let urls = [
         "https://user:s3cret@example.org/a/b",
-        "https://s3cret@example.org/a/b",
         "ssh://git:s3cret@example.org/a/b",
         "git:s3cret@example.org:a/b",
         "https://example.org/a/b?token=s3cret",
@@ -81,6 +80,9 @@ fn secrets_are_not_in_errors() {
         let shown = format!("{error} {error:?}");
         assert!(!shown.contains("s3cret"), "{url}: {shown}");
     }
+    // A user name may be a token, so it is dropped.
+    let accepted = RemoteUrl::parse("https://s3cret@example.org/a/b", &GitConfig::default());
+    assert!(!format!("{:?}", accepted.unwrap()).contains("s3cret"));
 }
 
 #[test]
