@@ -84,10 +84,13 @@ fn forms(part: &Hir) -> Option<Vec<Info>> {
     if strings.shortest() == 0 || strings.len() > MAX_FORMS {
         return None;
     }
-    let more = one.clone().then(one.clone()).opened();
-    let longer = Info::between(more.prefix, more.suffix);
     let none = (repetition.min == 0).then(Info::empty);
-    Some(none.into_iter().chain([one, longer]).collect())
+    let some = match strings.product(strings) {
+        Some(two) => vec![one, Info::between(two.starts(BORDER), two.ends(BORDER))],
+        // Without the pairs, as for `\s`, the case of several copies would admit all that the case of one does.
+        None => vec![Info::between(strings.starts(1), strings.ends(1))],
+    };
+    Some(none.into_iter().chain(some).collect())
 }
 
 fn repeat(repetition: &Repetition) -> Info {
