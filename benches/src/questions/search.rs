@@ -1,10 +1,11 @@
-//! Sends a question to the HTTP API, in one of the compared modes.
+//! Sends a question to the HTTP API or the search page, in one of the compared modes.
 
+use std::collections::HashSet;
 use std::fmt;
 use std::time::Duration;
 
 use aeterna_xtask::http::{self, Client};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use serde::Deserialize;
 
 /// Status for a syntax error, which is expected when a question is parsed as an exact query.
@@ -15,11 +16,13 @@ pub(super) enum Mode {
     Exact,
     AnyWord,
     Default,
+    Page,
     Question,
 }
 
 impl Mode {
-    pub(super) const ALL: [Self; 4] = [Self::Exact, Self::AnyWord, Self::Default, Self::Question];
+    pub(super) const ALL: [Self; 5] =
+        [Self::Exact, Self::AnyWord, Self::Default, Self::Page, Self::Question];
 
     fn query(self, repository: Option<&str>, question: &str) -> String {
         let filter = repository.map(|name| format!("repo:{name}")).unwrap_or_default();
@@ -33,7 +36,7 @@ impl Mode {
                     .collect();
                 format!("patterntype:exact {filter} ({})", quoted.join(" OR "))
             }
-            Self::Default => format!("{filter} {question}"),
+            Self::Default | Self::Page => format!("{filter} {question}"),
             Self::Question => format!("patterntype:question {filter} {question}"),
         }
     }
@@ -45,6 +48,7 @@ impl fmt::Display for Mode {
             Self::Exact => "as typed, `patterntype:exact`",
             Self::AnyWord => "words joined by `OR`",
             Self::Default => "as typed, `results` then `related`",
+            Self::Page => "as typed, on the search page",
             Self::Question => "`patterntype:question`",
         })
     }
@@ -86,8 +90,34 @@ pub(super) fn ask(
     page_size: usize,
 ) -> Result<Answer> {
     let (query, page_size) = (mode.query(repository, question), page_size.to_string());
-    let response = client.get("/api/v1/search", &[("q", &query), ("pageSize", &page_size)]);
-    response.and_then(|response| read(&response)).with_context(|| format!("cannot ask `{query}`"))
+    let answer = match mode {
+        Mode::Page => client.get("/search", &[("q", &query)]).and_then(|page| read_html(&page)),
+        _ => client
+            .get("/api/v1/search", &[("q", &query), ("pageSize", &page_size)])
+            .and_then(|response| read(&response)),
+    };
+    answer.with_context(|| format!("cannot ask `{query}`"))
+}
+
+/// Takes the paths from the links in the headings of results. Paths that need escaping match no label.
+fn read_html(page: &http::Answer) -> Result<Answer> {
+    let status = match page.status {
+        200 => Status::Complete,
+        BAD_REQUEST => Status::Refused,
+        other => bail!("the search page has the status {other}"),
+    };
+    let path = |heading: &str| {
+        let link = heading.split('"').next()?.split_once("/-/file/")?.1;
+        link.split(['?', '#']).next().map(str::to_owned)
+    };
+    let html = String::from_utf8_lossy(&page.body);
+    let paths = distinct(html.split("<h3><a href=\"").skip(1).filter_map(path));
+    Ok(Answer { paths, status, elapsed: page.elapsed })
+}
+
+fn distinct(all: impl Iterator<Item = String>) -> Vec<String> {
+    let mut seen = HashSet::new();
+    all.filter(|path| seen.insert(path.clone())).collect()
 }
 
 fn read(response: &http::Answer) -> Result<Answer> {
@@ -96,12 +126,8 @@ fn read(response: &http::Answer) -> Result<Answer> {
         return Ok(Answer { paths: Vec::new(), status: Status::Refused, elapsed });
     }
     let page: Page = response.read()?;
-    let mut paths = Vec::new();
-    for file in page.results.into_iter().chain(page.related.into_iter().flatten()) {
-        if !paths.contains(&file.path) {
-            paths.push(file.path);
-        }
-    }
+    let files = page.results.into_iter().chain(page.related.into_iter().flatten());
+    let paths = distinct(files.map(|file| file.path));
     let status = if page.complete { Status::Complete } else { Status::Incomplete };
     Ok(Answer { paths, status, elapsed })
 }
@@ -123,6 +149,14 @@ mod tests {
         let answer = answer(200, &body).unwrap();
         assert_eq!(answer.paths, ["b", "a"]);
         assert_eq!(answer.status, Status::Complete);
+    }
+
+    #[test]
+    fn the_files_of_a_page_are_those_of_its_headings() {
+        let html = r#"<h3><a href="/r/a/b/-/file/src/x.go?rev=main#L1">x</a></h3>
+            <a href="/r/a/b/-/file/other.go">1</a><h3><a href="/r/a/b/-/file/y.go#L2">y</a></h3>"#;
+        let page = http::Answer { status: 200, body: html.into(), elapsed: Duration::ZERO };
+        assert_eq!(read_html(&page).unwrap().paths, ["src/x.go", "y.go"]);
     }
 
     #[test]

@@ -12,7 +12,7 @@ use crate::search::verify::{Interrupted, Verified, Verifier};
 /// Number of results that are compared with the question.
 const COMPARED: usize = 30;
 /// Only this many bytes at the start of a file are used for its vector.
-const BEGINNING: u32 = 4_000;
+const BEGINNING: u32 = 16_000;
 /// The words of the path are counted once more for every this many bytes of text. A fixed, higher count would outweigh
 /// a short text.
 const BYTES_PER_PATH: usize = 1_200;
