@@ -14,8 +14,6 @@ use crate::server::LocalServer;
 
 /// With this many changed files, indexing them costs less than a few searches of them.
 const MANY_CHANGED: usize = 16;
-/// With more candidates than this, and than half of the files, skipping the others saves nothing.
-const MANY_CANDIDATES: usize = 1_000;
 /// Limit on the nesting of working trees.
 const MAX_DEPTH: usize = 16;
 
@@ -44,9 +42,6 @@ impl LocalServer {
         places: &mut Places,
     ) -> bool {
         let Some((inner, found)) = self.candidates(lookup, directory) else { return false };
-        if found.files.len() > MANY_CANDIDATES.max(found.total / 2) {
-            return false;
-        }
         let below = |path: &'_ [u8]| -> Option<Vec<u8>> {
             let rest = if inner.is_empty() {
                 path

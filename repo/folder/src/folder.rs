@@ -89,6 +89,8 @@ pub struct Folder {
     pub(crate) watches: HashMap<i32, Vec<u8>>,
     pub(crate) entries: usize,
     pub(crate) files: usize,
+    /// Number of files that have other names.
+    pub(crate) linked: usize,
     pub(crate) bytes: u64,
     /// Generation of the last change of each added, changed or removed file.
     changes: BTreeMap<Vec<u8>, u64>,
@@ -110,6 +112,7 @@ impl Folder {
             watches: HashMap::new(),
             entries: 0,
             files: 0,
+            linked: 0,
             bytes: 0,
             changes: BTreeMap::new(),
             generation: GENERATIONS.fetch_add(1, Ordering::Relaxed),
@@ -172,7 +175,7 @@ impl Folder {
     fn linked_files(&self) -> Vec<(Vec<u8>, Vec<u8>)> {
         let linked =
             self.all().filter(|(.., entry)| matches!(entry, Entry::File { is_linked: true, .. }));
-        linked.map(|(parent, name, _)| (parent.to_vec(), name.to_vec())).collect()
+        linked.take(self.linked).map(|(parent, name, _)| (parent.to_vec(), name.to_vec())).collect()
     }
 
     fn all(&self) -> impl Iterator<Item = (&[u8], &[u8], Entry)> {

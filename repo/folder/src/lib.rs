@@ -22,6 +22,7 @@
 //! ```
 
 mod folder;
+mod listing;
 mod rules;
 mod scan;
 mod stamp;

@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use std::ffi::OsStr;
 use std::fs::{self, Metadata};
 use std::io;
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::SystemTime;
@@ -15,6 +15,7 @@ use std::time::SystemTime;
 use ignore::IncrementalIgnore;
 
 use crate::folder::{Entry, Folder, FolderError, Unlisted, join};
+use crate::listing::{Lister, Listing};
 use crate::rules::{are_valid, has_rules, matcher};
 use crate::stamp::Stamp;
 use crate::system::Watcher;
@@ -30,27 +31,24 @@ pub(crate) struct Scan<'a> {
     matcher: Option<IncrementalIgnore>,
     /// Devices whose file system was checked.
     devices: HashSet<u64>,
+    lister: Lister,
     started: SystemTime,
 }
 
 impl<'a> Scan<'a> {
     pub(crate) fn new(folder: &'a mut Folder) -> Self {
-        Self { folder, matcher: None, devices: HashSet::new(), started: SystemTime::now() }
+        let lister = Lister::new(folder.options.max_entries);
+        Self { folder, matcher: None, devices: HashSet::new(), lister, started: SystemTime::now() }
     }
 
     /// Examines a directory and everything below it.
     pub(crate) fn directory(&mut self, path: &[u8]) -> Result<(), FolderError> {
         let absolute = self.folder.absolute(path);
-        self.check_device(&absolute)?;
-        self.watch(path, &absolute)?;
-        let mut found = Vec::new();
-        for entry in fs::read_dir(&absolute)? {
-            let entry = entry?;
-            found.push((entry.file_name().into_vec(), entry.metadata()));
-            if found.len() > self.folder.options.max_entries {
-                return Err(FolderError::TooManyEntries(self.folder.options.max_entries));
-            }
+        if !self.lister.is_requested(&absolute) {
+            self.check_device(&absolute)?;
+            self.watch(path, &absolute)?;
         }
+        let found = self.lister.take(&absolute)?;
         for (name, file) in &found {
             let is_link = |file: &Metadata| file.is_symlink() || file.is_file() && file.nlink() > 1;
             if has_rules(name) && file.as_ref().is_ok_and(is_link) {
@@ -62,7 +60,25 @@ impl<'a> Scan<'a> {
         let gone: Vec<Box<[u8]>> =
             known.filter(|name| !names.contains(&***name)).cloned().collect();
         gone.iter().for_each(|name| self.set((path, name), None));
+        self.request_directories(path, &found);
         found.into_iter().try_for_each(|(name, file)| self.update((path, &name), file))
+    }
+
+    /// Watches the directories of a listing that will be entered, and has them read ahead. The last is requested first,
+    /// as the scan begins with the first.
+    fn request_directories(&mut self, parent: &[u8], found: &Listing) {
+        for (name, file) in found.iter().rev() {
+            let is_known_device = |file: &&Metadata| self.devices.contains(&file.dev());
+            let file = file.as_ref().ok().filter(|file| file.is_dir()).filter(is_known_device);
+            let Some(file) = file.filter(|_| self.lister.takes_requests()) else { continue };
+            let path = join(parent, name);
+            let absolute = self.folder.absolute(&path);
+            if self.unlisted_kind((&path, name), file).is_none()
+                && self.watch(&path, &absolute).is_ok()
+            {
+                self.lister.request(absolute);
+            }
+        }
     }
 
     /// Examines an entry, if its directory is listed.
@@ -105,18 +121,8 @@ impl<'a> Scan<'a> {
         file: &Metadata,
     ) -> Result<Entry, FolderError> {
         let path = join(parent, name);
-        let relative = Path::new(OsStr::from_bytes(&path));
-        let is_ignored =
-            self.matcher().is_some_and(|rules| rules.matched(relative, file.is_dir()).is_ignore());
-        // ripgrep reports invalid rules, so it has to visit their directory.
-        if has_rules(name) && !are_valid(&self.folder.absolute(&path)) {
-            return Ok(Entry::Unlisted(Unlisted::Skipped));
-        }
-        if is_ignored || !(file.is_file() || file.is_dir()) {
-            return Ok(Entry::Unlisted(Unlisted::Excluded));
-        }
-        if name == b".git" {
-            return Ok(Entry::Unlisted(Unlisted::Skipped));
+        if let Some(kind) = self.unlisted_kind((&path, name), file) {
+            return Ok(Entry::Unlisted(kind));
         }
         if file.is_file() {
             let stamp = Stamp::of(file);
@@ -124,18 +130,36 @@ impl<'a> Scan<'a> {
             return Ok(Entry::File { stamp, is_settled, is_linked: file.nlink() > 1 });
         }
         let absolute = self.folder.absolute(&path);
-        if self.folder.options.skipped.contains(&absolute) {
-            return Ok(Entry::Unlisted(Unlisted::Skipped));
-        }
-        if relative.components().count() > MAX_DEPTH {
+        if path.split(|byte| *byte == b'/').count() > MAX_DEPTH {
+            self.lister.cancel(&absolute);
             return Err(io::Error::other("it is nested too deeply").into());
         }
         // Watch first, so that a `.git` which appears after the check causes an event.
-        self.watch(&path, &absolute)?;
+        if !self.lister.is_requested(&absolute) {
+            self.watch(&path, &absolute)?;
+        }
         if absolute.join(".git").exists() {
+            self.lister.cancel(&absolute);
             return Ok(Entry::Unlisted(Unlisted::Repository));
         }
         self.directory(&path).map(|()| Entry::Directory)
+    }
+
+    /// Returns why an entry is not listed, as far as its name and attributes tell.
+    fn unlisted_kind(&mut self, (path, name): (&[u8], &[u8]), file: &Metadata) -> Option<Unlisted> {
+        let relative = Path::new(OsStr::from_bytes(path));
+        let is_ignored =
+            self.matcher().is_some_and(|rules| rules.matched(relative, file.is_dir()).is_ignore());
+        // ripgrep reports invalid rules, so it has to visit their directory.
+        if has_rules(name) && !are_valid(&self.folder.absolute(path)) {
+            return Some(Unlisted::Skipped);
+        }
+        if is_ignored || !(file.is_file() || file.is_dir()) {
+            return Some(Unlisted::Excluded);
+        }
+        let is_skipped = name == b".git"
+            || file.is_dir() && self.folder.options.skipped.contains(&self.folder.absolute(path));
+        is_skipped.then_some(Unlisted::Skipped)
     }
 
     fn matcher(&mut self) -> Option<&mut IncrementalIgnore> {
@@ -158,7 +182,10 @@ impl<'a> Scan<'a> {
             _ => None,
         };
         let bytes = |entry| file(entry).map_or(0, |(stamp, _)| stamp.size.min(MAX_COUNTED_BYTES));
+        let linked =
+            |entry| usize::from(matches!(entry, Some(Entry::File { is_linked: true, .. })));
         let folder = &mut *self.folder;
+        folder.linked = folder.linked + linked(new) - linked(old);
         folder.entries = folder.entries + usize::from(new.is_some()) - usize::from(old.is_some());
         folder.files =
             folder.files + usize::from(file(new).is_some()) - usize::from(file(old).is_some());

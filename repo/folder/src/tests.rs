@@ -86,6 +86,30 @@ fn the_reported_changes_keep_a_copy_equal_to_the_files() {
 }
 
 #[test]
+fn directories_that_are_read_ahead_are_listed_and_watched_like_others() {
+    let (_folder, root) = temporary();
+    fs::write(root.join(".gitignore"), "d3/\n").unwrap();
+    let files = (0..1_100).map(|number| format!("file{number}"));
+    let nested = (0..1_000).map(|number| format!("{}/d{}/file", number / 5, number % 5));
+    for path in files.chain(nested).map(|path| root.join(path)) {
+        fs::create_dir_all(path.parent().unwrap()).and_then(|()| fs::write(path, "")).unwrap();
+    }
+    fs::create_dir(root.join("7/.git")).unwrap();
+    let mut folder = Folder::open(&root, watched(2_000)).unwrap();
+    let listed: BTreeMap<_, _> = folder.files().map(|(path, _)| (path, Vec::new())).collect();
+    assert_eq!(listed, walked(&root));
+    assert!(!folder.is_watched() || folder.watches.len() == 1 + 199 * 5);
+
+    let before = folder.refresh().unwrap();
+    for path in ["7/new", "8/d3/new", "8/d4/new"] {
+        fs::write(root.join(path), "").unwrap();
+    }
+    folder.refresh().unwrap();
+    let new = folder.changed_since(before).unwrap().filter(|path| path.ends_with(b"new"));
+    assert_eq!(Vec::from_iter(new), [b"8/d4/new"]);
+}
+
+#[test]
 fn a_replaced_root_and_a_change_through_another_name_are_found() {
     let (_folder, root) = temporary();
     let outside = root.with_file_name("outside");

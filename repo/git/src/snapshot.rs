@@ -4,7 +4,7 @@
 //! The snapshot of a working tree is a child of its HEAD, or HEAD itself if nothing has changed. It keeps the tracked
 //! files that ripgrep skips, such as `.mailmap`, and names them so that they are not indexed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ffi::OsStr;
 use std::io::{self, Read};
 use std::os::unix::ffi::OsStrExt;
@@ -57,7 +57,7 @@ pub struct Snapshot {
     /// The tree of only the searched files.
     pub files: ObjectId,
     /// The files and directories of the commit that are not searched.
-    pub hidden: BTreeSet<Vec<u8>>,
+    pub hidden: HashSet<Vec<u8>>,
     /// Files that have changed again since they were listed.
     pub outdated: Vec<Vec<u8>>,
     /// Number of these that were gone when they were to be read.
@@ -95,7 +95,7 @@ pub(super) fn write(
     let edits = folder.changed.iter().zip(&read).map(|((path, _), (entry, _))| (&**path, *entry));
     let mut reader = writer.objects().reader();
     let trees = Trees::new(&mut reader, usize::MAX, context.stop);
-    let mut builder = Builder { writer, trees, unlisted: folder.unlisted, hidden: BTreeSet::new() };
+    let mut builder = Builder { writer, trees, unlisted: folder.unlisted, hidden: HashSet::new() };
     let files = builder.edit(folder.base, edits.collect())?;
     let files = files.map_or_else(|| writer.write(Kind::Tree, &[]), Ok)?;
     // A HEAD that cannot be read, as during a clone, counts as missing.
@@ -239,7 +239,7 @@ struct Builder<'w, 'r, 'a> {
     writer: &'w LooseWriter,
     trees: Trees<'r, 'a>,
     unlisted: &'w BTreeSet<Vec<u8>>,
-    hidden: BTreeSet<Vec<u8>>,
+    hidden: HashSet<Vec<u8>>,
 }
 
 impl Builder<'_, '_, '_> {

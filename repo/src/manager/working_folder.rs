@@ -15,6 +15,8 @@ use crate::git::{
 
 /// How long a lookup waits for another one. After that, searching the files is faster.
 const LOOKUP_WAIT: Duration = Duration::from_millis(300);
+/// With more candidates than this, and than half of the files, skipping the others saves nothing.
+const MANY_CANDIDATES: usize = 1_000;
 
 pub struct WorkingFolder {
     pub(super) repository: RepositoryId,
@@ -59,8 +61,7 @@ pub struct Candidates {
     pub unlisted: Vec<(Vec<u8>, Unlisted)>,
     /// Whether the caller's rules exclude the [excluded](Unlisted::Excluded) entries too.
     pub has_same_rules: bool,
-    /// Numbers of all files, and of those that have changed.
-    pub total: usize,
+    /// Number of files that have changed.
     pub changed: usize,
 }
 
@@ -71,7 +72,7 @@ pub enum NoCandidates {
     NotListed,
     /// The index lacks the folder, or cannot be trusted.
     NotIndexed,
-    /// The index cannot exclude files for this pattern, or is busy.
+    /// The index excludes too few files for this pattern, or is busy.
     AnyFile,
 }
 
@@ -133,6 +134,9 @@ impl WorkingFolder {
         if !is_known(&indexed) && !is_known(&written) {
             return Err(NotIndexed);
         }
+        if possible.paths.len() > MANY_CANDIDATES.max(folder.file_count() / 2) {
+            return Err(AnyFile);
+        }
         let count = changed.len();
         changed.extend(possible.paths);
         changed.retain(|path| folder.stamp(path).is_some());
@@ -140,7 +144,6 @@ impl WorkingFolder {
             files: changed,
             unlisted: folder.unlisted().collect(),
             has_same_rules: folder.has_rules_of(global, start),
-            total: folder.file_count(),
             changed: count,
         })
     }
