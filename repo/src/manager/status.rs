@@ -13,8 +13,8 @@ use crate::repository::{
 };
 
 /// With more planned jobs than this, a job missing from the cached list is assumed to be last in the queue. Reloading
-/// thousands of jobs for each added repository would take longer than adding it.
-const MAX_EXACT_POSITIONS: usize = 500;
+/// hundreds of jobs for each added repository would take longer than adding it.
+const MAX_EXACT_POSITIONS: usize = 100;
 const EVENTS_PER_TRANSACTION: usize = 32;
 
 /// Number of jobs that run before the job of each repository.

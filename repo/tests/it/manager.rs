@@ -379,8 +379,8 @@ async fn hundreds_of_repositories_get_queue_positions() {
         let added = manager.add(adding(&url)).await.unwrap().repository;
         let place = added.queue_position.unwrap();
         // Repositories that were added a moment ago may not be counted yet.
-        assert!(place <= number && (number > 500 || place == number), "{place} of {number}");
-        assert!(place >= 500.min(number), "{place} of {number}");
+        assert!(place <= number && (number > 100 || place == number), "{place} of {number}");
+        assert!(place >= 100.min(number), "{place} of {number}");
         ids.push(added.id);
     }
     // The queue positions become exact soon afterwards.
