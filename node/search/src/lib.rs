@@ -60,7 +60,7 @@ pub mod gather;
 pub mod lines;
 mod missing;
 mod mixed;
-mod predicates;
+pub mod predicates;
 pub mod related;
 pub mod request;
 pub mod restricted;

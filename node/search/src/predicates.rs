@@ -78,18 +78,27 @@ fn predicate(parsed: &ParsedQuery) -> Option<(Range<usize>, String)> {
         }
         _ => return None,
     };
-    let (mut query, mut rest) = ("select:repo".to_owned(), conditions.as_str());
-    loop {
+    let conditions = file_conditions(&conditions).ok().filter(|all| !all.is_empty())?;
+    let terms = conditions.iter().map(|(scope, value)| format!(" {scope}:{}", in_slashes(value)));
+    Some((position, format!("select:repo{}", terms.collect::<String>())))
+}
+
+/// Splits the argument of `has.file(…)` into pairs of `path` or `content` and a regular expression.
+///
+/// # Errors
+/// Returns the rest of the argument if that begins with neither.
+pub fn file_conditions(argument: &str) -> Result<Vec<(&str, &str)>, &str> {
+    let (mut conditions, mut rest) = (Vec::new(), argument);
+    while !rest.is_empty() {
+        let condition = rest.split_once(':');
         let (scope, value) =
-            rest.split_once(':').filter(|(scope, _)| matches!(*scope, "path" | "content"))?;
+            condition.filter(|(scope, _)| matches!(*scope, "path" | "content")).ok_or(rest)?;
         let end = [" path:", " content:"].iter().filter_map(|next| value.find(next)).min();
         let (value, after) = value.split_at(end.unwrap_or(value.len()));
-        query.push_str(&format!(" {scope}:{}", in_slashes(value.trim())));
+        conditions.push((scope, value.trim()));
         rest = after.trim_start();
-        if rest.is_empty() {
-            return Some((position, query));
-        }
     }
+    Ok(conditions)
 }
 
 /// Returns a filter for the repositories that a request finds.

@@ -2,6 +2,7 @@
 //! a search option.
 
 use aeterna_index::query::{self, AnyLanguage, ParseOptions};
+use aeterna_node_search::predicates::file_conditions;
 
 use super::parse::{Count, PatternType, pattern};
 use crate::zoekt::query::{Query, Scope, all_of, any_of};
@@ -221,17 +222,8 @@ fn call(value: &str) -> Option<(&str, &str)> {
 
 /// Translates an argument such as `path:x content:y`.
 fn file_with(argument: &str) -> Result<Query, String> {
-    let (mut parts, mut rest) = (Vec::new(), argument);
-    while !rest.is_empty() {
-        let (scope, value) = match (rest.strip_prefix("path:"), rest.strip_prefix("content:")) {
-            (Some(value), _) => (Scope::Path, value),
-            (_, Some(value)) => (Scope::Content, value),
-            _ => return Err(format!("`has.file(…)` takes `path:` and `content:`, not `{rest}`")),
-        };
-        let end = [" path:", " content:"].iter().filter_map(|next| value.find(next)).min();
-        let (value, after) = value.split_at(end.unwrap_or(value.len()));
-        parts.push(pattern(scope, value.trim(), true));
-        rest = after.trim_start();
-    }
-    Ok(all_of(parts))
+    let conditions = file_conditions(argument)
+        .map_err(|rest| format!("`has.file(…)` takes `path:` and `content:`, not `{rest}`"))?;
+    let scope = |name| if name == "path" { Scope::Path } else { Scope::Content };
+    Ok(all_of(conditions.iter().map(|(name, value)| pattern(scope(*name), value, true)).collect()))
 }
