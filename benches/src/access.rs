@@ -1,7 +1,6 @@
 //! `cargo xtask bench access`: the cost of access control per request.
 
 use std::fmt::Write;
-use std::fs;
 use std::process::Command;
 
 use aeterna_xtask::{children, paths};
@@ -9,7 +8,7 @@ use anyhow::{Context, Result};
 use serde::Deserialize;
 
 use super::machine;
-use super::report::{DOCUMENT, print_verdict, replaced};
+use super::report::{COMPONENTS, print_verdict, write_tables};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench access`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench access`: end -->";
@@ -53,9 +52,7 @@ pub(super) fn run() -> Result<()> {
     let table = table(&all, &searches)?;
     print!("{table}");
     print_verdicts(&all, &searches);
-    let document = root.join(DOCUMENT);
-    let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
-    fs::write(&document, replaced(&text, &table, (BEGIN, END))?)?;
+    write_tables(COMPONENTS, &table, (BEGIN, END))?;
     section.done();
     Ok(())
 }

@@ -16,7 +16,7 @@ use super::imports::{self, FastImport};
 use super::indexing;
 use super::machine::{self, Origin};
 use super::measure::{Distribution, to_f64};
-use super::report::{DOCUMENT, replaced};
+use super::report::{COMPONENTS, write_tables};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench alerts`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench alerts`: end -->";
@@ -82,9 +82,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     print!("{table}");
     all.into_iter().try_for_each(|one| one.server.stop())?;
     fs::remove_dir_all(&folder)?;
-    let text = fs::read_to_string(root.join(DOCUMENT))
-        .with_context(|| format!("cannot read {DOCUMENT}"))?;
-    fs::write(root.join(DOCUMENT), replaced(&text, &table, (BEGIN, END))?)?;
+    write_tables(COMPONENTS, &table, (BEGIN, END))?;
     section.done();
     Ok(())
 }

@@ -1,7 +1,6 @@
 //! `cargo xtask bench catalog`: measures catalog operations with a million repositories.
 
 use std::fmt::Write;
-use std::fs;
 use std::path::Path;
 use std::process::Command;
 
@@ -12,7 +11,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::machine;
-use super::report::{DOCUMENT, grouped, print_verdict, replaced};
+use super::report::{COMPONENTS, grouped, print_verdict, write_tables};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench catalog`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench catalog`: end -->";
@@ -65,9 +64,7 @@ pub(super) fn run() -> Result<()> {
     tables += &jobs_text(jobs);
     print!("{tables}");
     print_verdicts(&figures, jobs);
-    let document = root.join(DOCUMENT);
-    let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
-    fs::write(&document, replaced(&text, &tables, (BEGIN, END))?)?;
+    write_tables(COMPONENTS, &tables, (BEGIN, END))?;
     section.done();
     Ok(())
 }

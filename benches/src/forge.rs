@@ -21,7 +21,7 @@ use time::format_description::well_known::Rfc3339;
 
 use super::engines::aeterna::Aeterna;
 use super::machine;
-use super::report::{DOCUMENT, replaced};
+use super::report::{COMPONENTS, write_tables};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench forge`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench forge`: end -->";
@@ -106,9 +106,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     section.done();
     let table = table(options.repositories, &connected, &round, &changes)?;
     print!("{table}");
-    let document = paths::workspace()?.join(DOCUMENT);
-    let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
-    fs::write(&document, replaced(&text, &table, (BEGIN, END))?)?;
+    write_tables(COMPONENTS, &table, (BEGIN, END))?;
     bench.server.stop()
 }
 

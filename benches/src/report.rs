@@ -15,7 +15,10 @@ use super::measure::to_f64;
 use super::plot;
 use super::results::{Indexing, Latency, Run, Scale};
 
-pub(super) const DOCUMENT: &str = "docs/benchmarks.md";
+/// The page with the comparisons and figures that users need.
+pub(super) const MANUAL: &str = "docs/benchmarks.md";
+/// The page with the measurements of single components.
+pub(super) const COMPONENTS: &str = "benches/README.md";
 const DETAILS: &str = "run.md";
 const PLOT: &str = "run.svg";
 const BEGIN: &str = "<!-- written by `cargo xtask bench`: begin -->";
@@ -26,20 +29,28 @@ pub(super) fn write(run: &Run) -> Result<()> {
     let folder = paths::cache()?.join("bench");
     fs::write(folder.join(DETAILS), details(run)?)?;
     fs::write(folder.join(PLOT), plot::latencies(&run.latencies))?;
-    let document = paths::workspace()?.join(DOCUMENT);
-    let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
-    fs::write(&document, replaced(&text, &manual(run)?, (BEGIN, END))?)?;
-    println!("\n{DOCUMENT} is written; all tables are in {}", folder.join(DETAILS).display());
+    println!("\nall tables are in {}", folder.join(DETAILS).display());
+    write_tables(MANUAL, &manual(run)?, (BEGIN, END))
+}
+
+/// Writes tables between two marks of a page, whose path is relative to the workspace.
+pub(super) fn write_tables(page: &str, tables: &str, marks: (&str, &str)) -> Result<()> {
+    let file = paths::workspace()?.join(page);
+    let write = || -> Result<()> {
+        Ok(fs::write(&file, replaced(&fs::read_to_string(&file)?, tables, marks)?)?)
+    };
+    write().with_context(|| format!("cannot write the tables into {page}"))?;
+    println!("{page} is written");
     Ok(())
 }
 
 /// Replaces the text between two marks with `tables`.
 pub(super) fn replaced(text: &str, tables: &str, (begin, end): (&str, &str)) -> Result<String> {
     let Some((before, rest)) = text.split_once(begin) else {
-        bail!("{DOCUMENT} has no line `{begin}`: nothing can be replaced");
+        bail!("it has no line `{begin}`");
     };
     let Some((_, after)) = rest.split_once(end) else {
-        bail!("{DOCUMENT} has no line `{end}`: nothing can be replaced");
+        bail!("it has no line `{end}`");
     };
     Ok(format!("{before}{begin}\n\n{}\n{end}{after}", tables.trim_end()))
 }

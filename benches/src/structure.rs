@@ -19,7 +19,7 @@ use super::history::{Repository, wait_for_history};
 use super::indexing;
 use super::machine::{self, Origin};
 use super::measure::Distribution;
-use super::report::{DOCUMENT, ratio, replaced};
+use super::report::{COMPONENTS, ratio, write_tables};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench structure`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench structure`: end -->";
@@ -54,7 +54,7 @@ pub(super) struct Options {
     /// The `aeterna` to start; the release binary is built when none is given
     #[arg(long, value_name = "FILE")]
     aeterna: Option<PathBuf>,
-    /// Print the table without writing it to docs/benchmarks.md
+    /// Print the table without writing it to benches/README.md
     #[arg(long)]
     print_only: bool,
 }
@@ -80,8 +80,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     );
     println!("\n{table}\n{TARGETS}");
     if !options.print_only {
-        let document = paths::workspace()?.join(DOCUMENT);
-        fs::write(&document, replaced(&fs::read_to_string(&document)?, &table, (BEGIN, END))?)?;
+        write_tables(COMPONENTS, &table, (BEGIN, END))?;
     }
     Ok(())
 }

@@ -18,7 +18,7 @@ use super::indexing;
 use super::machine::{self, Origin};
 use super::measure::{Distribution, to_f64};
 use super::patterns::{Pattern, Sampler};
-use super::report::{DOCUMENT, print_verdict, replaced};
+use super::report::{COMPONENTS, print_verdict, write_tables};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench traces`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench traces`: end -->";
@@ -82,9 +82,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     print!("{table}");
     all.into_iter().try_for_each(|one| one.server.stop())?;
     fs::remove_dir_all(&folder)?;
-    let document = paths::workspace()?.join(DOCUMENT);
-    let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
-    fs::write(&document, replaced(&text, &table, (BEGIN, END))?)?;
+    write_tables(COMPONENTS, &table, (BEGIN, END))?;
     section.done();
     Ok(())
 }

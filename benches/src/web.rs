@@ -2,19 +2,17 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
-use std::fs;
 use std::io::{self, Read};
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use aeterna_xtask::http::Client;
-use aeterna_xtask::paths;
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use flate2::read::GzDecoder;
 
 use super::machine;
 use super::measure::Distribution;
-use super::report::{DOCUMENT, bytes, replaced};
+use super::report::{COMPONENTS, bytes, write_tables};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench web`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench web`: end -->";
@@ -59,7 +57,7 @@ pub(super) struct Options {
     /// The name of the Linux tree on the server
     #[arg(long, value_name = "OWNER/NAME")]
     repo: String,
-    /// Print the table, and leave docs/benchmarks.md as it is
+    /// Print the table, and leave benches/README.md as it is
     #[arg(long)]
     print_only: bool,
 }
@@ -128,10 +126,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     }
     print!("{table}");
     if !options.print_only {
-        let document = paths::workspace()?.join(DOCUMENT);
-        let text =
-            fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
-        fs::write(&document, replaced(&text, &table, (BEGIN, END))?)?;
+        write_tables(COMPONENTS, &table, (BEGIN, END))?;
     }
     Ok(())
 }

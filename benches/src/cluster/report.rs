@@ -1,14 +1,12 @@
-//! The section of `docs/benchmarks.md` about clusters. Results are compared with targets on the console.
+//! The section of `benches/README.md` about clusters. Results are compared with targets on the console.
 
 use std::fmt::Write;
-use std::fs;
 
-use aeterna_xtask::paths;
-use anyhow::{Context, Result};
+use anyhow::Result;
 
 use super::results::{ClusterRun, Kill, Model, Rebalance, Replicas, Rolling, Scatter, Served};
 use crate::measure::to_f64;
-use crate::report::{DOCUMENT, bytes, print_verdict, ratio, replaced};
+use crate::report::{COMPONENTS, bytes, print_verdict, ratio, write_tables};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench cluster`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench cluster`: end -->";
@@ -29,11 +27,7 @@ pub(super) fn write(run: &ClusterRun) -> Result<()> {
     for Verdict { wanted, measured, is_met } in verdicts(run) {
         print_verdict(&wanted, &measured, is_met);
     }
-    let document = paths::workspace()?.join(DOCUMENT);
-    let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
-    fs::write(&document, replaced(&text, &tables(run)?, (BEGIN, END))?)?;
-    println!("\n{DOCUMENT} is written");
-    Ok(())
+    write_tables(COMPONENTS, &tables(run)?, (BEGIN, END))
 }
 
 struct Verdict {

@@ -19,7 +19,7 @@ pub(super) use self::oracle::Repository;
 use super::engines::PAGE;
 use super::engines::aeterna::{Aeterna, Stage};
 use super::measure::{Distribution, folder_size, to_f64};
-use super::report::{DOCUMENT, bytes, ratio, replaced};
+use super::report::{COMPONENTS, bytes, ratio, write_tables};
 use super::{imports, indexing, machine};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench history`: begin -->";
@@ -57,7 +57,7 @@ pub(super) struct Options {
     /// Seed of the random choices
     #[arg(long, default_value_t = 61)]
     seed: u64,
-    /// Print the table without writing it to docs/benchmarks.md
+    /// Print the table without writing it to benches/README.md
     #[arg(long)]
     print_only: bool,
 }
@@ -150,8 +150,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     );
     println!("\n{table}\n{TARGETS}");
     if !options.print_only {
-        let document = paths::workspace()?.join(DOCUMENT);
-        fs::write(&document, replaced(&fs::read_to_string(&document)?, &table, (BEGIN, END))?)?;
+        write_tables(COMPONENTS, &table, (BEGIN, END))?;
     }
     Ok(())
 }

@@ -18,7 +18,7 @@ use self::forge::{Forge, word};
 use super::engines::aeterna::Aeterna;
 use super::machine;
 use super::measure::{Distribution, to_f64};
-use super::report::{DOCUMENT, replaced};
+use super::report::{COMPONENTS, write_tables};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench issues`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench issues`: end -->";
@@ -97,9 +97,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
 
     let table = table(options.issues, (reading, memory), &rows)?;
     print!("{table}");
-    let document = paths::workspace()?.join(DOCUMENT);
-    let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
-    fs::write(&document, replaced(&text, &table, (BEGIN, END))?)?;
+    write_tables(COMPONENTS, &table, (BEGIN, END))?;
     server.stop()
 }
 

@@ -79,7 +79,6 @@ pub(crate) fn run(options: &Measure) -> Result<()> {
     let quick = &options.quick;
     let is_whole = quick.rows.is_empty() && !options.reuse;
     let is_written = is_whole && !quick.print_only && !quick.prepare;
-    let root = is_written.then(paths::workspace).transpose()?;
 
     let whole = children::section("bench: quick run");
     let corpus = Corpus::prepare(&options.source)?;
@@ -119,8 +118,8 @@ pub(crate) fn run(options: &Measure) -> Result<()> {
         folder::measure(&bench, &binary, &mut table)?;
     }
     println!("\n{table}");
-    if let Some(root) = root {
-        table.write(&root)?;
+    if is_written {
+        table.write()?;
     }
     whole.done();
     if differing > 0 {

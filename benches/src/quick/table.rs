@@ -1,13 +1,11 @@
 //! The table of a quick run, and its method.
 
 use std::fmt::{self, Display};
-use std::fs;
-use std::path::Path;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 
 use crate::measure::to_f64;
-use crate::report::{DOCUMENT, bytes, grouped, replaced};
+use crate::report::{MANUAL, bytes, grouped, write_tables};
 use crate::results::{CorpusFacts, Machine};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench --quick`: begin -->";
@@ -89,12 +87,8 @@ impl Table {
         }
     }
 
-    pub(super) fn write(&self, root: &Path) -> Result<()> {
-        let file = root.join(DOCUMENT);
-        let text = fs::read_to_string(&file).with_context(|| format!("cannot read {DOCUMENT}"))?;
-        fs::write(&file, replaced(&text, &self.to_string(), (BEGIN, END))?)?;
-        println!("{DOCUMENT} is written");
-        Ok(())
+    pub(super) fn write(&self) -> Result<()> {
+        write_tables(MANUAL, &self.to_string(), (BEGIN, END))
     }
 }
 
@@ -123,7 +117,7 @@ mod tests {
         table.compare("a", Figure::Seconds(38.84), "Zoekt", Figure::Seconds(776.0));
         table.compare("b", Figure::Milliseconds(4.0), "Zoekt", Figure::Milliseconds(0.0));
         let manual = include_str!("../../../docs/benchmarks.md");
-        let text = replaced(manual, &table.to_string(), (BEGIN, END)).unwrap();
+        let text = crate::report::replaced(manual, &table.to_string(), (BEGIN, END)).unwrap();
         assert!(text.contains("| a | 38.8 s | Zoekt: 776 s | 0.050 |\n| b | 4.00 ms |"), "{text}");
         assert!(text.contains("0.000 ms | — |"), "{text}");
     }

@@ -1,15 +1,13 @@
-//! The section of `docs/benchmarks.md` about the availability and the costs of a cluster.
+//! The section of `benches/README.md` about the availability and the costs of a cluster.
 
 use std::fmt::Write;
-use std::fs;
 
-use aeterna_xtask::paths;
 use aeterna_xtask::workload::Kind;
-use anyhow::{Context, Result};
+use anyhow::Result;
 
 use super::costs::COMPARED;
 use super::{Figures, IDLE_SHARDS, NODES, faults};
-use crate::report::{DOCUMENT, print_verdict, replaced};
+use crate::report::{COMPONENTS, print_verdict, write_tables};
 
 const BEGIN: &str = "<!-- availability, written by `cargo xtask bench cluster`: begin -->";
 const END: &str = "<!-- availability, written by `cargo xtask bench cluster`: end -->";
@@ -21,10 +19,9 @@ const IDLE: (f64, f64) = (1.0, 5.0);
 const GROWTH: f64 = 1.25;
 
 pub(super) fn write(figures: &Figures) -> Result<()> {
-    let (document, tables) = (paths::workspace()?.join(DOCUMENT), tables(figures)?);
-    let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
-    fs::write(&document, replaced(&text, &tables, (BEGIN, END))?)?;
-    println!("\n{tables}\n{DOCUMENT} is written");
+    let tables = tables(figures)?;
+    write_tables(COMPONENTS, &tables, (BEGIN, END))?;
+    println!("\n{tables}");
     for (wanted, measured, is_met) in verdicts(figures) {
         print_verdict(&wanted, &measured, is_met);
     }
