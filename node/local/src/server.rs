@@ -11,7 +11,7 @@ use axum::Router;
 use axum::middleware::from_fn_with_state;
 use parking_lot::Mutex;
 use tokio::net::UnixListener;
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 
 use crate::claim::Claim;
 use crate::projects::Projects;
@@ -24,6 +24,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 const MAX_CONNECTIONS: usize = 256;
 /// Pause after `accept` fails, as it does when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Time without requests after which freed memory is returned to the system.
+const QUIET_TIME: Duration = Duration::from_secs(1);
 
 pub struct LocalServer {
     pub(crate) state: Arc<ServerState>,
@@ -33,6 +35,7 @@ pub struct LocalServer {
     used_at: Mutex<Instant>,
     /// Number of running requests and updates.
     busy: AtomicUsize,
+    work_ended: Notify,
 }
 
 /// Keeps the server from stopping as idle.
@@ -42,6 +45,7 @@ impl Drop for Busy {
     fn drop(&mut self) {
         *self.0.used_at.lock() = Instant::now();
         self.0.busy.fetch_sub(1, Ordering::Relaxed);
+        self.0.work_ended.notify_one();
     }
 }
 
@@ -55,6 +59,7 @@ impl LocalServer {
             sessions,
             used_at: Mutex::new(Instant::now()),
             busy: 0.into(),
+            work_ended: Notify::new(),
         })
     }
 
@@ -79,6 +84,7 @@ impl LocalServer {
             tokio::select! {
                 () = Arc::clone(&self).accept(listener) => {}
                 () = self.wait_until_unneeded() => self.state.stop.begin(),
+                () = self.release_memory_when_quiet() => {}
                 () = self.state.stop.asked.cancelled() => {}
             }
         })
@@ -103,6 +109,16 @@ impl LocalServer {
                 }
                 drop((slot, busy));
             });
+        }
+    }
+
+    async fn release_memory_when_quiet(&self) {
+        loop {
+            self.work_ended.notified().await;
+            tokio::time::sleep(QUIET_TIME).await;
+            if self.used_at.lock().elapsed() >= QUIET_TIME {
+                tokio::task::spawn_blocking(aeterna_index::release_memory);
+            }
         }
     }
 
