@@ -22,6 +22,8 @@ const CHANGED_FILES: usize = 100;
 const SAMPLED: usize = 8;
 /// A literal with at most this many lines counts as rare.
 const RARE_LINES: usize = 100;
+/// A name with this many bytes is usually rare.
+const LONG_NAME: usize = 20;
 const RUNS: usize = 3;
 const IDLE_TIME: Duration = Duration::from_secs(5);
 /// The word that is appended to the changed files.
@@ -170,10 +172,13 @@ pub(super) fn measure(bench: &Bench<'_>, binary: &Path, table: &mut Table) -> Re
 
     folders.change("first", bench, 2)?;
     let sets = bench.sets()?;
+    // A sample of all literals may have no rare one.
+    let is_long_name = |one: &&Pattern| one.text.len() >= LONG_NAME && !one.text.contains(' ');
+    let long_names = sets.literals.iter().skip(SAMPLED).filter(is_long_name).take(SAMPLED / 2);
     let sets = [&sets.literals, &sets.regexes, &sets.without_trigrams];
     let sample = sets.into_iter().flat_map(|set| set.iter().take(SAMPLED).cloned());
     let (mut all, mut rare) = (Vec::new(), Vec::new());
-    for pattern in sample.chain([word("struct")]) {
+    for pattern in sample.chain(long_names.cloned()).chain([word("struct")]) {
         let times = folders.compare(&pattern, || Ok(()))?;
         println!(
             "{:8.1} ms, ripgrep {:8.1} ms: {}",
