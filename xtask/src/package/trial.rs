@@ -56,19 +56,19 @@ pub(super) fn each(packages: &Packages) -> Result<()> {
     let rpm = tools::debian_program(&RPM)?;
     system.with(&packages.redhat, |root, package| {
         let package = root.join(package.strip_prefix("/")?);
-        // Dependency checks are skipped, because RPM's database does not know the installed Debian packages.
         let with = |action: &str| {
             let mut command = Command::new(&rpm);
-            command.arg("--root").arg(root).args(["--nodeps", action]);
+            command.arg("--root").arg(root).arg(action);
             command
         };
-        children::run(with("--install").arg(package))?;
+        // Dependency checks are skipped, because RPM's database does not know the installed Debian packages.
+        children::run(with("--install").arg("--nodeps").arg(package))?;
         let required = children::output(with("--query").args(["--requires", "aeterna"]))?;
         if !required.lines().any(|line| line == "/usr/sbin/useradd") {
             bail!("the package must require `useradd` by its path, but requires:\n{required}");
         }
         as_service(root)?;
-        children::run(with("--erase").arg("aeterna"))
+        children::run(with("--erase").args(["--nodeps", "aeterna"]))
     })?;
     timed(&packages.wheel, || {
         let python = folder.join("python");
