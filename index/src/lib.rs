@@ -129,7 +129,7 @@ pub use shard::{
     Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, ExclusionRules, Exclusions,
     Exported, ExportedFile, History, HistoryCut, HistoryGaps, HistoryUpdate, LastChange,
     MANIFEST_FILE, Maintenance, OmittedChange, OmittedContent, OmittedFile, Shard, ShardSet,
-    ShardStats, Sharing, Snapshot, StoredCommits,
+    ShardStats, Sharing, Snapshot, StoredCommits, Updates,
 };
 pub use shard::{CommitSource, RevisionSource, Scratch};
 pub use ticket::{Ticket, TicketKind};

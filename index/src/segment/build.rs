@@ -62,10 +62,18 @@ pub(crate) struct Built {
     pub(crate) path: PathBuf,
     pub(crate) bytes: u64,
     pub(crate) content_bytes: u64,
-    pub(crate) omitted: u64,
     pub(crate) contents: u64,
+    pub(crate) by_repository: BTreeMap<RepositoryId, Stored>,
     /// For each document of the segment, its index in the input.
     pub(crate) order: Vec<u32>,
+}
+
+/// The contents that a segment has of one repository.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Stored {
+    pub(crate) contents: u64,
+    pub(crate) bytes: u64,
+    pub(crate) omitted: u64,
 }
 
 pub(crate) struct Builder<'a> {
@@ -115,11 +123,11 @@ impl Builder<'_> {
         self.build_new(documents, false)
     }
 
-    /// Like [`Self::build`]. With `is_merged_soon`, a few new contents are compressed as quickly as many.
+    /// Like [`Self::build`]. With `is_hurried`, a few new contents are compressed as quickly as many.
     pub(crate) fn build_new(
         &self,
         documents: &[NewDocument],
-        is_merged_soon: bool,
+        is_hurried: bool,
     ) -> Result<Vec<Built>, IndexError> {
         if documents.is_empty() {
             return Ok(Vec::new());
@@ -135,9 +143,9 @@ impl Builder<'_> {
         let batches = batches(&order, &owners);
         let is_large = contents.len() >= SAMPLED_TEXTS;
         // Compress new code quickly, so that it is searchable sooner. It is recompressed later.
-        let is_quick = (is_large || is_merged_soon)
+        let is_quick = (is_large || is_hurried)
             && self.layout == Layout::Code
-            && matches!(self.source, Source::Repository(_));
+            && matches!(self.source, Source::Repositories(_));
         let dictionary = match is_large && !is_quick {
             true => self.dictionary(documents, &contents, &by_content, &order)?,
             false => Vec::new(),
@@ -188,7 +196,7 @@ impl Builder<'_> {
         by_content: &[u32],
         order: &[u32],
     ) -> Result<Vec<u8>, IndexError> {
-        let mut reader = self.source.reader().map_err(|error| self.failed(error))?;
+        let mut reader = self.source.reader();
         let (mut samples, mut buffer) = (Samples::default(), Vec::new());
         for place in sampled(order.len()) {
             let content = &contents[order[place] as usize];
@@ -210,7 +218,7 @@ impl Builder<'_> {
 
     fn work(&self, shared: &Shared) -> Result<(), IndexError> {
         yield_to_searches(self.options.nice);
-        let mut reader = self.source.reader().map_err(|error| self.failed(error))?;
+        let mut reader = self.source.reader();
         let mut block = Block::new(match shared.is_quick {
             true => Codec::Quick(Vec::new()),
             false => Codec::new(self.layout, shared.dictionary)?,

@@ -9,11 +9,18 @@ use crate::document::{ContentReader, ContentSource, ReadError, RepositoryId};
 /// Maps each repository that may share contents with others to the representative of its group.
 pub(crate) type Groups = HashMap<RepositoryId, RepositoryId>;
 
+type Sources<'a> = &'a [(RepositoryId, &'a dyn ContentSource)];
+
+fn source_of(sources: Sources<'_>, repository: RepositoryId) -> Option<&dyn ContentSource> {
+    let place = sources.binary_search_by_key(&repository, |(id, _)| *id).ok()?;
+    Some(sources[place].1)
+}
+
 /// A source of texts. A document's text only comes from what its own repository supplied.
 #[derive(Clone, Copy)]
 pub(crate) enum Source<'a> {
-    /// Contents of the repository to which all documents belong.
-    Repository(&'a dyn ContentSource),
+    /// Contents of the documents' repositories, sorted by id.
+    Repositories(Sources<'a>),
     /// Segments to merge. Each document has the location of its text in them.
     Segments(&'a [View<'a>], &'a Groups),
     /// Texts of any repositories. Each document has the index of its text as the blob of its location.
@@ -21,11 +28,11 @@ pub(crate) enum Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    pub(crate) fn reader(&self) -> Result<Reader<'a>, ReadError> {
+    pub(crate) fn reader(&self) -> Reader<'a> {
         match self {
-            Self::Repository(source) => source.reader().map(Reader::Repository),
-            Self::Segments(segments, _) => Ok(Reader::Segments(segments, LastUnit::default())),
-            Self::Memory(texts, _) => Ok(Reader::Memory(texts)),
+            Self::Repositories(sources) => Reader::Repositories(sources, None),
+            Self::Segments(segments, _) => Reader::Segments(segments, LastUnit::default()),
+            Self::Memory(texts, _) => Reader::Memory(texts),
         }
     }
 
@@ -35,7 +42,7 @@ impl<'a> Source<'a> {
             Self::Segments(_, groups) | Self::Memory(_, groups) => {
                 groups.get(&repository).copied().unwrap_or(repository)
             }
-            Self::Repository(_) => repository,
+            Self::Repositories(_) => repository,
         }
     }
 
@@ -46,13 +53,15 @@ impl<'a> Source<'a> {
                 (known.place.segment as u64) << 32 | u64::from(known.place.blob)
             }
             (Self::Segments(..) | Self::Memory(..), None) => 0,
-            (Self::Repository(source), _) => source.locality(&document.entry.content),
+            (Self::Repositories(sources), _) => source_of(sources, document.repository)
+                .map_or(0, |source| source.locality(&document.entry.content)),
         }
     }
 }
 
 pub(crate) enum Reader<'a> {
-    Repository(Box<dyn ContentReader + 'a>),
+    /// With the reader of the repository that was read last.
+    Repositories(Sources<'a>, Option<(RepositoryId, Box<dyn ContentReader + 'a>)>),
     Segments(&'a [View<'a>], LastUnit),
     Memory(&'a [&'a [u8]]),
 }
@@ -69,7 +78,14 @@ impl Reader<'_> {
         let known = document.known.filter(|known| known.omitted.is_none());
         let place = known.map(|known| known.place).ok_or(ReadError::Missing);
         match self {
-            Self::Repository(reader) => reader.read(&document.entry.content, limit, into),
+            Self::Repositories(sources, last) => {
+                let id = document.repository;
+                let open = match last.take().filter(|(of, _)| *of == id) {
+                    Some(open) => open,
+                    None => (id, open_reader(sources, id)?),
+                };
+                last.insert(open).1.read(&document.entry.content, limit, into)
+            }
             Self::Segments(segments, last) => {
                 let place = place?;
                 segments[place.segment]
@@ -82,4 +98,16 @@ impl Reader<'_> {
             }
         }
     }
+}
+
+/// Every error is [`ReadError::Failed`], because others would only leave out one content.
+fn open_reader(
+    sources: Sources<'_>,
+    repository: RepositoryId,
+) -> Result<Box<dyn ContentReader + '_>, ReadError> {
+    let source = source_of(sources, repository).ok_or(ReadError::Missing);
+    source.and_then(ContentSource::reader).map_err(|error| match error {
+        ReadError::Failed(_) => error,
+        _ => ReadError::Failed(error.to_string()),
+    })
 }

@@ -1,9 +1,10 @@
 //! Writes a segment: blocks are appended first, then its tables and lists.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::block::BlockOutput;
-use super::build::{Built, NewDocument};
+use super::build::{Built, NewDocument, Stored};
 use super::file::SectionWriter;
 use super::grams::{Collector, RUN_UNITS};
 use super::postings::{RunFile, little_endian};
@@ -14,7 +15,7 @@ use super::tables::{
 };
 use crate::IndexError;
 use crate::commit::file_path;
-use crate::document::ContentId;
+use crate::document::{ContentId, RepositoryId};
 use crate::languages::Language;
 use crate::trigram::FOLD_VERSION;
 
@@ -220,7 +221,7 @@ impl OpenSegment {
             self.writer.section(number, &encode(sieves))?;
         }
         self.writer.section(section::META, &meta.encode(&self.path)?)?;
-        let omitted = self.blobs.iter().filter(|blob| blob.omitted != 0).count() as u64;
+        let by_repository = self.by_repository(input);
         Ok(Built {
             id: self.id,
             bytes: match layout {
@@ -229,10 +230,33 @@ impl OpenSegment {
             },
             path: self.path,
             content_bytes: self.content_bytes,
-            omitted,
+            by_repository,
             contents: u64::from(meta.blobs),
             order: self.documents.iter().map(|(number, _)| *number).collect(),
         })
+    }
+
+    /// The documents must be sorted by repository.
+    fn by_repository(&self, input: &[NewDocument]) -> BTreeMap<RepositoryId, Stored> {
+        let mut all: BTreeMap<RepositoryId, Stored> = BTreeMap::new();
+        // For each blob, the number of the last repository that counted it.
+        let mut counted = vec![0; self.blobs.len()];
+        let repository = |(number, _): &(u32, Document)| input[*number as usize].repository;
+        let groups = self.documents.chunk_by(|a, b| repository(a) == repository(b));
+        for (documents, number) in groups.zip(1_u32..) {
+            let stored = all.entry(repository(&documents[0])).or_default();
+            for blob in documents.iter().map(|(_, document)| document.blob as usize) {
+                if std::mem::replace(&mut counted[blob], number) == number {
+                    continue;
+                }
+                stored.contents += 1;
+                match self.blobs[blob].omitted {
+                    0 => stored.bytes += u64::from(self.blobs[blob].length),
+                    _ => stored.omitted += 1,
+                }
+            }
+        }
+        all
     }
 
     /// Writes the documents with their paths, the lists of the paths' grams, and the documents of each blob.

@@ -100,6 +100,16 @@ impl Changes {
         revisions: &[RevisionChange],
         limit: u64,
     ) -> Result<Self, IndexError> {
+        Self::plan_after(BTreeMap::new(), snapshot, (repository, revisions), limit)
+    }
+
+    /// Like [`Self::plan`], starting from the live sets that the changes of other repositories have left.
+    pub(crate) fn plan_after(
+        live: BTreeMap<u64, Live>,
+        snapshot: &Snapshot,
+        (repository, revisions): (RepositoryId, &[RevisionChange]),
+        limit: u64,
+    ) -> Result<Self, IndexError> {
         let mut segments = Vec::new();
         for loaded in &snapshot.segments {
             let view = loaded.segment.view()?;
@@ -108,8 +118,8 @@ impl Changes {
                 segments.push(Open { loaded, view, documents, limit });
             }
         }
-        let mut planner =
-            Planner { repository, segments, missing: HashMap::new(), changes: Self::default() };
+        let changes = Self { live, ..Self::default() };
+        let mut planner = Planner { repository, segments, missing: HashMap::new(), changes };
         for change in revisions {
             match change {
                 RevisionChange::Replace { name, files, .. } => planner.replace(name, files)?,

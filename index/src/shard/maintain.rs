@@ -76,9 +76,45 @@ impl Shard {
         groups: &Groups,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
+        self.step(|| self.run_due_task(groups, &|| self.gate.is_closed() || cancelled()))
+    }
+
+    /// Extracts the symbols of one segment, unless it is tiny or a merge should come first. This is the maintenance
+    /// that pays while more segments arrive.
+    ///
+    /// # Errors
+    /// As [`Shard::maintain`].
+    pub fn extract_lasting_symbols(
+        &self,
+        sharing: Sharing,
+        cancelled: &(dyn Fn() -> bool + Sync),
+    ) -> Result<Maintenance, IndexError> {
+        self.step(|| {
+            let snapshot = self.snapshot();
+            let is_due = |loaded: &&Loaded| {
+                loaded.symbols.is_none() && loaded.entry.content_bytes >= SMALLEST_CLASS
+            };
+            let Some(loaded) = snapshot.segments.iter().find(is_due) else {
+                return Ok(Maintenance::Idle);
+            };
+            let groups = self.groups.get(sharing, &snapshot);
+            if self.has_many_small(&snapshot)
+                || overlapping(&snapshot, &groups, self.merge_limit())?.is_some()
+            {
+                return Ok(Maintenance::Idle);
+            }
+            self.read_symbols(loaded, &|| self.gate.is_closed() || cancelled())?;
+            Ok(Maintenance::Symbols)
+        })
+    }
+
+    fn step(
+        &self,
+        task: impl FnOnce() -> Result<Maintenance, IndexError>,
+    ) -> Result<Maintenance, IndexError> {
         let _writing = self.writing()?;
         let _maintenance = self.maintenance.lock();
-        let result = self.run_due_task(groups, &|| self.gate.is_closed() || cancelled());
+        let result = task();
         if let Err(error) = &result {
             self.report(error);
         }

@@ -62,7 +62,7 @@ pub(crate) use self::set::shard_number;
 use self::sharing::GroupsCache;
 pub use self::sharing::Sharing;
 pub use self::snapshot::Snapshot;
-pub use self::update::Applied;
+pub use self::update::{Applied, Updates};
 use crate::IndexError;
 use crate::document::RepositoryId;
 use crate::options::ShardOptions;

@@ -391,7 +391,7 @@ impl PastRevisions {
         let builder = Builder {
             folder,
             options: &self.options,
-            source: Source::Repository(&*contents),
+            source: Source::Repositories(&[(repository, &*contents)]),
             progress: allowance,
             repository: &wanted.repository.name,
             next_id: &self.next_id,

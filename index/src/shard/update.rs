@@ -38,6 +38,28 @@ pub struct Applied {
     pub omitted: u64,
 }
 
+/// Updates of several repositories, for [`Shard::apply_all`].
+#[derive(Default)]
+pub struct Updates<'a>(BTreeMap<RepositoryId, Entry<'a>>);
+
+struct Entry<'a> {
+    update: &'a RepositoryUpdate,
+    texts: Option<&'a ForgeTexts>,
+    source: &'a dyn ContentSource,
+}
+
+impl<'a> Updates<'a> {
+    /// Takes the arguments of [`Shard::apply_described`]. This replaces an earlier update of the same repository.
+    pub fn insert(
+        &mut self,
+        update: &'a RepositoryUpdate,
+        texts: Option<&'a ForgeTexts>,
+        source: &'a dyn ContentSource,
+    ) {
+        self.0.insert(update.repository.id, Entry { update, texts, source });
+    }
+}
+
 impl Shard {
     /// Applies an update atomically. When this returns, the update is durable and its text is searchable.
     /// [`Shard::maintain`] adds the symbols later.
@@ -66,13 +88,29 @@ impl Shard {
         source: &dyn ContentSource,
         progress: &dyn ProgressSink,
     ) -> Result<Applied, IndexError> {
+        let mut updates = Updates::default();
+        updates.insert(update, texts, source);
+        Ok(self.apply_all(&updates, progress)?.into_values().next().unwrap_or_default())
+    }
+
+    /// Like [`Shard::apply`], for several repositories of this shard. They share their new segments and one commit,
+    /// which takes less time if they are small.
+    ///
+    /// # Errors
+    /// As [`Shard::apply`]. If one update fails, none is applied.
+    pub fn apply_all(
+        &self,
+        updates: &Updates<'_>,
+        progress: &dyn ProgressSink,
+    ) -> Result<BTreeMap<RepositoryId, Applied>, IndexError> {
         let _writing = self.writing()?;
-        let _turn = self.turn(update.repository.id)?;
+        // All callers take turns in the order of the ids, so none waits for one that waits for it.
+        let _turns = updates.0.keys().map(|id| self.turn(*id)).collect::<Result<Vec<_>, _>>()?;
         let progress = UntilClosed { gate: &self.gate, progress };
         let mut tries = 0;
         loop {
-            let built = self.ended(self.build_missing(update, source, &progress))?;
-            let applied = self.commit_update(update, texts, &built);
+            let built = self.ended(self.build_missing(updates, &progress))?;
+            let applied = self.commit_updates(updates, &built);
             if applied.is_err() {
                 self.discard_unnamed(built.iter().map(|(built, _)| built.path.clone()));
             }
@@ -98,91 +136,85 @@ impl Shard {
     /// Builds segments of the files that no segment has. Other commits do not wait for this.
     fn build_missing(
         &self,
-        update: &RepositoryUpdate,
-        source: &dyn ContentSource,
+        updates: &Updates<'_>,
         progress: &dyn ProgressSink,
     ) -> Result<Vec<BuiltFor>, IndexError> {
         let snapshot = self.snapshot();
-        check_bases(&snapshot.manifest, update)?;
         let limit = self.options.content_limit();
-        let changes = Changes::plan(&snapshot, update.repository.id, &update.revisions, limit)?;
-        let mut revisions = Vec::with_capacity(changes.missing.len());
-        let mut documents = Vec::with_capacity(changes.missing.len());
-        for (entry, wanted_by) in changes.missing {
-            documents.push(NewDocument { repository: update.repository.id, entry, known: None });
-            revisions.push(wanted_by);
+        let (mut documents, mut holders) = (Vec::new(), Vec::new());
+        for (&repository, Entry { update, .. }) in &updates.0 {
+            check_bases(&snapshot.manifest, update)?;
+            let changes = Changes::plan(&snapshot, repository, &update.revisions, limit)?;
+            documents.reserve(changes.missing.len());
+            for (entry, revisions) in changes.missing {
+                documents.push(NewDocument { repository, entry, known: None });
+                holders.push((repository, revisions));
+            }
         }
         fail::fail_point!("apply-before-build");
+        let sources: Vec<_> = updates.0.iter().map(|(id, entry)| (*id, entry.source)).collect();
+        let names: Vec<_> = updates.0.values().map(|one| &*one.update.repository.name).collect();
         let builder = Builder {
             folder: &self.folder,
             options: &self.options,
-            source: Source::Repository(source),
+            source: Source::Repositories(&sources),
             progress,
-            repository: &update.repository.name,
+            repository: &names.join(", "),
             next_id: &self.next_id,
             own_contents: true,
             layout: Layout::Code,
         };
-        let built = builder.build_new(&documents, self.has_many_small(&snapshot))?;
+        let is_hurried = sources.len() > 1 || self.has_many_small(&snapshot);
+        let built = builder.build_new(&documents, is_hurried)?;
         fail::fail_point!("apply-after-build");
-        Ok(built
-            .into_iter()
-            .map(|built| {
-                let wanted =
-                    built.order.iter().map(|number| revisions[*number as usize].clone()).collect();
-                (built, wanted)
-            })
-            .collect())
+        let with_holders = |built: Built| {
+            let of_documents = built.order.iter().map(|number| holders[*number as usize].clone());
+            let of_documents = of_documents.collect();
+            (built, of_documents)
+        };
+        Ok(built.into_iter().map(with_holders).collect())
     }
 
-    fn commit_update(
+    fn commit_updates(
         &self,
-        update: &RepositoryUpdate,
-        texts: Option<&ForgeTexts>,
+        updates: &Updates<'_>,
         built: &[BuiltFor],
-    ) -> Result<Applied, IndexError> {
+    ) -> Result<BTreeMap<RepositoryId, Applied>, IndexError> {
         let _commit = self.commit.lock();
         let snapshot = self.snapshot();
-        check_bases(&snapshot.manifest, update)?;
-        let id = update.repository.id;
         let limit = self.options.content_limit();
-        let changes = Changes::plan(&snapshot, id, &update.revisions, limit)?;
-        let built_count: usize = built.iter().map(|(_, wanted)| wanted.len()).sum();
-        if built_count < changes.missing.len() {
-            // A merge has dropped deleted documents that this update would have restored. The next try builds them.
-            return Err(IndexError::Retry);
-        }
-        let mut applied = Applied { documents_removed: changes.removed, ..Applied::default() };
         let mut manifest = snapshot.manifest.clone();
-        update_revisions(&mut manifest, update, texts);
+        let (mut live, mut applied) = (BTreeMap::new(), counts_of(built));
+        for (&id, Entry { update, texts, .. }) in &updates.0 {
+            check_bases(&snapshot.manifest, update)?;
+            let changes = Changes::plan_after(live, &snapshot, (id, &update.revisions), limit)?;
+            let applied = applied.entry(id).or_default();
+            if applied.documents_added < changes.missing.len() as u64 {
+                // A merge has dropped deleted documents that this update would have restored. The next try builds them.
+                return Err(IndexError::Retry);
+            }
+            applied.documents_removed = changes.removed;
+            live = changes.live;
+            update_revisions(&mut manifest, update, *texts);
+        }
         let written = self
-            .write_live(&mut manifest, changes.live)
-            .and_then(|()| self.add_built(&mut manifest, id, built, &mut applied));
+            .write_live(&mut manifest, live)
+            .and_then(|()| self.add_built(&mut manifest, built));
         self.commit_or_discard(manifest, written)?;
         Ok(applied)
     }
 
-    fn add_built(
-        &self,
-        manifest: &mut Manifest,
-        id: RepositoryId,
-        built: &[BuiltFor],
-        applied: &mut Applied,
-    ) -> Result<(), IndexError> {
-        for (built, wanted) in built {
-            let mut sets: HashMap<&str, RoaringBitmap> = HashMap::new();
-            for (document, revisions) in wanted.iter().enumerate() {
+    fn add_built(&self, manifest: &mut Manifest, built: &[BuiltFor]) -> Result<(), IndexError> {
+        for (built, holders) in built {
+            let mut sets: HashMap<(RepositoryId, &str), RoaringBitmap> = HashMap::new();
+            for (document, (id, revisions)) in holders.iter().enumerate() {
                 for name in revisions {
-                    sets.entry(name).or_default().insert(document as u32);
+                    sets.entry((*id, name)).or_default().insert(document as u32);
                 }
             }
             let mut live = Live::default();
-            sets.into_iter().for_each(|(name, set)| live.set(id, name, set));
+            sets.into_iter().for_each(|((id, name), set)| live.set(id, name, set));
             manifest.segments.push(self.entry_of(built, &live)?);
-            applied.documents_added += wanted.len() as u64;
-            applied.contents += built.contents;
-            applied.bytes += built.content_bytes;
-            applied.omitted += built.omitted;
         }
         Ok(())
     }
@@ -248,8 +280,23 @@ impl Shard {
     }
 }
 
-/// A built segment with the revisions that hold each of its documents.
-type BuiltFor = (Built, Vec<Vec<String>>);
+/// A built segment with the repository and the revisions that hold each of its documents.
+type BuiltFor = (Built, Vec<(RepositoryId, Vec<String>)>);
+
+/// Counts what new segments add to each repository.
+fn counts_of(built: &[BuiltFor]) -> BTreeMap<RepositoryId, Applied> {
+    let mut all: BTreeMap<RepositoryId, Applied> = BTreeMap::new();
+    for (built, holders) in built {
+        holders.iter().for_each(|(id, _)| all.entry(*id).or_default().documents_added += 1);
+        for (id, stored) in &built.by_repository {
+            let applied = all.entry(*id).or_default();
+            applied.contents += stored.contents;
+            applied.bytes += stored.bytes;
+            applied.omitted += stored.omitted;
+        }
+    }
+    all
+}
 
 /// Exclusive right to update a repository, which ends on drop.
 struct Turn<'a> {

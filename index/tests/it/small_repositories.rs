@@ -1,14 +1,20 @@
-//! Compares many small repositories with one repository that has all of their files.
+//! Many small repositories: their size beside one repository with all of their files, and updates of several at once.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::search::{SearchRequest, Visible};
-use aeterna_index::{FileEntry, NoProgress, ShardOptions, ShardSet, ShardStats};
+use aeterna_index::{
+    FileEntry, IndexError, Maintenance, NoProgress, RepositoryUpdate, Shard, ShardOptions,
+    ShardSet, ShardStats, Sharing, Updates,
+};
 use aeterna_testkit::Random;
 
-use crate::support::{Memory, file, info, replace, repository_id, request, search, settle};
+use crate::support::{
+    Memory, Stored, all, file, files_of, info, paths, replace, repository_id, request, search,
+    settle,
+};
 
 const LICENSE: &[u8] = include_bytes!("../../../LICENSE");
 /// Number of repositories that are indexed between two rounds of merging.
@@ -82,4 +88,104 @@ fn small_repositories_take_little_more_room_than_one() {
     println!("one: {one:?} {times_of_one:?}\nmany: {many:?} {times_of_many:?}");
     assert_eq!(one.content_bytes, many.content_bytes);
     assert!(many.bytes * 2 < one.bytes * 3, "{many:?}, and in one repository {one:?}");
+}
+
+fn one_shard() -> (tempfile::TempDir, ShardSet) {
+    let folder = tempfile::tempdir().unwrap();
+    let set = ShardSet::open(folder.path(), 1, ShardOptions::default()).unwrap();
+    (folder, set)
+}
+
+fn update(number: u128, source: &Memory, files: &[(&str, &[u8])]) -> RepositoryUpdate {
+    let files = files.iter().map(|(path, bytes)| file(path, source.put(bytes))).collect();
+    replace(&info(number, &format!("a/{number}")), "1", files)
+}
+
+fn together<'a>(updates: &'a [RepositoryUpdate], sources: &'a [Memory]) -> Updates<'a> {
+    let mut all = Updates::default();
+    updates.iter().zip(sources).for_each(|(update, source)| all.insert(update, None, source));
+    all
+}
+
+#[test]
+fn updates_applied_together_give_one_segment_and_the_results_of_single_updates() {
+    let sources: [Memory; 3] = Default::default();
+    let first = [
+        update(
+            3,
+            &sources[0],
+            &[("3a", b"needle one"), ("3b", b"needle one"), ("3c", b"\0\0\x01")],
+        ),
+        update(1, &sources[1], &[("1a", b"needle one"), ("1b", b"needle three")]),
+        update(2, &sources[2], &[]),
+    ];
+    // Both of these change the live set of the shared segment.
+    let second = [
+        update(3, &sources[0], &[("3a", b"needle one")]),
+        update(1, &sources[1], &[("1b", b"needle three")]),
+    ];
+    let ((_a, shared), (_b, single)) = (one_shard(), one_shard());
+    for (updates, expected) in
+        [(&first[..], &["1a", "1b", "3a", "3b"][..]), (&second, &["1b", "3a"])]
+    {
+        let applied =
+            shared.shards()[0].apply_all(&together(updates, &sources), &NoProgress).unwrap();
+        for (update, source) in updates.iter().zip(&sources) {
+            let id = update.repository.id;
+            assert_eq!(
+                applied[&id],
+                single.shards()[0].apply(update, source, &NoProgress).unwrap()
+            );
+            assert_eq!(shared.shards()[0].revisions(id), single.shards()[0].revisions(id));
+        }
+        let mut found = paths(&all(&shared, "needle"));
+        found.sort();
+        assert_eq!(found, expected);
+        assert_eq!(shared.shards()[0].stats().segments, 1);
+    }
+}
+
+#[test]
+fn a_repository_never_gets_the_text_of_another_in_its_batch() {
+    let sources: [Memory; 2] = Default::default();
+    let updates = [
+        update(1, &sources[0], &[("has", b"secret")]),
+        update(2, &sources[1], &[("lacks", b"secret")]),
+    ];
+    sources[1].set(sources[0].put(b"secret"), Stored::Missing);
+    let (_folder, set) = one_shard();
+    let applied = set.shards()[0].apply_all(&together(&updates, &sources), &NoProgress).unwrap();
+    assert_eq!(
+        Vec::from_iter(applied.values().map(|one| (one.bytes, one.omitted))),
+        [(6, 0), (0, 1)]
+    );
+    assert_eq!(paths(&all(&set, "secret")), ["has"]);
+}
+
+#[test]
+fn a_batch_with_a_failing_source_changes_nothing() {
+    let sources: [Memory; 2] = Default::default();
+    let updates =
+        [update(1, &sources[0], &[("a", b"one")]), update(2, &sources[1], &[("b", b"two")])];
+    sources[1].set(sources[1].put(b"two"), Stored::Failing);
+    let folder = tempfile::tempdir().unwrap();
+    let shard = Shard::open(folder.path(), 0, ShardOptions::default()).unwrap();
+    let failed = shard.apply_all(&together(&updates, &sources), &NoProgress);
+    assert!(matches!(failed, Err(IndexError::Source { .. })), "{failed:?}");
+    assert_eq!(shard.revisions(repository_id(1)), None);
+    assert_eq!(files_of(folder.path()).into_keys().next(), None);
+}
+
+#[test]
+fn early_symbols_are_not_extracted_for_a_tiny_segment() {
+    let (source, (_folder, set)) = (Memory::default(), one_shard());
+    let shard = &set.shards()[0];
+    let large = text(&mut Random::new(1), 30_000);
+    let tiny = update(1, &source, &[("a.rs", b"fn tiny() {}")]);
+    for update in [tiny, update(2, &source, &[("a.rs", b"fn large() {}"), ("b.txt", &large)])] {
+        shard.apply(&update, &source, &NoProgress).unwrap();
+    }
+    let step = || shard.extract_lasting_symbols(Sharing::default(), &|| false).unwrap();
+    assert_eq!([step(), step()], [Maintenance::Symbols, Maintenance::Idle]);
+    assert_eq!([1, 2].map(|number| shard.symbols_pending(repository_id(number))), [true, false]);
 }
