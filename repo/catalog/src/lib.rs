@@ -191,6 +191,8 @@ macro_rules! in_transaction {
     ($catalog:expr, $action:literal, $tx:ident => $body:expr) => {
         match &$catalog.pool {
             $crate::Pool::Sqlite(pool) => {
+                let _turn =
+                    $catalog.turn_to_write().await.map_err(CatalogError::database($action))?;
                 let begun = pool.begin_with("BEGIN IMMEDIATE").await;
                 let mut $tx = begun.map_err(CatalogError::database($action))?;
                 $crate::check_fence!($catalog, $tx);
@@ -316,6 +318,8 @@ enum Pool {
 #[derive(Clone, Debug)]
 pub struct Catalog {
     pool: Pool,
+    /// Held during a transaction in SQLite, which would make other writers sleep and try again.
+    writer: Arc<tokio::sync::Mutex<()>>,
     read_replicas: Option<Arc<ReadReplicas>>,
     recent_activity: Arc<RecentActivity>,
     max_events: u32,
@@ -353,8 +357,9 @@ impl Catalog {
                 return Err(CatalogError::UnknownDatabase { scheme });
             }
         };
-        let recent_activity = Arc::default();
-        let catalog = Self { pool, read_replicas, recent_activity, max_events, fence: None };
+        let (writer, recent_activity) = Default::default();
+        let catalog =
+            Self { pool, writer, read_replicas, recent_activity, max_events, fence: None };
         catalog.separate_local_urls().await?;
         catalog.adopt_legacy_restrictions().await?;
         Ok(catalog)
@@ -414,6 +419,13 @@ async fn has_left_transaction(connection: &mut SqliteConnection) -> Result<bool,
     // The ping waits for the rollback that a dropped transaction has queued.
     connection.ping().await?;
     Ok(!connection.is_in_transaction())
+}
+
+impl Catalog {
+    async fn turn_to_write(&self) -> Result<tokio::sync::MutexGuard<'_, ()>, sqlx::Error> {
+        let turn = tokio::time::timeout(LOCK_TIMEOUT, self.writer.lock()).await;
+        turn.map_err(|_| sqlx::Error::PoolTimedOut)
+    }
 }
 
 /// Keeps other processes from migrating a SQLite file until the returned lock file is closed.
