@@ -35,12 +35,6 @@ pub enum ManagerError {
     InvalidName { name: String, reason: &'static str },
     #[error("{glob:?} selects no branches: {reason}")]
     InvalidGlob { glob: String, reason: &'static str },
-    #[error("paths cannot be excluded by {pattern:?}: {reason}")]
-    InvalidExclusion { pattern: String, reason: String },
-    #[error(
-        "{name} is already indexed with other excluded paths; `repo set --exclude-path` changes that"
-    )]
-    OtherExclusions { name: String },
     #[error("the name {name} is already used by {url}; choose another one")]
     NameTaken { name: String, url: String },
     /// The URL belongs to a repository that is hidden from the caller.
@@ -148,8 +142,6 @@ impl ManagerError {
             Self::Index(_) => "index-failed",
             Self::InvalidName { .. } => "invalid-name",
             Self::InvalidGlob { .. } => "invalid-branch-glob",
-            Self::InvalidExclusion { .. } => "invalid-path-pattern",
-            Self::OtherExclusions { .. } => "other-excluded-paths",
             Self::NameTaken { .. } => "name-taken",
             Self::UrlTaken { .. } => "url-taken",
             Self::OtherBranches { .. } => "other-branches",
@@ -223,10 +215,40 @@ impl ManagerError {
             Self::Catalog(CatalogError::Transition { .. })
             | Self::InvalidName { .. }
             | Self::InvalidGlob { .. }
-            | Self::InvalidExclusion { .. }
             | Self::NotFound { .. } => true,
             _ => false,
         }
+    }
+}
+
+/// An error of an operation that takes patterns of excluded paths.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ExclusionError {
+    #[error("paths cannot be excluded by {pattern:?}: {reason}")]
+    Invalid { pattern: String, reason: String },
+    #[error(
+        "{name} is already indexed with other excluded paths; `repo set --exclude-path` changes that"
+    )]
+    OtherPatterns { name: String },
+    #[error(transparent)]
+    Manager(#[from] ManagerError),
+}
+
+impl ExclusionError {
+    /// As [`ManagerError::code`].
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::Invalid { .. } => "invalid-path-pattern",
+            Self::OtherPatterns { .. } => "other-excluded-paths",
+            Self::Manager(error) => error.code(),
+        }
+    }
+}
+
+impl From<CatalogError> for ExclusionError {
+    fn from(error: CatalogError) -> Self {
+        Self::Manager(error.into())
     }
 }
 

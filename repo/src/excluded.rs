@@ -7,7 +7,7 @@ use aeterna_index::{ExclusionRules, NewCommit};
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use regex::bytes::Regex;
 
-use crate::ManagerError;
+use crate::ExclusionError;
 
 /// The file with which a repository excludes its own paths.
 pub(crate) const IGNORE_FILE: &str = ".sourcegraph/ignore";
@@ -18,9 +18,9 @@ const MAX_PATTERN_BYTES: usize = 500;
 /// Checks patterns that a user has given.
 ///
 /// # Errors
-/// [`ManagerError::InvalidExclusion`] for the first pattern that is invalid.
-pub fn check_exclusions(patterns: &[String]) -> Result<(), ManagerError> {
-    let invalid = |pattern: &str, reason: String| ManagerError::InvalidExclusion {
+/// [`ExclusionError::Invalid`] for the first pattern that is invalid.
+pub fn check_exclusions(patterns: &[String]) -> Result<(), ExclusionError> {
+    let invalid = |pattern: &str, reason: String| ExclusionError::Invalid {
         pattern: pattern.chars().take(100).collect(),
         reason,
     };

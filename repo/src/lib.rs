@@ -64,7 +64,7 @@ pub use aeterna_repo_storage as cold_storage;
 
 pub use config::{ClusterShards, DatabaseUrl, GitConfig, ManagerConfig, Observer, RetryConfig};
 pub use disk::{DiskProbe, DiskSpace};
-pub use error::{ManagerError, is_disk_full};
+pub use error::{ExclusionError, ManagerError, is_disk_full};
 pub use excluded::check_exclusions;
 pub use manager::{
     ACCOUNT_BRANCHES, Activated, AddRepository, Added, CopyStatus, DOCUMENTS, DocumentSink,

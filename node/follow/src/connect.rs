@@ -38,6 +38,8 @@ pub enum ConnectError {
     )]
     Widens(Widening),
     #[error(transparent)]
+    Exclusion(#[from] aeterna_repo::ExclusionError),
+    #[error(transparent)]
     Manager(#[from] ManagerError),
 }
 

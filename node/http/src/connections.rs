@@ -156,6 +156,7 @@ fn problem_of(error: ConnectError) -> Problem {
         }
         ConnectError::Shown(_) => Problem::new(StatusCode::CONFLICT, "forge-decides", detail),
         ConnectError::Widens(_) => Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail),
+        ConnectError::Exclusion(error) => error.into(),
         ConnectError::Manager(error) => error.into(),
     }
 }

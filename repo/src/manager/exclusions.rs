@@ -13,7 +13,7 @@ use super::types::Added;
 use crate::excluded::{Excluded, check_exclusions};
 use crate::git::Trees;
 use crate::repository::{EventKind, Repository};
-use crate::{ManagerError, blocking};
+use crate::{ExclusionError, ManagerError, blocking};
 
 /// Number of revisions whose excluded files are listed. Each costs a walk of its whole tree.
 const MAX_LISTED_REVISIONS: usize = 20;
@@ -33,13 +33,13 @@ impl Operations<'_> {
         &self,
         id: RepositoryId,
         patterns: &[String],
-    ) -> Result<bool, ManagerError> {
+    ) -> Result<bool, ExclusionError> {
         check_exclusions(patterns)?;
         self.manager.check_running()?;
         let inner = &self.manager.inner;
         inner.check_owned(id)?;
         if self.existing(id).await?.repository.is_further_part() {
-            return Err(ManagerError::NotFound { what: id.to_string() });
+            return Err(ManagerError::NotFound { what: id.to_string() }.into());
         }
         let is_changed = inner.catalog_of(id)?.set_exclusions(id.0, patterns).await?;
         if is_changed {
@@ -76,9 +76,9 @@ impl Operations<'_> {
         id: RepositoryId,
         (add, patterns): (NewUrl, &[String]),
         may_find: impl Fn(&Repository) -> bool,
-    ) -> Result<Added, ManagerError> {
+    ) -> Result<Added, ExclusionError> {
         if patterns.is_empty() {
-            return self.add_among(id, add, may_find).await;
+            return Ok(self.add_among(id, add, may_find).await?);
         }
         check_exclusions(patterns)?;
         let catalog = &self.manager.inner.catalog;
@@ -90,7 +90,7 @@ impl Operations<'_> {
         catalog.discard_unused_exclusions(id).await?;
         let added = added?;
         if catalog.exclusions(added.repository.id.0).await? != patterns {
-            return Err(ManagerError::OtherExclusions { name: added.repository.name });
+            return Err(ExclusionError::OtherPatterns { name: added.repository.name });
         }
         Ok(added)
     }

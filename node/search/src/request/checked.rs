@@ -15,7 +15,7 @@ use aeterna_repo::catalog::scip::Upload;
 use aeterna_repo::git::{CommitDetails, CommitLog, LineOrigins, PathLog};
 use aeterna_repo::manager::{CommitFiles, Comparison, Diff, ExcludedFile};
 use aeterna_repo::{
-    Event, FileContent, ManagerError, NotIndexed, Operations, Repository, TreeEntry,
+    Event, ExclusionError, FileContent, ManagerError, NotIndexed, Operations, Repository, TreeEntry,
 };
 use uuid::Uuid;
 
@@ -94,7 +94,7 @@ impl CheckedRepository {
         self.operations().update_repository(self.id, to, may_find(&self.state, &self.caller)).await
     }
 
-    pub async fn set_exclusions(&self, patterns: &[String]) -> Result<bool, ManagerError> {
+    pub async fn set_exclusions(&self, patterns: &[String]) -> Result<bool, ExclusionError> {
         self.operations().set_exclusions(self.id, patterns).await
     }
 

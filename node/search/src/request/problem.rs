@@ -7,8 +7,8 @@ use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody, Refusal};
 use aeterna_node_api::search::{Skipped, Span};
 use aeterna_node_service::access::PolicyChangeError;
 use aeterna_node_service::cluster::OperationError;
-use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::CatalogError;
+use aeterna_repo::{ExclusionError, ManagerError};
 use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -296,6 +296,15 @@ impl From<ManagerError> for Problem {
             problem.retry_after_seconds = Some(5);
         }
         problem
+    }
+}
+
+impl From<ExclusionError> for Problem {
+    fn from(error: ExclusionError) -> Self {
+        match error {
+            ExclusionError::Manager(error) => error.into(),
+            _ => Self::new(status_of(error.code()), error.code(), error.to_string()),
+        }
     }
 }
 
