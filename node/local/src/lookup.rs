@@ -98,19 +98,18 @@ impl LocalServer {
             let inner = directory.strip_prefix(root).ok()?.as_os_str().as_bytes();
             let shard = manager.index().shard_of(folder.repository()).ok()?;
             let rules = (lookup.global_rules.as_deref(), lookup.start.as_path());
-            let found = match folder.candidates(&shard, (inner, &lookup.alternatives), rules) {
-                Ok(found) => found,
-                Err(NoCandidates::NotListed) => break,
-                Err(NoCandidates::AnyFile) => return None,
-                Err(NoCandidates::NotIndexed) => {
-                    self.index_later(root.to_owned());
-                    return None;
+            let found = folder.candidates(&shard, (inner, &lookup.alternatives), rules);
+            let is_behind = match &found {
+                Ok(Candidates { changed, .. }) | Err(NoCandidates::AnyFile { changed }) => {
+                    *changed >= MANY_CHANGED
                 }
+                Err(NoCandidates::NotIndexed) => true,
+                Err(NoCandidates::NotListed) => break,
             };
-            if found.changed >= MANY_CHANGED {
+            if is_behind {
                 self.index_later(root.to_owned());
             }
-            return Some((inner, found));
+            return Some((inner, found.ok()?));
         }
         self.index_later(directory.to_owned());
         None

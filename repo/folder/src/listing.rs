@@ -102,3 +102,29 @@ fn list(directory: &Path, max_entries: usize) -> Result<Listing, FolderError> {
     }
     Ok(found)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::{Duration, Instant};
+
+    use super::*;
+
+    #[test]
+    fn a_requested_directory_is_read_by_another_thread() {
+        if std::thread::available_parallelism().map_or(1, usize::from) == 1 {
+            return;
+        }
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("early"), "").unwrap();
+        let mut lister = Lister::new(10);
+        lister.request(folder.path().to_owned());
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while lister.ahead[folder.path()].listing.lock().unwrap().is_none() {
+            assert!(Instant::now() < deadline, "no thread has read the directory");
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        fs::write(folder.path().join("late"), "").unwrap();
+        let names = lister.take(folder.path()).unwrap().into_iter().map(|(name, _)| name);
+        assert_eq!(Vec::from_iter(names), [b"early"]);
+    }
+}

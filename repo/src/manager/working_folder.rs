@@ -73,7 +73,10 @@ pub enum NoCandidates {
     /// The index lacks the folder, or cannot be trusted.
     NotIndexed,
     /// The index excludes too few files for this pattern, or is busy.
-    AnyFile,
+    AnyFile {
+        /// Number of files that are known to have changed.
+        changed: usize,
+    },
 }
 
 impl WorkingFolder {
@@ -110,7 +113,7 @@ impl WorkingFolder {
             return Err(NotIndexed);
         }
         // The lock is held until the index is read, so that no job forgets changes in between.
-        let mut files = self.files.try_lock_for(LOOKUP_WAIT).ok_or(AnyFile)?;
+        let mut files = self.files.try_lock_for(LOOKUP_WAIT).ok_or(AnyFile { changed: 0 })?;
         let mut folder = files.take().ok_or(NotIndexed)?;
         folder.refresh().map_err(|_| NotIndexed)?;
         let folder = files.insert(folder);
@@ -123,9 +126,10 @@ impl WorkingFolder {
         drop(versions);
         let changed = folder.changed_since(indexed.generation).ok_or(NotIndexed)?;
         let mut changed: Vec<Vec<u8>> = changed.map(<[u8]>::to_vec).collect();
+        let count = changed.len();
         let possible = match shard.possible_files((self.repository, &self.branch), alternatives) {
             Ok(Some(possible)) => possible,
-            Ok(None) if self.is_in(shard, &indexed) => return Err(AnyFile),
+            Ok(None) if self.is_in(shard, &indexed) => return Err(AnyFile { changed: count }),
             Ok(None) | Err(_) => return Err(NotIndexed),
         };
         let is_known = |version: &Version| {
@@ -135,9 +139,8 @@ impl WorkingFolder {
             return Err(NotIndexed);
         }
         if possible.paths.len() > MANY_CANDIDATES.max(folder.file_count() / 2) {
-            return Err(AnyFile);
+            return Err(AnyFile { changed: count });
         }
-        let count = changed.len();
         changed.extend(possible.paths);
         changed.retain(|path| folder.stamp(path).is_some());
         Ok(Candidates {

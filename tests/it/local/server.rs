@@ -39,6 +39,21 @@ fn commands_that_start_at_once_share_a_server_which_writes_nothing_into_the_fold
 }
 
 #[test]
+fn many_changed_files_are_indexed_although_the_pattern_is_in_every_file() {
+    let (git, user) = (shop(), User::new());
+    (0..1_100).for_each(|number| git.write(&format!("many/{number}"), b"marker\n"));
+    user.wait_for_index(&git.path());
+    let is_object = |file: &&std::path::PathBuf| file.iter().any(|name| name == "objects");
+    let objects = || files_below(&user.cache()).iter().filter(is_object).count();
+    let before = objects();
+    (0..20).for_each(|number| git.write(&format!("new/{number}"), number.to_string().as_bytes()));
+    wait_until("the changes are indexed", || {
+        assert_eq!(user.run(&git.path(), &["grep", "-l", "marker"]).code, 0);
+        objects() >= before + 20
+    });
+}
+
+#[test]
 fn an_idle_server_ends() {
     let (git, user) = (shop(), User::with(&[("AETERNA_LOCAL_IDLE_SECONDS", "1")]));
     assert_eq!(user.search(&git.path(), &["marker"]), ["a.txt:1:marker"]);
