@@ -11,6 +11,7 @@ use gix::hash::ObjectId;
 use gix::objs::Kind;
 use gix::objs::tree::EntryKind;
 
+use super::batches;
 use super::inner::Inner;
 use super::parts::{self, IndexTarget};
 use crate::ManagerError;
@@ -31,14 +32,16 @@ pub(crate) struct Indexer<'a> {
     pub(crate) patterns: &'a [String],
     /// Whether all revisions are listed completely instead of compared with the indexed commits.
     pub(crate) whole: bool,
+    /// Whether a small first update is returned for a batch, instead of being applied.
+    pub(crate) may_defer: bool,
     pub(crate) cancel: &'a AtomicBool,
 }
 
 pub(crate) struct Outcome {
-    pub(crate) revisions: BTreeMap<String, String>,
     pub(crate) applied: Applied,
+    /// An update that the caller must apply.
+    pub(crate) deferred: Option<RepositoryUpdate>,
     pub(crate) part: Option<Part>,
-    pub(crate) documents: u64,
     pub(crate) notices: Vec<String>,
 }
 
@@ -101,7 +104,7 @@ impl Indexer<'_> {
         let rules = self.exclusion_rules(&objects, &selected, &mut notices)?;
         let excluded = Excluded::new(&rules);
         notices.extend(truncate_notices(excluded.problems.clone()));
-        let mut batch = Batch {
+        let mut pending = Pending {
             indexing: self,
             part,
             excluded: &excluded,
@@ -111,12 +114,12 @@ impl Indexer<'_> {
             entries: 0,
             applied: Applied::default(),
         };
-        let has_new_rules = batch.record(rules)?;
+        let has_new_rules = pending.record(rules)?;
         let whole = whole || has_new_rules;
         let wanted: BTreeSet<&str> =
             selected.iter().map(|revision| revision.name.as_str()).collect();
         let gone = held.keys().filter(|name| !wanted.contains(name.as_str()));
-        batch.changes.extend(gone.map(|name| RevisionChange::Remove { name: name.clone() }));
+        pending.changes.extend(gone.map(|name| RevisionChange::Remove { name: name.clone() }));
         let snapshots = self.inner.folders.snapshots(id);
         let anew = snapshots.iter().filter(|(_, (_, needs_listing))| *needs_listing);
         let mut again: BTreeSet<String> = anew.map(|(name, _)| name.clone()).collect();
@@ -138,7 +141,7 @@ impl Indexer<'_> {
                     if let Some((version, _)) = snapshots.get(&revision.name) {
                         retain(&mut change, |path| !version.snapshot.hides(path));
                     }
-                    batch.push(change)?;
+                    pending.push(change)?;
                 }
                 Ok(None) => {}
                 Err(error @ GitError::Object { .. }) => {
@@ -155,20 +158,18 @@ impl Indexer<'_> {
         {
             return Err(error.into());
         }
-        // Apply an empty batch too, as it registers empty repositories and changed names.
-        batch.flush()?;
+        notices.extend(truncate_notices(unreadable));
+        if self.may_defer && pending.entries <= batches::MAX_FILES && shard.revisions(id).is_none()
+        {
+            let deferred = Some(pending.take());
+            return Ok(Outcome { applied: Applied::default(), deferred, part, notices });
+        }
+        // Apply an empty update too, as it registers empty repositories and changed names.
+        pending.flush()?;
         if has_new_rules {
             shard.change_exclusions(id, |exclusions| exclusions.files_pending = false)?;
         }
-        let applied = batch.applied;
-        notices.extend(truncate_notices(unreadable));
-        Ok(Outcome {
-            revisions: shard.revisions(id).unwrap_or_default(),
-            applied,
-            part,
-            documents: shard.documents(id),
-            notices,
-        })
+        Ok(Outcome { applied: pending.applied, deferred: None, part, notices })
     }
 
     /// Returns the patterns, with the default branch's [`IGNORE_FILE`].
@@ -316,7 +317,7 @@ impl Indexer<'_> {
 
 /// Changes that are applied to the index together. The size is limited, as listing all files of many branches needs
 /// much memory.
-struct Batch<'a> {
+struct Pending<'a> {
     indexing: &'a Indexer<'a>,
     /// Files of other parts are left out.
     part: Option<Part>,
@@ -328,7 +329,7 @@ struct Batch<'a> {
     applied: Applied,
 }
 
-impl Batch<'_> {
+impl Pending<'_> {
     /// Stores the rules before any file is listed by them. Returns whether all revisions must be listed again.
     fn record(&mut self, rules: ExclusionRules) -> Result<bool, ManagerError> {
         let id = self.indexing.record.repository.id;
@@ -364,13 +365,17 @@ impl Batch<'_> {
         if self.entries >= self.indexing.inner.config.batch_entries { self.flush() } else { Ok(()) }
     }
 
-    fn flush(&mut self) -> Result<(), ManagerError> {
-        crate::failpoint!("index-apply");
-        let update = RepositoryUpdate {
+    fn take(&mut self) -> RepositoryUpdate {
+        self.entries = 0;
+        RepositoryUpdate {
             repository: RepositoryInfo { part: self.part, ..self.indexing.record.info() },
             revisions: std::mem::take(&mut self.changes),
-        };
-        self.entries = 0;
+        }
+    }
+
+    fn flush(&mut self) -> Result<(), ManagerError> {
+        crate::failpoint!("index-apply");
+        let update = self.take();
         let id = update.repository.id;
         let sink = Sink { inner: self.indexing.inner, id, cancel: self.indexing.cancel };
         let (texts, source) = (self.indexing.record.texts(), MirrorSource::new(self.objects));

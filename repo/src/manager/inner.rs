@@ -12,6 +12,7 @@ use aeterna_index::{IndexError, RepositoryId, Shard, ShardSet, Sharing};
 use tokio::sync::Notify;
 
 use super::backlog::Backlog;
+use super::batches::Batches;
 use super::counters::{MirrorCounters, UsageCounters};
 use super::folders::Folders;
 use super::mirrors::MirrorQueue;
@@ -43,6 +44,7 @@ pub(crate) struct Inner {
     pub(crate) visibility: Visibility,
     pub(crate) running: RunningJobs,
     pub(crate) backlog: Backlog,
+    pub(crate) batches: Batches,
     pub(crate) mirrors: Arc<MirrorQueue>,
     pub(crate) watchers: Watchers<Repository>,
     pub(crate) folders: Folders,
@@ -84,6 +86,7 @@ impl Inner {
             visibility: Visibility::new(Arc::clone(&index), cluster.is_some()),
             running: RunningJobs::default(),
             backlog: Backlog::default(),
+            batches: Batches::new(config.workers),
             mirrors: Arc::default(),
             watchers: Watchers::default(),
             folders: Folders::default(),
@@ -125,6 +128,10 @@ impl Inner {
 
     pub(crate) fn begin_job(&self, id: RepositoryId, fills_disk: bool) -> Option<Arc<AtomicBool>> {
         self.running.begin(id, fills_disk, &self.shutdown)
+    }
+
+    pub(crate) fn busy_workers(&self) -> usize {
+        self.running.count().saturating_sub(self.batches.idle_jobs())
     }
 
     pub(crate) fn end_job(&self, id: RepositoryId) {

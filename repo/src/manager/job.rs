@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use aeterna_index::{Applied, RepositoryId};
 
 use super::archiving;
+use super::batches::{self, FirstUpdate};
 use super::blocking;
 use super::document_source::SCHEME;
 use super::fetching::{fetch, restore_mirror, verify_mirror};
@@ -205,6 +206,10 @@ async fn index_fetched(
     let Some(record) = inner.catalog.record(id).await? else { return Ok(()) };
     let started = Instant::now();
     let outcome = apply(inner, (&record, wanted), fetched, job.kind, cancel).await?;
+    let shard = inner.index.shard_of(id)?;
+    let (revisions, document_count) =
+        (shard.revisions(id).unwrap_or_default(), shard.documents(id));
+    drop(shard);
     inner.visibility.forget_unindexed(id);
     inner.config.indexed.observe(started.elapsed());
     super::commit_index::read_pushed(inner, id).await;
@@ -214,15 +219,15 @@ async fn index_fetched(
     }
     inner.backlog.maintenance.wake();
     record_notices(inner, id, &outcome.notices).await?;
-    inner.event(id, EventKind::Indexed, &summary(&outcome)).await;
-    wanted.check(&outcome.revisions)?;
+    inner.event(id, EventKind::Indexed, &summary(revisions.len(), outcome.applied)).await;
+    wanted.check(&revisions)?;
     if let Some(of) = wanted.grows_to(outcome.part) {
         let message = format!("too large for one shard; indexing in {of} parts");
         inner.event(id, EventKind::Notice, &message).await;
     }
     mirrors::wait_until_stored(inner, (id, upload), cancel).await?;
-    let parts = inner.parts_of(&record, outcome.part, (job.kind, &outcome.revisions));
-    let facts = IndexedFacts { revisions: outcome.revisions, document_count: outcome.documents };
+    let parts = inner.parts_of(&record, outcome.part, (job.kind, &revisions));
+    let facts = IndexedFacts { revisions, document_count };
     inner.catalog_of(id)?.set_indexed(id, &facts, parts.as_ref(), job.request).await?;
     inner.pushed.notify_one();
     inner.schedule_history_gaps(id);
@@ -269,11 +274,37 @@ async fn record_notices(
     Ok(())
 }
 
+/// Brings the index up to date: in a batch if the repository is new and small and many jobs wait, or else alone.
 async fn apply(
     inner: &Arc<Inner>,
     (record, wanted): (&Record, &IndexTarget),
     fetched: &Arc<Fetched>,
     kind: JobKind,
+    cancel: &Arc<AtomicBool>,
+) -> Result<indexing::Outcome, ManagerError> {
+    let may_defer = inner.backlog.bulk.is_running()
+        && record.repository.size_bytes <= batches::MAX_MIRROR_BYTES
+        && !is_of_folders(&record.repository.url);
+    let mut outcome =
+        run_indexer(inner, (record, wanted), fetched, (kind, may_defer), cancel).await?;
+    let Some(update) = outcome.deferred.take() else { return Ok(outcome) };
+    let first = FirstUpdate {
+        update,
+        texts: record.texts(),
+        fetched: Arc::clone(fetched),
+        cancel: Arc::clone(cancel),
+    };
+    match batches::apply(inner, first).await {
+        Some(applied) => Ok(indexing::Outcome { applied, ..outcome }),
+        None => run_indexer(inner, (record, wanted), fetched, (kind, false), cancel).await,
+    }
+}
+
+async fn run_indexer(
+    inner: &Arc<Inner>,
+    (record, wanted): (&Record, &IndexTarget),
+    fetched: &Arc<Fetched>,
+    (kind, may_defer): (JobKind, bool),
     cancel: &Arc<AtomicBool>,
 ) -> Result<indexing::Outcome, ManagerError> {
     let (inner, cancel, record, fetched) =
@@ -289,6 +320,7 @@ async fn apply(
             fetched: &fetched,
             patterns: &patterns,
             whole: kind == JobKind::Reindex,
+            may_defer,
             cancel: &cancel,
         };
         let outcome = indexing.run()?;
@@ -301,12 +333,11 @@ async fn apply(
     .await
 }
 
-fn summary(outcome: &indexing::Outcome) -> String {
-    let Applied { documents_added, documents_removed, contents, bytes, omitted } = outcome.applied;
+fn summary(revisions: usize, applied: Applied) -> String {
+    let Applied { documents_added, documents_removed, contents, bytes, omitted } = applied;
     format!(
-        "{} revisions indexed: {documents_added} documents added, {documents_removed} removed; \
-         {contents} contents with {bytes} bytes read, {omitted} left out",
-        outcome.revisions.len()
+        "{revisions} revisions indexed: {documents_added} documents added, {documents_removed} removed; \
+         {contents} contents with {bytes} bytes read, {omitted} left out"
     )
 }
 

@@ -1,7 +1,7 @@
 //! Low-priority background thread for index maintenance: extracts symbols, merges segments, requests reindexing after
 //! damage is detected, and returns free memory to the system.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -73,15 +73,26 @@ fn sweep(
     let mut busy = true;
     while busy && !inner.stopping() {
         busy = false;
-        let shards = inner.owned_shards();
+        let mut shards = inner.owned_shards();
         deferrals.retain(|number, _| shards.iter().any(|shard| shard.number() == *number));
         let crowded = inner.backlog.bulk.is_running().then(|| most_crowded(&shards)).flatten();
+        let urgent = lacking_symbols(inner);
+        shards.sort_by_key(|shard| !urgent.contains(&shard.number()));
+        let mut is_urgent_busy = false;
         for shard in shards {
             let (number, is_bulk) = (shard.number(), inner.backlog.bulk.is_running());
             let deferral =
                 deferrals.entry(number).or_insert_with(|| Deferral::new(MAINTENANCE_DELAY));
             if deferral.waits(is_bulk && crowded != Some(number), Instant::now()) {
                 inner.backlog.bulk.set_deferred_maintenance(true);
+                if urgent.contains(&number) && inner.pauses.current().is_none() {
+                    let result = shard.extract_lasting_symbols(inner.sharing, &|| inner.stopping());
+                    busy |= finish_step(inner, runtime, result)?;
+                }
+                continue;
+            }
+            // While other shards get their symbols, this one's merges and compression wait.
+            if is_urgent_busy && !urgent.contains(&number) {
                 continue;
             }
             let steps = if is_bulk { BULK_STEPS } else { 1 };
@@ -89,11 +100,13 @@ fn sweep(
                 if inner.stopping() || inner.pauses.current().is_some() {
                     return Ok(());
                 }
-                if !step(inner, runtime, &shard)? {
+                let result = shard.maintain_sharing(inner.sharing, &|| inner.stopping());
+                if !finish_step(inner, runtime, result)? {
                     deferrals.remove(&number);
                     break;
                 }
                 busy = true;
+                is_urgent_busy |= urgent.contains(&number);
             }
         }
         publish_deferrals(inner, deferrals);
@@ -101,9 +114,18 @@ fn sweep(
     report_ready_symbols(inner, runtime)
 }
 
-/// Runs a step of a shard's maintenance. Returns whether one was due.
-fn step(inner: &Arc<Inner>, runtime: &Handle, shard: &Shard) -> Result<bool, ManagerError> {
-    match shard.maintain_sharing(inner.sharing, &|| inner.stopping()) {
+/// Returns the shards with repositories whose symbols are not searchable yet.
+fn lacking_symbols(inner: &Inner) -> BTreeSet<u32> {
+    inner.backlog.maintenance.ids().into_iter().map(|id| inner.index.number_of(id)).collect()
+}
+
+/// Reports what a step of maintenance has made searchable. Returns whether a step was due.
+fn finish_step(
+    inner: &Arc<Inner>,
+    runtime: &Handle,
+    result: Result<Maintenance, IndexError>,
+) -> Result<bool, ManagerError> {
+    match result {
         // `Closed` means that this node released the shard during the sweep.
         Err(IndexError::Closed { .. }) | Ok(Maintenance::Idle) => Ok(false),
         Err(error) => Err(error.into()),

@@ -6,6 +6,7 @@
 mod archive_requests;
 mod archiving;
 mod backlog;
+mod batches;
 mod browse;
 mod bulk;
 mod commit_index;
@@ -236,7 +237,7 @@ impl RepoManager {
         let jobs =
             tokio::time::timeout(HEALTH_CHECK_TIMEOUT, self.inner.catalog.count_jobs()).await;
         let jobs = jobs.ok().and_then(Result::ok);
-        let running = self.inner.running.count();
+        let running = self.inner.busy_workers();
         Health {
             catalog: jobs.is_some(),
             failed_tasks: self.failed_tasks.lock().clone(),

@@ -96,7 +96,7 @@ async fn start_due(
     let (mut left, mut rest) = (Vec::new(), std::mem::take(&mut planned.jobs).into_iter());
     // Stops when all workers are busy. The end of a job wakes the scheduler, and the first waiting
     // job gets the free worker.
-    while inner.running.count() < inner.config.workers.max(1)
+    while inner.busy_workers() < inner.config.workers.max(1)
         && let Some((source, job)) = rest.next()
     {
         let delay = job.delay_millis(now, inner.longest_wait()).unwrap_or(0);
