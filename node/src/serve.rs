@@ -5,6 +5,7 @@ mod folders;
 pub mod local;
 mod ports;
 mod server_file;
+mod systemd;
 
 use std::io::{self, Write};
 use std::net::SocketAddr;
@@ -186,7 +187,9 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
     // Ports are opened first: a second server on the same ports must fail before it changes any
     // file.
     let (ports, listening) = Ports::open(&config, tls, &starting).await?;
-    let index = |manager, url| index(manager, options.index, url);
+    tokio::spawn(systemd::report_slow_start());
+    let public_url = config.public_url.0.clone();
+    let index = |manager, url| index(manager, options.index, public_url.unwrap_or(url));
     let outcome = run_node((config, options.local), &starting, ports, index, stop).await;
     // If the node failed, no shutdown has begun. Begin one and mark it as drained, so that the listeners stop at once.
     stop.begin();
@@ -310,6 +313,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
         cluster.run(stop.clone());
     }
     announce(&ports.url);
+    systemd::report_started();
     tasks.spawn(index(Arc::clone(&manager), ports.url.clone()));
     end(manager, cluster, stop, timeout).await;
     ended.cancel();

@@ -36,6 +36,28 @@ fn the_last_line_is_a_command_that_finds_something() {
 }
 
 #[test]
+fn the_command_names_the_public_url() {
+    let url = "http.public_url=https://search.example.com";
+    let line = Server::start_with(&ServerOptions::set(&[url])).next_line(SOON).unwrap();
+    assert!(line.contains(" --server https://search.example.com "), "{line}");
+}
+
+#[test]
+fn systemd_is_told_when_the_server_answers() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("notify");
+    let systemd = std::os::unix::net::UnixDatagram::bind(&path).unwrap();
+    let environment = vec![("NOTIFY_SOCKET".to_owned(), path.display().to_string())];
+    let server = Server::start_with(&ServerOptions { environment, ..ServerOptions::default() });
+    // The hint is printed after the report.
+    server.next_line(SOON).unwrap();
+    systemd.set_nonblocking(true).unwrap();
+    let mut message = [0; 32];
+    let length = systemd.recv(&mut message).unwrap();
+    assert_eq!(&message[..length], b"READY=1");
+}
+
+#[test]
 fn the_command_fits_the_repository() {
     let git = Git::with_files("shop", &[("notes.txt", b"just text\n")]);
     let server = Server::start_with(&indexing(&git));

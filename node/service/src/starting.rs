@@ -42,7 +42,7 @@ impl Starting {
         match &*waits_for {
             _ if self.stop.asked.is_cancelled() => "the server is stopping".to_owned(),
             Some(what) => format!("the node starts, and waits for {what}"),
-            None => "the node starts".to_owned(),
+            None => "the server is still starting; try again in a moment".to_owned(),
         }
     }
 }
@@ -54,14 +54,14 @@ mod tests {
     #[test]
     fn the_reason_is_cleared_when_the_wait_ends() {
         let starting = Starting::new("node".to_owned(), Stop::default());
-        assert_eq!(starting.reason(), "the node starts");
+        assert_eq!(starting.reason(), "the server is still starting; try again in a moment");
         starting.waits_for("the database: nobody listens".to_owned());
         assert_eq!(
             starting.reason(),
             "the node starts, and waits for the database: nobody listens"
         );
         starting.stop_waiting();
-        assert_eq!(starting.reason(), "the node starts");
+        assert_eq!(starting.reason(), "the server is still starting; try again in a moment");
         starting.waits_for("cold storage".to_owned());
         starting.stop.begin();
         assert_eq!(starting.reason(), "the server is stopping");
