@@ -115,6 +115,8 @@ impl Rehearsal<'_> {
             world.start_node(place)?;
             rotation.set(place, true);
             world.settled(place)?;
+            // Otherwise shards would return later, and changes would be refused for a moment during the checks.
+            world.balance()?;
             world.copied()
         })?;
         self.check()?;
@@ -130,6 +132,7 @@ impl Rehearsal<'_> {
         self.world.use_binary(self.programs.old);
         self.world.start_node(place)?;
         self.world.settled(place)?;
+        self.world.balance()?;
         self.world.copied()?;
         self.check()?;
         section.done();
