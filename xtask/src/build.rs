@@ -144,20 +144,26 @@ pub(crate) fn bench(root: &Path) -> Result<PathBuf> {
 
 /// Builds the release binary if none is given.
 pub fn release(given: Option<&Path>) -> Result<PathBuf> {
+    optimised(given, "release")
+}
+
+/// Builds the binary with one of cargo's profiles if none is given.
+pub(crate) fn optimised(given: Option<&Path>, profile: &str) -> Result<PathBuf> {
     if let Some(path) = given {
         return path.canonicalize().with_context(|| format!("{} is not there", path.display()));
     }
     let root = paths::workspace()?;
     children::run(Command::new("cargo").current_dir(&root).args([
         "build",
-        "--release",
+        "--profile",
+        profile,
         "--package",
         "aeterna-node",
         "--bin",
         "aeterna",
     ]))?;
     let target = std::env::var_os("CARGO_TARGET_DIR").map_or(root.join("target"), PathBuf::from);
-    Ok(target.join("release/aeterna"))
+    Ok(target.join(profile).join(AETERNA))
 }
 
 pub(crate) fn run_cargo(root: &Path, arguments: &[&str]) -> Result<Artifacts> {

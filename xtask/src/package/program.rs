@@ -12,7 +12,7 @@ const OLDEST_GLIBC: &str = "2.31";
 /// Zig, which can link against older versions of glibc, and its adapter for cargo.
 const COMPILER: [&str; 2] = ["ziglang==0.17.1", "cargo-zigbuild==0.24.1"];
 
-/// Returns a release build that runs with the oldest supported C library.
+/// Returns a fully optimised build that runs with the oldest supported C library.
 pub(super) fn build() -> Result<PathBuf> {
     let root = paths::workspace()?;
     let (_, compiler) = tools::python_packages("zigbuild-0.24.1", &COMPILER)?;
@@ -20,13 +20,13 @@ pub(super) fn build() -> Result<PathBuf> {
     let mut command = Command::new(compiler.join("bin/cargo-zigbuild"));
     command
         .current_dir(&root)
-        .args(["zigbuild", "--release", "--locked", "--package", "aeterna-node"])
+        .args(["zigbuild", "--profile", "dist", "--locked", "--package", "aeterna-node"])
         .args(["--target", &format!("{platform}.{OLDEST_GLIBC}")])
         .env("PATH", tools::path_with(&compiler.join("bin"))?)
         .env("PYTHONPATH", &compiler);
     children::run(&mut command)?;
     let target = std::env::var_os("CARGO_TARGET_DIR").map_or(root.join("target"), PathBuf::from);
-    Ok(target.join(platform).join("release/aeterna"))
+    Ok(target.join(platform).join("dist/aeterna"))
 }
 
 /// Returns the highest glibc version that the program's symbols require.
