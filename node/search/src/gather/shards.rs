@@ -84,11 +84,10 @@ pub fn searchable_shards(
         let ids = Arc::make_mut(ids);
         in_copies.iter().for_each(|(_, id)| _ = ids.remove(id));
     }
-    local.stale.extend(warning(in_copies, "have changes that the replica of their shard lacks"));
-    local.stale.extend(warning(
-        lost,
-        "are older than they were before a node was lost, and are being indexed again",
-    ));
+    local.stale.extend(warning(in_copies, "changes that the replica lacks"));
+    local
+        .stale
+        .extend(warning(lost, "changes that were lost with a node, and are being indexed again"));
     (local, visible)
 }
 
@@ -115,8 +114,11 @@ const CATALOG_TIMEOUT: Duration = Duration::from_millis(500);
 const LISTED: usize = 10;
 
 /// Returns a warning about outdated repositories.
-fn warning(outdated: Vec<(String, RepositoryId)>, why: &str) -> Option<Skipped> {
-    let message = format!("{} repositories {why}", outdated.len());
+fn warning(outdated: Vec<(String, RepositoryId)>, what: &str) -> Option<Skipped> {
+    let message = match outdated.len() {
+        1 => format!("1 repository has {what}"),
+        count => format!("{count} repositories have {what}"),
+    };
     let items: Vec<String> = outdated.into_iter().take(LISTED).map(|(name, _)| name).collect();
     (!items.is_empty()).then_some(Skipped { reason: SkipReason::IndexStale, message, items })
 }
