@@ -101,7 +101,9 @@ pub(super) fn ask(
 
 /// Takes the paths from the links in the headings of results. Paths that need escaping match no label.
 fn read_html(page: &http::Answer) -> Result<Answer> {
+    let html = String::from_utf8_lossy(&page.body);
     let status = match page.status {
+        200 if html.contains(r#"aria-label="What is missing""#) => Status::Incomplete,
         200 => Status::Complete,
         BAD_REQUEST => Status::Refused,
         other => bail!("the search page has the status {other}"),
@@ -110,7 +112,6 @@ fn read_html(page: &http::Answer) -> Result<Answer> {
         let link = heading.split('"').next()?.split_once("/-/file/")?.1;
         link.split(['?', '#']).next().map(str::to_owned)
     };
-    let html = String::from_utf8_lossy(&page.body);
     let paths = distinct(html.split("<h3><a href=\"").skip(1).filter_map(path));
     Ok(Answer { paths, status, elapsed: page.elapsed })
 }
@@ -140,6 +141,20 @@ mod tests {
 
     fn answer(status: u16, body: &Value) -> Result<Answer> {
         read(&http::Answer { status, body: body.to_string().into(), elapsed: Duration::ZERO })
+    }
+
+    #[test]
+    fn a_page_that_says_what_is_missing_is_incomplete() {
+        let status = |html: &str| {
+            let page =
+                http::Answer { status: 200, body: html.to_owned().into(), elapsed: Duration::ZERO };
+            read_html(&page).unwrap().status
+        };
+        assert_eq!(status("<h3>nothing</h3>"), Status::Complete);
+        assert_eq!(
+            status(include_str!("../../../node/web/templates/results.html")),
+            Status::Incomplete
+        );
     }
 
     #[test]
