@@ -194,3 +194,28 @@ fn a_running_node_recovers_the_cluster_when_the_lost_voters_are_named() {
         assert_eq!(found(&cluster.search(node, QUERY, "").json()), found(&before));
     }
 }
+
+/// Kubernetes starts lost pods again, with their names and empty disks.
+#[test]
+fn voters_that_run_with_empty_disks_can_be_named_as_lost() {
+    let folder = tempfile::tempdir().unwrap();
+    let (mut cluster, before) = cluster_with_repositories(folder.path().to_owned());
+    [1, 2].into_iter().for_each(|lost| cluster.kill(lost));
+    for lost in [1, 2] {
+        std::fs::remove_dir_all(cluster.data(lost)).unwrap();
+        cluster.start_again(lost);
+    }
+    let status = cluster.wait_for(0, "without a leader and two disks", |status| {
+        status["raft"]["lostVoters"].as_array().is_some_and(|lost| lost.len() == 2)
+            && status["raft"]["leader"].is_null()
+    });
+    assert!(status["reasons"].to_string().contains("`aeterna cluster recover --lost"), "{status}");
+    let command = ["cluster", "recover", "--yes", "--lost", "node-2", "--lost", "node-3"];
+    let done = cluster.cli(0, &command);
+    assert_eq!(done.code, 0, "{done:?}");
+    cluster.ended(0);
+    cluster.start_again(0);
+    assert!(cluster.log(0).contains("the Raft group was recovered"), "{}", cluster.log(0));
+    drop(cluster);
+    is_whole_again(folder.path().to_owned(), &before);
+}

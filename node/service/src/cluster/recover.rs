@@ -101,6 +101,8 @@ pub struct PreparedRecovery {
     /// Voters of the old group, as far as this disk knows.
     pub voters: BTreeMap<RaftId, RaftNode>,
     pub running: BTreeSet<NodeName>,
+    /// Running nodes whose disk is not that of a voter.
+    without_vote: BTreeSet<NodeName>,
 }
 
 impl PreparedRecovery {
@@ -167,7 +169,8 @@ impl PreparedRecovery {
         // The configured address is sufficient: once the node runs, gossip spreads its actual address.
         let address = config.cluster_listen.0.to_string();
         let node = RaftNode { name, address };
-        let running = around.answered.into_keys().collect();
+        let running =
+            around.answered.into_iter().map(|(name, node)| (name, node.raft_id)).collect();
         Ok(Findings { remains, node, mine, is_claimed, source, known, map, running })
     }
 
@@ -205,7 +208,7 @@ struct Findings {
     source: MapSource,
     known: ShardMap,
     map: ShardMap,
-    running: BTreeSet<NodeName>,
+    running: BTreeMap<NodeName, RaftId>,
 }
 
 impl Findings {
@@ -218,6 +221,9 @@ impl Findings {
     ) -> PreparedRecovery {
         let Self { remains, node, mine, is_claimed, source, known, map, running } = self;
         let voters = remains.as_ref().map(|remains| remains.voters.clone()).unwrap_or_default();
+        // 0 means that the node has not gossiped its disk's id yet.
+        let other_disks = running.iter().filter(|(_, id)| id.0 != 0 && !voters.contains_key(id));
+        let without_vote = other_disks.map(|(name, _)| name.clone()).collect();
         PreparedRecovery {
             disk,
             remains,
@@ -231,7 +237,8 @@ impl Findings {
             known,
             map,
             voters,
-            running,
+            running: running.into_keys().collect(),
+            without_vote,
         }
     }
 }
@@ -418,7 +425,7 @@ impl RecoverRefusal {
 
 impl Cluster {
     /// Checks that exactly these voters are lost, and that the remaining voters are not a majority.
-    /// Returns the remaining voters.
+    /// A node that runs with a new disk counts as lost. Returns the remaining voters.
     pub async fn check_lost(&self, lost: &[String]) -> Result<Vec<String>, RecoverRefusal> {
         let status = self.consensus.status();
         if let Some(leader) = self.leader_name() {
@@ -436,7 +443,7 @@ impl Cluster {
             let name = name.escape_debug().take(80).collect();
             return Err(RecoverRefusal::NoVoter { name, voters: voters.join(", ") });
         }
-        let gossip = self.peers();
+        let (gossip, emptied) = (self.peers(), self.lost_voters(&status));
         let asked = voters.into_iter().map(async |(name, node)| {
             let peer = gossip.get(name);
             let address = peer.map_or(&node.address, |peer| &peer.facts.grpc).clone();
@@ -444,7 +451,7 @@ impl Cluster {
             let runs = *name == self.name
                 || peer.is_some_and(|peer| peer.alive())
                 || self.peers.pull_map(&node, u64::MAX, ANSWER_TIMEOUT).await.is_ok();
-            (name, runs)
+            (name, runs && !emptied.iter().any(|emptied| emptied == name.as_str()))
         });
         let asked = join_all(asked).await;
         let is_named = |name: &NodeName| lost.iter().any(|lost| lost == name.as_str());
@@ -472,7 +479,7 @@ impl Cluster {
 }
 
 /// Recovers the group if an operator has requested it. Skips the recovery if the group works again
-/// or a lost voter is back; the node then starts as usual. After other errors, the next start tries
+/// or a lost voter is back with its disk; the node then starts as usual. After other errors, the next start tries
 /// again.
 pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
     let path = config.data.join(FOLDER).join(REQUEST_FILE);
@@ -492,7 +499,7 @@ pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
     match PreparedRecovery::prepare(config).await {
         Ok(found) => {
             let is_lost = |name: &&NodeName| lost.iter().any(|lost| lost == name.as_str());
-            let back = found.running.iter().find(is_lost).cloned();
+            let back = found.running.difference(&found.without_vote).find(is_lost).cloned();
             if let Some(name) = back {
                 tracing::error!(%name, "the Raft group is not recovered: a node that was named as lost is back");
                 found.abandon().await;

@@ -118,7 +118,7 @@ impl Cluster {
     }
 
     /// Returns the voters whose node runs with a new disk, which has another Raft id.
-    fn lost_voters(&self, status: &Status) -> Vec<String> {
+    pub(super) fn lost_voters(&self, status: &Status) -> Vec<String> {
         let peers = self.peers();
         let has_other_disk = |id: &RaftId, name: &NodeName| {
             let peer = peers.get(name).filter(|peer| peer.alive());
@@ -210,7 +210,8 @@ fn raft_from_gossip(role: &str, peers: &BTreeMap<NodeName, Peer>) -> Raft {
 fn no_leader_warning(nodes: &[Node], raft: &Raft) -> String {
     let runs = |name: &String| {
         let mut named = nodes.iter().filter(|node| node.name == *name);
-        named.any(|node| !matches!(node.state.as_str(), "dead" | "left"))
+        !raft.lost_voters.contains(name)
+            && named.any(|node| !matches!(node.state.as_str(), "dead" | "left"))
     };
     let silent: Vec<&str> =
         raft.voters.iter().filter(|name| !runs(name)).map(String::as_str).collect();
@@ -220,7 +221,7 @@ fn no_leader_warning(nodes: &[Node], raft: &Raft) -> String {
     }
     let lost: Vec<String> = silent.iter().map(|name| format!(" --lost {name}")).collect();
     format!(
-        "{what}. Start {}, which the Raft group needs; only if these disks are lost for ever, run \
+        "{what}. Start {} with the former disks, which the Raft group needs; only if these are lost for ever, run \
          `aeterna cluster recover{}`",
         silent.join(", "),
         lost.concat()
