@@ -165,8 +165,38 @@ impl Aeterna {
                 bail!("stopped by signal {signal}");
             }
             // Listing thousands of repositories slows down their indexing.
-            std::thread::sleep(POLL.max(took * 20));
+            let next = Instant::now() + POLL.max(took * 20);
+            if self.watch_each(repositories, (stage, count), next)? {
+                return Ok(());
+            }
         }
+    }
+
+    /// Polls single repositories until `until`, oldest first. Returns whether `count` have reached `stage`.
+    fn watch_each(
+        &self,
+        mut repositories: Vec<Value>,
+        (stage, count): (Stage, usize),
+        until: Instant,
+    ) -> Result<bool> {
+        let is_all = repositories.len() >= count;
+        repositories.retain(|repository| !has_reached(repository, stage));
+        repositories.sort_by(|a, b| b["id"].as_str().cmp(&a["id"].as_str()));
+        while Instant::now() < until {
+            match repositories.last().and_then(|repository| repository["id"].as_str()) {
+                Some(id) => {
+                    let now = self.client.get(&format!("/api/v1/repos/{id}"), &[])?.json()?;
+                    if has_reached(&now, stage) {
+                        repositories.pop();
+                        continue;
+                    }
+                }
+                None if is_all => return Ok(true),
+                None => {}
+            }
+            std::thread::sleep(POLL);
+        }
+        Ok(false)
     }
 
     /// Waits until the server has merged and recompressed its segments, and has then been idle for a while.

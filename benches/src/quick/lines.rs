@@ -131,9 +131,10 @@ pub(super) fn counts(server: &Aeterna, ripgrep: &mut Ripgrep, table: &mut Table)
 }
 
 fn best_seconds(mut run: impl FnMut() -> Result<Duration>) -> Result<f64> {
-    let mut best = run()?;
+    // The first run may have had to read its files from the disk.
+    let mut best = run()?.min(run()?);
     if best <= LONGEST_REPEATED {
-        for _ in 1..RUNS {
+        for _ in 2..RUNS {
             best = best.min(run()?);
         }
     }
