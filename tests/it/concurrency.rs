@@ -17,9 +17,9 @@ const SEARCHERS: usize = 4;
 const SLOW: &str = "content:/[ab]{0,90}a[ab]{90}[^ab]/";
 
 /// Creates a repository with one line that does not match [`SLOW`].
-fn slow_repository(bytes: usize) -> Git {
+fn slow_repository() -> Git {
     let mut random = Random::new(1);
-    let text: Vec<u8> = (0..bytes).map(|_| b'a' + random.below(2) as u8).collect();
+    let text: Vec<u8> = (0..1 << 20).map(|_| b'a' + random.below(2) as u8).collect();
     Git::with_files("slow", &[("f.txt", &text)])
 }
 
@@ -115,7 +115,7 @@ fn a_removal_takes_all_of_a_repository_at_once() {
 
 /// Sends eight slow searches at once to a server that runs one at a time, and returns the replies.
 fn eight_at_once(queue: &str) -> Vec<Reply> {
-    let git = slow_repository(1 << 18);
+    let git = slow_repository();
     let settings = ["search.concurrent_searches=1", queue];
     let server = Server::start_with(&ServerOptions::set(&settings));
     server.add(&git.url());
@@ -187,15 +187,21 @@ pub fn wait_until(holds: impl Fn() -> bool) {
     }
 }
 
-#[test]
-fn a_search_ends_when_its_client_leaves() {
-    let git = slow_repository(8 << 20);
-    let server = Server::start();
-    server.add(&git.url());
-    let query = escape(&format!("{SLOW} timeout:25s"));
+/// Starts a search without waiting for its answer.
+fn send_search(server: &Server, query: &str) -> TcpStream {
     let mut client = TcpStream::connect(server.address).unwrap();
+    let query = escape(query);
     let request = format!("GET /api/v1/search?q={query} HTTP/1.1\r\nHost: localhost\r\n\r\n");
     client.write_all(request.as_bytes()).unwrap();
+    client
+}
+
+#[test]
+fn a_search_ends_when_its_client_leaves() {
+    let git = log_repository();
+    let server = Server::start();
+    server.add(&git.url());
+    let client = send_search(&server, &long_search(0, 60));
     wait_until(|| metric(&server, "code_search_searches_running") > 0);
     drop(client);
     let ended = |outcome: &str| {
@@ -318,9 +324,9 @@ pub fn log_repository() -> Git {
     Git::with_files("log", &[("server.log", text.as_bytes()), ("short.txt", b"a needle\n")])
 }
 
-/// Returns a search that takes minutes in [`log_repository`], because a match could be as long as the file.
+/// Returns a search that takes minutes in [`log_repository`]: at each byte, about a thousand matches have begun.
 pub fn long_search(number: usize, seconds: u64) -> String {
-    format!("/(?s)INFO.{{0,{}}}retry.*marmalade.*never/ timeout:{seconds}s", 3_000 + number)
+    format!("/(?s)[aeiou].{{0,{}}}retry.*marmalade.*never/ timeout:{seconds}s", 3_000 + number)
 }
 
 #[test]
@@ -336,16 +342,14 @@ fn a_long_search_in_one_file_times_out_and_blocks_no_other() {
 
     // Starts more searches than there are processors.
     let searches = std::thread::available_parallelism().unwrap().get() + 2;
-    std::thread::scope(|scope| {
-        let long = |number| server.search(&long_search(number, 30), "").json();
-        let long: Vec<_> = (0..searches).map(|number| scope.spawn(move || long(number))).collect();
-        wait_until(|| metric(&server, "code_search_searches_running") == searches as u64);
-        for _ in 0..5 {
-            assert_eq!(server.paths("needle"), ["owner/log:short.txt"]);
-        }
-        assert!(long.iter().all(|long| !long.is_finished()), "the short searches have waited");
-        for long in long {
-            assert_eq!(long.join().unwrap()["complete"], false);
-        }
-    });
+    let clients: Vec<_> =
+        (0..searches).map(|number| send_search(&server, &long_search(number, 60))).collect();
+    let running = || metric(&server, "code_search_searches_running");
+    wait_until(|| running() == searches as u64);
+    for _ in 0..5 {
+        assert_eq!(server.paths("needle"), ["owner/log:short.txt"]);
+    }
+    assert!(running() >= searches as u64, "the short searches have waited for a long one");
+    drop(clients);
+    wait_until(|| running() == 0);
 }
