@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
+use super::compile::Compiled;
 use super::response::{SkipReason, Skipped};
+use super::selection::selects;
 use crate::document::{Part, RepositoryId};
 use crate::shard::manifest::RepositoryState;
 
@@ -19,7 +21,8 @@ pub struct SearchedPart {
     pub id: RepositoryId,
     /// Number of the part, and the whole that it belongs to.
     pub part: Part,
-    /// Name of the repository.
+    /// Name of the repository; empty if the query excludes it. Such parts are still listed, because a node of an
+    /// earlier release would report them as missing.
     pub name: String,
     /// Hash of the names and commits of all revisions.
     pub revisions: u64,
@@ -27,7 +30,7 @@ pub struct SearchedPart {
 
 impl SearchedPart {
     /// Describes a repository in the index, or returns `None` if it is not a part.
-    pub(super) fn of(state: &RepositoryState) -> Option<Self> {
+    pub(super) fn of(state: &RepositoryState, query: &Compiled) -> Option<Self> {
         let part = state.info.part?;
         let mut hash = Xxh3::new();
         for (name, revision) in &state.revisions {
@@ -36,12 +39,12 @@ impl SearchedPart {
                 hash.update(text.as_bytes());
             }
         }
-        let (id, name) = (state.info.id, state.info.name.clone());
-        Some(Self { id, part, name, revisions: hash.digest() })
+        let name = if selects(query, state) { state.info.name.clone() } else { String::new() };
+        Some(Self { id: state.info.id, part, name, revisions: hash.digest() })
     }
 }
 
-/// Reports the repositories of which parts are missing or were searched at different commits.
+/// Reports the selected repositories of which parts are missing or were searched at different commits.
 pub(super) fn uneven(parts: &[SearchedPart]) -> Option<Skipped> {
     let mut wholes: BTreeMap<RepositoryId, Vec<&SearchedPart>> = BTreeMap::new();
     for part in parts {
@@ -57,7 +60,8 @@ pub(super) fn uneven(parts: &[SearchedPart]) -> Option<Skipped> {
                 .any(|part| (part.part.of, part.revisions) != (first.part.of, first.revisions))
     };
     let uneven = wholes.values().filter(|parts| is_uneven(parts));
-    let mut items: Vec<String> = uneven.map(|parts| parts[0].name.clone()).collect();
+    let named = uneven.filter_map(|parts| parts.iter().find(|part| !part.name.is_empty()));
+    let mut items: Vec<String> = named.map(|part| part.name.clone()).collect();
     items.sort_unstable();
     items.dedup();
     (!items.is_empty()).then(|| Skipped {

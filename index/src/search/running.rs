@@ -77,7 +77,8 @@ impl<'a> Running<'a> {
     pub(super) fn parts(&self) -> Vec<SearchedPart> {
         let of = |snapshot: &'a Arc<Snapshot>| {
             let visible = snapshot.parts.iter().filter(|id| self.request.visible.contains(id));
-            visible.filter_map(|id| SearchedPart::of(snapshot.manifest.repositories.get(id)?))
+            let states = visible.filter_map(|id| snapshot.manifest.repositories.get(id));
+            states.filter_map(|state| SearchedPart::of(state, self.query))
         };
         self.snapshots.iter().flat_map(of).collect()
     }

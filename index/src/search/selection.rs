@@ -17,6 +17,11 @@ pub(super) struct Selected<'a> {
     pub(super) state: &'a RepositoryState,
 }
 
+/// Returns whether a repository may have results, by its name and its attributes.
+pub(super) fn selects(query: &Compiled, state: &RepositoryState) -> bool {
+    may_match(query, &query.expr, (&state.info, &state.texts)) != Some(false)
+}
+
 /// Returns the selected repositories that pass `keep`, which is tested first.
 pub(super) fn selected<'a>(
     query: &Compiled,
@@ -32,8 +37,7 @@ pub(super) fn selected<'a>(
         })
     });
     let is_selected = |Selected { state, .. }: &Selected| {
-        visible.contains(&state.info.id)
-            && may_match(query, &query.expr, (&state.info, &state.texts)) != Some(false)
+        visible.contains(&state.info.id) && selects(query, state)
     };
     all.filter(keep).filter(is_selected).collect()
 }

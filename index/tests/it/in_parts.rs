@@ -194,3 +194,23 @@ fn uneven_parts_are_reported() {
     }
     assert_eq!(incomplete(&set), None);
 }
+
+#[test]
+fn uneven_parts_are_reported_only_to_queries_that_select_their_repository() {
+    let folder = tempfile::tempdir().unwrap();
+    let source = Memory::default();
+    let set = with_small(folder.path(), &source);
+    let parts = parts(&set);
+    put(&set, &source, &parts[0], "c0ffee");
+    put(&set, &source, &parts[1], "decaf");
+    for query in ["needle repo:zoo/last", "needle -repo:large", "needle fork:only"] {
+        let (_, response) = gathered(&set, &format!("{query} count:all"));
+        assert!(response.complete, "{query}: {:?}", response.skipped);
+        assert_eq!(response.parts.len(), 2, "an earlier release needs all parts");
+    }
+    for query in ["needle repo:large", "needle (repo:zoo/last OR lang:rust)"] {
+        let (_, response) = gathered(&set, &format!("{query} count:all"));
+        assert!(!response.complete, "{query}");
+        assert_eq!(response.skipped[0].items, ["acme/large"], "{query}");
+    }
+}

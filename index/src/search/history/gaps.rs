@@ -8,7 +8,7 @@ use crate::search::candidates::SegmentCandidates;
 use crate::search::compile::{Compiled, CompiledFilter, Expr};
 use crate::search::response::{SKIPPED_ITEMS, SkipReason, Skipped};
 use crate::search::running::Running;
-use crate::search::unindexed::may_match;
+use crate::search::selection::selects;
 use crate::shard::{Gap, HistoryCut};
 
 const READING: &str =
@@ -43,7 +43,7 @@ pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
             let items = &mut lists[list].items;
             if items.len() < SKIPPED_ITEMS
                 && until.is_none_or(|until| until >= earliest)
-                && may_match(query, &query.expr, (&state.info, &state.texts)) != Some(false)
+                && selects(query, state)
             {
                 let reach = until.map(|until| format!(" (searched back to {})", day(until)));
                 items.push(format!("{}{}", state.info.name, reach.unwrap_or_default()));
