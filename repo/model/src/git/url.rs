@@ -118,7 +118,7 @@ impl RemoteUrl {
             && !config.allow_http
             && !(config.allow_loopback_http && is_loopback(&url))
         {
-            let hint = "; http:// has to be allowed in the configuration, nothing protects it";
+            let hint = "; http:// is not encrypted, and needs `git.allow_http = true`";
             return Err(GitError::ProtocolNotAllowed { protocol: "http".to_owned(), hint });
         }
         let path = url.path().trim_end_matches('/').to_owned();
