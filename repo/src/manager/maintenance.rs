@@ -70,7 +70,7 @@ fn sweep(
     for shard in inner.owned_shards() {
         content_check::complete(inner, runtime, &shard)?;
     }
-    let mut busy = true;
+    let (mut busy, mut behind_symbols) = (true, Deferral::new(MAINTENANCE_DELAY));
     while busy && !inner.stopping() {
         busy = false;
         let mut shards = inner.owned_shards();
@@ -92,7 +92,7 @@ fn sweep(
                 continue;
             }
             // While other shards get their symbols, this one's merges and compression wait.
-            if is_urgent_busy && !urgent.contains(&number) {
+            if behind_symbols.waits(is_urgent_busy && !urgent.contains(&number), Instant::now()) {
                 continue;
             }
             let steps = if is_bulk { BULK_STEPS } else { 1 };
