@@ -241,6 +241,34 @@ fn a_killed_server_continues_and_finds_what_a_fresh_one_does() {
     check_empty(&server, data.path());
 }
 
+/// With so many jobs in the queue, small repositories are indexed in batches.
+#[test]
+fn a_long_queue_of_new_repositories_is_indexed_once_in_spite_of_kills() {
+    let mut random = Random::new(number("AETERNA_SEED", 20_261_229));
+    let data = tempfile::tempdir().unwrap();
+    let options = ServerOptions::default();
+    let new = |number| Git::with_files(&format!("r{number:02}"), &[("a.txt", b"needle\n")]);
+    let repositories: Vec<Git> = (0..60).map(new).collect();
+    let mut server = Server::start_in(data.path(), &options);
+    std::thread::scope(|scope| {
+        for (number, git) in repositories.iter().enumerate() {
+            let server = &server;
+            scope.spawn(move || {
+                let reply = server.try_add(&git.url(), &format!("owner/r{number:02}")).unwrap();
+                assert_eq!(reply.status, 202, "{}", reply.text());
+            });
+        }
+    });
+    for _ in 0..10 {
+        server.kill();
+        server = Server::start_in(data.path(), &options);
+        std::thread::sleep(Duration::from_millis(random.below(MAX_UPTIME)));
+    }
+    assert_eq!(server.settled().len(), repositories.len());
+    let expected = (0..repositories.len()).map(|number| format!("owner/r{number:02}:a.txt"));
+    assert_eq!(server.paths("needle"), Vec::from_iter(expected));
+}
+
 /// Checks that acknowledged repositories exist, with the acknowledged commits or newer ones.
 fn check_known(subjects: &[Subject], repositories: &[Value]) {
     for subject in subjects {

@@ -294,10 +294,11 @@ async fn apply(
         fetched: Arc::clone(fetched),
         cancel: Arc::clone(cancel),
     };
-    match batches::apply(inner, first).await {
-        Some(applied) => Ok(indexing::Outcome { applied, ..outcome }),
-        None => run_indexer(inner, (record, wanted), fetched, (kind, false), cancel).await,
+    if let Some(applied) = batches::apply(inner, first).await {
+        return Ok(indexing::Outcome { applied, ..outcome });
     }
+    crate::failpoint!("job-left-batch");
+    run_indexer(inner, (record, wanted), fetched, (kind, false), cancel).await
 }
 
 async fn run_indexer(

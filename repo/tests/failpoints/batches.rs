@@ -15,6 +15,16 @@ use super::{config, open, origin, push, wait};
 
 const REPOSITORIES: usize = 40;
 
+fn count_passes(failpoint: &str) -> Arc<AtomicUsize> {
+    let passes = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&passes);
+    let count = move || {
+        counted.fetch_add(1, Ordering::Relaxed);
+    };
+    fail::cfg_callback(failpoint, count).unwrap();
+    passes
+}
+
 /// Indexes repositories whose jobs are in the catalog before the manager starts, and checks each one's text.
 async fn index_queue() {
     let (data, origin) = (TempDir::new().unwrap(), origin());
@@ -48,12 +58,7 @@ async fn index_queue() {
 #[tokio::test(flavor = "multi_thread")]
 async fn repositories_of_a_long_queue_share_commits_of_the_index() {
     let scenario = FailScenario::setup();
-    let commits = Arc::new(AtomicUsize::new(0));
-    let counted = Arc::clone(&commits);
-    let count = move || {
-        counted.fetch_add(1, Ordering::Relaxed);
-    };
-    fail::cfg_callback("index-apply", count).unwrap();
+    let commits = count_passes("index-apply");
     index_queue().await;
     assert!((1..REPOSITORIES).contains(&commits.load(Ordering::Relaxed)), "{commits:?}");
     scenario.teardown();
@@ -63,6 +68,8 @@ async fn repositories_of_a_long_queue_share_commits_of_the_index() {
 async fn the_repositories_of_a_failed_batch_are_indexed_singly() {
     let scenario = FailScenario::setup();
     fail::cfg("index-batch", "return").unwrap();
+    let left = count_passes("job-left-batch");
     index_queue().await;
+    assert!(left.load(Ordering::Relaxed) > 0, "no repository was in a batch");
     scenario.teardown();
 }
