@@ -84,12 +84,9 @@ pub async fn add_at_owner(
     let add = serde_json::from_slice::<AddRequest>(&body).ok();
     let name = add.map(|add| add.name.unwrap_or(add.url)).unwrap_or_default();
     let mut request = Request::from_parts(parts, Body::from(body));
-    let (id, place) = cluster.location_for_new(&by.caller.tenant, &name).await;
-    if let Location::Here = place {
-        request.extensions_mut().insert(NewId(id));
-        return next.run(request).await;
-    }
-    forward(&state, &by.caller, (id, place), request, Some(id)).await.into_response()
+    let id = cluster.id_for_new(&by.caller.tenant, &name).await;
+    request.extensions_mut().insert(NewId(id));
+    forward_or_run(&state, &by.caller, id, request, next).await
 }
 
 /// Forwards a request about a repository to the owner of its shard.
@@ -100,17 +97,26 @@ pub async fn to_owner(
     request: Request,
     next: Next,
 ) -> Response {
-    let Some(cluster) = state.cluster.clone() else { return next.run(request).await };
-    if request.extensions().get::<Forwarded>().is_some() {
+    if state.cluster.is_none() || request.extensions().get::<Forwarded>().is_some() {
         return next.run(request).await;
     }
-    let id = match named_repository(&state, &by, &parameters).await {
-        Ok(id) => id,
-        Err(problem) => return problem.into_response(),
-    };
-    match cluster.location_of(id) {
-        Location::Here => next.run(request).await,
-        place => forward(&state, &by.caller, (id, place), request, None).await.into_response(),
+    match named_repository(&state, &by, &parameters).await {
+        Ok(id) => forward_or_run(&state, &by.caller, id, request, next).await,
+        Err(problem) => problem.into_response(),
+    }
+}
+
+async fn forward_or_run(
+    state: &ServerState,
+    caller: &Caller,
+    id: RepositoryId,
+    request: Request,
+    next: Next,
+) -> Response {
+    match forward(state, caller, id, request).await {
+        Ok(Forwarding::Answered(response)) => response,
+        Ok(Forwarding::Here(request)) => next.run(request).await,
+        Err(problem) => problem.into_response(),
     }
 }
 
@@ -131,31 +137,46 @@ pub async fn named_repository(
     Ok(repository.id)
 }
 
-/// Forwards a request to the owner of a repository's shard. `new` is set if the request adds the repository.
+pub enum Forwarding {
+    Answered(Response),
+    /// No other node has performed the request, and this node must.
+    Here(Request),
+}
+
+/// Forwards a request to the owner of a repository's shard, unless it was forwarded to this node. If the shard is
+/// changing its owner, this waits up to [`SHARD_OPEN_TIMEOUT`].
 pub async fn forward(
     state: &ServerState,
     caller: &Caller,
-    (id, place): (RepositoryId, Location),
+    id: RepositoryId,
     request: Request,
-    new: Option<RepositoryId>,
-) -> Result<Response, Problem> {
-    let cluster = state.cluster.as_ref().ok_or_else(Problem::internal)?;
+) -> Result<Forwarding, Problem> {
+    let is_forwarded = request.extensions().get::<Forwarded>().is_some();
+    let Some(cluster) = state.cluster.as_ref().filter(|_| !is_forwarded) else {
+        return Ok(Forwarding::Here(request));
+    };
+    let place = cluster.wait_for_location(id, Instant::now() + SHARD_OPEN_TIMEOUT).await;
+    if let Location::Here = place {
+        return Ok(Forwarding::Here(request));
+    }
     // The permit bounds the memory that forwarded requests use.
     let _permit = state.forwards.try_acquire().map_err(|_| too_many(state, cluster))?;
     let (parts, body) = request.into_parts();
     let mut message = message_of(caller, &parts);
-    message.repository_id = new.map(|id| id.to_string()).unwrap_or_default();
+    let new = parts.extensions.get::<NewId>();
+    message.repository_id = new.map(|NewId(id)| id.to_string()).unwrap_or_default();
     // `from_request` enforces the configured body limits.
-    message.body = match Bytes::from_request(Request::from_parts(parts, body), state).await {
+    message.body = match Bytes::from_request(Request::from_parts(parts.clone(), body), state).await
+    {
         Ok(body) => body,
-        Err(rejection) => return Ok(rejection.into_response()),
+        Err(rejection) => return Ok(Forwarding::Answered(rejection.into_response())),
     };
     let started = Instant::now();
     let (mut place, mut tries) = (place, 0);
     while let Location::There { node, address, shard } = place {
         let message = proto::ForwardRequest { shard: Some(shard), ..message.clone() };
         match call(state, cluster, (&node, &address), message, started).await {
-            Ok(answer) => return Ok(answer),
+            Ok(answer) => return Ok(Forwarding::Answered(answer)),
             // Retrying is safe, because the node rejected the request: its shard map has another version, or it has not
             // opened the shard yet.
             Err(status)
@@ -170,7 +191,7 @@ pub async fn forward(
                 if let Err(error) = cluster.router().refresh(newer, REFRESH_TIMEOUT).await {
                     tracing::debug!(%error, "no newer shard map");
                 }
-                place = cluster.location_of(id);
+                place = cluster.wait_for_location(id, started + SHARD_OPEN_TIMEOUT).await;
             }
             Err(status) => {
                 cluster.metrics().forward_failed();
@@ -178,7 +199,10 @@ pub async fn forward(
             }
         }
     }
-    Err(not_served(place))
+    match place {
+        Location::Here => Ok(Forwarding::Here(Request::from_parts(parts, message.body.into()))),
+        place => Err(not_served(place)),
+    }
 }
 
 pub fn not_served(place: Location) -> Problem {

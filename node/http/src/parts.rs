@@ -8,7 +8,6 @@ use aeterna_node_api::repos::NotIndexedList;
 use aeterna_node_search::request::checked::CheckedRepository;
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
-use aeterna_node_service::cluster::Location;
 use aeterna_repo::ManagerError;
 use axum::Json;
 use axum::body::{Body, to_bytes};
@@ -17,7 +16,7 @@ use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use futures_util::FutureExt;
 
-use super::forward::{MAX_FORWARDED, forward};
+use super::forward::{Forwarding, MAX_FORWARDED, forward};
 use super::reads::read;
 
 /// Removes all parts of a repository but the first, which must be removed last.
@@ -85,13 +84,10 @@ async fn remove_at_owner(
     caller: &Arc<Caller>,
     id: RepositoryId,
 ) -> Result<Option<Response>, Problem> {
-    let Some(cluster) = &state.cluster else { return Ok(None) };
-    let place = match cluster.location_of(id) {
-        Location::Here => return Ok(None),
-        place => place,
-    };
-    let request = request_for(id, Method::DELETE, "")?;
-    forward(state, caller, (id, place), request, None).await.map(Some)
+    match forward(state, caller, id, request_for(id, Method::DELETE, "")?).await? {
+        Forwarding::Answered(response) => Ok(Some(response)),
+        Forwarding::Here(_) => Ok(None),
+    }
 }
 
 fn request_for(id: RepositoryId, method: Method, what: &str) -> Result<Request, Problem> {

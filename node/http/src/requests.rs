@@ -11,7 +11,6 @@ use aeterna_node_search::request::extract::{JsonBody, Parameters};
 use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
 use aeterna_node_search::request::visible::may_find;
 use aeterna_node_search::state::ServerState;
-use aeterna_node_service::cluster::Location;
 use aeterna_repo::catalog::{
     CatalogError, Decision, NewRequest, RepositoryRequest as Stored, RequestFilter, RequestState,
 };
@@ -26,7 +25,7 @@ use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::approvals;
-use super::forward::{NewId, forward};
+use super::forward::{Forwarding, NewId, forward};
 use super::repos::{NoParameters, limit_of, load_readers_of_new, recount_queue_positions};
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -290,35 +289,37 @@ pub async fn approve(
     let mut request = decide(&state, &by, &id, Decision::Approve, body).await?;
     if request.repository.is_none() {
         let (tenant, name) = (&request.tenant, request.name.as_ref().unwrap_or(&request.url));
-        let (id, place) = match (new, &state.cluster) {
-            (Some(Extension(NewId(id))), _) => (id, Location::Here),
-            (None, Some(cluster)) => cluster.location_for_new(tenant, name).await,
-            (None, None) => (state.manager.index().new_id(tenant, name), Location::Here),
+        let id = match (new, &state.cluster) {
+            (Some(Extension(NewId(id))), _) => id,
+            (None, Some(cluster)) => cluster.id_for_new(tenant, name).await,
+            (None, None) => state.manager.index().new_id(tenant, name),
         };
-        if let Location::Here = place {
-            state.metrics.usage(&by.caller.tenant, "repoAdd");
-            state.access.refresh_readers().await?;
-            let may_find = may_find(&state, &by.caller);
-            match approvals::add(&state.manager, &by.caller, &request, id, may_find).await {
-                Ok(id) => {
-                    (request.repository, request.failure) = (Some(id), None);
-                    load_readers_of_new(&state, &forges, id).await?;
-                }
-                Err(error) if error.is_final() => return Err(not_added(error)),
-                // The approval is stored, and any node can complete it later.
-                Err(error) => {
-                    tracing::warn!(%error, "cannot add an approved repository yet; will retry");
+        let again = repeated_approval(&request, NewId(id))?;
+        let forwarding = match new {
+            Some(_) => Ok(Forwarding::Here(again)),
+            None => forward(&state, &by.caller, id, again).await,
+        };
+        match forwarding {
+            Ok(Forwarding::Answered(answer)) => return Ok(answer),
+            Ok(Forwarding::Here(_)) => {
+                state.metrics.usage(&by.caller.tenant, "repoAdd");
+                state.access.refresh_readers().await?;
+                let may_find = may_find(&state, &by.caller);
+                match approvals::add(&state.manager, &by.caller, &request, id, may_find).await {
+                    Ok(id) => {
+                        (request.repository, request.failure) = (Some(id), None);
+                        load_readers_of_new(&state, &forges, id).await?;
+                    }
+                    Err(error) if error.is_final() => return Err(not_added(error)),
+                    // The approval is stored, and any node can complete it later.
+                    Err(error) => {
+                        tracing::warn!(%error, "cannot add an approved repository yet; will retry");
+                    }
                 }
             }
-        } else {
-            match forward(&state, &by.caller, (id, place), repeated_approval(&request)?, Some(id))
-                .await
-            {
-                Ok(answer) => return Ok(answer),
-                Err(problem) => {
-                    let detail = problem.detail();
-                    tracing::warn!(detail, "cannot add an approved repository yet; will retry");
-                }
+            Err(problem) => {
+                let detail = problem.detail();
+                tracing::warn!(detail, "cannot add an approved repository yet; will retry");
             }
         }
     }
@@ -327,11 +328,12 @@ pub async fn approve(
 
 /// Builds a copy of the approval for the shard's owner. The request is already approved, so the owner only adds the
 /// repository.
-fn repeated_approval(request: &Stored) -> Result<Request, Problem> {
+fn repeated_approval(request: &Stored, id: NewId) -> Result<Request, Problem> {
     let uri = format!("/api/v1/requests/{}/approve", request.id);
     let mut again = Request::new(Body::empty());
     *again.method_mut() = Method::POST;
     *again.uri_mut() = Uri::try_from(uri).map_err(|_| Problem::internal())?;
+    again.extensions_mut().insert(id);
     Ok(again)
 }
 

@@ -6,12 +6,11 @@
 use std::sync::Arc;
 
 use aeterna_node_api::navigation::ScipUploaded;
-use aeterna_node_search::request::access::{Authorized, Forwarded};
+use aeterna_node_search::request::access::Authorized;
 use aeterna_node_search::request::checked::CheckedRepository;
 use aeterna_node_search::request::extract::Parameters;
 use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
 use aeterna_node_search::state::ServerState;
-use aeterna_node_service::cluster::Location;
 use aeterna_repo::ManagerError;
 use axum::Json;
 use axum::extract::{Request, State};
@@ -20,7 +19,7 @@ use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::forward::forward;
+use super::forward::{Forwarding, forward};
 use super::scip::{Target, UploadSlots, read_body, store};
 use super::scip_parts::{PartialUploads, upload_number};
 
@@ -80,14 +79,12 @@ pub async fn upload(
     request: Request,
 ) -> Result<Response, Problem> {
     let repository = find(&state, &by, &parameters.repository).await?;
-    let is_forwarded = request.extensions().get::<Forwarded>().is_some();
-    let cluster = state.cluster.as_ref().filter(|_| !is_forwarded);
-    match cluster.map(|cluster| cluster.location_of(repository.id)) {
-        None | Some(Location::Here) => {
+    match forward(&state, &by.caller, repository.id, request).await? {
+        Forwarding::Here(request) => {
             Ok(Json(receive(&repository, (slots, partial), parameters, request).await?)
                 .into_response())
         }
-        Some(place) => forward(&state, &by.caller, (repository.id, place), request, None).await,
+        Forwarding::Answered(response) => Ok(response),
     }
 }
 

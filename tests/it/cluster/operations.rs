@@ -130,6 +130,41 @@ fn shards_are_moved_pinned_and_balanced() {
 }
 
 #[test]
+fn a_change_waits_while_its_shard_changes_its_owner() {
+    let git = Git::with_files("moving", &[("a.txt", b"text\n")]);
+    let cluster = Cluster::start(2, &[SOON, "rebalance.auto=false"]);
+    cluster.settled(0, 2);
+    let shard = cluster.add(0, &git.url())["shard"].to_string();
+    let sync = |via: usize| {
+        let started = Instant::now();
+        let request = Request::new("POST", "/api/v1/repos/owner%2Fmoving/sync");
+        let reply = request.send(cluster.nodes[via].http);
+        // On a busy machine, the wait may reach its limit.
+        let has_waited = started.elapsed() >= Duration::from_secs(3);
+        let is_moving = ["being restored on", "is moving"].map(|why| reply.text().contains(why));
+        assert!(has_waited || !is_moving.contains(&true), "{}", reply.text());
+        reply.status
+    };
+    std::thread::scope(|scope| {
+        let moving = scope.spawn(|| {
+            for _ in 0..4 {
+                let to = format!("node-{}", 2 - cluster.owner_of(0, "owner/moving"));
+                let moved = code_search(&cluster, 0, &["shard", "move", &shard, &to]);
+                assert_eq!(moved.code, 0, "{moved:?}");
+                let number: usize = shard.parse().unwrap();
+                wait_for_owners(&cluster, 0, "moved", |shards| shards[number]["owner"] == to);
+            }
+        });
+        let mut accepted = 0;
+        while !moving.is_finished() {
+            accepted += [0, 1].map(sync).iter().filter(|status| **status == 202).count();
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        assert!(accepted > 0);
+    });
+}
+
+#[test]
 fn an_operator_cancels_a_stuck_move() {
     let cluster = Cluster::start(3, &["cluster.heartbeat_timeout_seconds=120"]);
     let status = cluster.settled(0, 3);

@@ -78,7 +78,7 @@ const MAP_WARNING_AFTER: Duration = Duration::from_secs(15);
 const GOSSIP_GRACE: Duration = Duration::from_secs(600);
 /// How long adding a repository waits for a shard that is served.
 const FIRST_SHARD_TIMEOUT: Duration = Duration::from_secs(15);
-const FIRST_SHARD_PAUSE: Duration = Duration::from_millis(100);
+const SHARD_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum number of ids that are tried for a new repository, in search of a shard that is served.
 const ID_TRIES: usize = 64;
 /// If the shard map was not checked for this long, the process was paused or is overloaded.
@@ -374,23 +374,37 @@ impl Cluster {
         }
     }
 
-    /// Returns an id for a new repository whose shard is served. A new cluster serves no shard in
-    /// its first seconds, so this waits up to `FIRST_SHARD_TIMEOUT`.
-    pub async fn location_for_new(&self, tenant: &str, name: &str) -> (RepositoryId, Location) {
-        let until = Instant::now() + FIRST_SHARD_TIMEOUT;
+    /// Like [`Self::location_of`], but waits until `deadline` while this node opens the shard or hands it over.
+    pub async fn wait_for_location(&self, id: RepositoryId, deadline: Instant) -> Location {
+        let shard = ShardId(self.manager.index().number_of(id));
         loop {
-            if let Some(served) = self.served_location(tenant, name) {
-                return served;
+            match self.location_of(id) {
+                Location::Nowhere(_)
+                    if self.router.owner(shard).is_ok() && Instant::now() < deadline =>
+                {
+                    tokio::time::sleep(SHARD_CHECK_INTERVAL).await;
+                }
+                location => return location,
             }
-            if Instant::now() >= until {
-                let id = self.manager.index().new_id(tenant, name);
-                return (id, self.location_of(id));
-            }
-            tokio::time::sleep(FIRST_SHARD_PAUSE).await;
         }
     }
 
-    /// Like [`Self::location_for_new`], but returns `None` instead of waiting.
+    /// Returns an id for a new repository whose shard is served. A new cluster serves no shard in
+    /// its first seconds, so this waits up to `FIRST_SHARD_TIMEOUT`.
+    pub async fn id_for_new(&self, tenant: &str, name: &str) -> RepositoryId {
+        let until = Instant::now() + FIRST_SHARD_TIMEOUT;
+        loop {
+            if let Some((id, _)) = self.served_location(tenant, name) {
+                return id;
+            }
+            if Instant::now() >= until {
+                return self.manager.index().new_id(tenant, name);
+            }
+            tokio::time::sleep(SHARD_CHECK_INTERVAL).await;
+        }
+    }
+
+    /// Like [`Self::id_for_new`], but with the location, and returns `None` instead of waiting.
     pub fn served_location(&self, tenant: &str, name: &str) -> Option<(RepositoryId, Location)> {
         let ids = self.manager.index().new_ids(tenant, name).take(ID_TRIES);
         ids.map(|id| (id, self.location_of(id))).find(|(_, location)| match location {
