@@ -12,6 +12,9 @@ use crate::children;
 
 /// Concurrent runs. Together, they overload the processors, so that tests also experience delays.
 const AT_ONCE: usize = 4;
+/// Number of lines of a panic's message that are repeated at the end, and number of panics.
+const PANIC_LINES: usize = 12;
+const MAX_PANICS: usize = 10;
 
 #[derive(Default, Debug, PartialEq)]
 pub(super) struct Tally {
@@ -20,6 +23,9 @@ pub(super) struct Tally {
     ignored: u64,
     /// Failures without a result line: a test binary that crashed or could not be built.
     broken: Vec<String>,
+    /// The first lines of the panics of failed tests. A reader of a long log may only have its end.
+    panics: Vec<Vec<String>>,
+    is_in_panic: bool,
     /// The time that each program took, with its title.
     times: Vec<(Duration, String)>,
 }
@@ -129,8 +135,20 @@ impl Tally {
         self.note(children::succeeded(command, status))
     }
 
-    /// Adds a result line such as `test result: ok. 3 passed; 0 failed; 0 ignored; 0 measured; …`.
+    fn keep_panic(&mut self, line: &str) {
+        if line.starts_with("thread '") && line.contains(" panicked at ") {
+            self.is_in_panic = self.panics.len() < MAX_PANICS;
+            self.panics.extend(self.is_in_panic.then(Vec::new));
+        }
+        if let Some(lines) = self.panics.last_mut().filter(|_| self.is_in_panic) {
+            lines.push(line.to_owned());
+            self.is_in_panic = !line.is_empty() && lines.len() < PANIC_LINES;
+        }
+    }
+
+    /// Reads a line of output. Counts are in lines such as `test result: ok. 3 passed; 0 failed; 0 ignored; …`.
     fn add(&mut self, line: &str) {
+        self.keep_panic(line);
         let Some(counts) = line.strip_prefix("test result: ") else {
             return;
         };
@@ -160,7 +178,7 @@ impl Tally {
         for (duration, title) in &self.times {
             println!("{:>12}  {title}", children::seconds(*duration));
         }
-        for problem in &self.broken {
+        for problem in self.panics.iter().flatten().chain(&self.broken) {
             println!("{problem}");
         }
         println!("{} passed, {} failed", self.passed, self.failed);
@@ -188,6 +206,18 @@ mod tests {
         tally.add("test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured; 9 filtered out; finished in 0.00s");
         tally.add("test result: FAILED. 2 passed; 5 failed; 0 ignored; 0 measured; 0 filtered out; finished in 1.20s");
         assert_eq!(tally, Tally { passed: 5, failed: 5, ignored: 1, ..Tally::default() });
+    }
+
+    #[test]
+    fn the_beginning_of_each_panic_is_kept() {
+        let mut tally = Tally::default();
+        let output = "printed\nthread 'a' (7) panicked at a.rs:1:2:\nwhy\n\nfailures:\n";
+        output.lines().for_each(|line| tally.add(line));
+        assert_eq!(tally.panics, [["thread 'a' (7) panicked at a.rs:1:2:", "why", ""]]);
+        let long = format!("thread 'b' panicked at b.rs:1:2:\n{}", "more\n".repeat(100));
+        long.repeat(100).lines().for_each(|line| tally.add(line));
+        assert_eq!(tally.panics.len(), MAX_PANICS);
+        assert_eq!(tally.panics[MAX_PANICS - 1].len(), PANIC_LINES);
     }
 
     #[test]
