@@ -1,5 +1,5 @@
-//! Runs the clients. Some add repositories, push to them and remove them; others search and read. Each call goes to a random
-//! node.
+//! Runs the clients. Some add repositories, push to them and remove them; others search and read. Each node has its own
+//! searcher; all other calls go to a random node.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -17,7 +17,7 @@ use crate::remotes::{self, Remote};
 use crate::testbed::Testbed;
 
 /// Time limit for an answer: longer than a search may take, but shorter than an outage of a node.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
+pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
 /// How long a client waits until its commit is indexed.
 const INDEXING_TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_REPOSITORIES: usize = 5;
@@ -95,12 +95,12 @@ fn found(read: &Read, reply: &Reply, body: &Value) -> Option<Answer> {
     Some(Answer::Found { complete, skipped, repositories })
 }
 
-pub(crate) fn search(testbed: &Arc<Testbed>, client: &str, mut random: Random) {
+/// Searches through one node, so that a node that hangs does not keep the others from being measured.
+pub(crate) fn search(testbed: &Arc<Testbed>, client: &str, node: &Node, mut random: Random) {
     while !testbed.is_over() {
-        let node = &testbed.nodes[random.index(testbed.nodes.len())];
         let call = Call::Search { require_complete: random.percent(30) };
         send_request(testbed, client, node, call, "");
-        testbed.pause(random.between(20, 250));
+        testbed.pause(random.between(100, 800));
     }
 }
 

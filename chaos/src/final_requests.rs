@@ -3,9 +3,11 @@
 use std::time::{Duration, Instant};
 
 use aeterna_xtask::workload::{Kind, Read, unreported};
+use anyhow::{Context, Result};
 
 use crate::check::{self, JUDGE};
-use crate::history::{Answer, Call};
+use crate::disks;
+use crate::history::{Answer, Call, Entry};
 use crate::patient::{Patient, has_current_answer, is_ready};
 use crate::remotes::Remote;
 use crate::testbed::Testbed;
@@ -14,6 +16,8 @@ use crate::testbed::Testbed;
 const INDEXING_TIMEOUT: Duration = Duration::from_secs(120);
 /// Longer than the first four pauses between attempts to send a message.
 const ALERT_TIMEOUT: Duration = Duration::from_secs(180);
+/// Time for the nodes to delete what they no longer hold.
+const DELETION_TIMEOUT: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Requests the state of every repository that ever existed, updates the existing ones, sends every kind of request, and
@@ -56,6 +60,23 @@ pub(crate) fn request_final_state(testbed: &Testbed, remotes: &[Remote], gone: &
         }
     }
     wait_for_alerts(testbed, &present);
+}
+
+/// Waits until the disks have only what their nodes hold, and records them.
+pub(crate) fn read_final_disks(testbed: &Testbed) -> Result<()> {
+    let until = Instant::now() + DELETION_TIMEOUT;
+    loop {
+        let read = disks::read(testbed, None);
+        let is_clean = read
+            .as_ref()
+            .is_some_and(|read| read.disks.iter().all(|disk| check::excess(disk).is_none()));
+        if is_clean || Instant::now() >= until {
+            let read = read.context("at the end the shard map is unavailable or still changes")?;
+            testbed.history.add(Entry::FinalDisks(read));
+            return Ok(());
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
 }
 
 fn wait_for_alerts(testbed: &Testbed, remotes: &[&Remote]) {

@@ -25,12 +25,21 @@ pub(crate) struct Span {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "camelCase")]
 pub(crate) enum Entry {
+    /// The release that the nodes run.
+    Version {
+        version: String,
+    },
     Operation(Operation),
+    LongAnswer(LongAnswer),
     Push(Push),
     /// A message that the alert's webhook has received at some time.
     Alert(Message),
     /// A fault, from its start until the cluster has recovered.
     Fault(FaultRecord),
+    /// The disks just after every node reported green.
+    Green(Disks),
+    /// The disks at the end, after the nodes have had time to delete what they no longer hold.
+    FinalDisks(Disks),
     /// A node's new view of the shard map or of the leader.
     View(View),
     /// A node process that exited unexpectedly.
@@ -121,6 +130,76 @@ pub(crate) enum Answer {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
+pub(crate) struct LongAnswer {
+    pub(crate) format: Format,
+    pub(crate) span: Span,
+    /// The node that answered each page.
+    pub(crate) nodes: Vec<String>,
+    /// The repository of each line, and the line as `PATH:NUMBER:TEXT`.
+    pub(crate) lines: Vec<(String, String)>,
+    pub(crate) ending: Ending,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Format {
+    /// The lines format, in the order of files.
+    Pipe,
+    /// Ranked results as JSON.
+    Pages,
+}
+
+impl Format {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Pipe => "pipe",
+            Self::Pages => "pages",
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Ending {
+    /// The last page was reached, and no page reported a gap.
+    Complete,
+    /// The last page was reached. Has the first gap that a page reported.
+    Incomplete(String),
+    Expired,
+    /// No node answered with the next page.
+    Failed(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Disks {
+    pub(crate) at: Micros,
+    pub(crate) disks: Vec<Disk>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Disk {
+    pub(crate) node: String,
+    /// The shards for which the shard map names the node.
+    pub(crate) held: Vec<u32>,
+    /// The repositories of all shards that are whole on the disk.
+    pub(crate) indexed: Vec<Indexed>,
+    /// Path and bytes of each entry in the folders of the indexes and the mirrors.
+    pub(crate) entries: Vec<(String, u64)>,
+}
+
+/// A repository, or a part of one, in a shard's manifest.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Indexed {
+    pub(crate) shard: u32,
+    pub(crate) id: String,
+    pub(crate) commit: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct Push {
     pub(crate) repository: String,
     /// The commit's number within its repository, starting at 1.
@@ -138,12 +217,23 @@ pub(crate) struct FaultRecord {
     pub(crate) fault: String,
     /// The exact fault, with the affected nodes.
     pub(crate) detail: String,
-    /// Nodes that may not answer during the fault.
-    pub(crate) nodes: Vec<String>,
-    /// From the start of the fault until it is undone and all nodes have started.
+    /// From the preparation of the fault until the cluster has recovered.
     pub(crate) span: Span,
-    /// The time when the cluster reported itself as settled.
-    pub(crate) settled: Micros,
+    /// A rolling restart has one for each node, and every other fault has one.
+    pub(crate) outages: Vec<Outage>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Outage {
+    /// Nodes that may not answer until `answering`.
+    pub(crate) nodes: Vec<String>,
+    /// From the first damage until the test undoes it.
+    pub(crate) span: Span,
+    /// The time when all nodes answered again.
+    pub(crate) answering: Micros,
+    /// The time when all nodes reported green.
+    pub(crate) green: Micros,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -19,18 +19,23 @@ const CONNECT: Duration = Duration::from_millis(500);
 pub(crate) struct Request {
     method: &'static str,
     target: String,
+    headers: &'static [(&'static str, &'static str)],
     body: Option<String>,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Reply {
     pub(crate) status: u16,
-    body: Vec<u8>,
+    pub(crate) body: Vec<u8>,
 }
 
 impl Request {
     pub(crate) fn new(method: &'static str, target: impl Into<String>) -> Self {
-        Self { method, target: target.into(), body: None }
+        Self { method, target: target.into(), headers: &[], body: None }
+    }
+
+    pub(crate) fn headers(self, headers: &'static [(&'static str, &'static str)]) -> Self {
+        Self { headers, ..self }
     }
 
     pub(crate) fn json(self, body: &Value) -> Self {
@@ -60,6 +65,10 @@ impl Request {
         let request = ureq::http::Request::builder()
             .method(self.method)
             .uri(format!("http://{address}{}", self.target));
+        let request = self
+            .headers
+            .iter()
+            .fold(request, |request, (name, value)| request.header(*name, *value));
         let mut response = match &self.body {
             Some(body) => agent
                 .run(request.header("Content-Type", "application/json").body(body.as_str())?)?,

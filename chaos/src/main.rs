@@ -5,10 +5,12 @@
 
 mod check;
 mod clients;
+mod disks;
 mod faults;
 mod final_requests;
 mod history;
 mod http;
+mod long_answers;
 mod network;
 mod node;
 mod observer;
@@ -75,7 +77,7 @@ pub(crate) struct Options {
     /// Folder of the run: logs, history, disks
     #[arg(long)]
     folder: PathBuf,
-    /// Path of the report; its plot is written beside it. Default: `report.md` in the folder
+    /// Path of a summary; its plot is written beside it. The whole report is `report.md` in the folder
     #[arg(long)]
     report: Option<PathBuf>,
     /// Address of the database

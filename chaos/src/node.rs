@@ -27,7 +27,7 @@ pub(crate) struct Node {
     pub(crate) host: Host,
     program: PathBuf,
     environment: Vec<(String, String)>,
-    data: PathBuf,
+    pub(crate) data: PathBuf,
     log: PathBuf,
     child: Mutex<Option<Child>>,
     starts: AtomicU32,

@@ -27,7 +27,7 @@ pub(crate) fn recoveries(all: &[Recovery]) -> String {
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {height}\" font-family=\"sans-serif\" font-size=\"12\">\n\
          <rect width=\"100%\" height=\"100%\" fill=\"#ffffff\"/>\n\
-         <text x=\"{LABEL}\" y=\"16\">seconds from a fault to the end of the last search that was not complete: each fault (dot), median (line)</text>\n"
+         <text x=\"{LABEL}\" y=\"16\">seconds until searches were complete again: each outage (dot), median (line)</text>\n"
     );
     let mut tick = 0.0;
     while tick <= end + step / 2.0 {
@@ -77,9 +77,8 @@ mod tests {
     fn every_fault_is_a_dot_inside_the_picture() {
         let recovery = |fault: &str, seconds| Recovery {
             fault: fault.to_owned(),
-            searches: 1,
-            bad: 1,
             seconds,
+            ..Recovery::default()
         };
         let all = [recovery("pause", 0.0), recovery("pause", 61.5), recovery("split", 7.0)];
         let svg = recoveries(&all);

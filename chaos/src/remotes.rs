@@ -13,6 +13,10 @@ const BALLAST_LINES: u64 = 1500;
 const LARGE_ONE_IN: u64 = 12;
 /// Size above which repositories are indexed in parts. It is between the sizes of a normal and a large repository.
 pub(crate) const PART_BYTES: u64 = 75_000;
+/// Text in files that every repository has and no commit changes, so that an answer's lines do not depend on its time.
+pub(crate) const STEADY_MARK: &str = "steadyline";
+const STEADY_FILES: u32 = 5;
+const STEADY_LINES: u32 = 2;
 
 pub(crate) struct Remote {
     pub(crate) repository: Repository,
@@ -28,13 +32,32 @@ pub(crate) fn ballast(random: &mut Random) -> Vec<(String, String)> {
     names.map(|name| (name.to_owned(), (0..BALLAST_LINES).map(|_| line()).collect())).collect()
 }
 
+/// Returns the lines of a repository that have [`STEADY_MARK`], as `PATH:NUMBER:TEXT`.
+pub(crate) fn steady_lines(repository: &str) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (path, text) in steady_files(repository) {
+        lines.extend(
+            (1..).zip(text.lines()).map(|(number, line)| format!("{path}:{number}:{line}")),
+        );
+    }
+    lines
+}
+
+fn steady_files(repository: &str) -> impl Iterator<Item = (String, String)> {
+    (1..=STEADY_FILES).map(move |file| {
+        let line = |line| format!("{STEADY_MARK} {repository} {file} {line}\n");
+        (format!("steady/{file}.txt"), (1..=STEADY_LINES).map(line).collect())
+    })
+}
+
 impl Remote {
     /// Creates a repository with one commit.
     pub(crate) fn new(
         testbed: &Testbed,
         name: &str,
-        ballast: Vec<(String, String)>,
+        mut ballast: Vec<(String, String)>,
     ) -> Result<Self> {
+        ballast.extend(steady_files(name));
         let mut remote =
             Self { repository: Repository::new(&testbed.forge, name, ballast)?, promised: 0 };
         remote.push(testbed)?;

@@ -22,8 +22,10 @@ pub(crate) fn print_verdict(verdict: &Verdict) {
         println!("VIOLATION {violation}");
     }
     println!(
-        "{} answers, {} messages of alerts, {} maps, {} changes of owner: {} violations",
+        "{} answers, {} long answers, {} green statuses, {} messages of alerts, {} maps, {} changes of owner: {} violations",
         verdict.answers,
+        verdict.long_answers,
+        verdict.greens,
         verdict.alerts,
         verdict.maps,
         verdict.epochs,
@@ -31,6 +33,7 @@ pub(crate) fn print_verdict(verdict: &Verdict) {
     );
 }
 
+/// Writes the whole report to `path`, and its summary where the options say.
 pub(crate) fn write(
     path: &Path,
     options: &Options,
@@ -38,38 +41,76 @@ pub(crate) fn write(
     verdict: &Verdict,
 ) -> Result<()> {
     let recoveries = statistics::recoveries(entries);
-    let picture = path.with_extension("svg");
-    let name = picture.file_name().context("a report needs a file name")?.to_string_lossy();
-    let mut text = String::new();
-    head(&mut text, options, entries, verdict);
-    text.push_str(&faults(&recoveries));
-    let _ = writeln!(text, "\n![Seconds until searches were complete again]({name})\n");
-    text.push_str(&operations(entries));
-    for (path, content) in [(path, &text), (&picture, &plot::recoveries(&recoveries))] {
-        fs::write(path, content).with_context(|| format!("cannot write {}", path.display()))?;
+    let summary = head(options, entries, verdict)? + &recovery(&recoveries);
+    let details = faults(&recoveries) + &operations(entries);
+    let short = options.report.as_deref().map(|path| (path, ""));
+    for (path, details) in short.into_iter().chain([(path, details.as_str())]) {
+        let picture = path.with_extension("svg");
+        let name = picture.file_name().context("a report needs a file name")?.to_string_lossy();
+        let text =
+            format!("{summary}\n![Seconds until searches were complete again]({name})\n{details}");
+        for (path, content) in [(path, &text), (&picture, &plot::recoveries(&recoveries))] {
+            fs::write(path, content).with_context(|| format!("cannot write {}", path.display()))?;
+        }
     }
     Ok(())
 }
 
-fn head(text: &mut String, options: &Options, entries: &[Entry], verdict: &Verdict) {
+fn head(options: &Options, entries: &[Entry], verdict: &Verdict) -> Result<String> {
     let Options { seed, minutes, nodes, replicas, .. } = options;
     let only: Vec<String> = options.only.iter().map(|kind| kind.name()).collect();
     let only = if only.is_empty() { String::new() } else { format!(" --only {}", only.join(",")) };
+    let copies = match replicas {
+        1 => "without replicas",
+        2 => "with two copies",
+        _ => "with three copies",
+    };
+    let version = entries.iter().find_map(|entry| match entry {
+        Entry::Version { version } => Some(version),
+        _ => None,
+    });
+    let version = version.context("the history lacks the program's version")?;
+    let cores = std::thread::available_parallelism()?;
     let faults = entries.iter().filter(|entry| matches!(entry, Entry::Fault(_))).count();
-    let Verdict { answers, alerts, maps, epochs, stepped_back, .. } = verdict;
-    let _ = writeln!(
-        text,
-        "# Chaos report\n\n`cargo xtask chaos --seed {seed} --minutes {minutes} --nodes {nodes} --replicas {replicas}{only}`: \
-         {nodes} nodes, {SHARDS} shards, each on {replicas} of the nodes, a heartbeat timeout of {HEARTBEAT_TIMEOUT} s.\n\n\
-         {faults} faults; {answers} responses and {alerts} messages of alerts compared with the model, {maps} versions of the shard map, \
-         {epochs} changes of owner.\n\n\
-         **{} violations.** {stepped_back} complete responses lacked a result that an earlier one had, before \
-         its indexing was acknowledged.\n",
+    let Verdict { answers, long_answers, greens, stepped_back, .. } = verdict;
+    let mut text = format!(
+        "# Chaos report: {copies}\n\n\
+         `cargo xtask chaos --seed {seed} --minutes {minutes} --nodes {nodes} --replicas {replicas}{only}`, with {SHARDS} shards \
+         and a heartbeat timeout of {HEARTBEAT_TIMEOUT} s.\n\n\
+         Version {version} on {cores} cores: {faults} faults, {answers} responses, {long_answers} answers of several pages,\n\
+         {greens} green statuses compared with the disks, and **{} violations**. {stepped_back} responses lacked an unacknowledged \
+         commit that an earlier one had.\n\n",
         verdict.violations.len()
     );
     for violation in verdict.violations.iter().take(SHOWN) {
-        let _ = writeln!(text, "- {violation}");
+        writeln!(text, "- {violation}\n")?;
     }
+    Ok(text)
+}
+
+fn distribution(of: &[&Recovery], seconds: fn(&Recovery) -> f64) -> Distribution {
+    Distribution::of(of.iter().map(|recovery| seconds(recovery)).collect())
+}
+
+fn recovery(recoveries: &[Recovery]) -> String {
+    let all = Vec::from_iter(recoveries);
+    let (searches, green) =
+        (distribution(&all, |one| one.seconds), distribution(&all, |one| one.green));
+    format!(
+        "Of {} outages, {} cost no search, and {} made searches incomplete until the test ended them.\n\n\
+         | seconds, without the test's waits | p50 | p95 | max |\n|---|---|---|---|\n\
+         | until searches are complete | {:.1} | {:.1} | {:.1} |\n\
+         | from an outage's end until green | {:.1} | {:.1} | {:.1} |\n",
+        all.len(),
+        all.iter().filter(|one| one.bad == 0).count(),
+        all.iter().filter(|one| one.lasted).count(),
+        searches.p50,
+        searches.p95,
+        searches.max,
+        green.p50,
+        green.p95,
+        green.max
+    )
 }
 
 fn faults(recoveries: &[Recovery]) -> String {
@@ -78,35 +119,32 @@ fn faults(recoveries: &[Recovery]) -> String {
         kinds.entry(&recovery.fault).or_default().push(recovery);
     }
     let mut text = String::from(
-        "\n## Recovery times\n\nSeconds from the start of a fault to the end of the last incomplete or failed search of code. \
-         Searches through a node that the fault hit count only after the fault has ended.\n\n\
-         | fault | injected | with all searches complete | p50 | p95 | max | searches | incomplete or failed |\n\
-         |---|---|---|---|---|---|---|---|\n",
+        "\n## Seconds of recovery\n\n\
+         | fault | outages | cost no search | incomplete until the end | complete: p50 | p95 | max | green: p50 | max \
+         | searches | incomplete or failed |\n|---|---|---|---|---|---|---|---|---|---|---|\n",
     );
     for (kind, of) in &kinds {
-        row(&mut text, kind, of);
+        let Distribution { p50, p95, max } = distribution(of, |one| one.seconds);
+        let green = distribution(of, |one| one.green);
+        let sum = |count: fn(&Recovery) -> usize| of.iter().map(|one| count(one)).sum::<usize>();
+        let _ = writeln!(
+            text,
+            "| {kind} | {} | {} | {} | {p50:.1} | {p95:.1} | {max:.1} | {:.1} | {:.1} | {} | {} |",
+            of.len(),
+            sum(|one| usize::from(one.bad == 0)),
+            sum(|one| usize::from(one.lasted)),
+            green.p50,
+            green.max,
+            sum(|one| one.searches),
+            sum(|one| one.bad)
+        );
     }
-    row(&mut text, "**all**", &recoveries.iter().collect::<Vec<_>>());
     text
-}
-
-fn row(text: &mut String, kind: &str, of: &[&Recovery]) {
-    let Distribution { p50, p95, max } =
-        Distribution::of(of.iter().map(|recovery| recovery.seconds).collect());
-    let unseen = of.iter().filter(|recovery| recovery.bad == 0).count();
-    let sum = |count: fn(&Recovery) -> usize| of.iter().map(|one| count(one)).sum::<usize>();
-    let _ = writeln!(
-        text,
-        "| {kind} | {} | {unseen} | {p50:.1} | {p95:.1} | {max:.1} | {} | {} |",
-        of.len(),
-        sum(|one| one.searches),
-        sum(|one| one.bad)
-    );
 }
 
 fn operations(entries: &[Entry]) -> String {
     let mut text = String::from(
-        "## Requests\n\nClients send requests to all nodes, including those that are down.\n\n\
+        "\n## Requests\n\nClients send requests to all nodes, including those that are down.\n\n\
          | call | all | done | incomplete | refused | no answer |\n|---|---|---|---|---|---|\n",
     );
     for (call, counts) in statistics::counts(entries) {

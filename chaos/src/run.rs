@@ -11,22 +11,18 @@ use anyhow::{Context, Result, anyhow};
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 
-use crate::check::{self, Rules};
+use crate::check::{self, Rules, STALENESS_OF_COPIES};
 use crate::clients::{self, Writer, WriterState};
 use crate::faults::{self, Schedule};
-use crate::history::{Entry, clock};
+use crate::history::{Entry, Format, clock};
 use crate::servers::Server;
 use crate::testbed::{Plan, SHARDS, Testbed};
-use crate::{Options, final_requests, network, observer, report};
+use crate::{Options, final_requests, long_answers, network, observer, report};
 
-const SEARCHERS: usize = 2;
 const READERS: usize = 2;
 const WRITERS: usize = 2;
 /// Time limit for the cluster to settle after a fault has been undone.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
-/// Maximum age in microseconds of a complete answer from a copy. A copy reports after ten seconds that it is behind;
-/// the other two seconds allow for delays in measuring.
-const STALENESS_OF_COPIES: u64 = 12_000_000;
 /// Environment variables that are passed on to the nodes.
 const INHERITED_VARIABLES: [&str; 8] = [
     "DATABASE_URL",
@@ -40,7 +36,8 @@ const INHERITED_VARIABLES: [&str; 8] = [
 ];
 
 pub(crate) fn rules(replicas: u32) -> Rules {
-    Rules { staleness: if replicas > 1 { STALENESS_OF_COPIES } else { 0 } }
+    let staleness = if replicas > 1 { STALENESS_OF_COPIES } else { 0 };
+    Rules { staleness, copies: replicas as usize }
 }
 
 /// Carries out a run. Returns whether there were no violations.
@@ -73,7 +70,7 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
     fs::remove_file(&plan.program)?;
     let entries = testbed.history.finish()?;
     let verdict = check::judge(&entries, rules(options.replicas));
-    let path = options.report.clone().unwrap_or_else(|| folder.join("report.md"));
+    let path = folder.join("report.md");
     report::write(&path, options, &entries, &verdict)?;
     report::print_verdict(&verdict);
     println!("report: {}; history and logs: {}", path.display(), folder.display());
@@ -105,10 +102,14 @@ fn work(testbed: &Arc<Testbed>, options: &Options) -> Result<()> {
         for place in 0..testbed.nodes.len() {
             scope.spawn(move || observer::watch(testbed, place));
         }
-        for number in 1..=SEARCHERS {
+        for format in [Format::Pipe, Format::Pages] {
+            let random = Random::named(options.seed, format.name());
+            scope.spawn(move || long_answers::fetch(testbed, format, random));
+        }
+        for (number, node) in (1..).zip(&testbed.nodes) {
             let client = format!("searcher-{number}");
             let random = Random::named(options.seed, &client);
-            scope.spawn(move || clients::search(testbed, &client, random));
+            scope.spawn(move || clients::search(testbed, &client, node, random));
         }
         for number in 1..=READERS {
             let client = format!("reader-{number}");
@@ -137,7 +138,7 @@ fn work(testbed: &Arc<Testbed>, options: &Options) -> Result<()> {
     testbed.settle(SETTLE_TIMEOUT)?;
     println!("{} the judge asks", clock(testbed.history.now()));
     final_requests::request_final_state(testbed, &left.remotes, &left.gone);
-    Ok(())
+    final_requests::read_final_disks(testbed)
 }
 
 fn inject_faults(testbed: &Testbed, options: &Options) -> Result<()> {
@@ -150,7 +151,7 @@ fn inject_faults(testbed: &Testbed, options: &Options) -> Result<()> {
         let (begun, kind) = (clock(testbed.history.now()), step.kind.name());
         println!("{begun} {number:>3} {kind}");
         let fault = faults::inject(testbed, number, step, SETTLE_TIMEOUT)?;
-        println!("{}     {}", clock(fault.settled), fault.detail);
+        println!("{}     {}", clock(fault.span.ended), fault.detail);
         testbed.history.add(Entry::Fault(fault));
     }
     Ok(())

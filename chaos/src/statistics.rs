@@ -3,19 +3,22 @@
 use std::collections::BTreeMap;
 
 use crate::check::JUDGE;
-use crate::history::{Answer, Entry, FaultRecord, Micros, Operation};
+use crate::history::{Answer, Ending, Entry, Micros, Operation, Outage, Span};
 
-/// The searches during and after a fault.
-#[derive(Clone, Debug, PartialEq)]
+/// The searches during and after an outage. No time includes a wait for the test to end the outage.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Recovery {
     pub(crate) fault: String,
     /// Number of searches through nodes that should have answered.
     pub(crate) searches: usize,
     /// Number of `searches` that got no complete answer.
     pub(crate) bad: usize,
-    /// Seconds from the start of the fault to the end of the last search without a complete answer; 0 if there was
-    /// none.
+    /// Whether searches were still incomplete when the test ended the outage.
+    pub(crate) lasted: bool,
+    /// Seconds until searches were complete: from the start of the outage unless it `lasted`, plus from its end.
     pub(crate) seconds: f64,
+    /// Seconds from the end of the outage until every node reported green.
+    pub(crate) green: f64,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,38 +54,58 @@ impl Distribution {
 }
 
 pub(crate) fn recoveries(entries: &[Entry]) -> Vec<Recovery> {
-    let faults: Vec<&FaultRecord> = entries
-        .iter()
-        .filter_map(|entry| match entry {
-            Entry::Fault(fault) => Some(fault),
-            _ => None,
-        })
-        .collect();
-    let ends = faults.iter().skip(1).map(|fault| fault.span.begun).chain([Micros::MAX]);
+    let mut outages = Vec::new();
+    for entry in entries {
+        if let Entry::Fault(fault) = entry {
+            outages.extend(fault.outages.iter().map(|outage| (fault.fault.as_str(), outage)));
+        }
+    }
+    let ends = outages.iter().skip(1).map(|(_, outage)| outage.span.begun).chain([Micros::MAX]);
     let searches: Vec<&Operation> = operations(entries)
         .filter(|operation| operation.client != JUDGE && operation.call.kind_name() == "search")
         .collect();
-    faults.iter().zip(ends).map(|(fault, end)| recovery(fault, end, &searches)).collect()
+    let recovery = |((fault, outage), end): (&(&str, &Outage), Micros)| {
+        // A search that the next outage catches on its way belongs to that one.
+        let counts = |search: &&Operation| {
+            let is_expected =
+                !outage.nodes.contains(&search.node) || search.span.begun > outage.answering;
+            (outage.span.begun..end).contains(&search.span.ended) && is_expected
+        };
+        recovery(fault, outage, searches.iter().copied().filter(counts))
+    };
+    outages.iter().zip(ends).map(recovery).collect()
 }
 
-fn recovery(fault: &FaultRecord, end: Micros, searches: &[&Operation]) -> Recovery {
-    let begun = fault.span.begun;
-    let counts = |operation: &&&Operation| {
-        let span = operation.span;
-        let is_expected = !fault.nodes.contains(&operation.node) || span.begun > fault.span.ended;
-        span.ended >= begun && span.begun < end && is_expected
+fn recovery<'a>(
+    fault: &str,
+    outage: &Outage,
+    searches: impl Iterator<Item = &'a Operation>,
+) -> Recovery {
+    let Span { begun, ended } = outage.span;
+    let (good, bad): (Vec<&Operation>, Vec<&Operation>) =
+        searches.partition(|search| matches!(search.answer, Answer::Found { complete: true, .. }));
+    let ends = |before: Micros| {
+        bad.iter().filter(|search| search.span.begun < before).map(|search| search.span.ended).max()
     };
-    let searches: Vec<&&Operation> = searches.iter().filter(counts).collect();
-    let is_bad = |operation: &&&&Operation| {
-        !matches!(operation.answer, Answer::Found { complete: true, .. })
+    // With one complete answer, a node on the good side of a partition would prove the recovery of all.
+    let is_overcome = |last: &Micros| {
+        let failed = bad.iter().filter(|search| search.span.begun < ended);
+        failed.map(|search| &search.node).all(|node| {
+            let later = good.iter().filter(|one| one.span.begun > *last && one.span.ended < ended);
+            later.map(|search| &search.node).any(|other| other == node)
+        })
     };
-    let last = searches.iter().filter(is_bad).map(|operation| operation.span.ended).max();
-    let micros = last.map_or(0, |last| last.saturating_sub(begun));
+    let during = ends(ended);
+    let overcome = during.filter(is_overcome);
+    let after = ends(Micros::MAX).map_or(0, |last| last.saturating_sub(ended));
+    let seconds = |micros: Micros| micros as f64 / 1e6;
     Recovery {
-        fault: fault.fault.clone(),
-        searches: searches.len(),
-        bad: searches.iter().filter(is_bad).count(),
-        seconds: micros as f64 / 1e6,
+        fault: fault.to_owned(),
+        searches: good.len() + bad.len(),
+        bad: bad.len(),
+        lasted: during.is_some() && overcome.is_none(),
+        seconds: seconds(overcome.map_or(0, |last| last - begun) + after),
+        green: seconds(outage.green.saturating_sub(ended)),
     }
 }
 
@@ -108,6 +131,17 @@ pub(crate) fn counts(entries: &[Entry]) -> BTreeMap<&'static str, Counts> {
             _ => done,
         } += 1;
     }
+    for entry in entries {
+        let Entry::LongAnswer(answer) = entry else { continue };
+        let counts = counts.entry(answer.format.name()).or_default();
+        counts.all += 1;
+        match answer.ending {
+            Ending::Complete => counts.done += 1,
+            Ending::Incomplete(_) => counts.incomplete += 1,
+            Ending::Expired => counts.refused += 1,
+            Ending::Failed(_) => counts.failed += 1,
+        }
+    }
     counts
 }
 
@@ -128,7 +162,9 @@ pub(crate) fn refusals(entries: &[Entry]) -> BTreeMap<(&'static str, String), us
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{Call, Span};
+    use crate::history::{Call, FaultRecord};
+
+    const SECOND: Micros = 1_000_000;
 
     fn search(node: &str, begun: Micros, complete: bool) -> Entry {
         let span = Span { begun, ended: begun + 500_000 };
@@ -142,36 +178,62 @@ mod tests {
         })
     }
 
-    fn fault(number: u32, begun: Micros, ended: Micros) -> Entry {
+    /// Returns a fault that takes long to prepare, with outages of node-1 between these seconds.
+    fn fault(outages: &[(u64, u64)]) -> Entry {
+        let outage = |(begun, ended): &(u64, u64)| Outage {
+            nodes: vec!["node-1".to_owned()],
+            span: Span { begun: begun * SECOND, ended: ended * SECOND },
+            answering: (ended + 1) * SECOND,
+            green: (ended + 2) * SECOND,
+        };
         Entry::Fault(FaultRecord {
-            number,
+            number: 1,
             fault: "pause".to_owned(),
             detail: String::new(),
-            nodes: vec!["node-1".to_owned()],
-            span: Span { begun, ended },
-            settled: ended,
+            span: Span { begun: 0, ended: 100 * SECOND },
+            outages: outages.iter().map(outage).collect(),
         })
     }
 
+    fn measured(history: &[Entry]) -> Vec<(usize, bool, f64, f64)> {
+        recoveries(history)
+            .iter()
+            .map(|one| (one.bad, one.lasted, one.seconds, one.green))
+            .collect()
+    }
+
     #[test]
-    fn a_fault_lasts_until_the_last_incomplete_search() {
-        let second = 1_000_000;
+    fn recovery_does_not_depend_on_how_long_the_test_waits() {
+        for end in [16, 19, 60] {
+            let overcome = [
+                search("node-2", 5 * SECOND, false),
+                search("node-2", 13 * SECOND, false),
+                search("node-2", 14 * SECOND, true),
+                // The node is not back yet.
+                search("node-1", end * SECOND + 1, false),
+                // Its return costs a further search.
+                search("node-2", (end + 1) * SECOND, false),
+                fault(&[(10, end)]),
+            ];
+            assert_eq!(measured(&overcome), [(2, false, 3.5 + 1.5, 2.0)]);
+            let lasting = [
+                search("node-2", (end - 3) * SECOND, false),
+                search("node-3", (end - 1) * SECOND, true),
+                search("node-2", end * SECOND, false),
+                fault(&[(10, end)]),
+            ];
+            assert_eq!(measured(&lasting), [(2, true, 0.5, 2.0)]);
+        }
+    }
+
+    #[test]
+    fn a_search_belongs_to_the_outage_in_which_it_ends() {
         let history = [
-            search("node-2", 5 * second, false),
-            fault(1, 10 * second, 15 * second),
-            search("node-2", 11 * second, false),
-            search("node-2", 13 * second, false),
-            search("node-2", 14 * second, true),
-            // This node was paused, so it does not count.
-            search("node-1", 14 * second, false),
-            search("node-1", 16 * second, true),
-            fault(2, 20 * second, 21 * second),
-            search("node-2", 22 * second, true),
+            search("node-2", 20 * SECOND - 1, false),
+            search("node-2", 22 * SECOND, true),
+            fault(&[(10, 12), (20, 25)]),
         ];
-        let recoveries = recoveries(&history);
-        let numbers: Vec<_> =
-            recoveries.iter().map(|one| (one.searches, one.bad, one.seconds)).collect();
-        assert_eq!(numbers, [(4, 2, 3.5), (1, 0, 0.0)]);
+        assert_eq!(measured(&history), [(0, false, 0.0, 2.0), (1, false, 0.499_999, 2.0)]);
     }
 
     #[test]

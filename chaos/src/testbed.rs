@@ -11,7 +11,8 @@ use anyhow::{Context, Result, bail};
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use crate::history::History;
+use crate::disks;
+use crate::history::{Entry, History, Micros};
 use crate::http::Request;
 use crate::network::{Host, SERVERS};
 use crate::node::Node;
@@ -86,6 +87,9 @@ impl Testbed {
             node.wait_until_it_answers()?;
         }
         self.settle(within)?;
+        let status = self.nodes[0].cluster().context("node-1 does not answer")?;
+        let version = status["nodes"][0]["version"].as_str().context("a node without a version")?;
+        self.history.add(Entry::Version { version: version.to_owned() });
         let request = Request::new("POST", "/api/v1/alerts").json(&self.receiver.alert());
         let reply = request.send(&self.nodes[0].host, within)?;
         if reply.status != 201 {
@@ -94,18 +98,28 @@ impl Testbed {
         Ok(())
     }
 
-    /// Waits until each node sees all shards served, all nodes alive, and a leader.
-    pub(crate) fn settle(&self, within: Duration) -> Result<()> {
+    /// Waits until every node reports green and no shard moves, and returns that time. Records what the disks then have.
+    pub(crate) fn settle(&self, within: Duration) -> Result<Micros> {
         let until = Instant::now() + within;
         loop {
+            let mut version = None;
             let unsettled = |node: &Node| {
                 let what = match node.cluster() {
-                    Some(status) => unsettled(&status, self.nodes.len())?,
+                    Some(status) => {
+                        version = version.or(status["mapVersion"].as_u64());
+                        unsettled(&status, self.nodes.len())?
+                    }
                     None => "does not answer".to_owned(),
                 };
                 Some(format!("{} {what}", node.name))
             };
-            let Some(what) = self.nodes.iter().find_map(unsettled) else { return Ok(()) };
+            let Some(what) = self.nodes.iter().find_map(unsettled) else {
+                let green = self.history.now();
+                if let Some(disks) = disks::read(self, version) {
+                    self.history.add(Entry::Green(disks));
+                }
+                return Ok(green);
+            };
             if Instant::now() >= until {
                 bail!("not settled within {within:?}: {what}");
             }
@@ -160,6 +174,9 @@ fn unsettled(status: &Value, nodes: usize) -> Option<String> {
     let lost = list(&status["raft"]["lostVoters"]);
     if !lost.is_empty() {
         return Some(format!("counts on lost voters: {lost:?}"));
+    }
+    if status["status"] != "green" {
+        return Some(format!("is {}: {}", status["status"], status["reasons"]));
     }
     let is_moving = !list(&status["moves"]).is_empty();
     is_moving.then(|| "sees shards on their way".to_owned())
@@ -218,6 +235,7 @@ mod tests {
     fn a_cluster_is_settled_when_its_status_shows_no_problem() {
         let node = |state: &str| json!({"name": "node-1", "state": state});
         let well = json!({
+            "status": "green",
             "unhealthyShards": [],
             "nodes": [node("alive"), node("alive")],
             "raft": {"leader": "node-2"},
@@ -225,6 +243,7 @@ mod tests {
         });
         assert_eq!(unsettled(&well, 2), None);
         for (name, value) in [
+            ("status", json!("yellow")),
             ("unhealthyShards", json!([{"shard": 1}])),
             ("nodes", json!([node("alive")])),
             ("nodes", json!([node("alive"), node("dead")])),

@@ -28,7 +28,7 @@ const FOLDER_PREFIX: &str = "aeterna-chaos-";
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The short run of `cargo xtask test`, which is long enough to inject most kinds of faults.
-const SHORT_RUN: [&str; 6] = ["--seed", "4", "--minutes", "2.5", "--replicas", "1"];
+const SHORT_RUN: [&str; 6] = ["--seed", "4", "--minutes", "2.2", "--replicas", "1"];
 
 const IP: DebianProgram = DebianProgram {
     program: "ip",
@@ -53,7 +53,7 @@ pub(crate) struct Options {
     /// Only these faults, separated by commas; `aeterna-chaos run --help` lists them
     #[arg(long)]
     pub(crate) only: Option<String>,
-    /// File for the report; its plot is written beside it
+    /// File for the report's summary; its plot is written beside it
     #[arg(long)]
     pub(crate) report: Option<PathBuf>,
     /// Built `aeterna` and `aeterna-chaos`, instead of a new build

@@ -3,21 +3,29 @@
 mod acknowledged;
 mod alerts;
 mod answers;
+mod disks;
+mod long_answers;
 mod model;
 mod ownership;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use self::alerts::watched_since;
+pub(crate) use self::disks::excess;
 use crate::history::{Entry, Micros, clock};
 
 /// The client that sends the final requests, after all faults and changes have ended.
 pub(crate) const JUDGE: &str = "judge";
+/// Maximum age in microseconds of a complete answer from a copy. A copy reports after ten seconds that it is behind;
+/// the other two seconds allow for delays in measuring.
+pub(crate) const STALENESS_OF_COPIES: Micros = 12_000_000;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Rules {
     /// Maximum age of a complete answer. With replicas, a copy may be behind its owner.
     pub(crate) staleness: Micros,
+    /// Number of nodes that hold each shard.
+    pub(crate) copies: usize,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -25,6 +33,9 @@ pub(crate) struct Verdict {
     /// Violations, with the times when they were seen.
     pub(crate) violations: Vec<String>,
     pub(crate) answers: usize,
+    pub(crate) long_answers: usize,
+    /// Number of green statuses that were compared with the disks.
+    pub(crate) greens: usize,
     /// Number of messages that the alert has sent.
     pub(crate) alerts: usize,
     /// Number of complete answers that had an older commit than an earlier answer. This is allowed until a node reports
@@ -39,6 +50,8 @@ pub(crate) fn judge(entries: &[Entry], rules: Rules) -> Verdict {
     let mut verdict = Verdict::default();
     let facts = model::gather(entries);
     answers::check(entries, &facts, rules, &mut verdict);
+    long_answers::check(entries, &facts, rules, &mut verdict);
+    disks::check(entries, &facts, rules, &mut verdict);
     acknowledged::check(entries, &facts, &mut verdict);
     alerts::check(entries, &facts, &mut verdict);
     ownership::check(entries, &mut verdict);

@@ -2,8 +2,12 @@
 
 use aeterna_xtask::workload::{Found, Kind, Message, Read};
 
-use super::{JUDGE, Rules, Verdict, judge};
-use crate::history::{Answer, Call, Entry, Operation, Push, Span, View};
+use super::{JUDGE, Rules, STALENESS_OF_COPIES, Verdict, judge};
+use crate::history::{
+    Answer, Call, Disk, Disks, Ending, Entry, FaultRecord, Format, Indexed, LongAnswer, Operation,
+    Push, Span, View,
+};
+use crate::remotes::steady_lines;
 
 const NAME: &str = "chaos/a";
 
@@ -121,8 +125,8 @@ fn a_complete_answer_has_every_commit_reported_as_indexed() {
 #[test]
 fn a_copy_may_be_behind_for_as_long_as_it_is_allowed() {
     let history = [work(), vec![search("searcher", 50, found(true, commit(1)))], end()].concat();
-    assert_eq!(judge(&history, Rules { staleness: 10 }).violations, [""; 0]);
-    assert_eq!(judge(&history, Rules { staleness: 3 }).violations.len(), 1);
+    assert_eq!(judge(&history, Rules { staleness: 10, copies: 2 }).violations, [""; 0]);
+    assert_eq!(judge(&history, Rules { staleness: 3, copies: 2 }).violations.len(), 1);
 }
 
 #[test]
@@ -252,4 +256,97 @@ fn the_map_has_one_history() {
     assert_eq!(verdict(&[good.clone(), next.clone()]).violations, [""; 0]);
     let again = vec![led_by(8, "node-1")];
     assert_violation(&[good, next, again], "node-3 sees node-1 lead again in term 2");
+}
+
+/// Checks a history after [`work`]. It must have one violation, which contains `what`, or none if that is empty.
+#[track_caller]
+fn assert_with_copies(copies: usize, entries: &[Entry], what: &str) {
+    let violations = judge(&[&work(), entries].concat(), Rules { staleness: 0, copies }).violations;
+    assert_eq!(violations.len(), usize::from(!what.is_empty()), "{violations:#?}");
+    assert!(violations.iter().all(|violation| violation.contains(what)), "{violations:#?}");
+}
+
+/// Returns an answer from time 100 to 200, with the lines of the repository after `change`.
+fn long(format: Format, ending: Ending, change: fn(&mut Vec<String>)) -> Entry {
+    let mut lines = steady_lines(NAME);
+    change(&mut lines);
+    let lines = lines.into_iter().map(|line| (NAME.to_owned(), line)).collect();
+    Entry::LongAnswer(LongAnswer { format, span: span(100, 200), nodes: Vec::new(), lines, ending })
+}
+
+fn fault(kind: &str, span: Span) -> Entry {
+    let (fault, detail) = (kind.to_owned(), String::new());
+    Entry::Fault(FaultRecord { number: 1, fault, detail, span, outages: Vec::new() })
+}
+
+#[test]
+fn a_long_answer_has_each_line_once_or_says_that_it_is_short() {
+    for format in [Format::Pipe, Format::Pages] {
+        let complete = |change| long(format, Ending::Complete, change);
+        let incomplete = |change| long(format, Ending::Incomplete("gap".to_owned()), change);
+        assert_with_copies(1, &[complete(|_| ())], "");
+        assert_with_copies(1, &[complete(|lines| lines.truncate(9))], "only 9 of 10 lines");
+        assert_with_copies(1, &[incomplete(|lines| lines.truncate(9))], "");
+        assert_with_copies(1, &[incomplete(|lines| lines.push(lines[3].clone()))], "twice");
+        assert_with_copies(1, &[incomplete(|lines| lines[3].push('x'))], "never had");
+        let removal = |at| call(Call::Remove, at, Answer::Accepted);
+        assert_with_copies(1, &[removal(150), complete(|lines| lines.truncate(9))], "");
+        assert_with_copies(1, &[removal(60), complete(|_| ())], "had been removed");
+    }
+}
+
+#[test]
+fn with_two_copies_a_long_answer_survives_one_node() {
+    for format in [Format::Pipe, Format::Pages] {
+        for ending in [Ending::Incomplete("gap".to_owned()), Ending::Failed("503".to_owned())] {
+            let short = || long(format, ending.clone(), |lines| lines.truncate(9));
+            let (one, two) = (fault("kill-one", span(90, 120)), fault("kill-two", span(190, 220)));
+            assert_with_copies(2, &[short(), one.clone()], "every shard had a copy");
+            assert_with_copies(1, &[short(), one.clone()], "");
+            assert_with_copies(2, &[short(), one, two], "");
+            assert_with_copies(
+                2,
+                &[short(), fault("split", span(60, 90))],
+                "every shard had a copy",
+            );
+        }
+        assert_with_copies(1, &[long(format, Ending::Expired, Vec::clear)], "expired");
+    }
+}
+
+/// Returns a disk that has a commit of the repository in shard 3, and its mirror.
+fn disk(node: &str, held: &[u32], number: u32) -> Disk {
+    let indexed = Indexed { shard: 3, id: "uuid".to_owned(), commit: Some(format!("id{number}")) };
+    let entries = [("index/0003", 9000), ("index/shards", 19), ("repositories/uuid", 9000)];
+    let entries = entries.map(|(path, bytes)| (path.to_owned(), bytes)).into();
+    Disk { node: node.to_owned(), held: held.to_vec(), indexed: vec![indexed], entries }
+}
+
+#[test]
+fn green_needs_every_copy_on_a_holders_disk() {
+    let green = |at, disks: &[Disk]| [Entry::Green(Disks { at, disks: disks.to_vec() })];
+    let (late, owner) = (100 + STALENESS_OF_COPIES, || disk("node-1", &[3], 2));
+    assert_with_copies(2, &green(late, &[owner(), disk("node-2", &[3], 2)]), "");
+    let empty = Disk { indexed: Vec::new(), ..disk("node-2", &[3], 2) };
+    assert_with_copies(
+        1,
+        &green(late, std::slice::from_ref(&empty)),
+        "no holder's disk has chaos/a",
+    );
+    for other in [empty, disk("node-2", &[3], 1), disk("node-2", &[], 2)] {
+        assert_with_copies(2, &green(late, &[owner(), other]), "fewer than 2 disks have commit 2");
+    }
+    assert_with_copies(2, &green(100, &[owner(), disk("node-2", &[3], 1)]), "");
+}
+
+#[test]
+fn at_the_end_a_disk_has_only_what_its_node_holds() {
+    let last = |disk| [Entry::FinalDisks(Disks { at: 900, disks: vec![disk] })];
+    assert_with_copies(1, &last(disk("node-1", &[3], 2)), "");
+    assert_with_copies(1, &last(disk("node-1", &[4], 2)), "node-1 has 18019 bytes beside");
+    for path in ["index/0003.restoring", "repositories/removed", "repositories/tmp-uuid"] {
+        let mut disk = disk("node-1", &[3], 2);
+        disk.entries.push((path.to_owned(), 5000));
+        assert_with_copies(1, &last(disk), path);
+    }
 }

@@ -16,26 +16,37 @@ const CLIENT: &str = "forge";
 const PATIENCE: Duration = Duration::from_secs(90);
 
 /// Adds a repository and pushes to it. As soon as the push is reported as indexed, the forge goes away and `destroy` is
-/// called with the repository's owner. The forge returns when every kind of request has been answered.
+/// called with the repository's owner. `recover` runs beside requests of every kind, and the forge returns when they have
+/// been answered.
 pub(super) fn without_forge<T>(
     testbed: &Testbed,
     destroy: impl FnOnce(usize) -> Result<T>,
+    recover: impl FnOnce(&T) -> Result<()>,
 ) -> Result<T> {
     let name = format!("chaos/{CLIENT}-{}", testbed.survivors.lock().len() + 1);
     let remote = indexed_repository(testbed, &name)?;
     let owner = owner_of(testbed, &name).with_context(|| format!("{name} has no owner"))?;
     testbed.forge.set_away(true);
     let destroyed = destroy(owner)?;
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            read_everything(testbed, &remote);
+            testbed.forge.set_away(false);
+        });
+        recover(&destroyed)
+    })?;
+    testbed.survivors.lock().push(remote);
+    Ok(destroyed)
+}
+
+fn read_everything(testbed: &Testbed, remote: &Remote) {
     let mut client = Patient::new(testbed, CLIENT, PATIENCE);
     for kind in Kind::ALL {
-        if let Some(answer) = client.read(&remote, kind) {
-            let kind = kind.name();
+        if let Some(answer) = client.read(remote, kind) {
+            let (kind, name) = (kind.name(), remote.name());
             testbed.history.wrong(format!("without the forge, {kind} of {name} stays {answer:?}"));
         }
     }
-    testbed.forge.set_away(false);
-    testbed.survivors.lock().push(remote);
-    Ok(destroyed)
 }
 
 fn indexed_repository(testbed: &Testbed, name: &str) -> Result<Remote> {

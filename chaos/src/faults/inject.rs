@@ -1,5 +1,6 @@
 //! Causes and undoes each kind of fault.
 
+use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant};
 
 use aeterna_testkit::Random;
@@ -9,12 +10,12 @@ use serde_json::{Value, json};
 
 use super::forge::without_forge;
 use super::{Kind, Step};
-use crate::history::{FaultRecord, Micros, Span};
+use crate::history::{FaultRecord, Micros, Outage, Span};
 use crate::http::Request;
 use crate::network::SERVERS;
 use crate::testbed::Testbed;
 
-/// Time limit for a node's stop, and for the others to notice its return.
+/// Time limit for a node's stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(45);
 /// How long a fault waits for the right moment, such as an upload.
 const STATE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -32,8 +33,7 @@ impl Injected {
     }
 }
 
-/// Causes a fault and undoes it. Then waits until all nodes answer, and for up to `bound` until the cluster has
-/// settled.
+/// Causes a fault and undoes it. Then waits until all nodes answer, and for up to `bound` until the cluster is green.
 ///
 /// # Errors
 /// When the fault cannot be undone, or the cluster does not recover.
@@ -43,22 +43,20 @@ pub(crate) fn inject(
     step: Step,
     bound: Duration,
 ) -> Result<FaultRecord> {
+    let Step { kind, hold, random, .. } = step;
     let begun = testbed.history.now();
-    let kind = step.kind;
-    let mut fault = Fault { testbed, hold: step.hold, random: step.random };
+    let (struck, outages) = (Cell::new(Some(begun)), RefCell::default());
+    let mut fault = Fault { testbed, hold, random, bound, struck, outages };
     let done = fault.run(kind).with_context(|| kind.name())?;
-    for node in &testbed.nodes {
-        node.wait_until_it_answers()?;
-    }
-    let ended: Micros = testbed.history.now();
-    testbed.settle(bound).with_context(|| format!("after {}: {}", kind.name(), done.detail))?;
+    fault
+        .recover(&done.nodes)
+        .with_context(|| format!("after {}: {}", kind.name(), done.detail))?;
     Ok(FaultRecord {
         number,
         fault: kind.name(),
         detail: done.detail,
-        nodes: done.nodes.iter().map(|place| testbed.nodes[*place].name.clone()).collect(),
-        span: Span { begun, ended },
-        settled: testbed.history.now(),
+        span: Span { begun, ended: testbed.history.now() },
+        outages: fault.outages.into_inner(),
     })
 }
 
@@ -66,6 +64,10 @@ struct Fault<'a> {
     testbed: &'a Testbed,
     hold: u64,
     random: Random,
+    bound: Duration,
+    /// Start of the outage from which the cluster has yet to recover.
+    struck: Cell<Option<Micros>>,
+    outages: RefCell<Vec<Outage>>,
 }
 
 impl Fault<'_> {
@@ -136,10 +138,33 @@ impl Fault<'_> {
             }
             Kind::RollingRestart => self.rolling_restart(),
             Kind::LoseForge => {
-                let done = without_forge(self.testbed, |owner| self.lose_disk(owner))?;
+                let destroy = |owner| {
+                    self.strike();
+                    self.lose_disk(owner)
+                };
+                let done = without_forge(self.testbed, destroy, |done| self.recover(&done.nodes))?;
                 Ok(Injected { detail: format!("the forge was away; {}", done.detail), ..done })
             }
         }
+    }
+
+    /// Starts an outage now, so that the time of its preparation does not count.
+    fn strike(&self) {
+        self.struck.set(Some(self.testbed.history.now()));
+    }
+
+    /// Ends the outage, if there is one, and waits for the recovery. Call it as soon as the damage is undone.
+    fn recover(&self, nodes: &[usize]) -> Result<()> {
+        let Some(begun) = self.struck.take() else { return Ok(()) };
+        let span = Span { begun, ended: self.testbed.history.now() };
+        for node in &self.testbed.nodes {
+            node.wait_until_it_answers()?;
+        }
+        let answering = self.testbed.history.now();
+        let green = self.testbed.settle(self.bound)?;
+        let nodes = nodes.iter().map(|place| self.name(*place).to_owned()).collect();
+        self.outages.borrow_mut().push(Outage { nodes, span, answering, green });
+        Ok(())
     }
 
     fn wait(&self) {
@@ -240,6 +265,7 @@ impl Fault<'_> {
         // There may be no upload if all writers wait for a node whose disk was full.
         let seen = victim.is_some();
         let victim = victim.unwrap_or_else(|| self.any());
+        self.strike();
         let done = self.kill(&[victim])?;
         let unseen = if seen { "" } else { "; no upload was seen" };
         Ok(Injected { detail: format!("{}{unseen}", done.detail), ..done })
@@ -339,6 +365,7 @@ impl Fault<'_> {
         self.random.shuffle(&mut all);
         for place in &all {
             let node = &self.testbed.nodes[*place];
+            self.strike();
             node.signal(Signal::SIGTERM)?;
             match node.wait(STOP_TIMEOUT)? {
                 Some(status) if status.success() => {}
@@ -353,8 +380,7 @@ impl Fault<'_> {
                 }
             }
             node.start()?;
-            node.wait_until_it_answers()?;
-            self.testbed.settle(STOP_TIMEOUT)?;
+            self.recover(&[*place])?;
         }
         Ok(Injected::new(format!("restarted in turn: {}", self.names(&all)), &all))
     }

@@ -59,6 +59,20 @@ impl Kind {
     pub(crate) fn name(self) -> String {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
     }
+
+    /// Returns whether the kind of this name ends one node at a time, and leaves the network and the servers alone.
+    pub(crate) fn loses_one_node(name: &str) -> bool {
+        let kinds = [
+            Self::KillOne,
+            Self::KillLeader,
+            Self::KillDuringMove,
+            Self::KillDuringUpload,
+            Self::KillDuringDrain,
+            Self::LoseDisk,
+            Self::RollingRestart,
+        ];
+        kinds.iter().any(|kind| kind.name() == name)
+    }
 }
 
 #[derive(Clone, Debug)]
