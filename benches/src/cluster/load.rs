@@ -1,11 +1,11 @@
-//! Searches at a steady rate while the cluster changes, and compares each answer with the answer before the change.
+//! Sends requests at a steady rate while the cluster changes, and compares each answer with the answer before the change.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use aeterna_xtask::cluster::rotation::Rotation;
-use aeterna_xtask::cluster::world::World;
-use aeterna_xtask::http::{Answer, Client};
+use aeterna_xtask::cluster::world::{Part, World};
+use aeterna_xtask::http::{Answer, Client, escape};
 use anyhow::{Context, Result, anyhow, bail};
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
@@ -35,11 +35,61 @@ const SHOWN_BEFORE: usize = 40;
 /// The JSON with which each result begins. It cannot occur inside a string, where quotes are escaped.
 const RESULT: &[u8] = b"{\"type\":\"";
 
-/// A pattern with its expected results, sorted by their bytes. `results` is `None` if they exceed one page, because the
-/// content and order of a first page depend on the number of nodes that contribute to it.
-pub(super) struct Expectation {
-    pattern: Pattern,
-    results: Option<Vec<Vec<u8>>>,
+/// A request with its expected answer.
+pub(super) enum Expectation {
+    /// The results are sorted by their bytes. They are `None` if they exceed one page, because the content and order of
+    /// a first page depend on the number of nodes that contribute to it.
+    Search {
+        pattern: Pattern,
+        results: Option<Vec<Vec<u8>>>,
+    },
+    File {
+        target: String,
+        content: Value,
+    },
+}
+
+enum Outcome {
+    Expected,
+    Incomplete(String),
+    Different(String),
+}
+
+impl Expectation {
+    fn text(&self) -> &str {
+        match self {
+            Self::Search { pattern, .. } => &pattern.text,
+            Self::File { target, .. } => target,
+        }
+    }
+
+    fn send(&self, client: &Client) -> Result<Answer> {
+        match self {
+            Self::Search { pattern, .. } => aeterna::search(client, pattern, Want::FirstPage, None),
+            Self::File { target, .. } => client.get(target, &[]),
+        }
+    }
+
+    fn compare(&self, answer: &Answer) -> Result<Outcome> {
+        Ok(match self {
+            Self::Search { results, .. } => {
+                let parsed = parse_answer(answer)?;
+                match results {
+                    _ if !parsed.is_complete() => {
+                        Outcome::Incomplete(parsed.about["skipped"].to_string())
+                    }
+                    Some(known) if *known != sorted(&parsed.results) => {
+                        Outcome::Different(difference(known, &sorted(&parsed.results)))
+                    }
+                    _ => Outcome::Expected,
+                }
+            }
+            Self::File { content, .. } => match answer.json()?["content"] == *content {
+                true => Outcome::Expected,
+                false => Outcome::Different("another content".to_owned()),
+            },
+        })
+    }
 }
 
 pub(super) struct SearchAnswer {
@@ -92,12 +142,24 @@ pub(super) fn expectations(world: &World, patterns: &[Pattern]) -> Result<Vec<Ex
         }
         let is_all = parsed.about["nextCursor"].is_null()
             && parsed.about["stats"]["documentCount"]["relation"] == "eq";
-        Ok(Expectation {
+        Ok(Expectation::Search {
             pattern: pattern.clone(),
             results: is_all.then(|| sorted(&parsed.results)),
         })
     };
     patterns.iter().map(ask).collect()
+}
+
+/// Records the content of a file of each repository, while the cluster is undisturbed.
+pub(super) fn reads(world: &World, parts: &[Part]) -> Result<Vec<Expectation>> {
+    let client = world.running().next().context("no node runs")?.client();
+    let read = |part: &Part| {
+        let target =
+            format!("/api/v1/repos/{}/file?path={}", escape(&part.name), escape(&part.file));
+        let content = client.get(&target, &[])?.json()?["content"].take();
+        Ok(Expectation::File { target, content })
+    };
+    parts.iter().map(read).collect()
 }
 
 #[derive(Default)]
@@ -112,6 +174,7 @@ struct Seen {
 struct Load<'a> {
     rotation: &'a Rotation,
     expectations: &'a [Expectation],
+    per_second: u32,
     begun: Instant,
     is_over: AtomicBool,
     ticket: AtomicU64,
@@ -123,9 +186,19 @@ pub(super) fn while_searching<T>(
     expectations: &[Expectation],
     work: impl FnOnce() -> Result<T>,
 ) -> Result<(T, Served)> {
+    while_asking(rotation, expectations, PER_SECOND, work)
+}
+
+pub(super) fn while_asking<T>(
+    rotation: &Rotation,
+    expectations: &[Expectation],
+    per_second: u32,
+    work: impl FnOnce() -> Result<T>,
+) -> Result<(T, Served)> {
     let load = Load {
         rotation,
         expectations,
+        per_second,
         begun: Instant::now(),
         is_over: AtomicBool::new(false),
         ticket: AtomicU64::new(0),
@@ -140,11 +213,11 @@ pub(super) fn while_searching<T>(
         }
         outcome
     })?;
-    let wanted = load.begun.elapsed().as_secs_f64() * f64::from(PER_SECOND);
+    let wanted = load.begun.elapsed().as_secs_f64() * f64::from(per_second);
     let seen = load.seen.into_inner();
     let searches = seen.times.len() + seen.failed;
     if (searches as f64) < wanted * MIN_SHARE_SENT {
-        println!("warning: {searches} searches were asked instead of {wanted:.0}: clients waited");
+        println!("warning: {searches} requests were sent instead of {wanted:.0}: clients waited");
     }
     let served = Served {
         searches,
@@ -155,7 +228,7 @@ pub(super) fn while_searching<T>(
         example: seen.example,
     };
     println!(
-        "{} searches: {} failed, {} incomplete, {} different; p50 {:.1}, p99 {:.1}, max {:.1} ms{}",
+        "{} requests: {} failed, {} incomplete, {} different; p50 {:.1}, p99 {:.1}, max {:.1} ms{}",
         served.searches,
         served.failed,
         served.incomplete,
@@ -175,7 +248,7 @@ impl Load<'_> {
         let clients: Vec<Client> = nodes.iter().map(|(at, _)| Client::new(*at)).collect();
         loop {
             let ticket = self.ticket.fetch_add(1, Ordering::SeqCst);
-            let due = Duration::from_millis(ticket * 1000 / u64::from(PER_SECOND));
+            let due = Duration::from_millis(ticket * 1000 / u64::from(self.per_second));
             std::thread::sleep(due.saturating_sub(self.begun.elapsed()));
             if self.is_over.load(Ordering::SeqCst) {
                 return;
@@ -188,32 +261,32 @@ impl Load<'_> {
 
     fn ask(&self, client: &Client, place: usize, expectation: &Expectation) {
         let started = Instant::now();
-        let answer = aeterna::search(client, &expectation.pattern, Want::FirstPage, None);
+        let answer = expectation.send(client);
         let elapsed = started.elapsed();
-        let parsed = answer.and_then(|answer| parse_answer(&answer));
+        let outcome = answer.and_then(|answer| expectation.compare(&answer));
         let mut seen = self.seen();
-        let wrong = match (&parsed, &expectation.results) {
-            (Err(error), _) => {
+        if outcome.is_ok() {
+            seen.times.push(elapsed);
+        }
+        let wrong = match outcome {
+            Err(error) => {
                 seen.failed += 1;
                 Some(format!("{error:#}"))
             }
-            (Ok(parsed), _) if !parsed.is_complete() => {
+            Ok(Outcome::Incomplete(reasons)) => {
                 seen.incomplete += 1;
-                Some(parsed.about["skipped"].to_string())
+                Some(reasons)
             }
-            (Ok(parsed), Some(known)) if *known != sorted(&parsed.results) => {
+            Ok(Outcome::Different(difference)) => {
                 seen.different += 1;
-                Some(difference(known, &sorted(&parsed.results)))
+                Some(difference)
             }
-            (Ok(_), _) => None,
+            Ok(Outcome::Expected) => None,
         };
-        if parsed.is_ok() {
-            seen.times.push(elapsed);
-        }
         if let Some(wrong) = wrong {
             let after = self.begun.elapsed().as_secs_f64();
             let wrong: String = wrong.chars().take(SHOWN_OF_ANSWER).collect();
-            let text = &expectation.pattern.text;
+            let text = expectation.text();
             let wrong = format!("after {after:.1} s, node-{}, `{text}`: {wrong}", place + 1);
             let count = seen.failed + seen.incomplete + seen.different;
             if count <= SHOWN {

@@ -54,6 +54,9 @@ pub(super) struct Options {
     /// Measure only these faults in the row `faults`
     #[arg(long, value_enum, value_delimiter = ',')]
     faults: Vec<availability::Fault>,
+    /// Requests per second in the row `rolling`
+    #[arg(long, default_value_t = load::PER_SECOND, value_parser = clap::value_parser!(u32).range(1..))]
+    rate: u32,
     /// Number of literals to sample from the corpus
     #[arg(long, default_value_t = 300)]
     literals: usize,
@@ -107,9 +110,12 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let binary = build::release(options.aeterna.as_deref())?;
     let rows = Row::value_variants().iter().copied().filter(|row| options.wants(*row));
     let (small, others): (Vec<Row>, Vec<Row>) =
-        rows.partition(|row| availability::ROWS.contains(row));
+        rows.filter(|row| *row != Row::Rolling).partition(|row| availability::ROWS.contains(row));
     if !small.is_empty() {
         availability::run(options, &binary)?;
+    }
+    if options.wants(Row::Rolling) {
+        rolling::run(&Bench::prepare(options, binary.clone())?)?;
     }
     if others.is_empty() {
         return Ok(());
@@ -202,7 +208,7 @@ impl<'a> Bench<'a> {
             run.save(file)?;
             section.done();
         }
-        if self.wants(Row::Replicas) || self.wants(Row::Rolling) {
+        if self.wants(Row::Replicas) {
             self.with_copies(&mut world, run)?;
             run.save(file)?;
         }
@@ -274,16 +280,9 @@ impl<'a> Bench<'a> {
         world.copied()?;
         section.done();
         let expectations = self.expectations(world)?;
-        if self.wants(Row::Replicas) {
-            let section = children::section("bench: a node with copies killed");
-            run.replicas = Some(replicas::measure(world, &expectations)?);
-            section.done();
-        }
-        if self.wants(Row::Rolling) {
-            let section = children::section("bench: a rolling restart");
-            run.rolling = Some(rolling::measure(world, &expectations)?);
-            section.done();
-        }
+        let section = children::section("bench: a node with copies killed");
+        run.replicas = Some(replicas::measure(world, &expectations)?);
+        section.done();
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use anyhow::Result;
 
-use super::results::{ClusterRun, Kill, Model, Rebalance, Replicas, Rolling, Scatter, Served};
+use super::results::{ClusterRun, Kill, Model, Rebalance, Replicas, Scatter, Served};
 use crate::measure::to_f64;
 use crate::report::{COMPONENTS, bytes, print_verdict, ratio, write_tables};
 
@@ -119,9 +119,6 @@ fn verdicts(run: &ClusterRun) -> Vec<Verdict> {
     all.extend(run.kill.iter().flat_map(kill_verdicts));
     for row in run.replicas.iter().flat_map(|row| &row.kills) {
         all.push(served_verdict(&format!("{} killed, two copies", row.victim), &row.served));
-    }
-    if let Some(row) = &run.rolling {
-        all.push(served_verdict("rolling restart, two copies", &row.served));
     }
     if let Some(row) = &run.rebalance {
         let part = to_f64(row.moved_counted) / to_f64(row.least.max(1));
@@ -312,9 +309,6 @@ fn load(text: &mut String, run: &ClusterRun) -> Result<()> {
             &row.served,
         ));
     }
-    if let Some(row) = &run.rolling {
-        rows.push((rolling(row), &row.served));
-    }
     if let Some(row) = &run.rebalance {
         rows.push((format!("{} → {} nodes", row.from, row.to), &row.served));
     }
@@ -348,13 +342,6 @@ fn load(text: &mut String, run: &ClusterRun) -> Result<()> {
         )?;
     }
     Ok(())
-}
-
-fn rolling(row: &Rolling) -> String {
-    format!(
-        "rolling restart of {} nodes in {:.0} s, {} copies; stopped within {:.1} s each",
-        row.nodes, row.seconds, row.replicas, row.longest_stop
-    )
 }
 
 fn rebalance(text: &mut String, row: &Rebalance) -> Result<()> {

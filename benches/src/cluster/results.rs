@@ -14,7 +14,6 @@ pub(crate) struct ClusterRun {
     pub(crate) scatter: Option<Scatter>,
     pub(crate) kill: Option<Kill>,
     pub(crate) replicas: Option<Replicas>,
-    pub(crate) rolling: Option<Rolling>,
     pub(crate) rebalance: Option<Rebalance>,
     pub(crate) model: Vec<Model>,
 }
@@ -116,17 +115,6 @@ pub(crate) struct KilledCopy {
     pub(crate) victim: String,
     /// Seconds from the kill until every shard was served by a live node.
     pub(crate) owned: f64,
-    pub(crate) served: Served,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Rolling {
-    pub(crate) nodes: usize,
-    pub(crate) replicas: u32,
-    /// Total duration in seconds.
-    pub(crate) seconds: f64,
-    /// Longest time that a node took to stop, in seconds.
-    pub(crate) longest_stop: f64,
     pub(crate) served: Served,
 }
 
