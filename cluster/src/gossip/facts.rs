@@ -62,7 +62,7 @@ pub struct BadFact {
 }
 
 impl BadFact {
-    fn new(key: &str, value: &str) -> Self {
+    pub(super) fn new(key: &str, value: &str) -> Self {
         // The value may be hostile input: escape it and limit its length.
         let short = |text: &str| text.escape_debug().take(80).collect();
         Self { key: short(key), value: short(value) }
@@ -177,7 +177,7 @@ impl Facts {
 }
 
 /// Returns one gossip entry for each block of shard sizes, with `kind` as the prefix of its key.
-fn blocks_of(
+pub(super) fn blocks_of(
     kind: &'static str,
     sizes: &BTreeMap<ShardId, u64>,
 ) -> impl Iterator<Item = (String, String)> + use<> {
@@ -202,7 +202,7 @@ where
     (number <= largest).then_some(number)
 }
 
-fn flag(value: &str) -> Option<bool> {
+pub(super) fn flag(value: &str) -> Option<bool> {
     match value {
         "0" => Some(false),
         "1" => Some(true),

@@ -35,3 +35,13 @@ pub const SHARD_SIZES: &str = "shards.sizes.";
 pub const READ_ONLY_SIZES: &str = "shards.read-only.";
 /// Progress of the shards that are being restored or copied to the node; empty if there are none.
 pub const RESTORES: &str = "restores";
+/// Prefix of all keys of a node's [`Holdings`](super::Holdings).
+pub const HOLDINGS: &str = "holdings.";
+/// Prefix of the keys with the node's complete and current copies. The number of a block of 256 shards follows it.
+pub const COPIES: &str = "holdings.copies.";
+/// Like [`SHARD_SIZES`], for all bytes of every shard on the node's disk.
+pub const DISK_BYTES: &str = "holdings.bytes.";
+/// `1` if the node's disk has the space and inodes for indexing.
+pub const CAN_WRITE: &str = "holdings.writes";
+/// `1` if the node reaches the database.
+pub const DATABASE: &str = "holdings.database";

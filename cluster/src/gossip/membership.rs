@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use super::config::{GossipConfig, GossipError};
 use super::counters::{AtomicCounters, Counters};
 use super::facts::Facts;
+use super::holdings::{Holdings, HoldingsView};
 use super::observe::{Liveness, NodeSample, Observer, Peer};
 use super::resolve::{Resolve, SystemResolver};
 use super::seal::{ClusterKeys, SealError};
@@ -46,6 +47,7 @@ pub struct Membership {
     name: NodeName,
     interval: Duration,
     peers: watch::Receiver<Peers>,
+    holdings: watch::Receiver<Arc<HoldingsView>>,
     superseded: watch::Receiver<bool>,
     counting: Arc<AtomicCounters>,
     seals: Arc<Seals>,
@@ -66,8 +68,27 @@ impl Membership {
         facts: Facts,
         resolver: Arc<dyn Resolve>,
     ) -> Result<Self, GossipError> {
+        Self::start_from(config, Vec::new(), facts, resolver).await
+    }
+
+    /// Like [`Self::start`], for a node that reports its [`Holdings`]. No peer sees the node without a report.
+    pub async fn start_reporting(
+        config: GossipConfig,
+        facts: Facts,
+        holdings: &Holdings,
+    ) -> Result<Self, GossipError> {
+        let entries = holdings.entries(std::iter::empty()).into_iter().collect();
+        Self::start_from(config, entries, facts, Arc::new(SystemResolver::default())).await
+    }
+
+    async fn start_from(
+        config: GossipConfig,
+        mut entries: Vec<(String, String)>,
+        facts: Facts,
+        resolver: Arc<dyn Resolve>,
+    ) -> Result<Self, GossipError> {
         config.check()?;
-        let entries = facts.checked_entries()?;
+        entries.extend(facts.checked_entries()?);
         let thread = GossipThread::start().await;
         let thread = thread.map_err(|error| GossipError::Ended(error.to_string()))?;
         let on_thread = thread.handle().clone();
@@ -102,6 +123,7 @@ impl Membership {
         );
         let (watcher, peers, superseded) =
             PeerWatcher::new(observer, Arc::clone(&chitchat), config.interval).await;
+        let holdings = watcher.holdings.subscribe();
         tokio::spawn(watcher.run());
         let membership = Self {
             handle: Arc::new(handle),
@@ -110,6 +132,7 @@ impl Membership {
             name: config.name,
             interval: config.interval,
             peers,
+            holdings,
             superseded,
             counting,
             seals,
@@ -169,6 +192,33 @@ impl Membership {
                 }
                 urgent |= [keys::MAP_VERSION, keys::READY, keys::DRAINING].contains(&key.as_str());
                 state.set(key, value);
+            }
+        }
+        if urgent {
+            self.gossip_now();
+        }
+    }
+
+    /// Returns the reports of all nodes, this one included.
+    pub fn holdings(&self) -> Arc<HoldingsView> {
+        Arc::clone(&self.holdings.borrow())
+    }
+
+    pub(crate) fn watch_holdings(&self) -> watch::Receiver<Arc<HoldingsView>> {
+        self.holdings.clone()
+    }
+
+    /// Gossips this node's report. All changes but those of sizes are sent at once.
+    pub async fn update_holdings(&self, holdings: &Holdings) {
+        let mut urgent = false;
+        {
+            let mut chitchat = self.chitchat.lock().await;
+            let state = chitchat.self_node_state();
+            for (key, value) in holdings.entries(state.key_values().map(|(key, _)| key)) {
+                if state.get(&key) != Some(value.as_str()) {
+                    urgent |= !key.starts_with(keys::DISK_BYTES);
+                    state.set(key, value);
+                }
             }
         }
         if urgent {
@@ -287,6 +337,7 @@ struct PeerWatcher {
     changed: Arc<Notify>,
     _listener: chitchat::ListenerHandle,
     peers: watch::Sender<Peers>,
+    holdings: watch::Sender<Arc<HoldingsView>>,
     superseded: watch::Sender<bool>,
 }
 
@@ -306,8 +357,17 @@ impl PeerWatcher {
         let first = Arc::new(observer.observe(Instant::now(), samples));
         let (peers, peers_watch) = watch::channel(first);
         let (superseded, superseded_watch) = watch::channel(false);
-        let watcher =
-            Self { observer, chitchat, interval, changed, _listener: listener, peers, superseded };
+        let holdings = watch::Sender::new(Arc::new(observer.holdings().clone()));
+        let watcher = Self {
+            observer,
+            chitchat,
+            interval,
+            changed,
+            _listener: listener,
+            peers,
+            holdings,
+            superseded,
+        };
         (watcher, peers_watch, superseded_watch)
     }
 
@@ -324,6 +384,8 @@ impl PeerWatcher {
             if has_changed || published.elapsed() >= self.interval {
                 published = Instant::now();
                 log_changes(&self.peers.borrow(), &peers);
+                // First, so that no node is seen without its report.
+                self.holdings.send_replace(Arc::new(self.observer.holdings().clone()));
                 self.peers.send_replace(Arc::new(peers));
             }
             if let Some(other) = self.observer.superseded()

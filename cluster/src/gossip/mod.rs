@@ -1,8 +1,8 @@
 //! Shows which nodes are alive, with their addresses and load.
 //!
-//! Gossip (chitchat) carries heartbeats and each node's [`Facts`]. It never decides which node owns a shard, because it
-//! is not a reliable broadcast: two nodes may see different states at the same time. Packets are sealed ([`seal`]), and
-//! the facts of peers are validated ([`facts`]).
+//! Gossip (chitchat) carries heartbeats and each node's [`Facts`] and [`Holdings`]. It never decides which node owns a
+//! shard, because it is not a reliable broadcast: two nodes may see different states at the same time. Packets are
+//! sealed ([`seal`]), and the facts of peers are validated ([`facts`]).
 //!
 //! [`Membership`] is the interface for the rest of the program. `observe` turns chitchat's state into [`Peer`]s,
 //! without using the network or a clock.
@@ -15,6 +15,7 @@ pub mod facts;
 #[cfg(test)]
 mod fixtures;
 mod group;
+mod holdings;
 pub mod keys;
 mod membership;
 mod observe;
@@ -30,6 +31,7 @@ pub use config::{GossipConfig, GossipError};
 pub use counters::Counters;
 pub use facts::Facts;
 pub use group::{GroupFacts, KnownVoters};
+pub use holdings::{Holdings, HoldingsView};
 pub use membership::Membership;
 pub use observe::{Liveness, Peer};
 pub use restores::RestoreProgress;

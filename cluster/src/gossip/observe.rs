@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use super::counters::AtomicCounters;
 use super::facts::Facts;
+use super::holdings::{Holdings, HoldingsView};
 use super::keys;
 use crate::name::NodeName;
 
@@ -84,6 +85,7 @@ pub struct Observer {
     observations: u64,
     known: HashMap<ChitchatId, TrackedNode>,
     superseded: Option<ChitchatId>,
+    holdings: HoldingsView,
 }
 
 struct TrackedNode {
@@ -98,6 +100,7 @@ struct TrackedNode {
     reported: Facts,
     /// The facts after correction of impossible values.
     facts: Arc<Facts>,
+    holdings: Option<Arc<Holdings>>,
     left: bool,
     /// Number of the observation that last included the node.
     seen: u64,
@@ -122,6 +125,7 @@ impl Observer {
             observations: 0,
             known: HashMap::new(),
             superseded: None,
+            holdings: HoldingsView::new(),
         }
     }
 
@@ -135,10 +139,16 @@ impl Observer {
         self.superseded.as_ref()
     }
 
+    /// Returns the reports of the nodes that were last observed.
+    pub fn holdings(&self) -> &HoldingsView {
+        &self.holdings
+    }
+
     /// Merges chitchat's current state, and returns all nodes.
     pub fn observe(&mut self, now: Instant, samples: Vec<NodeSample>) -> BTreeMap<NodeName, Peer> {
         let now = self.clock.advance(now);
         self.observations += 1;
+        self.holdings.clear();
         let mut known = std::mem::take(&mut self.known);
         let mut peers: BTreeMap<NodeName, (Rank, Peer)> = BTreeMap::new();
         for sample in &samples {
@@ -151,6 +161,10 @@ impl Observer {
             let Some(peer) = self.peer(sample, known, now) else { continue };
             let rank = Rank::of(&peer);
             if peers.get(&peer.name).is_none_or(|(other, _)| rank > *other) {
+                match &known.holdings {
+                    Some(holdings) => self.holdings.insert(peer.name.clone(), Arc::clone(holdings)),
+                    None => self.holdings.remove(&peer.name),
+                };
                 peers.insert(peer.name.clone(), (rank, peer));
             }
         }
@@ -208,6 +222,7 @@ impl TrackedNode {
             version: 0,
             reported: Facts::default(),
             facts: Arc::default(),
+            holdings: None,
             left: false,
             seen: 0,
         }
@@ -225,7 +240,11 @@ impl TrackedNode {
         }
         for (key, value) in &sample.updates {
             self.left |= key == keys::LEFT && value == "1";
-            if let Err(error) = self.reported.take(key, value) {
+            let taken = match key.starts_with(keys::HOLDINGS) {
+                true => Arc::make_mut(self.holdings.get_or_insert_default()).take(key, value),
+                false => self.reported.take(key, value),
+            };
+            if let Err(error) = taken {
                 counting.hostile_value(&sample.id.node_id, &error);
             }
         }

@@ -10,7 +10,7 @@ use std::fmt::Write;
 
 use crate::name::ShardId;
 
-const BLOCK: u32 = 256;
+pub const BLOCK: u32 = 256;
 /// Maximum number of blocks, for 65,536 shards.
 pub const MAX_BLOCKS: u32 = 256;
 /// Number of size steps between two powers of two.

@@ -1,0 +1,186 @@
+//! What a node really has on its disk, and whether it can work, with the encoding for gossip.
+//!
+//! The shard map says what a node should hold. Placement, the deletion of moved shards and the status need to know what
+//! it does hold. Values are split into blocks of 256 shards, so that a change of one shard sends little.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::facts::{BadFact, blocks_of, flag, number};
+use super::{keys, sizes};
+use crate::name::{NodeName, ShardId};
+
+/// Number of shards for which one hexadecimal digit has a bit.
+const PER_DIGIT: u32 = 4;
+const DIGITS_PER_BLOCK: usize = (sizes::BLOCK / PER_DIGIT) as usize;
+
+/// A node's report about its disk. The default is a working node with an empty disk.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Holdings {
+    /// The shards, owned or not, of which the node has a complete and current copy. A copy that is still being
+    /// downloaded, lacks its mirrors or has been behind for long is missing here; one that is a moment behind is not.
+    pub copies: BTreeSet<ShardId>,
+    /// All bytes of each shard on the disk: index, history and mirrors. This includes shards that are incomplete, or
+    /// that wait to be deleted. Gossip rounds the sizes by up to 2.2%.
+    pub disk_bytes: BTreeMap<ShardId, u64>,
+    /// False from when the node stops indexing because its disk lacks space or inodes or is read-only, until the disk has
+    /// some room to spare.
+    pub can_write: bool,
+    pub reaches_database: bool,
+}
+
+/// The reports of all nodes that gossip shows, this one included. A dead node keeps its last report. A node without one
+/// is of an earlier release: only the shard map tells what it holds.
+pub type HoldingsView = BTreeMap<NodeName, Arc<Holdings>>;
+
+impl Default for Holdings {
+    fn default() -> Self {
+        let (copies, disk_bytes) = Default::default();
+        Self { copies, disk_bytes, can_write: true, reaches_database: true }
+    }
+}
+
+impl Holdings {
+    pub fn has_copy(&self, shard: ShardId) -> bool {
+        self.copies.contains(&shard)
+    }
+
+    /// Returns the keys and values to gossip, with an empty value for each block among the keys `before` that has no
+    /// shards now.
+    pub(super) fn entries<'a>(
+        &self,
+        before: impl Iterator<Item = &'a str>,
+    ) -> BTreeMap<String, String> {
+        let blocks =
+            before.filter(|key| key.starts_with(keys::COPIES) || key.starts_with(keys::DISK_BYTES));
+        let mut entries: BTreeMap<_, _> =
+            blocks.map(|key| (key.to_owned(), String::new())).collect();
+        entries.extend(write_copies(&self.copies));
+        entries.extend(blocks_of(keys::DISK_BYTES, &self.disk_bytes));
+        for (key, is) in
+            [(keys::CAN_WRITE, self.can_write), (keys::DATABASE, self.reaches_database)]
+        {
+            entries.insert(key.to_owned(), u8::from(is).to_string());
+        }
+        entries
+    }
+
+    /// Reads a gossiped value, and ignores unknown keys.
+    ///
+    /// # Errors
+    /// [`BadFact`] for an invalid value, which changes nothing.
+    pub fn take(&mut self, key: &str, value: &str) -> Result<(), BadFact> {
+        self.read(key, value).ok_or_else(|| BadFact::new(key, value))
+    }
+
+    fn read(&mut self, key: &str, value: &str) -> Option<()> {
+        if key == keys::CAN_WRITE {
+            self.can_write = flag(value)?;
+        } else if key == keys::DATABASE {
+            self.reaches_database = flag(value)?;
+        } else if let Some(block) = key.strip_prefix(keys::COPIES) {
+            let block = number(block, sizes::MAX_BLOCKS - 1)?;
+            let read = read_copies(block, value)?;
+            self.copies.retain(|shard| !sizes::block(block).contains(shard));
+            self.copies.extend(read);
+        } else if let Some(block) = key.strip_prefix(keys::DISK_BYTES) {
+            let block = number(block, sizes::MAX_BLOCKS - 1)?;
+            let read = sizes::read(block, value)?;
+            self.disk_bytes.retain(|shard, _| !sizes::block(block).contains(shard));
+            self.disk_bytes.extend(read);
+        }
+        Some(())
+    }
+}
+
+/// Returns an entry for each block with copies: a bit for each shard, without the zeros at the end.
+fn write_copies(copies: &BTreeSet<ShardId>) -> impl Iterator<Item = (String, String)> + use<> {
+    let mut blocks: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+    for shard in copies.iter().filter(|shard| shard.0 / sizes::BLOCK < sizes::MAX_BLOCKS) {
+        let digits = blocks.entry(shard.0 / sizes::BLOCK).or_default();
+        let digit = (shard.0 % sizes::BLOCK / PER_DIGIT) as usize;
+        digits.resize(digits.len().max(digit + 1), 0);
+        digits[digit] |= 1 << (shard.0 % PER_DIGIT);
+    }
+    blocks.into_iter().map(|(block, digits)| {
+        let text = digits.into_iter().filter_map(|digit| char::from_digit(digit, 16)).collect();
+        (format!("{}{block}", keys::COPIES), text)
+    })
+}
+
+fn read_copies(block: u32, text: &str) -> Option<Vec<ShardId>> {
+    if text.len() > DIGITS_PER_BLOCK {
+        return None;
+    }
+    let mut copies = Vec::new();
+    for (place, digit) in (0u32..).zip(text.chars()) {
+        let (first, digit) = (block * sizes::BLOCK + place * PER_DIGIT, digit.to_digit(16)?);
+        let bits = (0..PER_DIGIT).filter(|bit| digit & (1 << bit) != 0);
+        copies.extend(bits.map(|bit| ShardId(first + bit)));
+    }
+    Some(copies)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::gossip::Facts;
+
+    fn holdings() -> Holdings {
+        Holdings {
+            copies: [0, 3, 4, 255, 256, 4_095, 65_535].map(ShardId).into(),
+            disk_bytes: [(ShardId(3), 1 << 30), (ShardId(900), 0)].into(),
+            can_write: false,
+            reaches_database: false,
+        }
+    }
+
+    fn take_all(into: &mut Holdings, entries: &BTreeMap<String, String>) {
+        entries.iter().for_each(|(key, value)| into.take(key, value).unwrap());
+    }
+
+    #[test]
+    fn a_report_replaces_the_one_before() {
+        let mut read = Holdings::default();
+        let first = holdings().entries(std::iter::empty());
+        take_all(&mut read, &first);
+        assert_eq!(read, holdings());
+        let next = Holdings { copies: [ShardId(1)].into(), ..Holdings::default() };
+        take_all(&mut read, &next.entries(first.keys().map(String::as_str)));
+        assert_eq!(read, next);
+    }
+
+    #[test]
+    fn a_report_is_small_and_means_nothing_to_earlier_releases() {
+        let copies: BTreeSet<ShardId> = (0..4_096).map(ShardId).collect();
+        let disk_bytes = copies.iter().map(|shard| (*shard, 1 << 30)).collect();
+        let entries = Holdings { copies, disk_bytes, ..holdings() }.entries(std::iter::empty());
+        let mut facts = Facts::default();
+        for (key, value) in &entries {
+            assert!(key.starts_with(keys::HOLDINGS) && value.len() <= 1_024, "{key}");
+            facts.take(key, value).unwrap();
+        }
+        assert_eq!(facts, Facts::default());
+        assert!(entries.values().map(String::len).sum::<usize>() < 18_000);
+    }
+
+    #[test]
+    fn invalid_values_change_nothing() {
+        let long = "f".repeat(65);
+        for (key, value) in [
+            (keys::CAN_WRITE, "yes"),
+            (keys::DATABASE, ""),
+            ("holdings.copies.0", "g"),
+            ("holdings.copies.0", "\u{e4}"),
+            ("holdings.copies.0", long.as_str()),
+            ("holdings.copies.256", "1"),
+            ("holdings.bytes.0", "00"),
+            ("holdings.bytes.x", "0000"),
+        ] {
+            let mut read = holdings();
+            assert!(read.take(key, value).is_err(), "{key}: {value}");
+            assert_eq!(read, holdings());
+        }
+    }
+}
