@@ -1,4 +1,4 @@
-//! Measures the used and free space of a file system.
+//! Measures the used and free space and inodes of a file system.
 
 use std::io;
 use std::path::Path;
@@ -31,7 +31,32 @@ impl DiskSpace {
     }
 }
 
-type Probe = dyn Fn(&Path) -> io::Result<DiskSpace> + Send + Sync;
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DiskUsage {
+    pub(crate) space_percent: u64,
+    /// 0 on a file system that has no fixed number of inodes.
+    pub(crate) inodes_percent: u64,
+    pub(crate) is_read_only: bool,
+}
+
+impl DiskUsage {
+    fn of(folder: &Path) -> io::Result<Self> {
+        let stats = rustix::fs::statvfs(folder)?;
+        let used = stats.f_files.saturating_sub(stats.f_ffree);
+        let inodes = DiskSpace { total: used.saturating_add(stats.f_favail), free: stats.f_favail };
+        Ok(Self {
+            space_percent: DiskSpace::of(folder)?.used_percent(),
+            inodes_percent: inodes.used_percent(),
+            is_read_only: stats.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY),
+        })
+    }
+
+    pub(crate) fn percent(self) -> u64 {
+        self.space_percent.max(self.inodes_percent)
+    }
+}
+
+type Probe = dyn Fn(&Path) -> io::Result<DiskUsage> + Send + Sync;
 
 /// Source of disk usage, which tests replace.
 #[derive(Clone)]
@@ -39,17 +64,31 @@ pub struct DiskProbe(Arc<Probe>);
 
 impl DiskProbe {
     pub fn new(measure: impl Fn(&Path) -> io::Result<DiskSpace> + Send + Sync + 'static) -> Self {
-        Self(Arc::new(measure))
+        Self::with_inodes(move |folder| Ok((measure(folder)?, 0)))
     }
 
-    pub(crate) fn measure(&self, folder: &Path) -> io::Result<DiskSpace> {
+    /// Like [`Self::new`]; `measure` also returns the percentage of used inodes.
+    pub fn with_inodes(
+        measure: impl Fn(&Path) -> io::Result<(DiskSpace, u64)> + Send + Sync + 'static,
+    ) -> Self {
+        Self(Arc::new(move |folder| {
+            let (space, inodes_percent) = measure(folder)?;
+            Ok(DiskUsage {
+                space_percent: space.used_percent(),
+                inodes_percent,
+                is_read_only: false,
+            })
+        }))
+    }
+
+    pub(crate) fn measure(&self, folder: &Path) -> io::Result<DiskUsage> {
         (self.0)(folder)
     }
 }
 
 impl Default for DiskProbe {
     fn default() -> Self {
-        Self::new(DiskSpace::of)
+        Self(Arc::new(DiskUsage::of))
     }
 }
 

@@ -1,5 +1,6 @@
 //! Pauses of fetching and indexing for lack of disk space.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -13,11 +14,22 @@ pub(crate) struct Pauses {
     disk_full_duration: Duration,
     /// Set while disk usage is above the watermark.
     low_space: Mutex<Option<Pause>>,
+    /// See [`DiskReport::is_unwritable`](crate::shards::DiskReport::is_unwritable). It outlasts a pause.
+    is_unwritable: AtomicBool,
 }
 
 impl Pauses {
     pub(crate) fn new(disk_full_duration: Duration) -> Self {
-        Self { disk_full: Mutex::default(), disk_full_duration, low_space: Mutex::default() }
+        let (disk_full, low_space, is_unwritable) = Default::default();
+        Self { disk_full, disk_full_duration, low_space, is_unwritable }
+    }
+
+    pub(crate) fn is_unwritable(&self) -> bool {
+        self.is_unwritable.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn set_unwritable(&self, is_unwritable: bool) {
+        self.is_unwritable.store(is_unwritable, Ordering::Release);
     }
 
     pub(crate) fn current(&self) -> Option<Pause> {

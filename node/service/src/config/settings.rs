@@ -385,7 +385,7 @@ settings! {
     /// With access control, store the files that private forks have in common once, as for public ones. Someone who can
     /// push to one fork can then confirm a guess of a whole file in another fork.
     share_private_files: bool = false, "indexing.share_private_files", "AETERNA_INDEXING_SHARE_PRIVATE_FILES", None;
-    /// Disk usage, in percent, above which fetching and indexing pause until space is freed. Searches and
+    /// Usage of disk space or inodes, in percent, above which fetching and indexing pause. Searches and
     /// removals continue.
     disk_critical_percent: u64 = MANAGER.disk_critical_percent, "indexing.disk_critical_percent", "AETERNA_INDEXING_DISK_CRITICAL_PERCENT", Some((1, 100));
     /// Maximum size, in bytes, of a file whose content is indexed; larger files are found by path.
