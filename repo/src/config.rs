@@ -66,8 +66,7 @@ pub struct ClusterShards {
     pub garbage_every: Duration,
     /// Minimum age at which unused objects are deleted, as another node may still be restoring them.
     pub garbage_grace: Duration,
-    /// Interval at which the disk is checked for mirrors of other nodes' shards. A mirror is removed when two
-    /// consecutive checks find it.
+    /// Interval at which the disk is checked again for mirrors of removed and archived repositories.
     pub mirrors_every: Duration,
     /// Interval at which copies poll cold storage while the shard's owner does not report its uploads. The owner is asked,
     /// and the catalog entries of their repositories are read, at the same interval, but at least every second.

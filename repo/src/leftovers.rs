@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use aeterna_index::RepositoryId;
 use uuid::Uuid;
 
+use crate::git::{GitError, remove_folder};
+
 const TEMPORARY_PREFIX: &str = "tmp-";
 /// Every mirror has some of these entries, even one that is partly written or partly removed.
 const GIT_ENTRIES: [&str; 5] = ["objects", "packed-refs", "HEAD", "config", "refs"];
@@ -37,13 +39,40 @@ pub(crate) fn managed_folders(folder: &Path) -> io::Result<Vec<(PathBuf, Managed
     Ok(found)
 }
 
-/// Checks both name and contents, because other programs may use such names too.
-fn classify(path: &Path) -> Option<ManagedFolder> {
-    let name = path.file_name()?.to_str()?;
-    let temporary = name.strip_prefix(TEMPORARY_PREFIX);
-    let text = temporary.map_or(name, |rest| rest.split('.').next().unwrap_or(rest));
+/// Returns the repository whose mirror has this name.
+pub(crate) fn id_of(name: &str) -> Option<RepositoryId> {
     // This program only writes hyphenated UUIDs. Other forms, such as 32 digits, may be another program's checksums.
-    let id = Uuid::parse_str(text).ok().filter(|id| id.to_string() == text)?;
+    Uuid::parse_str(name).ok().filter(|id| id.to_string() == name).map(RepositoryId)
+}
+
+/// Returns the id in the name of a temporary folder.
+pub(crate) fn temporary_id_of(name: &str) -> Option<RepositoryId> {
+    id_of(name.strip_prefix(TEMPORARY_PREFIX)?.split('.').next()?)
+}
+
+/// Deletes a mirror without needing free space. Whatever a crash leaves is recognised here, but does not open as a mirror.
+pub(crate) fn remove_mirror(home: &Path) -> Result<(), GitError> {
+    let entries = match fs::read_dir(home).and_then(Iterator::collect::<io::Result<Vec<_>>>) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        entries => entries.map_err(GitError::io("cannot list", home))?,
+    };
+    let mut paths: Vec<PathBuf> = entries.iter().map(fs::DirEntry::path).collect();
+    let is_git = |path: &Path| GIT_ENTRIES.iter().any(|name| path.ends_with(name));
+    paths.sort_by_key(|path| (!path.ends_with("config"), is_git(path)));
+    for path in paths {
+        match fs::symlink_metadata(&path).is_ok_and(|entry| !entry.is_dir()) {
+            true => fs::remove_file(&path).map_err(GitError::io("cannot remove", &path))?,
+            false => remove_folder(&path)?,
+        }
+    }
+    remove_folder(home)
+}
+
+/// Checks both name and contents, because other programs may use such names too.
+pub(crate) fn classify(path: &Path) -> Option<ManagedFolder> {
+    let name = path.file_name()?.to_str()?;
+    let temporary = temporary_id_of(name);
+    let id = temporary.or_else(|| id_of(name))?;
     let entries = fs::read_dir(path).ok()?.collect::<io::Result<Vec<_>>>().ok()?;
     let names: Vec<String> =
         entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
@@ -54,9 +83,7 @@ fn classify(path: &Path) -> Option<ManagedFolder> {
     let is_git = has(&GIT_ENTRIES) || names.iter().all(is_work_entry);
     match temporary {
         Some(_) => is_git.then_some(ManagedFolder::Temporary),
-        None => {
-            (is_git && !has(&FOREIGN_ENTRIES)).then_some(ManagedFolder::Mirror(RepositoryId(id)))
-        }
+        None => (is_git && !has(&FOREIGN_ENTRIES)).then_some(ManagedFolder::Mirror(id)),
     }
 }
 

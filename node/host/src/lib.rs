@@ -39,8 +39,10 @@
 
 use std::sync::Arc;
 
+use aeterna_cluster::gossip::Holdings;
 use aeterna_cluster::name::{Epoch, ShardId};
 use aeterna_cluster::supervisor::{HostError, HostedShard, HostedState, ShardHost};
+use aeterna_repo::shards::DiskReport;
 use aeterna_repo::{Activated, ManagerError, ShardState, ShardStatus};
 use async_trait::async_trait;
 
@@ -58,6 +60,26 @@ pub trait LocalShards: Send + Sync + 'static {
 
     /// The adapter reads only the number, epoch, state and size of each shard.
     fn states(&self) -> Vec<ShardStatus>;
+
+    /// Lists the shards that are not held but have files on the disk.
+    fn left_behind(&self) -> Vec<u32> {
+        Vec::new()
+    }
+
+    /// See [`aeterna_repo::shards::discard`].
+    async fn discard(&self, shard: u32) -> Result<bool, ManagerError> {
+        let _ = shard;
+        Ok(false)
+    }
+}
+
+/// Returns what a node gossips about its disk.
+pub fn holdings(disk: &DiskReport, reaches_database: bool) -> Holdings {
+    let mut holdings = Holdings::default();
+    holdings.copies.extend(disk.copies.iter().copied().map(ShardId));
+    holdings.disk_bytes.extend(disk.bytes.iter().map(|(shard, bytes)| (ShardId(*shard), *bytes)));
+    (holdings.can_write, holdings.reaches_database) = (!disk.is_unwritable, reaches_database);
+    holdings
 }
 
 pub fn shard_host(shards: Arc<dyn LocalShards>) -> Arc<dyn ShardHost> {
@@ -94,6 +116,17 @@ impl ShardHost for Adapter {
 
     async fn release(&self, shard: ShardId, upload: bool) -> Result<(), HostError> {
         self.0.release(shard.0, upload).await.map_err(failed)
+    }
+
+    fn left_behind(&self) -> Vec<ShardId> {
+        self.0.left_behind().into_iter().map(ShardId).collect()
+    }
+
+    async fn discard(&self, shard: ShardId) -> Result<(), HostError> {
+        match self.0.discard(shard.0).await.map_err(failed)? {
+            true => Ok(()),
+            false => Err(HostError::Waits("cold storage lacks some of its data".to_owned())),
+        }
     }
 
     fn held(&self) -> Vec<HostedShard> {

@@ -10,15 +10,17 @@
 mod backup;
 mod compaction;
 mod download;
+mod inventory;
+mod leftovers;
 mod marks;
 mod pass;
 mod queue;
+mod survey;
 mod upload;
 mod waiting;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use aeterna_index::RepositoryId;
 use gix::hash::ObjectId;
@@ -28,6 +30,7 @@ use tracing::field::Empty;
 pub(super) use self::backup::{
     MirrorBackup, copy_metadata_files, discard_archive, files_of, refs_with_objects,
 };
+pub(super) use self::leftovers::spare_files;
 pub(super) use self::marks::{is_damaged, set_fetched};
 use self::pass::Pass;
 pub(super) use self::pass::verify;
@@ -35,14 +38,13 @@ use self::queue::Outcome;
 pub(super) use self::queue::{MirrorQueue, Needs};
 pub(super) use self::waiting::{flush, wait_until_stored};
 use super::inner::Inner;
-use crate::git::{self, GitError, Mirror, ObjectDb, remove_folder};
-use crate::leftovers::{self, ManagedFolder};
+use crate::git::{self, GitError, Mirror, ObjectDb};
 use crate::repository::Repository;
-use crate::shards::{ShardState, Shards};
+use crate::shards::ShardState;
 use crate::{ManagerError, spans};
 
-/// Threads of a cluster node beside that of [`run`], so that one large mirror does not hold up the others.
-pub(super) const ASSISTANTS: usize = 3;
+/// Threads that run passes on a cluster node, so that one large mirror does not hold up the others.
+pub(super) const ASSISTANTS: usize = 4;
 const MAX_IDLE_WAIT: Duration = Duration::from_secs(60);
 
 /// A node's relation to a repository's shard.
@@ -69,41 +71,29 @@ fn role(inner: &Inner, id: RepositoryId) -> Option<Role> {
     }
 }
 
-/// Runs passes, and removes the mirrors of shards that this node no longer holds.
+/// Runs passes on a single server. On a cluster node, this thread surveys the disk instead.
 pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
     let Some(cluster) = &inner.cluster else { return assist(inner, runtime) };
-    aeterna_index::yield_to_searches(inner.config.background_nice);
     if !inner.has_git() {
         tracing::error!("git not found: mirrors are not copied to cold storage");
     }
-    let (mut foreign, mut looked) = (BTreeSet::new(), Instant::now());
-    while !inner.stopping() {
-        if looked.elapsed() >= cluster.config.mirrors_every {
-            let left = remove_foreign_mirrors(inner, cluster, runtime, &foreign);
-            foreign = left.unwrap_or_else(|error| {
-                tracing::warn!(%error, "cannot remove mirrors of shards held by other nodes");
-                BTreeSet::new()
-            });
-            looked = Instant::now();
-        }
-        run_next(inner, runtime, MAX_IDLE_WAIT.min(cluster.config.mirrors_every));
-    }
+    survey::run(inner, cluster, runtime);
 }
 
 pub(crate) fn assist(inner: &Arc<Inner>, runtime: &Handle) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
     while !inner.stopping() {
-        run_next(inner, runtime, MAX_IDLE_WAIT);
+        run_next(inner, runtime);
     }
 }
 
-fn run_next(inner: &Inner, runtime: &Handle, timeout: Duration) {
+fn run_next(inner: &Inner, runtime: &Handle) {
     // Passes wait in the queue until their shard is searched, and while the disk is full.
     let ready = |id, is_urgent| {
         let role = role(inner, id).filter(|role| is_urgent || *role != Role::Successor);
         role.filter(|_| inner.pauses.current().is_none())
     };
-    let Some((mut turn, role)) = inner.mirrors.take(ready, timeout) else { return };
+    let Some((mut turn, role)) = inner.mirrors.take(ready, MAX_IDLE_WAIT) else { return };
     let id = turn.id;
     let span = tracing::info_span!(parent: None, "mirror", repository = %id, trace_id = Empty);
     let span = spans::begin_trace(span, "mirror").entered();
@@ -159,33 +149,4 @@ impl Inner {
 fn recorded_commits(repository: &Repository) -> Vec<ObjectId> {
     let commits = repository.revisions.iter().map(|revision| revision.commit.as_bytes());
     commits.filter_map(|hex| ObjectId::from_hex(hex).ok()).collect()
-}
-
-/// Removes the mirrors of shards that this node does not hold. A mirror is removed only if the previous check
-/// (`before`) also found it, so that a shard that returns soon keeps its mirrors. Mirrors unknown to the catalog are
-/// kept. Returns the remaining mirrors of other nodes' shards.
-fn remove_foreign_mirrors(
-    inner: &Inner,
-    cluster: &Shards,
-    runtime: &Handle,
-    before: &BTreeSet<RepositoryId>,
-) -> Result<BTreeSet<RepositoryId>, ManagerError> {
-    let base = &inner.config.base_path;
-    let mut foreign = BTreeMap::new();
-    for (path, own) in
-        leftovers::managed_folders(base).map_err(GitError::io("cannot list", base))?
-    {
-        if let ManagedFolder::Mirror(id) = own
-            && cluster.held(inner.index.number_of(id)).is_none()
-        {
-            foreign.insert(id, path);
-        }
-    }
-    let ids: Vec<RepositoryId> = foreign.keys().copied().collect();
-    let known = runtime.block_on(inner.catalog.known(&ids))?;
-    for id in ids.iter().filter(|id| before.contains(*id) && known.contains_key(*id)) {
-        tracing::info!(repository = %id, "removing the mirror of another node's shard");
-        foreign.remove(id).as_deref().map(remove_folder).transpose()?;
-    }
-    Ok(foreign.into_keys().collect())
 }

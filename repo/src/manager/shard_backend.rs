@@ -118,6 +118,11 @@ impl ShardBackend for Inner {
         copies::show_newer(self, held).await
     }
 
+    async fn spare_files(&self, shard: u32) -> Result<(Exchange, bool), ManagerError> {
+        let cluster = self.cluster.as_ref().ok_or(ManagerError::NoCluster)?;
+        mirrors::spare_files(self, &cluster.config.cold, shard).await
+    }
+
     fn serves(&self, _: &ShardHandle) {
         self.scheduler.notify_one();
         self.backlog.wake_all();

@@ -1,4 +1,4 @@
-//! Takes over and releases shards as the shard map requires.
+//! Takes over, releases and deletes shards as the shard map requires.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,7 +11,7 @@ use tracing::field::Empty;
 use super::counters::RestoredMirrors;
 use super::{RepoManager, copies};
 use crate::cold_storage::ColdProgress;
-use crate::shards::{self, Activated, NewestUpload, SearchedCopy, ShardStatus, Shards};
+use crate::shards::{self, Activated, DiskReport, NewestUpload, SearchedCopy, ShardStatus, Shards};
 use crate::{ManagerError, spans};
 
 /// Longest interval at which the owners of copies are asked for their newest uploads.
@@ -138,6 +138,31 @@ impl RepoManager {
         let inner = self.inner.clone();
         let work = async move { shards::hand_over(&*inner, &cluster, shard).await };
         tokio::spawn(work).await.map_err(|error| ManagerError::Internal(error.to_string()))?
+    }
+
+    /// Deletes the index, history and mirrors of a shard that is not held; see [`shards::discard`].
+    pub async fn discard_shard(&self, shard: u32) -> Result<bool, ManagerError> {
+        self.check_running()?;
+        let cluster = self.cluster()?;
+        shards::discard(&*self.inner, &cluster, shard).await
+    }
+
+    /// Lists the shards that are not held but have files on the disk.
+    pub fn shards_left_behind(&self) -> Vec<u32> {
+        let Some(cluster) = &self.inner.cluster else { return Vec::new() };
+        let survey = self.inner.mirrors.survey.lock();
+        survey.bytes.keys().copied().filter(|shard| cluster.held(*shard).is_none()).collect()
+    }
+
+    /// Returns what is on the disk, as of a moment ago, without reading it. Outside of a cluster, it lists no shards.
+    pub fn disk_report(&self) -> DiskReport {
+        let current = self.inner.cluster.iter().flat_map(|cluster| cluster.current_copies());
+        let survey = self.inner.mirrors.survey.lock();
+        DiskReport {
+            copies: current.filter(|shard| survey.complete.contains(shard)).collect(),
+            bytes: survey.bytes.clone(),
+            is_unwritable: self.inner.pauses.is_unwritable(),
+        }
     }
 
     /// Returns the epoch under which searches may read a shard on this node; `None` if they may not.

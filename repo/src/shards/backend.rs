@@ -98,5 +98,14 @@ pub trait ShardBackend: Send + Sync + 'static {
     /// Called when another node has taken over a shard, or its restored files cannot be synced. Stops all writes to it.
     fn fenced(&self, shard: u32, error: &ManagerError);
 
+    /// Finds the files that a shard which is not held has beside its index, and that cold storage makes unnecessary.
+    /// Returns a function that deletes them, and whether that leaves none.
+    fn spare_files(
+        &self,
+        _shard: u32,
+    ) -> impl Future<Output = Result<(Exchange, bool), ManagerError>> + Send {
+        async { Ok((Box::new(|| Ok(())) as Exchange, true)) }
+    }
+
     fn notice(&self, _held: &ShardHandle, _what: ShardEvent<'_>) {}
 }

@@ -99,6 +99,31 @@ impl ShardPaths {
         (origin.cluster == cluster).then_some(origin)
     }
 
+    /// Returns the last upload that the folder matched.
+    pub(super) fn based_on(&self, cluster: Uuid) -> Option<Position> {
+        self.origin_of(cluster)?.uploaded
+    }
+
+    fn folders(&self) -> [&PathBuf; 4] {
+        [&self.restoring, &self.replaced, &self.exported, &self.folder]
+    }
+
+    /// Returns whether any file of the shard's index is on the disk.
+    pub fn has_files(&self) -> bool {
+        let mut all = self.folders().into_iter().chain([&self.origin, &self.uploading]);
+        all.any(|path| fs::metadata(path).is_ok())
+    }
+
+    /// Deletes all files. The origin goes first, as nothing trusts a folder without one.
+    pub(super) fn remove(&self) -> Result<(), ColdError> {
+        remove_file(&self.origin)?;
+        sync_folder(&self.index)?;
+        remove_file(&self.origin.with_extension("new"))?;
+        remove_file(&self.uploading.with_extension("uploading-partial"))?;
+        remove_file(&self.uploading)?;
+        self.folders().into_iter().try_for_each(|folder| remove_folder(folder))
+    }
+
     pub(crate) fn is_current(&self, cluster: Uuid, content: Option<&ColdManifest>) -> bool {
         if is_made(Mistake::OldDiskTrusted) {
             return fs::metadata(self.folder.join(MANIFEST_FILE)).is_ok();
@@ -136,7 +161,7 @@ impl ShardPaths {
         content: &ColdManifest,
     ) -> Result<(), ManagerError> {
         sync_files(content, &self.restoring)?;
-        remove_origin(&self.origin)?;
+        remove_file(&self.origin)?;
         remove_folder(&self.replaced)?;
         match fs::rename(&self.folder, &self.replaced) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
@@ -152,7 +177,7 @@ impl ShardPaths {
     }
 
     pub(crate) fn clear(&self) -> Result<(), ColdError> {
-        remove_origin(&self.origin)?;
+        remove_file(&self.origin)?;
         empty_folder(&self.folder)?;
         sync_folder(&self.index)
     }
@@ -280,10 +305,10 @@ pub(crate) fn is_manifest(content: &ColdManifest, key: &str) -> bool {
     content.files().any(|(name, file)| name == MANIFEST_FILE && file.key == key)
 }
 
-fn remove_origin(origin: &Path) -> Result<(), ColdError> {
-    match fs::remove_file(origin) {
+fn remove_file(path: &Path) -> Result<(), ColdError> {
+    match fs::remove_file(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(ColdError::io("cannot remove", origin)(error))
+            Err(ColdError::io("cannot remove", path)(error))
         }
         _ => Ok(()),
     }

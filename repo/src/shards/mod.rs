@@ -1,4 +1,4 @@
-//! Lifecycle of a shard on a node of a cluster: takeover, copying, upload, handover and release.
+//! Lifecycle of a shard on a node of a cluster: takeover, copying, upload, handover, release and deletion.
 //!
 //! This module decides which content a shard's folder may hold, and when the shard may be searched,
 //! written and uploaded. A [`ShardBackend`] provides the content: real indexes in the repository
@@ -7,22 +7,27 @@
 mod backend;
 mod copies;
 mod copy_state;
+mod discard;
 mod folder;
 mod lifecycle;
 pub mod mistakes;
 mod registry;
+mod report;
 mod uploads;
 
 pub use self::backend::{Exchange, ShardBackend, ShardEvent};
 pub(crate) use self::copies::catch_up;
 pub use self::copies::follow;
 pub use self::copy_state::{CopyStatus, NewestUpload};
+pub use self::discard::discard;
 pub use self::folder::ShardPaths;
 pub(crate) use self::folder::remove_leftovers;
 pub use self::lifecycle::{activate, hand_over, release, replicate};
+pub(crate) use self::registry::MAX_BEHIND;
 pub use self::registry::{
     Activated, SearchedCopy, ShardHandle, ShardSource, ShardState, ShardStatus, Shards,
 };
+pub use self::report::DiskReport;
 pub use self::uploads::upload;
 pub(crate) use self::uploads::upload_now;
 

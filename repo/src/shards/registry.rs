@@ -22,6 +22,8 @@ const NEVER_UPLOADED: u64 = u64::MAX;
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(4);
 /// Equals [`CATALOG_TIMEOUT`], so that only one caller at a time waits for an unavailable catalog.
 const CATALOG_RETRY_DELAY: Duration = CATALOG_TIMEOUT;
+/// A copy that has been behind for this long no longer counts as a copy of its shard.
+pub(crate) const MAX_BEHIND: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "state", rename_all = "lowercase")]
@@ -313,8 +315,10 @@ impl ShardHandle {
 pub struct Shards {
     pub config: ClusterShards,
     held: Mutex<BTreeMap<u32, Arc<ShardHandle>>>,
+    /// Number of handles that each shard has had.
+    times_held: Mutex<HashMap<u32, u64>>,
     is_claim_checked: AtomicBool,
-    /// Held while a shard is activated, copied, handed over or released.
+    /// Held while a shard is activated, copied, handed over, released or deleted.
     shard_locks: Mutex<HashMap<u32, Arc<AsyncMutex<()>>>>,
     pub upload: Notify,
     are_uploads_stopped: watch::Sender<bool>,
@@ -332,6 +336,7 @@ impl Shards {
         Self {
             config,
             held,
+            times_held: Mutex::default(),
             is_claim_checked,
             shard_locks,
             upload,
@@ -369,6 +374,16 @@ impl Shards {
         let held = self.held(shard)?;
         let behind = held.behind()?;
         Some(SearchedCopy { epoch: held.epoch, behind, is_stale: behind > self.config.stale_after })
+    }
+
+    /// Lists the shards, owned or not, whose index is complete and has not been behind for long.
+    pub fn current_copies(&self) -> Vec<u32> {
+        let limit = MAX_BEHIND.max(self.config.stale_after);
+        // In this order, a copy that becomes an owned shard passes one of the checks.
+        let is_current = |held: &Arc<ShardHandle>| {
+            held.behind().is_some_and(|behind| behind <= limit) || held.is_searched()
+        };
+        self.all_held().into_iter().filter(is_current).map(|held| held.shard).collect()
     }
 
     /// Returns the newest upload of a shard that this node owns.
@@ -458,7 +473,13 @@ impl Shards {
     }
 
     pub(crate) fn hold(&self, held: Arc<ShardHandle>) {
-        self.held.lock().insert(held.shard, held);
+        let shard = held.shard;
+        self.held.lock().insert(shard, held);
+        *self.times_held.lock().entry(shard).or_default() += 1;
+    }
+
+    pub(super) fn times_held(&self, shard: u32) -> u64 {
+        self.times_held.lock().get(&shard).copied().unwrap_or(0)
     }
 
     pub(crate) fn forget(&self, shard: u32) {

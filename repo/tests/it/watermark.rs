@@ -50,3 +50,33 @@ async fn a_nearly_full_disk_stops_fetching_and_indexing_until_there_is_room() {
     assert_eq!(search(&manager, "needle two count:all").len(), 1);
     manager.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_disk_without_inodes_is_unwritable_until_it_has_some_to_spare() {
+    let node = Node::new();
+    let (inodes, looks) = (Arc::new(AtomicU64::new(50)), Arc::new(AtomicU64::new(0)));
+    let mut config = node.config();
+    let (reported, counted) = (inodes.clone(), looks.clone());
+    config.disk = DiskProbe::with_inodes(move |_| {
+        counted.fetch_add(1, Ordering::SeqCst);
+        Ok((DiskSpace { total: 100, free: 90 }, reported.load(Ordering::SeqCst)))
+    });
+    config.disk_critical_percent = 90;
+    config.disk_look_every = Duration::from_millis(5);
+    let manager = RepoManager::open(config).await.unwrap();
+    for (used, is_paused, is_unwritable) in
+        [(89, false, false), (90, true, true), (88, false, true), (86, false, false)]
+    {
+        inodes.store(used, Ordering::SeqCst);
+        // A check measures two folders, so a whole one has ended by then.
+        let (enough, deadline) = (looks.load(Ordering::SeqCst) + 5, Instant::now() + TIMEOUT);
+        while looks.load(Ordering::SeqCst) < enough {
+            assert!(Instant::now() < deadline, "the disk is not checked");
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+        let pause = manager.health().await.paused;
+        assert_eq!(pause.is_some_and(|pause| pause.reason.contains("inodes")), is_paused, "{used}");
+        assert_eq!(manager.disk_report().is_unwritable, is_unwritable, "{used}");
+    }
+    manager.shutdown().await;
+}

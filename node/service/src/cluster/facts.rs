@@ -5,10 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use aeterna_cluster::consensus;
-use aeterna_cluster::gossip::{Facts, GroupFacts, KnownVoters, RestoreProgress};
+use aeterna_cluster::gossip::{Facts, GroupFacts, Holdings, KnownVoters, RestoreProgress};
 use aeterna_cluster::name::ShardId;
 
-use aeterna_repo::{DiskSpace, ShardState, ShardStatus};
+use aeterna_repo::{DiskSpace, RepoManager, ShardState, ShardStatus};
 
 use super::Cluster;
 
@@ -38,6 +38,10 @@ const QUORUM_LOST: u64 = 5_000;
 pub fn leads(status: &consensus::Status) -> bool {
     let has_quorum = status.quorum_ack_millis.is_some_and(|millis| millis < QUORUM_LOST);
     status.is_leader() && (has_quorum || status.voters.len() == 1)
+}
+
+pub(super) fn holdings(manager: &RepoManager) -> Holdings {
+    aeterna_host::holdings(&manager.disk_report(), manager.catalog().is_available())
 }
 
 impl Cluster {

@@ -58,4 +58,12 @@ impl LocalShards for Host {
     fn states(&self) -> Vec<ShardStatus> {
         self.manager.shard_states()
     }
+
+    fn left_behind(&self) -> Vec<u32> {
+        self.manager.shards_left_behind()
+    }
+
+    async fn discard(&self, shard: u32) -> Result<bool, ManagerError> {
+        self.manager.discard_shard(shard).await
+    }
 }

@@ -21,7 +21,7 @@ use tonic::transport::server::TcpIncoming;
 
 use super::busy::Busy;
 use super::certificates::{self, NodeCertificates};
-use super::facts::PUBLISH_INTERVAL;
+use super::facts::{PUBLISH_INTERVAL, holdings};
 use super::hedging::Hedging;
 use super::host::Host;
 use super::metrics::ClusterMetrics;
@@ -109,7 +109,9 @@ impl Opening {
             heartbeat_timeout,
             grace: GOSSIP_GRACE.max(heartbeat_timeout * 3),
         };
-        let membership = Arc::new(Membership::start(gossip_config, facts.clone()).await?);
+        let report = holdings(&manager);
+        let membership = Membership::start_reporting(gossip_config, facts.clone(), &report).await?;
+        let membership = Arc::new(membership);
         let adapter: Arc<dyn MembershipApi> =
             GossipAdapter::new(&membership, config.disk_high_percent * 10);
         let router = Router::new(
@@ -306,6 +308,7 @@ impl Cluster {
 
     async fn publish_facts(&self) {
         loop {
+            self.membership.update_holdings(&holdings(&self.manager)).await;
             self.membership.update(self.facts()).await;
             tokio::time::sleep(PUBLISH_INTERVAL).await;
         }

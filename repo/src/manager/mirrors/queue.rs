@@ -9,11 +9,13 @@ use aeterna_index::RepositoryId;
 use parking_lot::{Condvar, Mutex};
 use time::OffsetDateTime;
 
+use super::survey::Survey;
 use crate::ManagerError;
 use crate::catalog::Record;
 use crate::cold_storage::Position;
 use crate::git::GitError;
 use crate::repository::State;
+use crate::shards::MAX_BEHIND;
 
 /// Passes that nobody waits for leave the other threads free.
 const MAX_BACKGROUND_PASSES: usize = 2;
@@ -113,6 +115,8 @@ struct Entries {
     all: HashMap<RepositoryId, Entry>,
     queue: BTreeSet<(Slot, RepositoryId)>,
     locked: HashSet<RepositoryId>,
+    /// Mirrors whose lock was released since [`MirrorQueue::take_written`]; `None` if nothing calls that.
+    written: Option<HashSet<RepositoryId>>,
     background_passes: usize,
     is_closed: bool,
 }
@@ -148,6 +152,7 @@ pub(crate) struct MirrorQueue {
     entries: Mutex<Entries>,
     changed: Condvar,
     pub(super) has_git: OnceLock<bool>,
+    pub(crate) survey: Mutex<Survey>,
 }
 
 impl MirrorQueue {
@@ -242,6 +247,30 @@ impl MirrorQueue {
         (entry.is_exchanging(), matches!(outcome, Some(Outcome::Failed | Outcome::Unavailable)))
     }
 
+    /// Returns whether passes keep a mirror complete, or have found that cold storage cannot supply what it lacks. A
+    /// replica waits longer than the owner, whose upload may still come.
+    pub(super) fn is_settled(&self, id: RepositoryId, is_owner: bool) -> bool {
+        let entries = self.entries.lock();
+        let Some(entry) = entries.all.get(&id) else { return false };
+        entry.last.is_some_and(|last| match last.outcome {
+            Outcome::Done => !entry.is_exchanging() || last.at.elapsed() < MAX_BEHIND,
+            Outcome::Behind => is_owner || entry.failures >= MAX_PASSES_BEHIND,
+            Outcome::Deferred | Outcome::Failed | Outcome::Unavailable => false,
+        })
+    }
+
+    pub(super) fn request_unless_pending(&self, id: RepositoryId) {
+        let is_pending = |entry: &Entry| entry.slot.is_some() || entry.running.is_some();
+        if !self.entries.lock().all.get(&id).is_some_and(is_pending) {
+            self.request(id, Needs::EXCHANGE);
+        }
+    }
+
+    /// Returns the mirrors that may have been written since the last call.
+    pub(super) fn take_written(&self) -> HashSet<RepositoryId> {
+        self.entries.lock().written.replace(HashSet::new()).unwrap_or_default()
+    }
+
     pub(super) fn exchanging(&self, wanted: impl Fn(&RepositoryId) -> bool) -> Vec<RepositoryId> {
         let entries = self.entries.lock();
         let found = entries.all.iter().filter(|(id, entry)| entry.is_exchanging() && wanted(id));
@@ -324,6 +353,11 @@ impl MirrorQueue {
         }
     }
 
+    /// Blocks for `time`, or until the queue is closed.
+    pub(super) fn sleep(&self, time: Duration) {
+        self.changed.wait_while_for(&mut self.entries.lock(), |entries| !entries.is_closed, time);
+    }
+
     pub(crate) fn close(&self) {
         self.change(|entries| entries.is_closed = true);
     }
@@ -342,7 +376,11 @@ pub(crate) struct MirrorLock {
 
 impl Drop for MirrorLock {
     fn drop(&mut self) {
-        self.queue.entries.lock().locked.remove(&self.id);
+        let mut entries = self.queue.entries.lock();
+        entries.locked.remove(&self.id);
+        if let Some(written) = &mut entries.written {
+            written.insert(self.id);
+        }
     }
 }
 

@@ -1,0 +1,163 @@
+//! The thread that keeps a node's [`DiskReport`](crate::shards::DiskReport) up to date: the size of each shard, and which
+//! copies have their mirrors.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_index::search::Visible;
+use aeterna_index::{RepositoryId, Shard};
+use gix::hash::ObjectId;
+use tokio::runtime::Handle;
+
+use super::inventory::Inventory;
+use super::leftovers::Strays;
+use crate::manager::inner::Inner;
+use crate::shards::{MAX_BEHIND, Shards};
+
+const INTERVAL: Duration = Duration::from_millis(200);
+/// Interval at which a complete copy is checked again.
+const CHECK_EVERY: Duration = Duration::from_secs(5);
+
+#[derive(Default)]
+pub(crate) struct Survey {
+    pub(crate) complete: BTreeSet<u32>,
+    pub(crate) bytes: BTreeMap<u32, u64>,
+}
+
+pub(super) fn run(inner: &Arc<Inner>, cluster: &Shards, runtime: &Handle) {
+    let (mut inventory, mut strays) = (Inventory::default(), Strays::default());
+    let mut copies: BTreeMap<u32, Completeness> = BTreeMap::new();
+    while !inner.stopping() {
+        let has_more = inventory.update(inner);
+        let mut before = std::mem::take(&mut copies);
+        for number in cluster.current_copies() {
+            let mut copy = before.remove(&number).unwrap_or_default();
+            if copy.is_due()
+                && (copy.is_complete || inventory.is_measured(number))
+                && let Some(shard) = inner.index.shard(number)
+            {
+                let lack = find_lack(inner, cluster, &shard, &mut copy.found);
+                copy.note(lack, Instant::now());
+                let mirrors = inventory.mirrors_of(number);
+                strays.add(mirrors.filter(|id| shard.repository(*id).is_none()));
+            }
+            copies.insert(number, copy);
+        }
+        let complete = copies.iter().filter(|(_, copy)| copy.is_complete).map(|(shard, _)| *shard);
+        let survey = Survey { complete: complete.collect(), bytes: inventory.bytes() };
+        *inner.mirrors.survey.lock() = survey;
+        strays.remove_unneeded(inner, runtime, cluster.config.mirrors_every);
+        if !has_more {
+            inner.mirrors.sleep(INTERVAL);
+        }
+    }
+}
+
+/// What a copy lacks. The value stays the same while the copy makes no progress.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Lack {
+    Mirror(RepositoryId),
+    /// A push that the catalog records is not in this generation of the index.
+    Push {
+        generation: u64,
+    },
+}
+
+/// The mirrors that were found to have the commits of one generation of the index.
+#[derive(Default)]
+struct FoundMirrors {
+    generation: u64,
+    ids: HashSet<RepositoryId>,
+}
+
+fn find_lack(
+    inner: &Inner,
+    cluster: &Shards,
+    shard: &Shard,
+    found: &mut FoundMirrors,
+) -> Option<Lack> {
+    let generation = shard.generation();
+    if found.generation != generation {
+        *found = FoundMirrors { generation, ids: HashSet::new() };
+    }
+    let is_owner = cluster.searches(shard.number()).is_some();
+    let ids: Vec<RepositoryId> = shard.repositories().iter().map(|info| info.id).collect();
+    let has_mirror = |id: RepositoryId| {
+        let revisions = shard.revisions(id).unwrap_or_default();
+        let commits = revisions.values().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok());
+        matches!(inner.open_complete(id, &commits.collect::<Vec<_>>()), Ok(Some(_)))
+    };
+    for id in ids {
+        if inner.mirrors.is_settled(id, is_owner) || found.ids.contains(&id) {
+            continue;
+        }
+        if !has_mirror(id) {
+            inner.mirrors.request_unless_pending(id);
+            return Some(Lack::Mirror(id));
+        }
+        found.ids.insert(id);
+    }
+    // No node has more than the owner, which indexes again what its predecessor did not upload.
+    let is_outdated =
+        !is_owner && !inner.visibility.outdated(&[shard.number()], &Visible::All).is_empty();
+    is_outdated.then_some(Lack::Push { generation })
+}
+
+/// A copy is complete from the first check that finds all of its mirrors, until it has lacked the same thing for
+/// [`MAX_BEHIND`].
+#[derive(Default)]
+struct Completeness {
+    is_complete: bool,
+    checked_at: Option<Instant>,
+    lack: Option<(Lack, Instant)>,
+    found: FoundMirrors,
+}
+
+impl Completeness {
+    fn is_due(&self) -> bool {
+        !self.is_complete || self.checked_at.is_none_or(|at| at.elapsed() >= CHECK_EVERY)
+    }
+
+    fn note(&mut self, lack: Option<Lack>, now: Instant) {
+        self.checked_at = Some(now);
+        let same = self.lack.filter(|(before, _)| Some(*before) == lack);
+        self.lack = same.or(lack.map(|lack| (lack, now)));
+        self.is_complete = match self.lack {
+            None => true,
+            Some((_, since)) if now.duration_since(since) >= MAX_BEHIND => false,
+            Some((Lack::Mirror(_), _)) => self.is_complete,
+            // A busy shard always lacks some push.
+            Some((Lack::Push { .. }, _)) => true,
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_is_complete_until_it_has_lacked_something_for_long() {
+        let mirror = |id| Some(Lack::Mirror(RepositoryId(uuid::Uuid::from_u128(id))));
+        let push = |generation| Some(Lack::Push { generation });
+        let (mut copy, start) = (Completeness::default(), Instant::now());
+        let checks = [
+            (mirror(1), false),
+            (mirror(2), false),
+            (push(1), true),
+            (push(2), true),
+            (mirror(1), true),
+            (push(3), true),
+            (push(3), false),
+            (None, true),
+            (mirror(1), true),
+            (mirror(1), false),
+            (mirror(2), false),
+        ];
+        for (step, (lack, is_complete)) in (0u32..).zip(checks) {
+            copy.note(lack, start + MAX_BEHIND * step);
+            assert_eq!(copy.is_complete, is_complete, "step {step}");
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! Deletes the files of a shard that this node no longer holds.
+
+use super::backend::ShardBackend;
+use super::registry::Shards;
+use crate::{ManagerError, blocking};
+
+/// Deletes the index of a shard that is not held, and its files beside the index. The caller must know that other nodes
+/// have the shard. Returns false if files were kept because cold storage lacks their content.
+///
+/// Deleting needs no free space, and may be interrupted anywhere: what remains never passes for a complete shard.
+///
+/// # Errors
+/// When cold storage, the catalog or the disk fails. The call may be repeated.
+pub async fn discard(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    shard: u32,
+) -> Result<bool, ManagerError> {
+    let holds = shards.times_held(shard);
+    if shards.held(shard).is_some() {
+        return Ok(true);
+    }
+    // The checks run without the shard's lock, so that they never delay a takeover.
+    shards.check_claim().await?;
+    let (_, content) = shards.config.cold.newest_above(shard, None).await?;
+    let places = backend.places(shard);
+    if places.based_on(shards.config.cluster) > content.map(|content| content.origin) {
+        return Ok(false);
+    }
+    let (delete_others, is_all) = backend.spare_files(shard).await?;
+    let guard = shards.shard_lock(shard).lock_owned().await;
+    if shards.times_held(shard) != holds {
+        return Ok(true);
+    }
+    blocking::run("discard-shard", move || {
+        // The thread outlives a cancelled caller.
+        let _guard = guard;
+        delete_others()?;
+        if is_all && places.has_files() {
+            places.remove()?;
+            tracing::info!(shard, "moved shard deleted");
+        }
+        Ok(is_all)
+    })
+    .await
+}
