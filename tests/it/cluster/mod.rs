@@ -2,13 +2,19 @@
 
 mod database;
 mod departures;
+mod disks;
 mod forges;
 mod forwards;
+mod green;
 mod idle;
 mod operations;
+mod pipes;
+mod pages;
+mod outage;
 mod placement;
 mod recovery;
 mod replicas;
+mod restarts;
 mod restored;
 mod returns;
 mod secured;
@@ -194,6 +200,11 @@ fn with_copies_of_shards_no_answer_misses_anything_when_a_node_is_killed() {
         }
         cluster.signal(victim, "-KILL");
         let settled = std::panic::catch_unwind(AssertUnwindSafe(|| {
+            let owns_nothing = |status: &Value| status["nodes"][victim]["shardsOwned"] == 0;
+            cluster.wait_for(via, "taken over", owns_nothing);
+            // Otherwise the node would be expected back for a while.
+            let removed = cluster.cli(via, &["node", "remove", &cluster.nodes[victim].name]);
+            assert_eq!(removed.code, 0, "{removed:?}");
             cluster.settled(via, 2);
         }));
         is_over.store(true, Ordering::Release);
@@ -333,6 +344,11 @@ fn a_cluster_goes_on_after_it_was_stopped_as_a_whole() {
 #[test]
 fn forks_get_the_same_shard_through_any_node() {
     let forks = repositories(3);
+    for fork in &forks[1..] {
+        fork.git(&["fetch", "-q", &forks[0].url()]);
+        fork.git(&["reset", "-q", "--soft", "FETCH_HEAD"]);
+        fork.commit("the fork's own");
+    }
     let cluster = Cluster::start(2, &["rebalance.auto=false"]);
     cluster.settled(0, 2);
     cluster.settled(1, 2);
