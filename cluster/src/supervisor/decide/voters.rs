@@ -6,6 +6,9 @@
 //!
 //! Voters that stop in an orderly way keep their votes, because they usually come back. If the remaining voters would
 //! not be a majority, the stopping voters wait until they are replaced or removed.
+//!
+//! While all voters are healthy, a vote moves to a zone that has at least two votes less. Each such move makes the zones
+//! more even, so votes never move back and forth.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,6 +17,7 @@ use super::{Action, Situation};
 use crate::consensus::{RaftId, RaftNode};
 use crate::gossip::Liveness;
 use crate::name::NodeName;
+use crate::shard_map::ShardMap;
 use crate::supervisor::rules::wanted_voters;
 use crate::supervisor::view::PeerView;
 
@@ -25,6 +29,8 @@ pub(super) fn next_change(situation: &Situation) -> Option<Action> {
     group
         .add_learner_if_needed()
         .or_else(|| group.change_voters())
+        // A learner that gets no log must not keep the addresses from being updated.
+        .or_else(|| group.spread().map(|step| readdress(situation).unwrap_or(step)))
         .or_else(|| group.remove_unneeded_learner())
         .or_else(|| readdress(situation))
 }
@@ -63,7 +69,7 @@ impl<'a> VoterState<'a> {
         });
         Self {
             situation,
-            wanted: wanted_voters(situation.map.members().len()),
+            wanted: wanted_in_zones(situation.map),
             lost,
             ready: ready.map(|(id, _)| *id).collect(),
             is_late,
@@ -119,6 +125,36 @@ impl<'a> VoterState<'a> {
         let after = after.difference(&remove).copied().collect();
         (self.can_decide(&voters) && self.can_decide(&after))
             .then_some(Action::ChangeVoters { add, remove })
+    }
+
+    /// Returns the next step in moving a vote from the zone with the most voters to one with fewer.
+    fn spread(&self) -> Option<Action> {
+        let Situation { raft, peers, memory, rules, now, .. } = *self.situation;
+        let is_steady = |(id, voter): (&RaftId, &RaftNode)| {
+            let peer = peers.get(&voter.name);
+            self.is_alive(*id)
+                && peer.is_some_and(|peer| can_vote(self.situation, &voter.name, peer, false))
+        };
+        if self.voters() != self.wanted
+            || memory.stable_for(now) < rules.settle
+            || !raft.voters.iter().all(is_steady)
+        {
+            return None;
+        }
+        let voters: BTreeSet<RaftId> = raft.voters.keys().copied().collect();
+        let in_zone = |id: &RaftId| self.voters_in_zone(*id, &voters);
+        // A zone that can spare a vote has a voter other than the leader.
+        let old = voters.iter().copied().filter(|id| *id != raft.id).max_by_key(in_zone)?;
+        let is_better = |zone_voters: usize| zone_voters + 1 < in_zone(&old);
+        if let Some(new) = self.ready.iter().copied().min_by_key(in_zone)
+            && is_better(in_zone(&new))
+        {
+            return Some(Action::ChangeVoters { add: [new].into(), remove: [old].into() });
+        }
+        let (id, member) = self.candidate()?;
+        let zone_of = |node: &RaftNode| peers.get(&node.name).map(|peer| &peer.zone);
+        let neighbours = raft.voters.values().filter(|voter| zone_of(voter) == zone_of(&member));
+        is_better(neighbours.count()).then_some(Action::AddLearner { id, member })
     }
 
     /// Returns the learners to promote, each from the zone with the fewest voters.
@@ -217,6 +253,21 @@ impl<'a> VoterState<'a> {
         let Some(own_zone) = zone(&id) else { return 0 };
         voters.iter().filter(|voter| zone(voter).as_ref() == Some(&own_zone)).count()
     }
+}
+
+/// Returns the wanted number of voters. It is two less than usual if only then no zone needs to have a majority.
+fn wanted_in_zones(map: &ShardMap) -> usize {
+    let mut zones: BTreeMap<&String, usize> = BTreeMap::new();
+    for zone in map.members().values().filter_map(|member| member.zone.as_ref()) {
+        *zones.entry(zone).or_default() += 1;
+    }
+    let without_zone = map.members().len() - zones.values().sum::<usize>();
+    let can_spread = |voters: usize| {
+        let minorities = zones.values().map(|members| (*members).min(voters / 2));
+        without_zone + minorities.sum::<usize>() >= voters
+    };
+    let usual = wanted_voters(map.members().len());
+    if usual > 3 && !can_spread(usual) && can_spread(usual - 2) { usual - 2 } else { usual }
 }
 
 /// Updates the address of a member that has moved, for example after a restart.

@@ -53,6 +53,75 @@ fn voters_are_chosen_from_different_zones() {
     assert_eq!(world.voters(), [100, 103, 105]);
 }
 
+/// Returns a settled cluster with a node for each letter, which is its zone.
+fn in_zones(zones: &str) -> TestCluster {
+    let mut world = TestCluster::new(0, 0);
+    add_in_zones(&mut world, zones);
+    world.run(secs(20));
+    world
+}
+
+fn add_in_zones(world: &mut TestCluster, zones: &str) {
+    for zone in zones.chars() {
+        let number = world.peers.len() as u64;
+        world.hear(number);
+        world.peers.get_mut(&name(number)).unwrap().zone = Some(zone.to_string());
+    }
+}
+
+fn zones_of_voters(world: &TestCluster) -> String {
+    let zone = |voter: &RaftNode| world.peers[&voter.name].zone.clone().unwrap();
+    let mut zones: Vec<String> = world.raft.voters.values().map(zone).collect();
+    zones.sort();
+    zones.concat()
+}
+
+#[test]
+fn zones_that_are_added_later_get_voters() {
+    for (first, later, expected, count) in [
+        ("aab", "bcc", "abc", 1),
+        ("aaa", "bc", "abc", 2),
+        ("aaaaaaa", "bbcc", "aabbc", 3),
+        // With two zones, one always has the majority.
+        ("aaa", "bbb", "aab", 1),
+        ("aab", "bbb", "aab", 0),
+        // Of five voters, three would be in one zone.
+        ("aaaaaaa", "bc", "abc", 3),
+    ] {
+        let mut world = in_zones(first);
+        add_in_zones(&mut world, later);
+        let actions = world.run(secs(15));
+        assert_eq!(zones_of_voters(&world), expected, "{first} and {later}: {actions:?}");
+        assert_eq!(changes(&actions).len(), count, "{first} and {later}: {actions:?}");
+        assert!(world.voters().contains(&100), "the leader keeps its vote");
+        assert_eq!((world.run(secs(600)), world.raft.learners.len()), (Vec::new(), 0));
+    }
+}
+
+#[test]
+fn votes_move_between_zones_only_while_all_voters_are_steady() {
+    let mut world = in_zones("aab");
+    world.silence(2);
+    world.run(secs(15));
+    add_in_zones(&mut world, "c");
+    assert_eq!(changes(&world.run(secs(100))), [] as [&Action; 0]);
+    world.hear(2);
+    assert_eq!(changes(&world.run(secs(25))), [] as [&Action; 0]);
+    assert_eq!(changes(&world.run(secs(10))), [&votes(&[103], &[101])]);
+}
+
+#[test]
+fn a_zone_gets_its_vote_back_after_an_outage() {
+    let mut world = in_zones("abca");
+    world.silence(2);
+    world.run(secs(400));
+    assert_eq!(zones_of_voters(&world), "aab");
+    world.hear(2);
+    assert_eq!(changes(&world.run(secs(25))), [] as [&Action; 0]);
+    world.run(secs(10));
+    assert_eq!(zones_of_voters(&world), "abc");
+}
+
 #[test]
 fn a_dead_voter_is_replaced_after_a_grace_period_by_a_learner() {
     let mut world = TestCluster::settled(4, 8);
