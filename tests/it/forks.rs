@@ -1,5 +1,7 @@
-//! Tests that forks store their common contents once, unless that could reveal private files.
+//! Tests that forks store their common contents once, unless that could reveal private files, and that unrelated
+//! repositories of one name are spread over the shards.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -8,7 +10,9 @@ use serde_json::Value;
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::concurrency::wait_until;
-use crate::harness::{Git, Server, wait_until_whole};
+use crate::credentials::PLAIN;
+use crate::forges::Forge;
+use crate::harness::{Git, Server, ServerOptions, wait_until_whole};
 
 const NAMES: [&str; 2] = ["a/project", "b/project"];
 
@@ -64,5 +68,70 @@ fn private_forks_share_a_segment_only_if_the_setting_allows_it() {
         }
         wait_until(|| segments(&guarded.server) == expected);
         assert_eq!(guarded.found(ADMINISTRATOR, "file_7_end"), NAMES);
+    }
+}
+
+/// Number of unrelated repositories that do not all get the same shard by chance.
+const TEAMS: u32 = 5;
+
+/// Creates the repositories `NAME0`, `NAME1` and so on beside the forge's own, and `NAME-fork`. That is a fork of the
+/// last one, and both have commits that the other lacks.
+fn create_namesakes(forge: &Forge, name: &str) {
+    let git = |folder: &str, arguments: &[&str]| {
+        forge.git.git(&[&["-C", &format!("../{folder}")], arguments].concat());
+    };
+    let commit = |folder: &str| {
+        let path = forge.git.path().with_file_name(folder).join(format!("{folder}.txt"));
+        fs::write(&path, fs::read_to_string(&path).unwrap_or_default() + "line\n").unwrap();
+        git(folder, &["add", "-A"]);
+        git(folder, &["commit", "-qm", folder]);
+    };
+    for team in 0..TEAMS {
+        git(".", &["init", "-q", "-b", "main", &format!("{name}{team}")]);
+        commit(&format!("{name}{team}"));
+    }
+    let (last, fork) = (format!("{name}{}", TEAMS - 1), format!("{name}-fork"));
+    git(".", &["clone", "-q", &last, &fork]);
+    commit(&last);
+    commit(&fork);
+}
+
+#[test]
+fn namesakes_are_spread_and_their_forks_join_them() {
+    let (forge, server) = (Forge::start(), Server::start_with(&ServerOptions::set(&[PLAIN])));
+    forge.add_credential(&server, "");
+    let folders = |name: &str| -> Vec<(String, String)> {
+        let teams = (0..TEAMS).map(|team| (format!("{name}{team}"), format!("team{team}/{name}")));
+        teams.chain([(format!("{name}-fork"), format!("zoe/{name}"))]).collect()
+    };
+    let url = |folder: &str| forge.host.url(&format!("{folder}/.git"));
+
+    create_namesakes(&forge, "listed");
+    let listed = (1..).zip(folders("listed")).map(|(id, (folder, name))| {
+        let mut listed = forge.repository(id, &name);
+        listed["clone_url"] = url(&folder).into();
+        listed["fork"] = folder.ends_with("fork").into();
+        listed
+    });
+    forge.has(&listed.collect::<Vec<_>>());
+    let connected = server.cli(&["connect", &forge.host.url(""), "--kind", "gitea", "--wait"]);
+    assert_eq!(connected.code, 0, "{connected:?}");
+
+    create_namesakes(&forge, "added");
+    for (number, (folder, name)) in folders("added").into_iter().enumerate() {
+        let path = forge.git.path().with_file_name(&folder).display().to_string();
+        let source = if number % 2 == 0 { path } else { url(&folder) };
+        let added = server.cli(&["repo", "add", &source, "--name", &name]);
+        assert_eq!(added.code, 0, "{added:?}");
+    }
+
+    for name in ["listed", "added"] {
+        let shard = |(_, name): (String, String)| {
+            let shown = server.cli(&["repo", "show", &name, "--json"]);
+            serde_json::from_str::<Value>(&shown.stdout).unwrap()["shard"].as_u64().unwrap()
+        };
+        let shards: Vec<u64> = folders(name).into_iter().map(shard).collect();
+        assert!(BTreeSet::from_iter(&shards).len() > 1, "{name}: {shards:?}");
+        assert_eq!(shards[shards.len() - 2], shards[shards.len() - 1], "{name}: {shards:?}");
     }
 }

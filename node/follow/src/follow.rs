@@ -4,13 +4,14 @@ mod apply;
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
 use aeterna_node_api::connections::ConnectionFilter;
 use aeterna_node_service::cluster::{Location, local_repository_id};
 use aeterna_repo::catalog::{PendingRepository, Work};
 use aeterna_repo::collection::{ISSUES, collection};
+use aeterna_repo::manager::Relatives;
 use aeterna_repo::{DOCUMENTS, ForgeFacts, ISSUE_BRANCHES, ManagerError};
 use uuid::Uuid;
 
@@ -20,6 +21,9 @@ use super::{Forges, caller_of};
 /// Interval at which the catalog is checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const PAGE: u32 = 500;
+/// Time that one round spends on choosing shards, which may ask remotes. Further additions wait for the next round, so
+/// that they do not hold up changes that narrow access.
+const MAX_CHOOSING: Duration = Duration::from_secs(10);
 
 impl Forges {
     pub(super) async fn follow(&self) {
@@ -46,6 +50,7 @@ impl Forges {
     async fn follow_all(&self) -> Result<(), ManagerError> {
         let (catalog, mut outcome) = (self.manager.catalog(), Ok(()));
         let mut after: Option<PendingRepository> = None;
+        let mut choosing = Duration::ZERO;
         loop {
             let page = catalog.pending_connected(after.as_ref(), PAGE).await?;
             let is_last = page.len() < PAGE as usize;
@@ -55,7 +60,7 @@ impl Forges {
                 if self.stop.is_cancelled() {
                     return outcome;
                 }
-                match self.follow_one(pending, &mut actors).await {
+                match self.follow_one(pending, &mut actors, &mut choosing).await {
                     Err(error) if error.is_final() => {
                         let known = pending.repository.map(|id| (id, pending.is_own));
                         catalog.mark_applied(pending, known, Some(&error.to_string())).await?;
@@ -75,15 +80,16 @@ impl Forges {
         &self,
         pending: &PendingRepository,
         actors: &mut HashMap<Uuid, Actor>,
+        choosing: &mut Duration,
     ) -> Result<(), ManagerError> {
         let catalog = self.manager.catalog();
-        let id = match (pending.repository, pending.connected.wanted) {
+        match (pending.repository, pending.connected.wanted) {
             (None, false) => return self.finish(pending, None).await,
-            (Some(id), _) => Some(id).filter(|id| self.is_here(*id)),
-            (None, true) => self.new_id_here(pending),
-        };
-        // The node that owns the repository applies the change.
-        let Some(id) = id else { return Ok(()) };
+            // The node that owns the repository applies the change.
+            (Some(id), _) if !self.is_here(id) => return Ok(()),
+            (None, true) if *choosing >= MAX_CHOOSING => return Ok(()),
+            _ => {}
+        }
         let actor = match actors.entry(pending.connection) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(unknown) => match self.actor(pending.connection).await? {
@@ -91,6 +97,16 @@ impl Forges {
                 None => return Ok(()),
             },
         };
+        let id = match pending.repository {
+            Some(id) => Some(id),
+            None => {
+                let started = Instant::now();
+                let id = self.new_id_here(actor, pending).await;
+                *choosing += started.elapsed();
+                id?
+            }
+        };
+        let Some(id) = id else { return Ok(()) };
         match self.apply(actor, pending, id).await? {
             Applied::Follows { id, is_own } => self.finish(pending, Some((id, is_own))).await,
             Applied::Gone => self.finish(pending, None).await,
@@ -156,13 +172,20 @@ impl Forges {
     }
 
     /// Returns the id for a new repository, or `None` if another node owns its shard and will add the repository.
-    fn new_id_here(&self, pending: &PendingRepository) -> Option<RepositoryId> {
-        let (tenant, name) = (&pending.tenant, &pending.connected.name);
-        let Some(cluster) = &self.cluster else {
-            return Some(self.manager.index().new_id(tenant, name));
-        };
-        let (id, location) = cluster.served_location(tenant, name)?;
-        matches!(location, Location::Here).then_some(id)
+    async fn new_id_here(
+        &self,
+        actor: &Actor,
+        pending: &PendingRepository,
+    ) -> Result<Option<RepositoryId>, ManagerError> {
+        let (caller, listed) = (caller_of(&pending.tenant), &pending.connected);
+        // A list does not know which of its repositories are forks.
+        let relatives =
+            if listed.fork || actor.is_list() { Relatives::Any } else { Relatives::Forks };
+        let operations = self.manager.for_caller(&caller);
+        let choice = operations.choose_shard(&listed.url, Some(&listed.name), relatives).await?;
+        let Some(cluster) = &self.cluster else { return Ok(Some(choice.id(self.manager.index()))) };
+        let served = cluster.served_location_in(&choice);
+        Ok(served.filter(|(_, location)| matches!(location, Location::Here)).map(|(id, _)| id))
     }
 
     pub(super) fn is_here(&self, id: RepositoryId) -> bool {

@@ -8,6 +8,7 @@ use aeterna_index::RepositoryId;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::{Cluster, Location};
 use aeterna_repo::catalog::RepositoryRequest;
+use aeterna_repo::manager::Relatives;
 use aeterna_repo::{ManagerError, NewUrl, RepoManager, Repository};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -74,7 +75,7 @@ fn may_be_added_by(request: &RepositoryRequest, repository: &Repository) -> bool
 pub async fn follow(state: Arc<ServerState>) {
     let mut last_error = String::new();
     loop {
-        match finish(&state.manager, state.cluster.as_deref()).await {
+        match finish(&state.manager, state.cluster.as_deref(), state.access.is_on()).await {
             Ok(()) => last_error.clear(),
             Err(error) => {
                 let error = error.to_string();
@@ -92,19 +93,29 @@ pub async fn follow(state: Arc<ServerState>) {
 }
 
 /// Adds the missing repositories of approved requests. One failed request does not block the other requests.
-async fn finish(manager: &RepoManager, cluster: Option<&Cluster>) -> Result<(), ManagerError> {
+async fn finish(
+    manager: &RepoManager,
+    cluster: Option<&Cluster>,
+    has_access_control: bool,
+) -> Result<(), ManagerError> {
     let mut outcome = Ok(());
     for request in manager.catalog().unfulfilled_requests(MAX_AT_ONCE).await? {
-        let name = request.name.as_ref().unwrap_or(&request.url);
-        let id = match cluster.map(|cluster| cluster.served_location(&request.tenant, name)) {
-            None => manager.index().new_id(&request.tenant, name),
+        let tenant = request.tenant.clone();
+        let node = Caller { tenant, sign_in: SignIn::Node, ..Caller::local() };
+        let may_find = |repository: &Repository| may_be_added_by(&request, repository);
+        // The approver's rights are unknown here, so only what is public may affect the shard.
+        let is_public = |repository: &Repository| repository.public;
+        let relatives =
+            if has_access_control { Relatives::Among(&is_public) } else { Relatives::Any };
+        let operations = manager.for_caller(&node);
+        let choice =
+            operations.choose_shard(&request.url, request.name.as_deref(), relatives).await?;
+        let id = match cluster.map(|cluster| cluster.served_location_in(&choice)) {
+            None => choice.id(manager.index()),
             Some(Some((id, Location::Here))) => id,
             // The owner of the shard finishes this approval.
             Some(_) => continue,
         };
-        let tenant = request.tenant.clone();
-        let node = Caller { tenant, sign_in: SignIn::Node, ..Caller::local() };
-        let may_find = |repository: &Repository| may_be_added_by(&request, repository);
         match add(manager, &node, &request, id, may_find).await {
             Ok(repository) => {
                 tracing::info!(request = %request.id, %repository, "finished an approval");
@@ -161,7 +172,7 @@ mod tests {
         let usable = approved(&manager, &folder, &[]).await;
         let unusable = approved(&manager, &data.path().join("nothing"), &[]).await;
 
-        finish(&manager, None).await.unwrap();
+        finish(&manager, None, false).await.unwrap();
         let request = async |id| manager.catalog().request(DEFAULT_TENANT, id).await.unwrap();
         let fulfilled = request(usable).await.unwrap();
         let added = manager.get(DEFAULT_TENANT, fulfilled.repository.unwrap()).await.unwrap();

@@ -12,6 +12,7 @@ use aeterna_node_api::repos::AddRequest;
 use aeterna_node_search::gather::WITHOUT_ACCESS;
 use aeterna_node_search::request::access::{Authorized, Forwarded};
 use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::request::visible::may_find;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::encode_caller;
 use aeterna_node_service::cluster::{
@@ -21,6 +22,7 @@ use aeterna_node_service::telemetry::request::current;
 use aeterna_node_service::telemetry::traces;
 use aeterna_proto as proto;
 use aeterna_repo::ManagerError;
+use aeterna_repo::manager::Relatives;
 use axum::Router;
 use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{FromRequest, RawPathParams, Request, State};
@@ -63,16 +65,31 @@ type Messages = Streaming<proto::ForwardResponse>;
 #[derive(Clone, Copy, Debug)]
 pub struct NewId(pub RepositoryId);
 
-/// Forwards the addition of a repository to the owner of its shard. The id is chosen so that it maps to a shard that is
-/// being served.
+/// Chooses the id for a repository that a caller adds. In a cluster, it maps to a shard that is being served.
+pub(crate) async fn new_id(
+    state: &ServerState,
+    caller: &Caller,
+    url: &str,
+    name: Option<&str>,
+) -> Result<RepositoryId, Problem> {
+    let may_find = may_find(state, caller);
+    let relatives = if state.access.is_on() { Relatives::Among(&may_find) } else { Relatives::Any };
+    state.access.refresh_readers().await?;
+    let choice = state.manager.for_caller(caller).choose_shard(url, name, relatives).await?;
+    Ok(match &state.cluster {
+        Some(cluster) => cluster.id_in(&choice).await,
+        None => choice.id(state.manager.index()),
+    })
+}
+
+/// Forwards the addition of a repository to the owner of its shard.
 pub async fn add_at_owner(
     State(state): State<Arc<ServerState>>,
     by: Authorized,
     request: Request,
     next: Next,
 ) -> Response {
-    let Some(cluster) = state.cluster.clone() else { return next.run(request).await };
-    if request.extensions().get::<Forwarded>().is_some() {
+    if state.cluster.is_none() || request.extensions().get::<Forwarded>().is_some() {
         return next.run(request).await;
     }
     let (parts, body) = request.into_parts();
@@ -82,9 +99,12 @@ pub async fn add_at_owner(
     };
     // An invalid body is not refused here: the handler does that, on this node or on the owner.
     let add = serde_json::from_slice::<AddRequest>(&body).ok();
-    let name = add.map(|add| add.name.unwrap_or(add.url)).unwrap_or_default();
+    let (url, name) = add.map(|add| (add.url, add.name)).unwrap_or_default();
     let mut request = Request::from_parts(parts, Body::from(body));
-    let id = cluster.id_for_new(&by.caller.tenant, &name).await;
+    let id = match new_id(&state, &by.caller, &url, name.as_deref()).await {
+        Ok(id) => id,
+        Err(problem) => return problem.into_response(),
+    };
     request.extensions_mut().insert(NewId(id));
     forward_or_run(&state, &by.caller, id, request, next).await
 }

@@ -31,7 +31,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::archives::{shown, shown_one};
-use super::forward::NewId;
+use super::forward::{NewId, new_id};
 use super::parts::{not_indexed_further, remove_further};
 
 const DEFAULT_LIMIT: u32 = 100;
@@ -192,7 +192,7 @@ pub async fn add(
         NewUrl { url: request.url, name: request.name.or(listed_name), branches: request.branches };
     let id = match new {
         Some(Extension(NewId(id))) => id,
-        None => state.manager.index().new_id(&caller.tenant, name.as_ref().unwrap_or(&add.url)),
+        None => new_id(&state, &caller, &add.url, add.name.as_deref()).await?,
     };
     let repositories = state.manager.for_caller(&caller);
     // Another node may just have added the same URL.

@@ -25,7 +25,7 @@ use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::approvals;
-use super::forward::{Forwarding, NewId, forward};
+use super::forward::{Forwarding, NewId, forward, new_id};
 use super::repos::{NoParameters, limit_of, load_readers_of_new, recount_queue_positions};
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -289,11 +289,9 @@ pub async fn approve(
     let listed_name = admit(&state, &forges, &by.caller, &id).await?;
     let mut request = decide(&state, &by, &id, Decision::Approve, body).await?;
     if request.repository.is_none() {
-        let (tenant, name) = (&request.tenant, request.name.as_ref().unwrap_or(&request.url));
-        let id = match (new, &state.cluster) {
-            (Some(Extension(NewId(id))), _) => id,
-            (None, Some(cluster)) => cluster.id_for_new(tenant, name).await,
-            (None, None) => state.manager.index().new_id(tenant, name),
+        let id = match new {
+            Some(Extension(NewId(id))) => id,
+            None => new_id(&state, &by.caller, &request.url, request.name.as_deref()).await?,
         };
         let again = repeated_approval(&request, NewId(id))?;
         let forwarding = match new {

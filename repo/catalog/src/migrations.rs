@@ -52,6 +52,10 @@ migrations! {
     "20261227000002_alert_pauses",
     "20261228000001_exclusions",
     "20261229000001_connection_owners",
+    "20261229000005_namesakes",
+    "20261229000006_attempts",
+    "20261229000020_positions",
+    "20261229000021_lower_names",
 }
 
 const FIRST_RELEASE: i64 = 20_261_122_000_012;

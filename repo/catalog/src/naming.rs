@@ -1,4 +1,5 @@
-//! Changes a repository's name and branches, and looks up repositories by their former names.
+//! Changes a repository's name and branches, and looks up repositories by their former names and by the last part of
+//! their names.
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
@@ -20,6 +21,23 @@ pub enum UpdateOutcome {
     Changed,
     Same,
     NameTaken,
+}
+
+/// A repository whose name has the same last part as that of another.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Namesake {
+    pub id: RepositoryId,
+    pub url: String,
+    /// Whether a connection lists it, and not as a fork.
+    pub is_original: bool,
+}
+
+/// The last part of `name` in lower case, spelled as in the indexes of the migration `namesakes`.
+macro_rules! last_part {
+    () => {
+        "lower(substr(name, length(rtrim(name, replace(name, '/', ''))) + 1))"
+    };
 }
 
 /// Records a repository's current name as a former name. Call this in the transaction that renames the repository.
@@ -133,6 +151,50 @@ impl Catalog {
         let Some((id,)) = row else { return Ok(None) };
         let record = self.record(RepositoryId(id)).await?;
         Ok(record.filter(|record| !record.removed))
+    }
+
+    /// Returns the oldest repositories whose names end with the part `last`, ignoring case.
+    pub async fn namesakes(
+        &self,
+        tenant: &str,
+        last: &str,
+        limit: u32,
+    ) -> Result<Vec<Namesake>, CatalogError> {
+        let rows: Result<Vec<(Uuid, String, i64)>, _> = on!(self, pool => sqlx::query_as(concat!(
+            "SELECT r.id, r.url, \
+             (SELECT COUNT(*) FROM codesearch_connected c WHERE c.repository_id = r.id AND NOT c.fork) \
+             FROM codesearch_repositories r WHERE r.tenant = $1 AND ",
+            last_part!(),
+            " = lower($2) AND r.removed_at IS NULL AND r.part = 0 ORDER BY r.created_at, r.id LIMIT $3"
+        ))
+        .bind(tenant)
+        .bind(last)
+        .bind(i64::from(limit))
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("finding repositories of the same name"))?;
+        let namesakes = rows.into_iter().map(|(id, url, listings)| Namesake {
+            id: RepositoryId(id),
+            url,
+            is_original: listings > 0,
+        });
+        Ok(namesakes.collect())
+    }
+
+    /// Returns whether a connection follows a fork whose name ends with the part `last`, even if it is not added yet.
+    pub async fn lists_fork_named(&self, tenant: &str, last: &str) -> Result<bool, CatalogError> {
+        let row: Result<(i64,), _> = on!(self, pool => sqlx::query_as(concat!(
+            "SELECT COUNT(*) FROM codesearch_connected \
+             WHERE connection_id IN (SELECT id FROM codesearch_connections WHERE tenant = $1) \
+             AND fork AND wanted AND ",
+            last_part!(),
+            " = lower($2)"
+        ))
+        .bind(tenant)
+        .bind(last)
+        .fetch_one(pool)
+        .await);
+        Ok(row.map_err(CatalogError::database("finding forks of the same name"))?.0 > 0)
     }
 
     pub async fn is_named_by_forge(&self, repository: RepositoryId) -> Result<bool, CatalogError> {

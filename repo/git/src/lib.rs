@@ -45,6 +45,7 @@ mod http;
 mod ignored_commits;
 mod import;
 mod line_diff;
+mod lineage;
 mod local;
 mod login;
 mod loose;
@@ -109,6 +110,7 @@ pub use self::{
     folder_mirror::FolderMirror,
     history::new_changes,
     ignored_commits::ignored_commits,
+    lineage::Lineage,
     local::LocalSource,
     mirror::{sync_folder, write_durably},
     objects::object_id,

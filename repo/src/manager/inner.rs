@@ -16,6 +16,7 @@ use super::batches::Batches;
 use super::counters::{MirrorCounters, UsageCounters};
 use super::folders::Folders;
 use super::mirrors::MirrorQueue;
+use super::namesakes::Lineages;
 use super::pauses::Pauses;
 use super::query_cache::QueryCache;
 use super::remote_access::RemoteAccess;
@@ -58,6 +59,7 @@ pub(crate) struct Inner {
     pub(crate) compared: tokio::sync::Mutex<LastComparison>,
     pub(crate) mirrors_restored: MirrorCounters,
     pub(crate) ancestries: Arc<Ancestries>,
+    pub(crate) lineages: Lineages,
     pub(crate) usage: UsageCounters,
     pub(crate) place_parts: OnceLock<Arc<PartPlacer>>,
     /// Maximum number of indexed commits of a repository. No commits are indexed until this is set.
@@ -99,6 +101,7 @@ impl Inner {
             compared: Default::default(),
             mirrors_restored: MirrorCounters::default(),
             ancestries: Arc::default(),
+            lineages: Lineages::default(),
             usage: UsageCounters::default(),
             place_parts: OnceLock::new(),
             max_commits: OnceLock::new(),

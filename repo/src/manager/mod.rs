@@ -27,6 +27,7 @@ mod inner;
 mod job;
 mod maintenance;
 mod mirrors;
+mod namesakes;
 mod operations;
 mod parts;
 mod past;
@@ -79,6 +80,7 @@ pub use document_source::{
 };
 pub use exclusions::ExcludedFile;
 pub use folder_requests::{PendingWork, UpdateError, project_name};
+pub use namesakes::{Relatives, ShardChoice};
 pub use operations::{ForgeFacts, NewUrl, Operations};
 pub use pushes::{PushReader, PushedFiles};
 pub use remote_access::{RemoteAccess, RemoteCall, RemoteObserver};

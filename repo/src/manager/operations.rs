@@ -9,6 +9,7 @@ use uuid::Uuid;
 
 use super::browse::ReadRequest;
 use super::folder_requests::Source;
+use super::namesakes::Relatives;
 use super::validation::{check_globs, check_name, shortened};
 use super::{Added, FileContent, ListFilter, NotIndexed, RepoManager, TreeEntry, blocking, copies};
 use crate::ManagerError;
@@ -71,8 +72,9 @@ impl<'a> Operations<'a> {
     /// # Errors
     /// Fails if the URL, the name or a glob is invalid, or if another URL has the name.
     pub async fn add(&self, add: NewUrl) -> Result<Added, ManagerError> {
-        let id = self.manager.index().new_id(self.tenant, add.name.as_ref().unwrap_or(&add.url));
-        self.add_as(id, add).await
+        self.manager.check_running()?;
+        let choice = self.choose_shard(&add.url, add.name.as_deref(), Relatives::Any).await?;
+        self.add_as(choice.id(self.manager.index()), add).await
     }
 
     /// Like [`Self::add`], but the caller chooses the new repository's id. In a cluster the id determines the shard,
@@ -198,7 +200,7 @@ impl<'a> Operations<'a> {
         }
     }
 
-    async fn parse_source(&self, url: &str) -> Result<Source, ManagerError> {
+    pub(super) async fn parse_source(&self, url: &str) -> Result<Source, ManagerError> {
         let (url, inner) = (url.to_owned(), self.manager.inner.clone());
         blocking::run("parse-url", move || Ok(Source::parse(&inner, &url)?)).await
     }

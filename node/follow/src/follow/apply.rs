@@ -43,7 +43,7 @@ pub(super) enum Applied {
 }
 
 impl Actor {
-    fn is_list(&self) -> bool {
+    pub(super) fn is_list(&self) -> bool {
         self.connection.kind == Kind::List.as_str()
     }
 

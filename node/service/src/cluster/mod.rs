@@ -46,6 +46,7 @@ use aeterna_node_api::time_of;
 use aeterna_proto as proto;
 use aeterna_repo::RepoManager;
 use aeterna_repo::cold_storage::{ClusterClaim, ColdStorage};
+use aeterna_repo::manager::ShardChoice;
 use tokio::net::TcpListener;
 use tonic::Status;
 use uuid::Uuid;
@@ -392,13 +393,18 @@ impl Cluster {
     /// Returns an id for a new repository whose shard is served. A new cluster serves no shard in
     /// its first seconds, so this waits up to `FIRST_SHARD_TIMEOUT`.
     pub async fn id_for_new(&self, tenant: &str, name: &str) -> RepositoryId {
+        self.id_in(&ShardChoice::by_name(tenant, name)).await
+    }
+
+    /// Like [`Self::id_for_new`], in the chosen shard if that is served.
+    pub async fn id_in(&self, choice: &ShardChoice) -> RepositoryId {
         let until = Instant::now() + FIRST_SHARD_TIMEOUT;
         loop {
-            if let Some((id, _)) = self.served_location(tenant, name) {
+            if let Some((id, _)) = self.served_location_in(choice) {
                 return id;
             }
             if Instant::now() >= until {
-                return self.manager.index().new_id(tenant, name);
+                return choice.id(self.manager.index());
             }
             tokio::time::sleep(SHARD_CHECK_INTERVAL).await;
         }
@@ -406,7 +412,12 @@ impl Cluster {
 
     /// Like [`Self::id_for_new`], but with the location, and returns `None` instead of waiting.
     pub fn served_location(&self, tenant: &str, name: &str) -> Option<(RepositoryId, Location)> {
-        let ids = self.manager.index().new_ids(tenant, name).take(ID_TRIES);
+        self.served_location_in(&ShardChoice::by_name(tenant, name))
+    }
+
+    /// Like [`Self::served_location`], in the chosen shard if that is served.
+    pub fn served_location_in(&self, choice: &ShardChoice) -> Option<(RepositoryId, Location)> {
+        let ids = choice.ids(self.manager.index()).take(ID_TRIES);
         ids.map(|id| (id, self.location_of(id))).find(|(_, location)| match location {
             Location::Here => true,
             Location::There { node, shard, .. } => self.gossips_serving(node, shard.shard),
