@@ -1,0 +1,114 @@
+//! Positions in the results of searches that are too large for a cursor. Each is a chain of pages, whose texts are
+//! opaque here.
+
+use aeterna_repo_boxed::boxed;
+
+use super::{Catalog, CatalogError, in_transaction, now, on};
+
+/// Time for which a page is kept, in milliseconds.
+const LIFETIME: i64 = 3_600_000;
+/// The oldest pages beyond this number are deleted early.
+const MAX_PAGES: i64 = 100_000;
+
+/// One page of a position.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct PositionPage {
+    pub id: i64,
+    /// The page before, unless `results` covers all earlier pages.
+    pub parent: Option<i64>,
+    /// Must exceed the size of the parent.
+    pub size: i64,
+    pub results: String,
+    /// Kept until a following page is stored.
+    pub shortcut: String,
+}
+
+#[boxed]
+impl Catalog {
+    /// Stores a page, or renews it.
+    pub async fn insert_position(
+        &self,
+        owner: &str,
+        page: &PositionPage,
+    ) -> Result<(), CatalogError> {
+        in_transaction!(self, "storing the position of a search", tx => {
+            let failed = || CatalogError::database("storing the position of a search");
+            sqlx::query(
+                "INSERT INTO codesearch_positions (owner, id, parent, size, results, shortcut, expires_at) \
+                 VALUES ($1, $2, $3, $4, $5, $6, $7) ON CONFLICT (owner, id) \
+                 DO UPDATE SET shortcut = excluded.shortcut, expires_at = excluded.expires_at",
+            )
+            .bind(owner)
+            .bind(page.id)
+            .bind(page.parent)
+            .bind(page.size)
+            .bind(&page.results)
+            .bind(&page.shortcut)
+            .bind(now() + LIFETIME)
+            .execute(&mut *tx)
+            .await
+            .map_err(failed())?;
+            sqlx::query("UPDATE codesearch_positions SET shortcut = NULL WHERE owner = $1 AND id = $2")
+                .bind(owner)
+                .bind(page.parent)
+                .execute(&mut *tx)
+                .await
+                .map_err(failed())?;
+        });
+        Ok(())
+    }
+
+    /// Returns the size and the shortcut of a page.
+    pub async fn position(
+        &self,
+        owner: &str,
+        id: i64,
+    ) -> Result<Option<(i64, Option<String>)>, CatalogError> {
+        let row: Result<Option<(i64, Option<String>)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT size, shortcut FROM codesearch_positions WHERE owner = $1 AND id = $2",
+        )
+        .bind(owner)
+        .bind(id)
+        .fetch_optional(pool)
+        .await);
+        row.map_err(CatalogError::database("reading the position of a search"))
+    }
+
+    /// Returns the results of a page and of all pages before it, or `None` if one of them was deleted.
+    pub async fn results_up_to(
+        &self,
+        owner: &str,
+        id: i64,
+    ) -> Result<Option<Vec<String>>, CatalogError> {
+        // The sizes descend, so the recursion ends even if ids collide.
+        let rows: Result<Vec<(Option<i64>, String)>, _> = on!(self, pool => sqlx::query_as(
+            "WITH RECURSIVE chain (parent, size, results) AS ( \
+               SELECT parent, size, results FROM codesearch_positions WHERE owner = $1 AND id = $2 \
+               UNION ALL \
+               SELECT p.parent, p.size, p.results FROM chain c JOIN codesearch_positions p \
+                 ON p.owner = $1 AND p.id = c.parent AND p.size < c.size) \
+             SELECT parent, results FROM chain",
+        )
+        .bind(owner)
+        .bind(id)
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("reading the position of a search"))?;
+        let is_whole = rows.iter().any(|(parent, _)| parent.is_none());
+        Ok(is_whole.then(|| rows.into_iter().map(|(_, results)| results).collect()))
+    }
+
+    pub async fn delete_old_positions(&self) -> Result<(), CatalogError> {
+        let deleted = on!(self, pool => sqlx::query(
+            "DELETE FROM codesearch_positions WHERE expires_at <= $1 OR expires_at <= \
+             (SELECT expires_at FROM codesearch_positions ORDER BY expires_at DESC LIMIT 1 OFFSET $2)",
+        )
+        .bind(now())
+        .bind(MAX_PAGES)
+        .execute(pool)
+        .await
+        .map(drop));
+        deleted.map_err(CatalogError::database("deleting old positions of searches"))
+    }
+}
