@@ -13,6 +13,7 @@ mod conditions;
 pub(crate) mod dates;
 mod display;
 mod error;
+mod exact_names;
 mod file_place;
 mod filters;
 mod foreign_qualifiers;

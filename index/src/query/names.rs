@@ -39,12 +39,15 @@ impl NameMatch {
     ///
     /// Returns an error if the regular expression is too large.
     pub fn for_repositories(&self) -> Result<NameMatcher, QueryError> {
-        let source = match self {
+        compile_source(&self.repository_source(), Case::Insensitive, 0..0).map(NameMatcher)
+    }
+
+    pub(super) fn repository_source(&self) -> String {
+        match self {
             Self::Glob(glob) if glob.contains('/') => format!(r"\A{}\z", glob_source(glob)),
             Self::Glob(glob) => format!(r"\A(?:(?s:.)*/)?{}\z", glob_source(glob)),
             other => other.plain_source(),
-        };
-        compile_source(&source, Case::Insensitive, 0..0).map(NameMatcher)
+        }
     }
 
     /// Compiles a condition on names of branches and tags, in which case matters. `*` matches `/`, as in git.
