@@ -108,7 +108,7 @@ fn unknown_paths_and_methods() {
 }
 
 #[test]
-fn expired_cursors() {
+fn cursors_outlive_their_snapshots_but_not_their_query() {
     let files: Vec<(String, Vec<u8>)> =
         (0..10).map(|n| (format!("f{n}.txt"), b"common\n".to_vec())).collect();
     let files: Vec<(&str, &[u8])> =
@@ -124,13 +124,12 @@ fn expired_cursors() {
     assert_eq!(server.cli(&["repo", "sync", "owner/shop", "--wait"]).code, 0);
     let pinned = server.search("common", &format!("&pageSize=10&cursor={cursor}")).json();
     assert_eq!(pinned["results"].as_array().unwrap().len(), 7, "it shows what it was made on");
-    // A cursor refers to a snapshot of the index, which does not survive a restart.
+    // The snapshot does not survive a restart, so the page has the files of today.
     assert_eq!(server.stop(), 0);
     let server = Server::start_in(data.path(), &ServerOptions::default());
-    server
-        .search("common", &format!("&pageSize=3&cursor={cursor}"))
-        .assert_problem(410, "cursor-expired");
-    // A cursor of another query is invalid as well.
+    let rest = server.search("common", &format!("&pageSize=10&cursor={cursor}")).json();
+    let paths = rest["results"].as_array().unwrap().iter().map(|result| &result["path"]);
+    assert_eq!(Vec::from_iter(paths), ["f3.txt", "f4.txt", "f6.txt", "f7.txt", "f8.txt", "f9.txt"]);
     server
         .search("other", &format!("&pageSize=3&cursor={cursor}"))
         .assert_problem(400, "invalid-cursor");

@@ -110,7 +110,7 @@ fn opal_keeps_the_policies_as_they_are_in_git() {
 }
 
 #[test]
-fn a_cursor_expires_when_a_repository_is_hidden() {
+fn later_pages_lack_a_repository_that_was_hidden() {
     let files = [("1.txt", &b"needle\n"[..]), ("2.txt", b"needle\n"), ("3.txt", b"needle\n")];
     let (shop, store) = (Git::with_files("shop", &files), Git::with_files("store", &files));
     let guarded = Guarded::start();
@@ -130,7 +130,12 @@ fn a_cursor_expires_when_a_repository_is_hidden() {
          when { resource.name == \"owner/store\" };",
     );
     wait_until("hidden", || guarded.found(&ann, "needle") == ["owner/shop"]);
-    // Its position counts the hidden results, so the next page would skip visible ones.
-    let cursor = answer["nextCursor"].as_str().unwrap();
-    page(&format!("&cursor={cursor}")).assert_problem(410, "cursor-expired");
+    let (mut answer, mut found) = (answer, Vec::new());
+    loop {
+        let result = &answer["results"][0];
+        found.push(format!("{}/{}", result["repository"], result["path"]).replace('"', ""));
+        let Some(cursor) = answer["nextCursor"].as_str() else { break };
+        answer = page(&format!("&cursor={cursor}")).json();
+    }
+    assert_eq!(found, ["owner/shop/1.txt", "owner/shop/2.txt", "owner/shop/3.txt"]);
 }

@@ -11,7 +11,7 @@ use aeterna_node_api::search::{Corrected, SearchAnswer, SearchNotice, SearchResu
 use aeterna_node_api::similar::{nearest, nearest_repository};
 
 use super::answer::Collected;
-use crate::execute::of_one_kind;
+use crate::execute::uncounted_page;
 use crate::request::parsed::ParsedRequest;
 use crate::state::ServerState;
 
@@ -76,7 +76,7 @@ impl Advisor<'_> {
         // Ignore `count:`, as all of these results are held in memory.
         request.limits.documents = page_size;
         let mut found = Collected::default();
-        let response = of_one_kind(self.state, self.caller, &request, &mut found).ok()?;
+        let response = uncounted_page(self.state, self.caller, &request, &mut found).ok()?;
         Some((found.take(), response))
     }
 

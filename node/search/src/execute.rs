@@ -25,7 +25,7 @@ use crate::request::parsed::ParsedRequest;
 use crate::request::problem::Problem;
 use crate::sink::Sink;
 use crate::state::ServerState;
-use crate::{gather, predicates, saved};
+use crate::{file_order, gather, paging, predicates, saved};
 
 /// Maximum number of waiting searches, from clients and from other nodes.
 pub const MAX_WAITING: usize = 4096;
@@ -236,32 +236,79 @@ pub fn of_one_kind(
         let detail = "the history is not indexed on this server; `history.max_commits` turns it on";
         return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
     }
-    let search = |request: &ParsedRequest| match &state.cluster {
+    let search = |request: &ParsedRequest, sink: &mut dyn Sink| match &state.cluster {
         Some(cluster) => {
             let here = (cluster, &state.access, &state.pages);
+            let narrowed = gather::shards_of(state, caller, request).map(|shards| {
+                let mut request = request.clone();
+                request.shards = Some(shards);
+                request
+            });
+            let request = narrowed.as_ref().unwrap_or(request);
             gather::search(here, caller, request, sink).map_err(Problem::from)
         }
         None => state.pages.search(request, sink).map_err(Problem::from),
     };
+    let search = |resolved: &ParsedRequest| file_order::search(request, resolved, sink, search);
     predicates::with_repositories(state, caller, request, |request| {
         saved::with_sets(state, caller, request, search)
     })
 }
 
-/// Searches this node or its cluster, sends the results to the sink, and counts the search.
+fn of_any_kind(
+    state: &Arc<ServerState>,
+    caller: &Caller,
+    request: &ParsedRequest,
+    sink: &mut dyn Sink,
+) -> Result<SearchResponse, Problem> {
+    match request.parsed().about() {
+        About::Any => mixed::search(state, caller, request, sink),
+        About::Code | About::Tickets(_) => of_one_kind(state, caller, request, sink),
+    }
+}
+
+/// Searches this node or its cluster, sends the results to the sink, and counts the search. The cursor names the
+/// snapshot of each shard, and is too long for a URL.
 pub fn search(
     state: &Arc<ServerState>,
     caller: &Caller,
     request: &ParsedRequest,
     sink: &mut dyn Sink,
 ) -> Result<SearchResponse, Problem> {
+    counted(state, caller, request, sink, |sink| of_any_kind(state, caller, request, sink))
+}
+
+/// Like [`search`], with the cursors that clients get.
+pub(crate) fn search_page(
+    state: &Arc<ServerState>,
+    caller: &Caller,
+    request: &ParsedRequest,
+    sink: &mut dyn Sink,
+) -> Result<SearchResponse, Problem> {
+    counted(state, caller, request, sink, |sink| uncounted_page(state, caller, request, sink))
+}
+
+pub(crate) fn uncounted_page(
+    state: &Arc<ServerState>,
+    caller: &Caller,
+    request: &ParsedRequest,
+    sink: &mut dyn Sink,
+) -> Result<SearchResponse, Problem> {
+    let search =
+        |request: &ParsedRequest, sink: &mut dyn Sink| of_any_kind(state, caller, request, sink);
+    paging::page(state, caller, request, sink, &search)
+}
+
+fn counted(
+    state: &Arc<ServerState>,
+    caller: &Caller,
+    request: &ParsedRequest,
+    sink: &mut dyn Sink,
+    search: impl FnOnce(&mut dyn Sink) -> Result<SearchResponse, Problem>,
+) -> Result<SearchResponse, Problem> {
     let is_restricted = !finds_everything(state, caller);
     let sink: &mut dyn Sink = if is_restricted { &mut Restricted::new(sink) } else { sink };
-    let answer = match request.parsed().about() {
-        About::Any => mixed::search(state, caller, request, sink),
-        About::Code | About::Tickets(_) => of_one_kind(state, caller, request, sink),
-    };
-    match answer {
+    match search(sink) {
         Ok(mut response) => {
             if is_restricted {
                 restrict(&mut response);

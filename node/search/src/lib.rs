@@ -9,7 +9,8 @@
 //!
 //! [`request::access::admit`] identifies the caller. [`execute`] validates the search and waits for a free slot, and
 //! [`saved`] replaces the repository sets in its query. A single server searches its shards through the cache of
-//! [`first_pages`]. In a cluster, [`gather`] has other nodes do that too, and merges their results. [`answer`] writes
+//! [`first_pages`]. In a cluster, [`gather`] has other nodes do that too, and merges their results. `paging` makes
+//! the cursor of the next page. [`answer`] writes
 //! the response while the search runs, and [`related`] adds the best files for a question.
 //!
 //! # Example
@@ -55,11 +56,13 @@ pub mod answer;
 pub mod body;
 mod counts;
 pub mod execute;
+mod file_order;
 pub mod first_pages;
 pub mod gather;
 pub mod lines;
 mod missing;
 mod mixed;
+mod paging;
 pub mod predicates;
 pub mod related;
 pub mod request;

@@ -22,7 +22,7 @@ use uuid::Uuid;
 
 use super::advice::advise;
 use super::answer::Collected;
-use crate::execute::{of_one_kind, search};
+use crate::execute::{of_one_kind, search_page};
 use crate::missing::name_repositories;
 use crate::request::parsed::ParsedRequest;
 use crate::request::problem::Problem;
@@ -87,7 +87,7 @@ struct Search<'a> {
 
 impl Search<'_> {
     fn exact(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
-        let response = search(self.state, self.caller, self.request, sink);
+        let response = search_page(self.state, self.caller, self.request, sink);
         let mut answer = self.described(self.request, response)?;
         advise(self.state, self.caller, self.request, &mut answer);
         Ok(answer)
@@ -100,12 +100,13 @@ impl Search<'_> {
         let largest = usize::try_from(self.state.config.max_page_size).unwrap_or(usize::MAX);
         request.limits.documents = request.limits.documents.min(largest);
         let mut found = Collected::default();
-        let response = search(self.state, self.caller, &request, &mut found).map_err(|problem| {
-            let mut problem = explain_older_node(&request, problem);
-            let body = problem.body_mut();
-            remove_prefix(prefix, &mut body.position, &mut body.rewrite);
-            problem
-        });
+        let response =
+            search_page(self.state, self.caller, &request, &mut found).map_err(|problem| {
+                let mut problem = explain_older_node(&request, problem);
+                let body = problem.body_mut();
+                remove_prefix(prefix, &mut body.position, &mut body.rewrite);
+                problem
+            });
         let mut answer = self.described(&request, response)?;
         for alert in &mut answer.alerts {
             remove_prefix(prefix, &mut alert.position, &mut alert.rewrite);

@@ -14,7 +14,9 @@ use tokio::sync::Semaphore;
 
 use crate::execute::MAX_WAITING;
 use crate::first_pages::FirstPages;
+use crate::gather::NameLookups;
 use crate::missing::RepositoryLists;
+use crate::paging::Positions;
 use crate::saved::DefaultSets;
 
 pub struct ServerState {
@@ -37,6 +39,8 @@ pub struct ServerState {
     pub forwards: Arc<Semaphore>,
     pub default_sets: DefaultSets,
     pub(crate) repository_lists: RepositoryLists,
+    pub(crate) name_lookups: NameLookups,
+    pub(crate) positions: Positions,
     pub stop: Stop,
     pub started: Instant,
 }
@@ -65,6 +69,7 @@ impl ServerState {
             None if config.tls_certificate.0.is_some() => format!("https://{address}"),
             None => format!("http://{address}"),
         };
+        let positions = Positions::new(Arc::clone(&manager), tokio::runtime::Handle::current());
         Self {
             url,
             access,
@@ -80,6 +85,8 @@ impl ServerState {
             forwards,
             default_sets: DefaultSets::new(tokio::runtime::Handle::current()),
             repository_lists: RepositoryLists::new(tokio::runtime::Handle::current()),
+            name_lookups: NameLookups::default(),
+            positions,
             stop,
             started,
         }

@@ -25,6 +25,9 @@ pub struct ClusterCursor {
     /// Number of repositories on earlier pages that are indexed in several parts.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub united: usize,
+    /// Whether the shards that are neither in `parts` nor in `missing` cannot have results.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_narrowed: bool,
 }
 
 fn is_zero(count: &usize) -> bool {
@@ -76,6 +79,7 @@ mod tests {
             missing: vec![7],
             repeats: vec![u128::MAX, 1],
             united: 2,
+            is_narrowed: true,
         };
         let text = cursor.encode();
         assert_eq!(ClusterCursor::decode(&text), Some(cursor));

@@ -1,9 +1,10 @@
 //! Plans which node searches which shards.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aeterna_cluster::name::{NodeName, ShardId};
-use aeterna_cluster::router::{Target, Unavailable};
+use aeterna_cluster::router::{SearchPlan, Target, Unavailable};
 use aeterna_index::search::{Place, SearchError, SearchRequest, SkipReason, Skipped, place_of};
 use aeterna_node_service::cluster::Cluster;
 use xxhash_rust::xxh3::xxh3_64;
@@ -11,6 +12,9 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::GatherError;
 use super::cursor::ClusterCursor;
 use super::part::ShardEpochs;
+
+/// Versions whose nodes know neither short cursors nor searches of only some shards.
+const EARLIER_RELEASES: [&str; 2] = ["0.1.", "0.2."];
 
 #[derive(Debug)]
 pub struct Plan {
@@ -25,6 +29,8 @@ pub struct Plan {
     pub repeats: Vec<u128>,
     /// Number of repositories on earlier pages that are indexed in several parts.
     pub united: usize,
+    /// The shards to search; `None` for all.
+    pub scope: Option<BTreeSet<u32>>,
 }
 
 #[derive(Clone, Debug)]
@@ -77,19 +83,61 @@ impl Plan {
                 }],
             };
             let (repeats, united) = (cursor.repeats.clone(), cursor.united);
+            let parts = cursor.parts.iter().flat_map(|part| &part.shards);
+            let shards: Vec<u32> = parts.map(|(shard, _)| *shard).collect();
+            let scope =
+                cursor.is_narrowed.then(|| shards.iter().chain(&missing).copied().collect());
+            // A forged cursor must not have a shard searched many times.
+            if cursor.parts.iter().any(|part| part.shards.is_empty())
+                || BTreeSet::from_iter(&shards).len() < shards.len()
+            {
+                return Err(SearchError::BadCursor.into());
+            }
             let assignments = resumed(cluster, cursor)?;
-            return Ok(Self { request: hash, assignments, missing, skipped, repeats, united });
+            return Ok(Self {
+                request: hash,
+                assignments,
+                missing,
+                skipped,
+                repeats,
+                united,
+                scope,
+            });
         }
         let plan = cluster.router().plan_search();
-        let assignments = plan.by_node.iter().map(|(target, shards)| Assignment {
-            shards: shards.iter().map(|(shard, epoch)| (shard.0, epoch.0)).collect(),
-            ..Assignment::of(target.clone(), Vec::new())
+        let scope = request.shards.as_ref().map(|shards| match shards.is_empty() {
+            true => BTreeSet::from([any_shard(cluster, &plan)]),
+            false => shards.iter().copied().collect(),
+        });
+        let is_wanted = |shard: &ShardId| scope.as_ref().is_none_or(|all| all.contains(&shard.0));
+        let assignments = plan.by_node.iter().filter_map(|(target, shards)| {
+            let wanted = shards.iter().filter(|(shard, _)| is_wanted(shard));
+            let shards: ShardEpochs = wanted.map(|(shard, epoch)| (shard.0, epoch.0)).collect();
+            (!shards.is_empty())
+                .then(|| Assignment { shards, ..Assignment::of(target.clone(), Vec::new()) })
         });
         let assignments = assignments.collect();
-        let skipped = unavailable(&plan.unavailable);
-        let missing = plan.unavailable.iter().map(|(shard, _)| shard.0).collect();
-        Ok(Self { request: hash, assignments, missing, skipped, repeats: Vec::new(), united: 0 })
+        let lacking = plan.unavailable.iter().filter(|(shard, _)| is_wanted(shard));
+        let lacking: Vec<_> = lacking.cloned().collect();
+        let skipped = unavailable(&lacking);
+        let missing = lacking.iter().map(|(shard, _)| shard.0).collect();
+        let (repeats, united) = (Vec::new(), 0);
+        Ok(Self { request: hash, assignments, missing, skipped, repeats, united, scope })
     }
+}
+
+/// Returns a shard that is served, if possible by this node. A query that no repository can match is still run, for its
+/// errors and alerts.
+fn any_shard(cluster: &Cluster, plan: &SearchPlan) -> u32 {
+    let nodes = plan.by_node.iter();
+    let best = nodes.min_by_key(|(target, _)| (target.name != *cluster.name(), target.suspected));
+    best.and_then(|(_, shards)| shards.first()).map_or(0, |(shard, _)| shard.0)
+}
+
+pub(crate) fn has_earlier_release(cluster: &Cluster) -> bool {
+    let plan = cluster.router().plan_search();
+    let mut versions = plan.by_node.iter().filter_map(|(node, _)| cluster.version_of(&node.name));
+    versions.any(|version| EARLIER_RELEASES.iter().any(|start| version.starts_with(start)))
 }
 
 pub fn shard_names(shards: impl Iterator<Item = u32>) -> Vec<String> {
@@ -145,8 +193,8 @@ fn holders_of_all(cluster: &Cluster, shards: &[u32], tried: &[NodeName]) -> Vec<
 }
 
 /// Returns requests to other nodes for shards that a node failed to search, and the shards that no
-/// other node holds. Pages after the first continue one node's results, so another node must hold
-/// all of its shards.
+/// other node holds. A node's cursor counts the results of all its shards together, so only a node
+/// with all of them can continue it. Otherwise `paging` starts the search again.
 pub fn replacements(
     cluster: &Arc<Cluster>,
     assignment: &Assignment,

@@ -2,7 +2,7 @@
 
 use std::ops::{Deref, DerefMut};
 
-use aeterna_index::search::{ParsedQuery, SearchError, SearchRequest};
+use aeterna_index::search::{FilePosition, ParsedQuery, SearchError, SearchRequest};
 
 /// A search as it passes through a node. Clones share the parse of the query.
 #[derive(Clone, Debug)]
@@ -14,6 +14,10 @@ pub struct ParsedRequest {
     /// Whether results may be frames of the [lines format](aeterna_node_api::lines) instead of JSON. Requests for other
     /// queries do not inherit this, as the node itself reads their results.
     pub takes_lines: bool,
+    /// Whether an expired cursor makes the search start again, which is better than a page that lacks shards.
+    pub(crate) can_restart: bool,
+    /// Set if the results are the files after this position, and not in rank order. It is not inherited either.
+    pub file_order: Option<FilePosition>,
 }
 
 impl ParsedRequest {
@@ -24,7 +28,14 @@ impl ParsedRequest {
 
     /// `parsed` is used only while the request has the same text.
     pub fn with_parse(request: SearchRequest, parsed: ParsedQuery) -> Self {
-        Self { request, parsed, ignores_default_set: false, takes_lines: false }
+        Self {
+            request,
+            parsed,
+            ignores_default_set: false,
+            takes_lines: false,
+            can_restart: false,
+            file_order: None,
+        }
     }
 
     /// Returns the parse of the request's current text.
@@ -40,7 +51,14 @@ impl ParsedRequest {
     /// Returns a request with the same options for another query.
     pub fn with_query(&self, parsed: ParsedQuery) -> Self {
         let request = SearchRequest { query: parsed.text().to_owned(), ..self.request.clone() };
-        Self { request, parsed, ignores_default_set: self.ignores_default_set, takes_lines: false }
+        Self {
+            request,
+            parsed,
+            ignores_default_set: self.ignores_default_set,
+            takes_lines: false,
+            can_restart: self.can_restart,
+            file_order: None,
+        }
     }
 
     /// Returns the number of results per page, or the error of an invalid query.

@@ -1,0 +1,88 @@
+//! Narrows a search of named repositories to their shards.
+
+use std::collections::{BTreeSet, HashSet};
+use std::time::{Duration, Instant};
+
+use aeterna_access::Caller;
+use aeterna_index::query::About;
+use aeterna_repo::catalog::{Record, without_waiting};
+use aeterna_repo::collection::{ISSUES, collection};
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use tokio::time::timeout;
+
+use super::plan::has_earlier_release;
+use crate::request::parsed::ParsedRequest;
+use crate::restricted::finds_everything;
+use crate::state::ServerState;
+
+const MAX_NAMES: usize = 1_000;
+const CATALOG_TIMEOUT: Duration = Duration::from_millis(500);
+/// Time for which searches do not ask a catalog that has failed.
+const PAUSE: Duration = Duration::from_secs(2);
+
+#[derive(Default)]
+pub(crate) struct NameLookups {
+    failed_at: Mutex<Option<Instant>>,
+}
+
+/// Returns the only shards that can have results, or `None` if all must be searched. Blocks.
+///
+/// The catalog is asked for each search: with an outdated answer, the search would silently lack a repository.
+pub(crate) fn shards_of(
+    state: &ServerState,
+    caller: &Caller,
+    request: &ParsedRequest,
+) -> Option<Vec<u32>> {
+    let parsed = request.parsed();
+    if !parsed.names_repositories()
+        || parsed.about().is_of_accounts()
+        // Such a node would report the other shards as missing from the next page.
+        || has_earlier_release(state.cluster.as_deref()?)
+    {
+        return None;
+    }
+    let names = Vec::from_iter(parsed.query().ok()?.root.repository_names()?);
+    // The databases disagree with the engine on the case of other letters.
+    if names.len() > MAX_NAMES || !names.iter().all(|name| name.is_ascii()) {
+        return None;
+    }
+    let tenant = match parsed.about() {
+        About::Code | About::Any => caller.tenant.clone(),
+        About::Tickets(_) => collection(&caller.tenant, ISSUES),
+    };
+    let mut records = look_up(state, &tenant, &names)?;
+    if !finds_everything(state, caller) {
+        // A hidden repository must look like one that does not exist. Its holder may know of newer permissions, so
+        // both lead to a search of all shards.
+        records.retain(|record| state.access.may_find(caller, &record.repository));
+        let found = records.iter().map(|record| record.repository.name.to_ascii_lowercase());
+        let found: HashSet<String> = found.collect();
+        if !names.iter().all(|name| found.contains(&name.to_ascii_lowercase())) {
+            return None;
+        }
+    }
+    let parts = records.iter().flat_map(|one| std::iter::once(&one.repository).chain(&one.others));
+    // The holder of the repository that a listing has reached reports if it was removed.
+    let reached = request.file_order.as_ref().and_then(|position| position.repository());
+    let ids = parts.map(|part| part.id).chain(reached);
+    let shards: BTreeSet<u32> = ids.map(|id| state.manager.index().number_of(id)).collect();
+    Some(shards.into_iter().collect())
+}
+
+fn look_up(state: &ServerState, tenant: &str, names: &[String]) -> Option<Vec<Record>> {
+    let failed_at = &state.name_lookups.failed_at;
+    if failed_at.lock().is_some_and(|at| at.elapsed() < PAUSE) {
+        return None;
+    }
+    let found = without_waiting(state.manager.catalog().find_names(tenant, names));
+    match Handle::current().block_on(async { timeout(CATALOG_TIMEOUT, found).await }) {
+        Ok(Ok(records)) => return Some(records),
+        Ok(Err(error)) => tracing::warn!(%error, "searches of named repositories ask all nodes"),
+        Err(_) => {
+            tracing::warn!("the catalog is slow; searches of named repositories ask all nodes")
+        }
+    }
+    *failed_at.lock() = Some(Instant::now());
+    None
+}

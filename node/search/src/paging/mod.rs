@@ -1,0 +1,146 @@
+//! Pages of ranked results, with short cursors that outlive nodes and states of the index.
+//!
+//! The order of ranked results depends on the segments and on the placement of shards, so no rank can mark a position.
+//! A position is therefore the set of results that were returned. The first hundred fit into the cursor; more are
+//! stored in the catalog. Any node continues from it by repeating the search and skipping them.
+//!
+//! That is rarely needed, because a position comes with a [`Shortcut`]: the cursor of the engine or the cluster, which
+//! names a snapshot of each shard. It stays on the server, and works while the same nodes have these snapshots.
+
+mod cursor;
+mod fill;
+mod store;
+
+use aeterna_access::Caller;
+use aeterna_index::search::{SearchError, SearchResponse, SkipReason};
+use aeterna_repo::catalog::PositionPage;
+use axum::http::StatusCode;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use self::cursor::{Cursor, Fingerprint, MAX_LISTED, START, to_text};
+use self::fill::{Page, Search, Shortcut};
+use self::store::Entry;
+pub(crate) use self::store::Positions;
+use crate::gather::has_earlier_release;
+use crate::request::parsed::ParsedRequest;
+use crate::request::problem::Problem;
+use crate::sink::Sink;
+use crate::state::ServerState;
+
+/// A position with more results and pages than this expires together with its shortcut.
+const MAX_RESTART_SIZE: i64 = 200_000;
+/// Up to this size, the page after one that lacked a shard starts again, so that it finds the shard's results.
+const MAX_RETRY_SIZE: i64 = 2_000;
+
+/// Sends one page of `search` to the sink. Blocks.
+pub(crate) fn page(
+    state: &ServerState,
+    caller: &Caller,
+    request: &ParsedRequest,
+    sink: &mut dyn Sink,
+    search: Search<'_>,
+) -> Result<SearchResponse, Problem> {
+    // Other cursors are those of earlier releases.
+    let is_other = request.cursor.as_ref().is_some_and(|text| !text.starts_with(START));
+    if is_other || request.file_order.is_some() {
+        return search(request, sink);
+    }
+    let position = Position::of(state, caller, request)?;
+    let mut page = Page { request, search, sink, sent: Vec::new() };
+    let shortcut = position.entry.shortcut.as_deref().and_then(Shortcut::decode);
+    let filled = shortcut.map(|shortcut| page.fill(shortcut));
+    let is_expired = |problem: &Problem| problem.status() == StatusCode::GONE;
+    let (mut response, next) = match filled.filter(|done| !done.as_ref().is_err_and(is_expired)) {
+        Some(filled) => filled?,
+        None => {
+            let returned = position.results()?.into_iter().chain(page.sent.iter().copied());
+            let beginning = Shortcut::restart(returned);
+            page.fill(beginning)?
+        }
+    };
+    let Some(next) = next else { return Ok(response) };
+    // The client may send the cursor to any node.
+    let is_mixed = || state.cluster.as_deref().is_some_and(has_earlier_release);
+    response.next = match request.cursor.is_none() && is_mixed() {
+        true => next.into_cursor(),
+        false => Some(position.advance(&page.sent, &next, lacks_shards(&response)).encode()),
+    };
+    Ok(response)
+}
+
+fn lacks_shards(response: &SearchResponse) -> bool {
+    let reasons = [SkipReason::ShardUnavailable, SkipReason::ShardRestoring];
+    response.skipped.iter().any(|gap| reasons.contains(&gap.reason))
+}
+
+/// The beginning of a page.
+struct Position<'a> {
+    state: &'a ServerState,
+    /// Only the caller who got a cursor finds what is stored for it.
+    owner: String,
+    cursor: Cursor,
+    entry: Entry,
+    is_first: bool,
+}
+
+impl<'a> Position<'a> {
+    fn of(
+        state: &'a ServerState,
+        caller: &Caller,
+        request: &ParsedRequest,
+    ) -> Result<Self, Problem> {
+        let owner = format!("{:?} {:?}", caller.tenant, caller.principal);
+        let hash = xxh3_64_with_seed(request.query.as_bytes(), u64::from(request.facets));
+        let Some(text) = &request.cursor else {
+            let cursor = Cursor { request: hash, id: 0, listed: Some(Vec::new()) };
+            return Ok(Self { state, owner, cursor, entry: Entry::default(), is_first: true });
+        };
+        let cursor = Cursor::decode(text).filter(|cursor| cursor.request == hash);
+        let cursor = cursor.ok_or(SearchError::BadCursor)?;
+        let entry = match &cursor.listed {
+            Some(listed) => {
+                let known = state.positions.remembered(&owner, cursor.id);
+                Entry { size: listed.len() as i64, ..known.unwrap_or_default() }
+            }
+            None => state.positions.stored(&owner, cursor.id)?,
+        };
+        Ok(Self { state, owner, cursor, entry, is_first: false })
+    }
+
+    /// Returns the results of all earlier pages.
+    fn results(&self) -> Result<Vec<Fingerprint>, Problem> {
+        match &self.cursor.listed {
+            Some(listed) => Ok(listed.clone()),
+            None if self.entry.size > MAX_RESTART_SIZE => Err(SearchError::ExpiredCursor.into()),
+            None => self.state.positions.results(&self.owner, self.cursor.id),
+        }
+    }
+
+    /// Records the position after a page with the results `sent`, and returns its cursor.
+    fn advance(self, sent: &[Fingerprint], next: &Shortcut, lacks_shards: bool) -> Cursor {
+        let Self { state, owner, cursor: Cursor { request, id: before, listed }, .. } = self;
+        let size = self.entry.size.saturating_add(sent.len() as i64 + 1);
+        let parent = listed.is_none().then_some(before);
+        let mut results = listed.unwrap_or_default();
+        results.extend(sent);
+        // Without results, starting again would make no progress.
+        let retries = lacks_shards && !sent.is_empty() && size <= MAX_RETRY_SIZE;
+        let shortcut = if retries { String::new() } else { next.encode() };
+        let parts = [xxh3_64(results.as_flattened()), xxh3_64(shortcut.as_bytes()), request];
+        let id =
+            xxh3_64_with_seed(parts.map(u64::to_le_bytes).as_flattened(), before as u64) as i64;
+        if parent.is_none() && results.len() <= MAX_LISTED {
+            state.positions.remember(&owner, id, Entry { size, shortcut: Some(shortcut) });
+            return Cursor { request, id, listed: Some(results) };
+        }
+        state.positions.remember(&owner, id, Entry { size, shortcut: Some(shortcut.clone()) });
+        let mut page = PositionPage::default();
+        (page.id, page.parent, page.size, page.shortcut) = (id, parent, size, shortcut);
+        if size <= MAX_RESTART_SIZE {
+            page.results = to_text(&results);
+        }
+        // On a single server, the second page finds its position in memory.
+        state.positions.store(&owner, page, state.cluster.is_some() || !self.is_first);
+        Cursor { request, id, listed: None }
+    }
+}

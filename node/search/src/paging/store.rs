@@ -1,0 +1,133 @@
+//! Keeps what does not fit into a cursor: recent shortcuts in memory, and long positions in the catalog.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_index::search::SearchError;
+use aeterna_repo::catalog::{Catalog, CatalogError, PositionPage, without_waiting};
+use aeterna_repo::{ManagerError, RepoManager};
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use super::cursor::{Fingerprint, from_text};
+use crate::request::problem::Problem;
+
+const MAX_MEMORY_BYTES: usize = 16 << 20;
+/// Memory of an entry besides its texts.
+const ENTRY_BYTES: usize = 200;
+const MAX_WRITES: usize = 256;
+/// Time for which an answer waits until its position is stored. The write goes on afterwards.
+const WRITE_WAIT: Duration = Duration::from_secs(1);
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The caller who owns a position, and its id.
+type Key = (String, i64);
+
+#[derive(Clone, Default)]
+pub struct Entry {
+    /// Number of results and pages up to the position.
+    pub size: i64,
+    /// An encoded [`Shortcut`](super::fill::Shortcut).
+    pub shortcut: Option<String>,
+}
+
+#[derive(Default)]
+struct Recent {
+    entries: HashMap<Key, Entry>,
+    /// The keys, oldest first, each with its memory.
+    order: VecDeque<(Key, usize)>,
+    bytes: usize,
+}
+
+pub(crate) struct Positions {
+    manager: Arc<RepoManager>,
+    runtime: Handle,
+    recent: Mutex<Recent>,
+    writes: Arc<Semaphore>,
+    next_cleanup: Mutex<Instant>,
+}
+
+impl Positions {
+    pub(crate) fn new(manager: Arc<RepoManager>, runtime: Handle) -> Self {
+        let writes = Arc::new(Semaphore::new(MAX_WRITES));
+        let next_cleanup = Mutex::new(Instant::now());
+        Self { manager, runtime, recent: Mutex::default(), writes, next_cleanup }
+    }
+
+    pub(super) fn remember(&self, owner: &str, id: i64, entry: Entry) {
+        let bytes = ENTRY_BYTES + 2 * owner.len() + entry.shortcut.as_ref().map_or(0, String::len);
+        let key = (owner.to_owned(), id);
+        let mut recent = self.recent.lock();
+        if recent.entries.insert(key.clone(), entry).is_none() {
+            recent.order.push_back((key, bytes));
+            recent.bytes += bytes;
+        }
+        while recent.bytes > MAX_MEMORY_BYTES
+            && let Some((oldest, bytes)) = recent.order.pop_front()
+        {
+            recent.entries.remove(&oldest);
+            recent.bytes -= bytes;
+        }
+    }
+
+    pub(super) fn remembered(&self, owner: &str, id: i64) -> Option<Entry> {
+        self.recent.lock().entries.get(&(owner.to_owned(), id)).cloned()
+    }
+
+    /// Writes a page to the catalog. A failure is only logged, since this node can still continue from its memory.
+    /// Blocks if `waits`.
+    pub(super) fn store(&self, owner: &str, page: PositionPage, waits: bool) {
+        let Ok(permit) = Arc::clone(&self.writes).try_acquire_owned() else {
+            tracing::warn!("the catalog is too slow to store the position of a search");
+            return;
+        };
+        let (catalog, owner) = (self.manager.catalog().clone(), owner.to_owned());
+        let write = self.runtime.spawn(async move {
+            let _permit = permit;
+            if let Err(error) = without_waiting(catalog.insert_position(&owner, &page)).await {
+                tracing::warn!(%error, "the next page of a search is available on this node only");
+            }
+        });
+        if waits && self.runtime.block_on(async { timeout(WRITE_WAIT, write).await }).is_err() {
+            tracing::debug!("the position of a search is not stored yet");
+        }
+        let mut next_cleanup = self.next_cleanup.lock();
+        if *next_cleanup <= Instant::now() {
+            *next_cleanup = Instant::now() + CLEANUP_INTERVAL;
+            self.runtime.spawn(clean_up(self.manager.catalog().clone()));
+        }
+    }
+
+    /// Returns a position that was stored by any node. Blocks.
+    pub(super) fn stored(&self, owner: &str, id: i64) -> Result<Entry, Problem> {
+        if let Some(entry) = self.remembered(owner, id) {
+            return Ok(entry);
+        }
+        let row =
+            self.runtime.block_on(without_waiting(self.manager.catalog().position(owner, id)));
+        let (size, shortcut) = row.map_err(failed)?.ok_or(SearchError::ExpiredCursor)?;
+        Ok(Entry { size, shortcut })
+    }
+
+    /// Returns all results before a stored position. Blocks.
+    pub(super) fn results(&self, owner: &str, id: i64) -> Result<Vec<Fingerprint>, Problem> {
+        let pages =
+            self.runtime.block_on(without_waiting(self.manager.catalog().results_up_to(owner, id)));
+        let pages = pages.map_err(failed)?.ok_or(SearchError::ExpiredCursor)?;
+        let pages: Option<Vec<_>> = pages.iter().map(|text| from_text(text)).collect();
+        Ok(pages.ok_or(SearchError::ExpiredCursor)?.concat())
+    }
+}
+
+fn failed(error: CatalogError) -> Problem {
+    ManagerError::Catalog(error).into()
+}
+
+async fn clean_up(catalog: Catalog) {
+    if let Err(error) = catalog.delete_old_positions().await {
+        tracing::warn!(%error, "cannot delete old positions of searches");
+    }
+}
