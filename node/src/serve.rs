@@ -269,6 +269,10 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     tasks.spawn(Arc::clone(&access).follow());
     tasks.spawn(Arc::clone(&access).expire_audit());
     tasks.spawn(identities::keep(Arc::clone(&manager)));
+    tasks.spawn(Arc::clone(&manager).monitor_catalog());
+    if cluster.is_some() {
+        tasks.spawn(identities::follow(Arc::clone(&manager)));
+    }
     let data = config.data.clone();
     let state = ServerState::new(
         access,

@@ -4,11 +4,11 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::harness::{
-    AWS, Cluster, Collector, Git, GitHost, Ran, Server, ServerOptions, SshHost, VAULT, files_with,
-    server,
+    AWS, ApiHost, Cluster, Collector, Git, GitHost, Ran, Server, ServerOptions, SshHost, VAULT,
+    files_with, server,
 };
 
 /// `bot:s3cret-of-the-first-day` and `bot:s3cret-of-the-second-day` in base64.
@@ -289,4 +289,58 @@ fn every_node_has_the_credential_of_a_repository_whose_owner_was_killed() {
             "{secret}"
         );
     }
+}
+
+#[test]
+fn a_secret_outlasts_an_outage_of_vault_but_not_its_deletion() {
+    let (_git, host) = private("app");
+    let vault = ApiHost::start();
+    let answer = |status, body| vault.set_answer("/v1/secret/data/git", status, "", body);
+    let metadata =
+        json!({"created_time": "", "deletion_time": "", "destroyed": false, "version": 1});
+    let data = json!({"data": {"password": SECRETS[0]}, "metadata": metadata});
+    let secret = json!({
+        "data": data, "request_id": "", "lease_id": "", "lease_duration": 0, "renewable": false,
+    });
+    vault.set_answer("/v1/sys/internal/ui/mounts/secret/git", 404, "", json!({"errors": []}));
+    answer(200, secret);
+    let variables = [("VAULT_ADDR", vault.url("")), ("VAULT_TOKEN", "token".to_owned())];
+    let environment = variables.map(|(name, value)| (name.to_owned(), value)).to_vec();
+    let server = Server::start_with(&ServerOptions { environment, ..ServerOptions::set(&[PLAIN]) });
+    let add = ["credential", "add", &host.name(), "--user", "bot", "--allow-http"];
+    succeeded(&server.cli(&[&add[..], &["--vault", "secret/git", "--field", "password"]].concat()));
+    let (url, sealed) = (host.url("app/.git"), json!({"errors": ["Vault is sealed"]}));
+
+    answer(503, sealed.clone());
+    succeeded(&server.cli(&["repo", "add", &url, "--wait"]));
+    for (status, body) in [(404, json!({"errors": []})), (503, sealed)] {
+        answer(status, body);
+        let tested = server.cli(&["credential", "test", &host.name(), &url]);
+        assert!(tested.stdout.contains("cannot read the secret"), "{tested:?}");
+    }
+}
+
+#[test]
+fn a_cluster_fetches_without_cold_storage_on_a_node_that_has_not_used_the_credential() {
+    let (_git, host) = private("app");
+    let cluster = Cluster::start(2, &[PLAIN]);
+    cluster.settled(0, 2);
+    let copies =
+        || [0, 1].map(|node| std::fs::read(cluster.data(node).join("credentials.sealed")).ok());
+    let added = add_password(cluster.client(0, &["credential", "add", &host.name()]), SECRETS[0]);
+    succeeded(&added);
+    cluster.wait_until("both nodes have the credential", || copies()[0] == copies()[1]);
+    let cold = cluster.data(0).with_file_name("cold");
+    std::fs::rename(&cold, cold.with_file_name("away")).unwrap();
+    std::os::unix::fs::symlink("cold", &cold).unwrap();
+
+    let url = host.url("app/.git");
+    succeeded(&cluster.cli(1, &["repo", "add", &url, "--wait"]));
+    let found = cluster.search(1, "private", "").json();
+    assert_eq!(found["results"].as_array().unwrap().len(), 1, "{found}");
+    for node in 0..2 {
+        assert_eq!(files_with(&cluster.data(node), SECRETS[0]), [] as [&Path; 0]);
+    }
+    std::fs::remove_file(&cold).unwrap();
+    std::fs::rename(cold.with_file_name("away"), &cold).unwrap();
 }

@@ -2,7 +2,7 @@
 //!
 //! The [`IdentityStore`] keeps all credentials in one encrypted document, which every node of a cluster can read. A
 //! secret is either in that document, or stays in HashiCorp Vault or AWS Secrets Manager and is read there for each
-//! fetch.
+//! fetch. While a store is unavailable, what was last read from it is used.
 
 mod client_grant;
 mod document;
@@ -12,6 +12,7 @@ mod external;
 mod github;
 mod key_file;
 mod kind;
+mod last_known;
 mod layout;
 mod oauth;
 mod prefix;

@@ -64,7 +64,7 @@ impl IdentityStore {
             Some(SharedToken { token: None, .. }) => Some(TokenState::Pending),
             None => None,
         };
-        let newest = self.newest().await?;
+        let newest = self.usable(Duration::ZERO).await?;
         let one = newest.credentials.iter().find(|one| one.id == id);
         let one = one.ok_or_else(|| CredentialError::NotFound(id.to_string()))?;
         if let Some(found) = look(one) {

@@ -1,5 +1,6 @@
 //! The identity store, which keeps all credentials and finds the login for a remote.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -7,7 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Notify};
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
@@ -19,6 +20,7 @@ use super::key_file::KeyFile;
 use super::kind::{
     Credential, Kind, Login, LoginSecret, NewCredential, Replacement, SecretLocation,
 };
+use super::last_known::CachedDocument;
 use super::layout::ForgeLayout;
 use super::prefix::{Prefix, Protocol, Remote};
 use super::sealed::SealingKeys;
@@ -38,19 +40,19 @@ const BITBUCKET: (&str, &str) = ("bitbucket.org", "x-token-auth");
 
 #[derive(Debug)]
 pub struct IdentityStore {
-    documents: Box<dyn SealedDocuments>,
-    keys: KeyFile,
+    pub(super) documents: Box<dyn SealedDocuments>,
+    /// File with the last encrypted document that was read.
+    pub(super) copy: Option<PathBuf>,
+    pub(super) keys: KeyFile,
     places: SecretStores,
     pub(super) exchange: Exchange,
-    /// The last document that was read. The lock is also held during writes, which makes changes sequential.
-    known: Mutex<Option<CachedDocument>>,
-}
-
-#[derive(Clone, Debug)]
-struct CachedDocument {
-    read_at: Instant,
-    number: u64,
-    document: Arc<Document>,
+    /// The last document that was read. The lock is never held during a call to the store.
+    pub(super) known: Mutex<Option<CachedDocument>>,
+    /// Lets fetches that begin together share a read.
+    pub(super) reading: Mutex<()>,
+    /// Makes changes sequential.
+    writing: Mutex<()>,
+    changed: Notify,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -76,14 +78,39 @@ impl Document {
 
 impl IdentityStore {
     pub fn new(documents: Box<dyn SealedDocuments>, keys: KeyFile, places: SecretStores) -> Self {
-        Self { documents, keys, places, exchange: Exchange::default(), known: Mutex::default() }
+        let (exchange, known, reading, writing, changed) = Default::default();
+        Self { documents, copy: None, keys, places, exchange, known, reading, writing, changed }
     }
 
-    /// Runs forever, and keeps the Vault token valid while a credential needs it.
+    /// Keeps a copy of the encrypted document in a file, for a start while its store is unavailable.
+    #[must_use]
+    pub fn with_copy(self, file: PathBuf) -> Self {
+        Self { copy: Some(file), ..self }
+    }
+
+    /// Waits until this store has changed the credentials. Only one task may wait.
+    pub async fn changed(&self) {
+        self.changed.notified().await;
+    }
+
+    /// Reads the credentials and their external secrets ahead of their use, so that they outlast an outage of their
+    /// stores.
+    pub async fn read_ahead(&self) -> Result<(), CredentialError> {
+        let document = self.newest().await?;
+        let places: Vec<_> = document.credentials.iter().map(|one| &one.given.secret).collect();
+        self.places.read_ahead(&places).await;
+        Ok(())
+    }
+
+    /// Runs forever. Reads the credentials ahead, and keeps the Vault token valid while a credential needs it.
     pub async fn keep(&self) {
         loop {
+            if let Err(error) = self.read_ahead().await {
+                tracing::warn!(%error, "cannot refresh the credentials; will retry");
+            }
             tokio::time::sleep(RENEW_INTERVAL).await;
-            let Ok(document) = self.document().await else { continue };
+            let known = self.known.lock().await.clone();
+            let Some(CachedDocument { document, .. }) = known else { continue };
             let is_in_vault =
                 |one: &Credential| matches!(one.given.secret, SecretLocation::Vault { .. });
             if document.credentials.iter().any(is_in_vault) {
@@ -195,8 +222,12 @@ impl IdentityStore {
 
     /// Returns the keys, and creates the first key if there is no document yet.
     async fn keys_or_first(&self) -> Result<SealingKeys, CredentialError> {
-        let mut known = self.known.lock().await;
-        let is_first = self.read(&mut known).await?.number == 0;
+        // Existing keys need no document, whose store may be unavailable.
+        if let Ok(keys) = self.keys.read() {
+            return Ok(keys);
+        }
+        let _writing = self.writing.lock().await;
+        let is_first = self.read().await?.number == 0;
         self.keys.read_or_create(is_first)
     }
 
@@ -251,10 +282,10 @@ impl IdentityStore {
             return Ok(());
         }
         let read = self.places.read(&given.secret).await;
-        let read = read.map_err(|reason| CredentialError::Secret {
+        let read = read.map_err(|failure| CredentialError::Secret {
             prefix: given.prefix.clone(),
             place: given.secret.to_string(),
-            reason,
+            reason: failure.reason,
         })?;
         given.kind.normalized(&read).map(drop)
     }
@@ -272,7 +303,7 @@ impl IdentityStore {
         };
         let secret = match &one.given.secret {
             SecretLocation::Stored(secret) => secret.clone(),
-            place => kind.normalized(&self.places.read(place).await.map_err(failed)?)?,
+            place => kind.normalized(&self.places.read_or_recall(place).await.map_err(failed)?)?,
         };
         let basic = |user: Option<&String>, password| {
             let unnamed = if remote.host == BITBUCKET.0 { BITBUCKET.1 } else { TOKEN_USER };
@@ -298,43 +329,14 @@ impl IdentityStore {
 
     /// Reads the newest document, bypassing the cache.
     pub(super) async fn newest(&self) -> Result<Arc<Document>, CredentialError> {
-        Ok(self.read(&mut *self.known.lock().await).await?.document)
+        Ok(self.read().await?.document)
     }
 
     async fn document(&self) -> Result<Arc<Document>, CredentialError> {
         if let Some(tried) = super::trial::document() {
             return Ok(tried);
         }
-        let mut known = self.known.lock().await;
-        match &*known {
-            Some(known) if known.read_at.elapsed() < CACHE_TTL => Ok(Arc::clone(&known.document)),
-            _ => Ok(self.read(&mut known).await?.document),
-        }
-    }
-
-    async fn read(
-        &self,
-        known: &mut Option<CachedDocument>,
-    ) -> Result<CachedDocument, CredentialError> {
-        let read_at = Instant::now();
-        let newest = self.documents.newest().await.map_err(CredentialError::Document)?;
-        let (number, document) = match newest {
-            None => (0, Arc::default()),
-            Some((number, bytes)) => {
-                let text = self.keys.read()?.open(number, &bytes)?;
-                let document = serde_json::from_slice(&text).map_err(|error| {
-                    // The error's own text may quote a secret.
-                    CredentialError::Document(format!(
-                        "unexpected JSON at column {}",
-                        error.column()
-                    ))
-                })?;
-                (number, Arc::new(document))
-            }
-        };
-        let read = CachedDocument { read_at, number, document };
-        *known = Some(read.clone());
-        Ok(read)
+        self.usable(CACHE_TTL).await
     }
 
     /// Applies a change to the newest document and writes the result. Retries if another node has written first.
@@ -342,9 +344,9 @@ impl IdentityStore {
         &self,
         mut change: impl FnMut(&mut Vec<Credential>) -> Result<T, CredentialError>,
     ) -> Result<T, CredentialError> {
-        let mut known = self.known.lock().await;
+        let _writing = self.writing.lock().await;
         for _ in 0..ATTEMPTS {
-            let current = self.read(&mut known).await?;
+            let current = self.read().await?;
             let mut document = (*current.document).clone();
             let outcome = change(&mut document.credentials)?;
             let number = current.number + 1;
@@ -354,10 +356,10 @@ impl IdentityStore {
             if sealed.len() as u64 >= MAX_DOCUMENT_BYTES {
                 return Err(CredentialError::TooMany(document.credentials.len()));
             }
-            let created = self.documents.create(number, sealed).await;
+            let created = self.documents.create(number, sealed.clone()).await;
             if created.map_err(CredentialError::Document)? {
-                let (read_at, document) = (Instant::now(), Arc::new(document));
-                *known = Some(CachedDocument { read_at, number, document });
+                self.changed.notify_one();
+                self.remember(Instant::now(), Some((number, sealed))).await?;
                 return Ok(outcome);
             }
         }

@@ -191,3 +191,65 @@ async fn an_access_token_has_the_user_name_that_its_host_wants() {
         assert_eq!((&*user, password.expose()), (expected, "access"));
     }
 }
+
+/// Shared documents whose store fails, or does not answer.
+#[derive(Clone, Debug)]
+struct Unreliable(Shared, Arc<Mutex<Outage>>);
+
+#[derive(Clone, Copy, Debug)]
+enum Outage {
+    None,
+    Failing,
+    Silent,
+}
+
+#[async_trait]
+impl SealedDocuments for Unreliable {
+    async fn newest(&self) -> Result<Option<(u64, Vec<u8>)>, String> {
+        let outage = *self.1.lock().unwrap();
+        match outage {
+            Outage::None => self.0.newest().await,
+            Outage::Failing => Err("the store is down".to_owned()),
+            Outage::Silent => std::future::pending().await,
+        }
+    }
+
+    async fn create(&self, number: u64, bytes: Vec<u8>) -> Result<bool, String> {
+        self.0.create(number, bytes).await
+    }
+}
+
+#[tokio::test]
+async fn logins_and_webhooks_outlast_an_outage_of_the_store_and_a_restart() {
+    let shared = Shared::default();
+    let (documents, copy) = (
+        Unreliable(shared.clone(), Arc::new(Mutex::new(Outage::Failing))),
+        shared.1.path().join("copy"),
+    );
+    let start = || {
+        let keys = KeyFile::existing(shared.1.path().join("key"));
+        IdentityStore::new(Box::new(documents.clone()), keys, SecretStores::default())
+            .with_copy(copy.clone())
+    };
+    let set = |outage| *documents.1.lock().unwrap() = outage;
+    let (other, remote) = (node(&shared), remote(Protocol::Https, "/acme/app"));
+    let added = other.add("a", password(remote.host, "hunter2"), "ann").await.unwrap();
+    assert!(start().login("a", remote).await.is_err(), "unknown credentials are not absent");
+    assert_eq!(start().derived("webhook").await.unwrap().len(), 1);
+
+    set(Outage::None);
+    start().read_ahead().await.unwrap();
+    assert!(!std::fs::read(&copy).unwrap().windows(7).any(|bytes| bytes == b"hunter2"));
+    for outage in [Outage::Failing, Outage::Silent] {
+        set(outage);
+        assert_eq!(given(&start(), "a", remote).await.as_deref(), Some("hunter2"));
+    }
+    set(Outage::Failing);
+    start().remove("a", added.id).await.unwrap_err();
+
+    set(Outage::None);
+    other.remove("a", added.id).await.unwrap();
+    assert_eq!(given(&start(), "a", remote).await, None);
+    set(Outage::Failing);
+    assert_eq!(given(&start(), "a", remote).await, None);
+}

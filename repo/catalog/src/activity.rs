@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::readers::{ReadersVersion, readers_counts};
 use super::restrictions::is_outdated;
 use super::rows::from_row;
-use super::{Catalog, CatalogError, Pool, now, on};
+use super::{Catalog, CatalogError, Pool, in_transaction, now, on};
 
 /// How long [`Catalog::may_have`] reuses an answer. Longer than the interval at which a node reads the versions of
 /// permissions, so that those reads serve all tasks.
@@ -35,6 +35,7 @@ pub enum Work {
 #[derive(Clone, Copy, Debug)]
 pub struct Activity {
     policy_version: i64,
+    credential_changes: i64,
     connections: i64,
     version_sum: i64,
     outdated: i64,
@@ -49,6 +50,7 @@ pub struct Activity {
 
 from_row!(Activity {
     policy_version,
+    credential_changes,
     connections,
     version_sum,
     outdated,
@@ -70,6 +72,7 @@ macro_rules! activity {
         concat!(
             "SELECT readers.*, \
              (SELECT COALESCE(MAX(version), 0) FROM codesearch_policies) AS policy_version, \
+             (SELECT COALESCE(MAX(changes), 0) FROM codesearch_credential_changes) AS credential_changes, \
              (SELECT id FROM codesearch_repositories ORDER BY id DESC LIMIT 1) AS newest, \
              EXISTS (SELECT 1 FROM codesearch_alert_deliveries WHERE next_attempt_at <= $1) AS has_deliveries, \
              EXISTS (SELECT 1 FROM codesearch_pushes) AS has_pushes, \
@@ -124,12 +127,33 @@ impl Catalog {
     /// Returns false if there was no such work a moment ago. After a failure it returns true, so that the caller's own
     /// query meets and reports the failure.
     pub async fn may_have(&self, work: Work) -> bool {
+        self.recent_activity().await.is_none_or(|activity| activity.has(work))
+    }
+
+    /// Returns the number of calls of [`Self::count_credential_change`] a moment ago; `None` after a failure.
+    pub async fn credential_changes(&self) -> Option<i64> {
+        Some(self.recent_activity().await?.credential_changes)
+    }
+
+    /// Tells all nodes that the credentials in cold storage have changed.
+    pub async fn count_credential_change(&self) -> Result<(), CatalogError> {
+        in_transaction!(self, "counting a change of credentials", tx => sqlx::query(
+            "INSERT INTO codesearch_credential_changes (id, changes) VALUES (1, 1) \
+             ON CONFLICT (id) DO UPDATE SET changes = codesearch_credential_changes.changes + 1",
+        )
+        .execute(&mut *tx)
+        .await
+        .map(drop)
+        .map_err(CatalogError::database("counting a change of credentials"))?);
+        Ok(())
+    }
+
+    async fn recent_activity(&self) -> Option<Activity> {
         let mut recent = self.recent_activity.0.lock().await;
-        let activity = match *recent {
+        match *recent {
             Some((asked, activity)) if asked.elapsed() < MAX_AGE => activity,
             _ => recent.insert((Instant::now(), self.read_activity().await.ok())).1,
-        };
-        activity.is_none_or(|activity| activity.has(work))
+        }
     }
 
     /// Waits for `interval`, and again until there may be such work.

@@ -13,6 +13,7 @@ use url::Url;
 use vaultrs::client::{Client, VaultClient, VaultClientSettingsBuilder};
 use vaultrs::error::ClientError;
 
+use super::Failure;
 use crate::network::root_cause;
 use crate::token::Secret;
 
@@ -70,10 +71,10 @@ impl Vault {
     }
 
     /// Reads a field of the secret at `mount/path`. Both parts may contain slashes.
-    pub(super) async fn read(&self, path: &str, field: &str) -> Result<Secret, String> {
+    pub(super) async fn read(&self, path: &str, field: &str) -> Result<Secret, Failure> {
         let path = path.trim_matches('/');
         if !path.contains('/') {
-            return Err("expected a mount and a path, such as secret/ci/github".to_owned());
+            return Err("expected a mount and a path, such as secret/ci/github".to_owned().into());
         }
         let client = self.session(None).await?;
         let read = match read_at(&client, path).await {
@@ -84,11 +85,11 @@ impl Vault {
             }
             read => read,
         };
-        super::field_of(&read.map_err(|error| reason(&error))?, field)
+        Ok(super::field_of(&read.map_err(|error| failure(&error))?, field)?)
     }
 
     /// Returns a client that has signed in. Signs in again if the current session is the one in `refused`.
-    async fn session(&self, refused: Option<&VaultSession>) -> Result<VaultSession, String> {
+    async fn session(&self, refused: Option<&VaultSession>) -> Result<VaultSession, Failure> {
         let mut session = self.session.lock().await;
         let is_refused =
             |known: &VaultSession| refused.is_some_and(|refused| Arc::ptr_eq(&known.0, &refused.0));
@@ -100,7 +101,7 @@ impl Vault {
         Ok(signed_in)
     }
 
-    async fn sign_in(&self) -> Result<VaultClient, String> {
+    async fn sign_in(&self) -> Result<VaultClient, Failure> {
         let mut client = self.client()?;
         let read = |path: &PathBuf| {
             let text = aeterna_files::text::read(path);
@@ -124,7 +125,10 @@ impl Vault {
                 vaultrs::auth::kubernetes::login(&client, mount, role, token.trim()).await
             }
         };
-        let signed_in = signed_in.map_err(|error| format!("sign-in failed: {}", reason(&error)))?;
+        let signed_in = signed_in.map_err(|error| Failure {
+            reason: format!("sign-in failed: {}", reason(&error)),
+            ..failure(&error)
+        })?;
         client.set_token(&signed_in.client_token);
         Ok(client)
     }
@@ -151,7 +155,7 @@ impl Vault {
 
     /// Renews the token once half of its lifetime has passed.
     pub(super) async fn renew(&self) -> Result<(), String> {
-        let session = self.session(None).await?;
+        let session = self.session(None).await.map_err(|failure| failure.reason)?;
         let renewed = async {
             let token = session.0.lookup().await?;
             if token.renewable == Some(true) && token.ttl < token.creation_ttl / 2 {
@@ -212,6 +216,19 @@ impl Endpoint for MountRequest {
     fn method(&self) -> RequestMethod {
         RequestMethod::GET
     }
+}
+
+fn failure(error: &ClientError) -> Failure {
+    use rustify::errors::ClientError::{RequestError, ResponseError, ServerResponseError};
+    let is_outage = match error {
+        ClientError::APIError { code, .. }
+        | ClientError::RestClientError { source: ServerResponseError { code, .. } } => {
+            super::is_outage(*code)
+        }
+        ClientError::RestClientError { source: RequestError { .. } | ResponseError { .. } } => true,
+        _ => false,
+    };
+    Failure { reason: reason(error), is_outage }
 }
 
 /// Returns the first error message in Vault's response, or else the error's root cause.

@@ -9,6 +9,7 @@ use aeterna_access::credential::{
     VaultSettings,
 };
 use aeterna_access::token::Secret;
+use aeterna_repo::catalog::Catalog;
 use aeterna_repo::cold_storage::{ColdCredentials, ColdStorage};
 use aeterna_repo::{DocumentSource, RemoteAccess, RemoteObserver, RepoManager};
 use url::Url;
@@ -18,6 +19,8 @@ use crate::config::Config;
 
 /// The token of a Kubernetes pod's service account.
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
+/// Interval at which a node of a cluster looks for changes of the credentials. This needs no statement of its own.
+const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Returns the configuration for git remotes. Credentials are stored in cold storage for a cluster,
 /// where all nodes need them, and in the data folder otherwise.
@@ -35,13 +38,18 @@ pub fn remotes(
         None if cold.is_some() => KeyFile::existing(config.data.join("credentials.key")),
         None => KeyFile::created_if_missing(config.data.join("credentials.key")),
     };
+    let copy = cold.is_some().then(|| config.data.join("credentials.sealed"));
     let documents: Box<dyn SealedDocuments> = match cold {
         Some(cold) => Box::new(ColdCredentials::new(cold)),
         None => Box::new(FolderDocuments::new(config.data.join("credentials"))),
     };
     let mut remotes = RemoteAccess::default();
     let places = SecretStores::new(vault(config)?);
-    remotes.identities = Some(Arc::new(IdentityStore::new(documents, keys, places)));
+    let store = IdentityStore::new(documents, keys, places);
+    remotes.identities = Some(Arc::new(match copy {
+        Some(file) => store.with_copy(file),
+        None => store,
+    }));
     remotes.public_only = !config.allow_private_addresses;
     remotes.documents = Some(issues);
     remotes.observer = observer;
@@ -81,5 +89,36 @@ fn vault(config: &Config) -> Result<Option<VaultSettings>, AccessError> {
 pub async fn keep(manager: Arc<RepoManager>) {
     if let Some(identities) = manager.identities() {
         identities.keep().await;
+    }
+}
+
+/// Runs forever on a node of a cluster. Each node reads a change of the credentials at once, because cold storage may be
+/// unavailable when it needs them.
+pub async fn follow(manager: Arc<RepoManager>) {
+    if let Some(store) = manager.identities() {
+        let catalog = manager.catalog();
+        tokio::join!(announce_changes(store, catalog), read_changes(store, catalog));
+    }
+}
+
+async fn announce_changes(store: &IdentityStore, catalog: &Catalog) {
+    loop {
+        store.changed().await;
+        if let Err(error) = catalog.count_credential_change().await {
+            tracing::warn!(%error, "other nodes learn of a changed credential only within a minute");
+        }
+    }
+}
+
+async fn read_changes(store: &IdentityStore, catalog: &Catalog) {
+    let mut seen = 0;
+    loop {
+        tokio::time::sleep(FOLLOW_INTERVAL).await;
+        if let Some(changes) = catalog.credential_changes().await.filter(|now| *now != seen) {
+            seen = changes;
+            if let Err(error) = store.read_ahead().await {
+                tracing::warn!(%error, "cannot read the changed credentials; will retry");
+            }
+        }
     }
 }
