@@ -67,8 +67,8 @@ pub enum ManagerError {
     #[error("{name} is not cloned yet ({state}); wait until it is ready")]
     NotCloned { name: String, state: crate::State },
     #[error(
-        "the git mirror of {name} lacks indexed commits until it is restored or fetched; try again, and if \
-         this persists, see `aeterna repo show {name}`"
+        "the git mirror of {name} lacks indexed commits until it is restored or fetched; try again, or name \
+         an earlier commit by its id; if this persists, see `aeterna repo show {name}`"
     )]
     MirrorPending { name: String },
     #[error("{name} is archived; restore it with `aeterna repo restore {name}`")]

@@ -37,6 +37,8 @@ pub(super) struct CommitViews {
     recent: Mutex<VecDeque<(Instant, Arc<Snapshot>)>>,
     /// The latest commits of each revision, oldest first. Each is a fast-forward of the previous one.
     tips: Mutex<HashMap<RepositoryId, BTreeMap<RevisionName, Vec<String>>>>,
+    /// The stamp at the last change by [`Shard::note_ancestors`], and the number of such changes.
+    revealed: Mutex<(u64, u64)>,
 }
 
 impl CommitViews {
@@ -48,7 +50,16 @@ impl CommitViews {
     pub(super) fn remember(&self, before: &Self) {
         let earlier = before.recent.lock().clone();
         *self.recent.lock() = earlier;
+        let (tips, revealed) = (before.tips.lock().clone(), *before.revealed.lock());
+        *self.tips.lock() = tips;
+        *self.revealed.lock() = revealed;
         self.expire();
+    }
+
+    /// Names the view of these snapshots.
+    fn stamp(&self, code: &Snapshot, commits: &Snapshot) -> u64 {
+        let (stamp, (at, changes)) = (stamp(code, commits), *self.revealed.lock());
+        if at == stamp { stamp.wrapping_add(changes) } else { stamp }
     }
 
     pub(super) fn forget_tips(&self, id: RepositoryId) {
@@ -90,7 +101,7 @@ impl CommitViews {
         Snapshot {
             mailmaps: code.mailmaps().clone().into(),
             past: Default::default(),
-            manifest: Manifest { stamp: stamp(code, commits), ..code.manifest.clone() },
+            manifest: Manifest { stamp: self.stamp(code, commits), ..code.manifest.clone() },
             segments,
             infos: code.infos.clone(),
             parts: code.parts.clone(),
@@ -144,6 +155,27 @@ impl Shard {
         tips.drain(..tips.len().saturating_sub(TIPS));
     }
 
+    /// Like [`Shard::note_fast_forward`], for moves that another node has indexed. `ancestors` has some ancestors of
+    /// each commit.
+    pub fn note_ancestors(&self, id: RepositoryId, ancestors: &BTreeMap<String, Vec<String>>) {
+        let Some(index) = &self.commits else { return };
+        // No view is made between a note and the change of the stamp.
+        let _recent = index.views.recent.lock();
+        let (code, commits) = (self.snapshot(), index.shard.snapshot());
+        let states = [&code, &commits].map(|snapshot| snapshot.manifest.repositories.get(&id));
+        let [Some(state), Some(stored)] = states else { return };
+        for (name, read) in &stored.revisions {
+            let Some(tip) = state.revisions.get(name).map(|one| &one.commit) else { continue };
+            if ancestors.get(tip).is_some_and(|known| known.contains(&read.commit))
+                && !index.views.reaches((id, name), tip, &read.commit)
+            {
+                self.note_fast_forward(id, name, &read.commit, tip);
+                let mut revealed = index.views.revealed.lock();
+                *revealed = (stamp(&code, &commits), revealed.1 + 1);
+            }
+        }
+    }
+
     /// Returns the repositories whose history is behind their code, or has commits that are still to be read.
     pub fn commits_pending(&self) -> Vec<Arc<RepositoryInfo>> {
         let (code, commits) = (self.snapshot(), self.commit_shard().snapshot());
@@ -164,7 +196,7 @@ impl Shard {
         self.snapshot().read_mailmaps(|error| self.report(error));
         let mut recent = index.views.recent.lock();
         let (code, commits) = (self.snapshot(), index.shard.snapshot());
-        let stamp = stamp(&code, &commits);
+        let stamp = index.views.stamp(&code, &commits);
         let view = match recent.pop_back_if(|(_, view)| view.manifest.stamp == stamp) {
             Some((_, view)) => view,
             None => Arc::new(index.views.view(&code, &commits)),

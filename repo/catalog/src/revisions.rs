@@ -5,13 +5,15 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::repository::Revision;
 use sqlx::AssertSqlSafe;
 use uuid::Uuid;
 
 use super::rows::unreadable;
 use super::text::placeholders;
-use super::{Catalog, CatalogError, Pool};
+use super::{Catalog, CatalogError, Pool, in_transaction, on};
 
 /// Maps revision names to commit ids.
 pub(super) type Revisions = BTreeMap<String, String>;
@@ -29,6 +31,49 @@ impl Catalog {
              FROM codesearch_revisions WHERE repository_id IN ({}) GROUP BY repository_id",
             placeholders(count)
         ))
+    }
+}
+
+#[boxed]
+impl Catalog {
+    /// Returns some ancestors of a repository's indexed commits, by commit.
+    #[doc(hidden)]
+    pub async fn ancestors(
+        &self,
+        id: RepositoryId,
+    ) -> Result<BTreeMap<String, Vec<String>>, CatalogError> {
+        let row: Result<Option<(String,)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT ancestors FROM codesearch_ancestors WHERE repository_id = $1",
+        )
+        .bind(id.0)
+        .fetch_optional(pool)
+        .await);
+        match row.map_err(CatalogError::database("reading ancestors"))? {
+            Some((text,)) => {
+                serde_json::from_str(&text).map_err(|_| unreadable("the ancestors", &text))
+            }
+            None => Ok(BTreeMap::new()),
+        }
+    }
+
+    #[doc(hidden)]
+    pub async fn set_ancestors(
+        &self,
+        id: RepositoryId,
+        ancestors: &BTreeMap<String, Vec<String>>,
+    ) -> Result<(), CatalogError> {
+        let text = serde_json::json!(ancestors).to_string();
+        in_transaction!(self, "recording ancestors", tx => sqlx::query(
+            "INSERT INTO codesearch_ancestors (repository_id, ancestors) VALUES ($1, $2) \
+             ON CONFLICT (repository_id) DO UPDATE SET ancestors = excluded.ancestors",
+        )
+        .bind(id.0)
+        .bind(&text)
+        .execute(&mut *tx)
+        .await
+        .map(drop)
+        .map_err(CatalogError::database("recording ancestors"))?);
+        Ok(())
     }
 }
 

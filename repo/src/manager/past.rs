@@ -17,7 +17,8 @@ use crate::git::{
 };
 use crate::repository::Revision;
 
-const NO_MIRROR: &str = "the node that searched them lacks commits in its git mirror; try again";
+const NO_MIRROR: &str = "the node that searched them lacks the last pushes in its git mirror; try again, or name an \
+    earlier commit by its id";
 const SHALLOW: &str = "the server lacks commits that old, as in a shallow clone";
 
 /// The reference is weak to avoid a cycle: the manager owns the index, which owns this value.
@@ -35,7 +36,8 @@ impl RevisionSource for Mirrors {
     ) -> Result<Box<dyn CommitSource>, String> {
         let inner = self.0.upgrade().ok_or_else(|| ManagerError::ShuttingDown.to_string())?;
         let tips = indexed.values().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok());
-        let opened = inner.open_mirror((repository.id, &repository.name), &Vec::from_iter(tips));
+        let opened =
+            inner.open_partial_mirror((repository.id, &repository.name), &Vec::from_iter(tips));
         let (mirror, objects) = opened.map_err(explain)?;
         let revisions = indexed.into_iter().map(|(name, commit)| Revision { name, commit });
         let (repository, revisions) = (repository.clone(), revisions.collect());

@@ -3,6 +3,8 @@
 //! Only the indexed branches and tags and their ancestors may be read. A mirror can hold more: the copy of a local
 //! repository includes its other branches, its stashes and the objects of its alternates.
 
+pub(super) mod ancestors;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -107,9 +109,26 @@ impl Revisions<'_> {
         Ok(Resolved { name: shortened(wanted), commit })
     }
 
-    /// Returns the commit of the default branch, or of the first revision if that branch is not indexed.
+    /// Returns the commit of the default branch, or of the first revision if that branch is not indexed. If the mirror
+    /// lacks it, returns its newest known ancestor.
     pub(super) fn main_commit(&self) -> Option<ObjectId> {
-        main_commit(self.repository).filter(|commit| self.objects.has(commit))
+        let commit = main_commit(self.repository)?;
+        match self.objects.has(&commit) {
+            true => Some(commit),
+            false => self.stand_ins(&[commit]).first().copied(),
+        }
+    }
+
+    /// Returns commits of the mirror that are known to be ancestors of those of `tips` that it lacks.
+    fn stand_ins(&self, tips: &[ObjectId]) -> Vec<ObjectId> {
+        let is_missing = |tip: &ObjectId| self.is_cluster && !self.objects.has(tip);
+        let missing: Vec<ObjectId> = tips.iter().copied().filter(is_missing).collect();
+        if missing.is_empty() {
+            return missing;
+        }
+        let mut known = ancestors::of(self.mirror.path(), &missing);
+        known.retain(|commit| self.objects.has(commit));
+        known
     }
 
     /// Replaces people by their canonical names and addresses, from the `.mailmap` of the default branch.
@@ -133,10 +152,11 @@ impl Revisions<'_> {
         let until = Instant::now() + ANCESTRY_DEADLINE;
         let mut readable = Vec::new();
         if !commits.is_empty() {
+            let starts = [tips.as_slice(), &self.stand_ins(&tips)].concat();
             let ancestry = self.ancestries.of(self.repository.id);
             let mut ancestry = ancestry.try_lock_until(until).ok_or_else(pending)?;
             self.with_trees(|trees| {
-                ancestry.set_tips(trees, &tips)?;
+                ancestry.set_tips(trees, &starts)?;
                 for commit in &commits {
                     if ancestry.contains(trees, commit, until)?.ok_or_else(pending)? {
                         readable.push(*commit);

@@ -13,7 +13,7 @@ use aeterna_repo::{DEFAULT_TENANT, EventKind, RepoManager, State};
 use aeterna_testkit::Random;
 
 use crate::remote::served;
-use crate::shared::{SHARDS, SharedStorage, activate_all, quiet, settled};
+use crate::shared::{SHARDS, SharedStorage, activate_all, quiet, search, settled};
 use crate::support::{Node, Origin, TIMEOUT, add, adding, git, sync, wait};
 
 async fn until(what: &str, holds: impl AsyncFn() -> bool) {
@@ -145,6 +145,54 @@ async fn a_new_owner_gets_what_its_mirror_lacks_from_the_remote_or_from_cold_sto
     assert_eq!(a.get(DEFAULT_TENANT, id).await.unwrap().state, State::Ready);
     assert!(stored_refs(&shared, id).await.contains(&third));
     a.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mirror_that_lacks_the_last_pushes_serves_the_commits_that_they_build_on() {
+    let shared = SharedStorage::new();
+    let a = shared.open("a").await;
+    a.index_history(100);
+    activate_all(&a, 1).await;
+    let origins = ["oldword", "oldword too"].map(|text| Origin::with_file("a", text));
+    let firsts = origins.each_ref().map(Origin::head);
+    let mut pushed = Vec::new();
+    for (origin, is_forced) in origins.iter().zip([false, true]) {
+        let second = push(origin, "b", b"secondword");
+        let id = add(&a, &origin.url(), &[]).await.id;
+        until("uploaded", async || shared.cold.newest_mirror(id.0).await.unwrap().is_some()).await;
+        let manifests = shared.cold_folder().join(format!("mirrors/{id}/manifests"));
+        let before = files_in(&manifests);
+        if is_forced {
+            origin.git(&["reset", "--hard", "HEAD~1"]);
+        }
+        for path in ["c", "d"] {
+            push(origin, path, b"newword");
+            sync(&a, id).await;
+        }
+        pushed.push((id, second, manifests, before));
+    }
+    settled(&a).await;
+    a.shutdown().await;
+    for (_, _, manifests, before) in &pushed {
+        for path in files_in(manifests).iter().filter(|path| !before.contains(path)) {
+            fs::remove_file(path).unwrap();
+        }
+    }
+    drop(origins);
+
+    let b = shared.open("b").await;
+    b.index_history(100);
+    activate_all(&b, 2).await;
+    for (((id, second, ..), first), is_forced) in pushed.iter().zip(&firsts).zip([false, true]) {
+        wait(&b, *id, |now| now.state == State::Error).await;
+        assert!(read(&b, *id, Some(first), "a").await.starts_with(b"oldword"));
+        assert!(!search(&b, &format!("oldword rev:{first}")).is_empty());
+        let commit = b.for_tenant(DEFAULT_TENANT).commit(*id, Some(second)).await;
+        assert_eq!(commit.is_err(), is_forced, "a forced push has removed the commit");
+        assert!(has_commit(&home(&shared, "b", *id), second));
+        assert_eq!(b.file(*id, None, b"a").await.unwrap_err().code(), "mirror-pending");
+    }
+    b.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -11,6 +11,7 @@ use crate::ManagerError;
 use crate::catalog::JobKind;
 use crate::git::{GitError, Mirror, remove_folder};
 use crate::manager::inner::Inner;
+use crate::manager::revisions::ancestors;
 use crate::repository::{EventKind, Repository, State};
 
 /// After a verification, failed reads start no other for this long, and for [`VERIFY_PAUSE_FACTOR`] times its duration.
@@ -48,13 +49,17 @@ impl Pass<'_> {
         let cold = cold.map(|cluster| &*cluster.config.cold);
         let backup =
             cold.map(|cold| MirrorBackup { inner, runtime: self.runtime, cold, id, stop: &stop });
-        let mut outcome = Outcome::Done;
+        let mut outcome = Ok(Outcome::Done);
         let mut is_complete = self.is_complete(&repository)?;
         if let Some(backup) = &backup
             && (self.turn.needs.exchange || !is_complete)
         {
-            outcome = self.exchange(backup, &repository, &mut is_complete)?;
+            outcome = self.exchange(backup, &repository, &mut is_complete);
         }
+        if !is_complete && inner.cluster.is_some() {
+            ancestors::adopt(inner, self.runtime, &repository)?;
+        }
+        let outcome = outcome?;
         if !is_complete {
             self.request_fetch(&repository)?;
             return Ok(Outcome::Behind);

@@ -45,6 +45,20 @@ impl Inner {
         opened.ok_or_else(|| ManagerError::MirrorPending { name: name.to_owned() })
     }
 
+    /// Like [`Self::open_mirror`], but in a cluster also opens a mirror that still lacks some of the commits.
+    pub(crate) fn open_partial_mirror(
+        &self,
+        (id, name): (RepositoryId, &str),
+        commits: &[ObjectId],
+    ) -> Result<(Mirror, ObjectDb), ManagerError> {
+        match self.open_mirror((id, name), commits) {
+            Err(error @ ManagerError::MirrorPending { .. }) if self.cluster.is_some() => {
+                self.open_complete(id, &[])?.ok_or(error)
+            }
+            opened => opened,
+        }
+    }
+
     fn wait_for_pass(&self, id: RepositoryId, until: Instant) {
         if let Some(asked) = self.mirrors.request_for_read(id) {
             self.mirrors.wait((id, asked), || Instant::now() >= until);
@@ -52,6 +66,7 @@ impl Inner {
     }
 
     /// In a cluster, waits until the mirror has the revisions that the catalog names, by a download or by a fetch.
+    /// After a failed fetch, it waits only for the download.
     ///
     /// # Errors
     /// Fails with [`ManagerError::MirrorPending`] if there is no mirror after [`READ_TIMEOUT`]. One that lacks commits
@@ -69,6 +84,7 @@ impl Inner {
             return Ok(());
         }
         let (inner, commits) = (self.clone(), recorded_commits(repository));
+        let has_failed = repository.last_error.is_some();
         blocking::run("wait-for-mirror", move || {
             let began = Instant::now();
             if !inner.owns_repository(id) && !inner.mirrors.status(id).1 {
@@ -79,6 +95,9 @@ impl Inner {
                     return Ok(());
                 }
                 inner.wait_for_pass(id, began + READ_TIMEOUT);
+                if has_failed {
+                    return Ok(());
+                }
                 if inner.open_complete(id, &commits)?.is_none() {
                     std::thread::sleep(POLL_INTERVAL);
                 }

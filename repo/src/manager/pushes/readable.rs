@@ -56,10 +56,32 @@ impl RepoManager {
         if !self.inner.owns_repository(id) {
             return Ok(None);
         }
-        match indexed(self.inner.catalog.record(id).await?) {
-            Some(repository) => self.in_history(repository, commits.clone()).await.map(Some),
-            None => Ok(Some(BTreeSet::new())),
+        let Some(repository) = indexed(self.inner.catalog.record(id).await?) else {
+            return Ok(Some(BTreeSet::new()));
+        };
+        match self.in_history(repository.clone(), commits.clone()).await {
+            Err(ManagerError::MirrorPending { .. }) => {
+                self.check_all_readable(repository, commits.clone()).await.map(Some)
+            }
+            readable => readable.map(Some),
         }
+    }
+
+    /// A mirror that lacks indexed commits can show that commits are readable, but not that they are gone.
+    async fn check_all_readable(
+        &self,
+        repository: Repository,
+        commits: BTreeSet<String>,
+    ) -> Result<BTreeSet<String>, ManagerError> {
+        let first = commits.first().map(String::as_str);
+        let reading = ReadRequest::new(&self.inner, repository, first, b"")?;
+        blocking::run("readable commits", move || {
+            reading.with_trees(1, |_, revisions, _| {
+                commits.iter().try_for_each(|one| revisions.resolve(Some(one)).map(drop))
+            })?;
+            Ok(commits)
+        })
+        .await
     }
 
     /// Fails if the mirror lacks an indexed commit, since its history is then unknown.
