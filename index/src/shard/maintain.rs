@@ -1,7 +1,8 @@
 //! Background work: extracting symbols, and merging and recompressing segments, one step at a time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::Shard;
@@ -38,6 +39,12 @@ pub enum Maintenance {
     Merged,
 }
 
+enum Task {
+    Merge(Vec<Loaded>),
+    Symbols(Box<Loaded>),
+    Recompress(Box<Loaded>),
+}
+
 impl Shard {
     /// Runs the first task that is due, in this order:
     ///
@@ -68,7 +75,55 @@ impl Shard {
         sharing: Sharing,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
-        self.maintain_groups(&self.groups.get(sharing, &self.snapshot()), cancelled)
+        self.maintain_except(sharing, &BTreeSet::new(), cancelled)
+    }
+
+    /// Like [`Shard::maintain_sharing`], but leaves the segments that hold one of these repositories as they are.
+    ///
+    /// # Errors
+    /// As [`Shard::maintain`].
+    pub fn maintain_except(
+        &self,
+        sharing: Sharing,
+        except: &BTreeSet<RepositoryId>,
+        cancelled: &(dyn Fn() -> bool + Sync),
+    ) -> Result<Maintenance, IndexError> {
+        let groups = self.groups.get(sharing, &self.snapshot());
+        self.step(|| self.run_due_task(&groups, except, &|| self.gate.is_closed() || cancelled()))
+    }
+
+    /// Returns the step that [`Shard::maintain_except`] would run now, with the repository of the largest file in its
+    /// segments.
+    ///
+    /// # Errors
+    /// When a segment cannot be read.
+    pub fn due_maintenance(
+        &self,
+        sharing: Sharing,
+        except: &BTreeSet<RepositoryId>,
+    ) -> Result<Option<(Maintenance, RepositoryId)>, IndexError> {
+        let groups = self.groups.get(sharing, &self.snapshot());
+        let (step, segments) = match self.due_task(&groups, except)? {
+            None => return Ok(None),
+            Some(Task::Merge(inputs)) => (Maintenance::Merged, inputs),
+            Some(Task::Symbols(loaded)) => (Maintenance::Symbols, vec![*loaded]),
+            Some(Task::Recompress(loaded)) => (Maintenance::Merged, vec![*loaded]),
+        };
+        let mut largest: Option<(u32, RepositoryId)> = None;
+        for loaded in &segments {
+            let view = loaded.segment.view()?;
+            for blob in 0..view.blobs.len() {
+                let length = view.blobs.get(blob).length;
+                if largest.is_none_or(|(most, _)| length > most)
+                    && let Some(document) =
+                        view.documents_of(blob).find(|document| loaded.alive.contains(*document))
+                {
+                    let place = view.documents.get(document).repository as usize;
+                    largest = Some((length, loaded.segment.meta.repositories[place]));
+                }
+            }
+        }
+        Ok(largest.map(|(_, id)| (step, id)))
     }
 
     pub(super) fn maintain_groups(
@@ -76,7 +131,8 @@ impl Shard {
         groups: &Groups,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
-        self.step(|| self.run_due_task(groups, &|| self.gate.is_closed() || cancelled()))
+        let except = BTreeSet::new();
+        self.step(|| self.run_due_task(groups, &except, &|| self.gate.is_closed() || cancelled()))
     }
 
     /// Extracts the symbols of one segment, unless it is tiny or a merge should come first. This is the maintenance
@@ -127,28 +183,48 @@ impl Shard {
     fn run_due_task(
         &self,
         groups: &Groups,
+        except: &BTreeSet<RepositoryId>,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
-        let snapshot = self.snapshot();
+        match self.due_task(groups, except)? {
+            None => Ok(Maintenance::Idle),
+            Some(Task::Merge(inputs)) => self.merge(&inputs, groups, cancelled),
+            Some(Task::Symbols(loaded)) => {
+                self.read_symbols(&loaded, cancelled).map(|()| Maintenance::Symbols)
+            }
+            Some(Task::Recompress(loaded)) => {
+                self.recompress(&loaded, cancelled).map(|()| Maintenance::Merged)
+            }
+        }
+    }
+
+    fn due_task(
+        &self,
+        groups: &Groups,
+        except: &BTreeSet<RepositoryId>,
+    ) -> Result<Option<Task>, IndexError> {
+        let mut snapshot = self.snapshot();
+        let is_left_out = |loaded: &Loaded| except.iter().any(|id| loaded.live.of(*id).is_some());
+        if snapshot.segments.iter().any(is_left_out) {
+            Arc::make_mut(&mut snapshot).segments.retain(|loaded| !is_left_out(loaded));
+        }
         let smallest = |is_due: fn(&&Loaded) -> bool| {
             let segments = snapshot.segments.iter().filter(|_| self.is_of_code());
-            segments.filter(is_due).min_by_key(|loaded| loaded.entry.bytes)
+            segments.filter(is_due).min_by_key(|loaded| loaded.entry.bytes).cloned().map(Box::new)
         };
-        let read = |loaded| self.read_symbols(loaded, cancelled).map(|()| Maintenance::Symbols);
-        let merge = |inputs: Vec<Loaded>| self.merge(&inputs, groups, cancelled);
-        if let Some(inputs) = self.many_small(&snapshot) {
-            merge(inputs)
+        Ok(if let Some(inputs) = self.many_small(&snapshot) {
+            Some(Task::Merge(inputs))
         } else if let Some(inputs) = overlapping(&snapshot, groups, self.merge_limit())? {
-            merge(inputs)
+            Some(Task::Merge(inputs))
         } else if let Some(loaded) = smallest(|loaded| loaded.symbols.is_none()) {
-            read(loaded)
+            Some(Task::Symbols(loaded))
         } else if let Some(inputs) = self.due_merge(&snapshot) {
-            merge(inputs)
+            Some(Task::Merge(inputs))
         } else if let Some(loaded) = smallest(|loaded| loaded.segment.meta.is_quick) {
-            self.recompress(loaded, cancelled).map(|()| Maintenance::Merged)
+            Some(Task::Recompress(loaded))
         } else {
-            smallest(|loaded| loaded.symbols_due()).map_or(Ok(Maintenance::Idle), read)
-        }
+            smallest(|loaded| loaded.symbols_due()).map(Task::Symbols)
+        })
     }
 
     fn recompress(

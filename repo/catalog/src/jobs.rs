@@ -1,5 +1,7 @@
 //! Jobs of repositories. A job is stored until it is done, so it survives restarts.
 
+mod attempts;
+
 use std::collections::HashSet;
 use std::time::Duration;
 

@@ -20,6 +20,7 @@ use super::RepoManager;
 use super::backlog::Backlog;
 use super::bulk::{CHECK_INTERVAL, Deferral, HISTORY_DELAY};
 use super::inner::Inner;
+use super::running::attempts::{Attempt, Work};
 use crate::ManagerError;
 use crate::collection::is_of_documents;
 use crate::git::{CommitGraph, GitError, Mirror, Trees, committed, read_commit};
@@ -83,7 +84,9 @@ pub(super) fn pending_in(inner: &Inner, shard: &Shard) -> Vec<RepositoryId> {
     if !matches!(inner.max_commits.get(), Some(1..)) {
         return Vec::new();
     }
-    shard.commits_pending().iter().filter(|info| has_history(info)).map(|info| info.id).collect()
+    let is_due =
+        |info: &RepositoryInfo| has_history(info) && !inner.running.attempts.is_set_aside(info.id);
+    shard.commits_pending().iter().filter(|info| is_due(info)).map(|info| info.id).collect()
 }
 
 /// Schedules the reading of a repository's new commits. In a cluster, waits up to [`PUSH_WAIT`] for the first step, so
@@ -111,11 +114,11 @@ pub(super) async fn read_pushed(inner: &Inner, id: RepositoryId) {
 }
 
 /// If a repository is split into parts, its first part holds the whole history.
-fn has_history(info: &RepositoryInfo) -> bool {
+pub(super) fn has_history(info: &RepositoryInfo) -> bool {
     !is_of_documents(&info.tenant) && info.whole() == info.id
 }
 
-pub(crate) fn read(inner: &Arc<Inner>, _: &Handle) {
+pub(crate) fn read(inner: &Arc<Inner>, runtime: &Handle) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
     let Backlog { commits: queue, first_commits, bulk, .. } = &inner.backlog;
     let (mut unfinished, mut swept) = (BTreeSet::new(), Instant::now());
@@ -145,15 +148,49 @@ pub(crate) fn read(inner: &Arc<Inner>, _: &Handle) {
             }
             continue;
         };
-        if let Ok(shard) = inner.index.shard_of(step.id) {
-            unfinished.extend(store(inner, &shard, &read_steps(&shard, step, is_batch)));
+        if let Ok(shard) = inner.index.shard_of(step.id)
+            && !inner.running.attempts.is_set_aside(step.id)
+        {
+            unfinished.extend(attempt_steps(runtime, &shard, step, is_batch));
         }
         inner.backlog.commits_read.notify_waiters();
     }
 }
 
+/// Reads and stores the steps of one attempt. Returns the repositories that need another step.
+fn attempt_steps(
+    runtime: &Handle,
+    shard: &Shard,
+    mut step: Step<'_>,
+    is_batch: bool,
+) -> Vec<RepositoryId> {
+    let (inner, id, attempts) = (step.inner, step.id, &step.inner.running.attempts);
+    if attempts.is_suspect(id, Work::Commits) {
+        // A short step that ends before the fatal commit would clear the suspicion after each kill.
+        step.longest = LONG_STEP;
+    }
+    let is_cancelled = || inner.stopping() || !inner.owns_repository(id);
+    let counted = (step.limit > 0).then_some(id);
+    let mut attempt =
+        runtime.block_on(Attempt::begin(inner, Work::Commits, counted, &is_cancelled));
+    let updates = read_steps((runtime, &mut attempt), shard, step, is_batch);
+    let unfinished = store(inner, shard, &updates);
+    let mut watched = unfinished.clone();
+    watched.retain(|id| attempts.is_watched(*id, Work::Commits));
+    runtime.block_on(attempt.end(|id| updates.0.iter().any(|update| update.repository.id == id)));
+    for id in watched {
+        attempts.watch(id, Work::Commits);
+    }
+    unfinished
+}
+
 /// Runs a step. For a batch, also runs the first steps of other new repositories of the shard.
-fn read_steps(shard: &Shard, mut step: Step<'_>, is_batch: bool) -> Updates {
+fn read_steps(
+    (runtime, attempt): (&Handle, &mut Attempt<'_>),
+    shard: &Shard,
+    mut step: Step<'_>,
+    is_batch: bool,
+) -> Updates {
     let (inner, started) = (step.inner, Instant::now());
     let in_shard = inner.in_shard(shard.number());
     let (mut updates, mut bases) = Updates::default();
@@ -172,9 +209,12 @@ fn read_steps(shard: &Shard, mut step: Step<'_>, is_batch: bool) -> Updates {
             return (updates, bases);
         }
         let fits = |id| in_shard(&id) && updates.iter().all(|update| update.repository.id != id);
-        match inner.backlog.first_commits.take_first(fits) {
+        match inner.backlog.first_commits.take_first(|id| fits(id) && attempt.admits(id)) {
             Some((id, ())) => step.id = id,
             None => return (updates, bases),
+        }
+        if step.limit > 0 {
+            runtime.block_on(attempt.add(step.id));
         }
     }
 }
@@ -199,7 +239,7 @@ fn store(inner: &Inner, shard: &Shard, (updates, bases): &Updates) -> Vec<Reposi
     }
 }
 
-pub(crate) fn merge(inner: &Arc<Inner>, _: &Handle) {
+pub(crate) fn merge(inner: &Arc<Inner>, runtime: &Handle) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
     while !inner.stopping() {
         inner.backlog.commit_merges.wait(RETRY_DELAY);
@@ -207,7 +247,12 @@ pub(crate) fn merge(inner: &Arc<Inner>, _: &Handle) {
             if inner.stopping() || inner.pauses.current().is_some() {
                 break;
             }
-            match shard.maintain_commits_sharing(inner.sharing, &|| inner.stopping()) {
+            // These segments are small, so their merges are not counted. They only wait for suspects.
+            let is_cancelled = || inner.stopping();
+            let turn = runtime.block_on(Attempt::begin(inner, Work::Merge, None, &is_cancelled));
+            let result = shard.maintain_commits_sharing(inner.sharing, &is_cancelled);
+            runtime.block_on(turn.end(|_| result.is_ok()));
+            match result {
                 Ok(Maintenance::Idle) => {}
                 Ok(_) => inner.backlog.commit_merges.wake(),
                 Err(error) => handle_failure(inner, None, &error.into()),

@@ -17,6 +17,7 @@ use super::bulk::{CHECK_INTERVAL, Deferral, HISTORY_DELAY};
 use super::documents;
 use super::inner::Inner;
 use super::mirrors::Needs;
+use super::running::attempts::{Attempt, Work};
 use crate::ManagerError;
 use crate::git::{
     File, GitError, LastChanges, LastChangesQuery, Mirror, ObjectDb, Tips, Trees, committed_at,
@@ -52,6 +53,13 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
             continue;
         };
         let Ok(shard) = inner.index.shard_of(first) else { continue };
+        // The job that resumes the repository schedules it again.
+        if inner.running.attempts.is_set_aside(first) {
+            continue;
+        }
+        let is_cancelled = || HistoryReader { inner, id: first }.should_stop();
+        let attempt = Attempt::begin(inner, Work::LastChanges, Some(first), &is_cancelled);
+        let mut attempt = runtime.block_on(attempt);
         let mut fail = |id, error: &ManagerError| {
             // A cancelled reading is retried too, because this node may serve the shard again.
             if !matches!(error, ManagerError::Git(GitError::Cancelled)) {
@@ -59,7 +67,7 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
             }
             failed.insert(id);
         };
-        let (ids, updates) = read_batch(inner, &shard, first, &mut fail);
+        let (ids, updates) = read_batch(inner, (runtime, &mut attempt), &shard, first, &mut fail);
         if let Err(error) = store(inner, runtime, &shard, &updates) {
             updates.iter().for_each(|(id, ..)| fail(*id, &error));
         }
@@ -71,6 +79,7 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
                 }
             }
         }
+        runtime.block_on(attempt.end(|id| updates.iter().any(|(read, ..)| *read == id)));
     }
 }
 
@@ -79,6 +88,7 @@ type Update = (RepositoryId, HistoryUpdate, HistoryGaps);
 /// Reads a repository and, if it is small, other small ones that wait in its shard. Returns them with their updates.
 fn read_batch(
     inner: &Inner,
+    (runtime, attempt): (&Handle, &mut Attempt<'_>),
     shard: &Shard,
     first: RepositoryId,
     fail: &mut dyn FnMut(RepositoryId, &ManagerError),
@@ -94,8 +104,11 @@ fn read_batch(
             Err(error) => fail(id, &error),
         }
         if fits(id) && ids.len() < BATCH_REPOSITORIES && started.elapsed() < BATCH_TIME {
-            let taken = inner.backlog.history.take_first(|id| fits(id) && !ids.contains(&id));
-            next = taken.map(|(id, ())| id);
+            let joins = |id| fits(id) && !ids.contains(&id) && attempt.admits(id);
+            next = inner.backlog.history.take_first(joins).map(|(id, ())| id);
+        }
+        if let Some(id) = next {
+            runtime.block_on(attempt.add(id));
         }
     }
     (ids, updates)

@@ -17,6 +17,8 @@ use super::inner::Inner;
 use super::mirrors::{self, Needs, discard_archive};
 use super::parts::IndexTarget;
 use super::reconcile;
+use super::revisions::ancestors;
+use super::running::attempts::{self, Attempt, SET_ASIDE, Work};
 use crate::catalog::{
     Archive, ArchivePhase, FetchedFacts, IndexedFacts, Job, JobKind, Record, host_in, now,
 };
@@ -70,20 +72,32 @@ pub(crate) async fn run(inner: Arc<Inner>, job: Job, cancel: Arc<AtomicBool>) {
 
 async fn sync(inner: &Arc<Inner>, job: &Job, cancel: &Arc<AtomicBool>) -> Result<(), ManagerError> {
     let archive = inner.catalog.archive(job.repository).await?;
-    match archive.as_ref().map(|archive| archive.phase) {
+    let phase = archive.as_ref().map(|archive| archive.phase);
+    if phase == Some(ArchivePhase::Archived) {
+        return archiving::clear(inner, job).await;
+    }
+    if let Some(message) = attempts::refusal(inner, job.repository).await? {
+        tracing::error!(repository = %job.repository, "{message}");
+        let error = (SET_ASIDE, message.as_str());
+        record_error(inner, (job, phase), error, (job.attempts + 1, None)).await?;
+        inner.event(job.repository, EventKind::Failed, &message).await;
+        return Ok(());
+    }
+    let is_cancelled = || cancel.load(Ordering::Acquire);
+    let attempt = Attempt::begin(inner, Work::Job, Some(job.repository), &is_cancelled).await;
+    let result = match phase {
         Some(ArchivePhase::Archiving) => {
             archiving::archive(inner, job, archive.as_ref(), cancel).await
         }
-        Some(ArchivePhase::Archived) => archiving::clear(inner, job).await,
-        Some(ArchivePhase::Restoring | ArchivePhase::Restored) | None => {
-            index(inner, job, archive, cancel).await
-        }
-    }
+        _ => index(inner, (job, &attempt), archive, cancel).await,
+    };
+    attempt.end(|_| result.is_ok() || !is_cancelled()).await;
+    result
 }
 
 async fn index(
     inner: &Arc<Inner>,
-    job: &Job,
+    (job, attempt): (&Job, &Attempt<'_>),
     archive: Option<Archive>,
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
@@ -106,7 +120,14 @@ async fn index(
     if job.kind == JobKind::Reindex && !is_of_folders(&record.repository.url) {
         verify_mirror(inner, id, cancel).await?;
     }
-    restore_mirror(inner, (&record, archive.as_ref()), cancel).await?;
+    let restoring = restore_mirror(inner, (&record, archive.as_ref()), cancel);
+    let unrestored = match attempt.download(restoring).await {
+        Err(ManagerError::Cold(error)) if archive.is_none() && !error.is_disk_full() => {
+            tracing::warn!(repository = %id, %error, "cannot download a mirror; fetching from the remote");
+            record.repository.indexed_at.map(|_| ManagerError::Cold(error))
+        }
+        restored => restored.map(|()| None)?,
+    };
     if archive.as_ref().is_some_and(|archive| archive.phase == ArchivePhase::Restoring) {
         // Index the archived contents first, as the remote may be slow or gone.
         let message = "indexing the archived contents before fetching";
@@ -114,7 +135,7 @@ async fn index(
         inner.set_state(id, State::Cloning, "fetching started").await?;
     }
     let is_lost = record.repository.indexed_at.is_some() && !inner.mirror_path(id).exists();
-    let fetched = match fetch(inner, &record, job.kind, cancel).await {
+    let fetched = match attempt.download(fetch(inner, &record, job.kind, cancel)).await {
         Ok(fetched) => {
             if is_lost && inner.cluster.is_some() {
                 inner.mirrors_restored.cloned_again();
@@ -131,7 +152,8 @@ async fn index(
                 "its remote cannot be fetched; what was fetched before is indexed meanwhile";
             index_mirror(inner, (id, &wanted), message, cancel).await?;
             reconcile::check_outdated(inner, &record)?;
-            return Err(error);
+            // Cold storage may still have the mirror of a remote that is gone for good, so the job is retried.
+            return Err(unrestored.filter(|_| error.is_permanent()).unwrap_or(error));
         }
     };
     let upload = begin_upload(inner, id)?;
@@ -225,6 +247,9 @@ async fn index_fetched(
         let message = format!("too large for one shard; indexing in {of} parts");
         inner.event(id, EventKind::Notice, &message).await;
     }
+    if let Err(error) = ancestors::record(inner, &record.repository, &revisions, fetched).await {
+        tracing::warn!(repository = %id, %error, "cannot record the ancestors of a push");
+    }
     mirrors::wait_until_stored(inner, (id, upload), cancel).await?;
     let parts = inner.parts_of(&record, outcome.part, (job.kind, &revisions));
     let facts = IndexedFacts { revisions, document_count };
@@ -283,6 +308,7 @@ async fn apply(
     cancel: &Arc<AtomicBool>,
 ) -> Result<indexing::Outcome, ManagerError> {
     let may_defer = inner.backlog.bulk.is_running()
+        && !inner.running.attempts.is_suspect(record.repository.id, Work::Job)
         && record.repository.size_bytes <= batches::MAX_MIRROR_BYTES
         && !is_of_folders(&record.repository.url);
     let mut outcome =
@@ -370,6 +396,7 @@ async fn remove(inner: &Arc<Inner>, id: RepositoryId) -> Result<(), ManagerError
     inner.backlog.maintenance.remove(id);
     inner.visibility.clear_outdated(id);
     inner.watchers.remove(id);
+    inner.running.attempts.forget(|other| other == id);
     inner.folders.forget(|other| *other == id);
     inner.backlog.maintenance.wake();
     Ok(())
@@ -415,8 +442,24 @@ async fn record_failure(
         let wait = wait.or(has_to_end.then_some(inner.config.retry.longest));
         (attempts, wait.map(|wait| now() + duration_millis(wait)))
     };
+    record_error(inner, (job, archive), (code, &message), (attempts, next)).await?;
+    let kind = if waits_for_room { EventKind::Paused } else { EventKind::Failed };
+    let hint = if can_sync { "; `repo sync` tries now" } else { "" };
+    let again = next.map(|next| format!(" (next attempt at {}{hint})", rfc3339(next)));
+    inner.event(id, kind, &format!("{message}{}", again.unwrap_or_default())).await;
+    inner.publish(id).await
+}
+
+/// Stores the error of a job with the time of its next attempt, and changes the repository's state.
+async fn record_error(
+    inner: &Inner,
+    (job, archive): (&Job, Option<ArchivePhase>),
+    (code, message): (&str, &str),
+    (attempts, next): (u32, Option<i64>),
+) -> Result<(), ManagerError> {
+    let id = job.repository;
     let catalog = inner.catalog_of(id)?;
-    catalog.job_failed(job, attempts, (code, &message), next).await?;
+    catalog.job_failed(job, attempts, (code, message), next).await?;
     match (job.kind, archive) {
         (JobKind::Remove, _) | (_, Some(ArchivePhase::Archived)) => {}
         // The repository stays searchable until it is in cold storage.
@@ -427,15 +470,11 @@ async fn record_failure(
             catalog.request_restore(id, None, &format!("it cannot be archived: {message}")).await?;
         }
         _ => {
-            catalog.move_to(id, State::Error, &message).await?;
+            catalog.move_to(id, State::Error, message).await?;
             inner.visibility.note_failed(id);
         }
     }
-    let kind = if waits_for_room { EventKind::Paused } else { EventKind::Failed };
-    let hint = if can_sync { "; `repo sync` tries now" } else { "" };
-    let again = next.map(|next| format!(" (next attempt at {}{hint})", rfc3339(next)));
-    inner.event(id, kind, &format!("{message}{}", again.unwrap_or_default())).await;
-    inner.publish(id).await
+    Ok(())
 }
 
 fn duration_millis(duration: Duration) -> i64 {

@@ -11,6 +11,7 @@ use tokio::runtime::Handle;
 use super::bulk::{CHECK_INTERVAL, Deferral, MAINTENANCE_DELAY, MAX_NEW_SEGMENTS};
 use super::content_check;
 use super::inner::Inner;
+use super::running::attempts::{Attempt, Work};
 use crate::ManagerError;
 use crate::catalog::JobKind;
 use crate::repository::EventKind;
@@ -86,7 +87,7 @@ fn sweep(
             if deferral.waits(is_bulk && crowded != Some(number), Instant::now()) {
                 inner.backlog.bulk.set_deferred_maintenance(true);
                 if urgent.contains(&number) && inner.pauses.current().is_none() {
-                    let result = shard.extract_lasting_symbols(inner.sharing, &|| inner.stopping());
+                    let result = extract_lasting_symbols(inner, runtime, &shard);
                     busy |= finish_step(inner, runtime, result)?;
                 }
                 continue;
@@ -100,7 +101,7 @@ fn sweep(
                 if inner.stopping() || inner.pauses.current().is_some() {
                     return Ok(());
                 }
-                let result = shard.maintain_sharing(inner.sharing, &|| inner.stopping());
+                let result = maintain(inner, runtime, &shard);
                 if !finish_step(inner, runtime, result)? {
                     deferrals.remove(&number);
                     break;
@@ -112,6 +113,49 @@ fn sweep(
         publish_deferrals(inner, deferrals);
     }
     report_ready_symbols(inner, runtime)
+}
+
+/// Runs one step, leaving out the segments of repositories that are set aside.
+fn maintain(inner: &Inner, runtime: &Handle, shard: &Shard) -> Result<Maintenance, IndexError> {
+    let (attempts, number) = (&inner.running.attempts, shard.number());
+    let except = attempts.set_aside();
+    let due = match attempts.watches_maintenance(number) {
+        // The step meets the same error, and reports damage.
+        true => shard.due_maintenance(inner.sharing, &except).unwrap_or_default(),
+        false => None,
+    };
+    let work = match due {
+        Some((Maintenance::Symbols, _)) => Work::Symbols,
+        _ => Work::Merge,
+    };
+    let id = due.map(|(_, id)| id).inspect(|id| attempts.watch(*id, work));
+    let is_cancelled = || inner.stopping() || !inner.owns_shard(number);
+    let attempt = runtime.block_on(Attempt::begin(inner, work, id, &is_cancelled));
+    let result = shard.maintain_except(inner.sharing, &except, &|| inner.stopping());
+    runtime.block_on(attempt.end(|_| result.is_ok()));
+    if matches!(result, Ok(Maintenance::Idle)) {
+        attempts.maintenance_done(number);
+    }
+    result
+}
+
+/// This step is neither counted nor leaves out segments, so it yields to [`maintain`] where that matters.
+fn extract_lasting_symbols(
+    inner: &Inner,
+    runtime: &Handle,
+    shard: &Shard,
+) -> Result<Maintenance, IndexError> {
+    let (attempts, number) = (&inner.running.attempts, shard.number());
+    if attempts.watches_maintenance(number)
+        || attempts.set_aside().iter().any(inner.in_shard(number))
+    {
+        return Ok(Maintenance::Idle);
+    }
+    let is_cancelled = || inner.stopping() || !inner.owns_shard(number);
+    let attempt = runtime.block_on(Attempt::begin(inner, Work::Symbols, None, &is_cancelled));
+    let result = shard.extract_lasting_symbols(inner.sharing, &|| inner.stopping());
+    runtime.block_on(attempt.end(|_| result.is_ok()));
+    result
 }
 
 /// Returns the shards with repositories whose symbols are not searchable yet.

@@ -18,6 +18,7 @@ use gix::hash::ObjectId;
 use super::RepoManager;
 use super::inner::Inner;
 use super::revisions::main_commit;
+use super::running::attempts::{Attempt, Work};
 use crate::ManagerError;
 use crate::catalog::alerts::NewAlertEvent;
 use crate::catalog::pushes::Push;
@@ -53,8 +54,25 @@ impl RepoManager {
 
     pub async fn repositories_with_pushes(&self) -> Result<Vec<RepositoryId>, ManagerError> {
         let mut ids = self.inner.catalog.repositories_with_pushes().await?;
-        ids.retain(|id| self.inner.owns_repository(*id));
+        let attempts = &self.inner.running.attempts;
+        ids.retain(|id| self.inner.owns_repository(*id) && !attempts.is_set_aside(*id));
         Ok(ids)
+    }
+
+    /// Runs the evaluation of a push. If it kills the node again and again, the repository is set aside, and its pushes
+    /// stay queued.
+    pub async fn attempt_evaluation<T, E>(
+        &self,
+        id: RepositoryId,
+        evaluation: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        let inner = &*self.inner;
+        let is_cancelled = || inner.stopping() || !inner.owns_repository(id);
+        let attempt = Attempt::begin(inner, Work::Alerts, Some(id), &is_cancelled).await;
+        let result = evaluation.await;
+        let is_cleared = result.is_ok();
+        attempt.end(|_| is_cleared).await;
+        result
     }
 
     /// Removes a push from the queue and records its events, atomically and under the shard's epoch.

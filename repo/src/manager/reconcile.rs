@@ -11,6 +11,7 @@ use aeterna_index::{IndexError, RepositoryId, Shard};
 use super::blocking;
 use super::inner::Inner;
 use super::mirrors::Needs;
+use super::running::attempts;
 use crate::ManagerError;
 use crate::catalog::{Catalog, JobKind, PageFilter, Record, millis};
 use crate::git;
@@ -137,6 +138,7 @@ async fn repositories(
     catalog: &Catalog,
     shard: Option<u32>,
 ) -> Result<(), ManagerError> {
+    attempts::take_over(inner, shard).await?;
     let mut reconciled = Reconciled::default();
     let mut pages = catalog.pages(shard, PageFilter::Others);
     while let Some(page) = pages.next().await? {
@@ -263,6 +265,7 @@ async fn repository(inner: &Inner, catalog: &Catalog, record: &Record) -> Result
     }
     inner.visibility.note_unindexed(record);
     inner.visibility.show(&repository.tenant, id);
+    attempts::take_over_repository(inner, catalog, record).await?;
     inner.schedule_commits(id);
     let difference = difference(inner, repository)?;
     let is_idle = matches!(repository.state, State::Requested | State::Pending | State::Rejected);

@@ -1,5 +1,7 @@
 //! Running jobs, at most one per repository, with their progress and cancellation flags.
 
+pub(super) mod attempts;
+
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,6 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
+use self::attempts::Attempts;
 use super::shutdown::Shutdown;
 use crate::repository::Progress;
 
@@ -33,6 +36,7 @@ impl RunningJob {
 pub(crate) struct RunningJobs {
     jobs: Mutex<HashMap<RepositoryId, RunningJob>>,
     ended: Notify,
+    pub(crate) attempts: Attempts,
 }
 
 impl RunningJobs {

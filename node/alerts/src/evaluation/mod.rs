@@ -162,7 +162,8 @@ async fn evaluate_all(
     repository: RepositoryId,
 ) -> Result<(), EvaluationError> {
     while let Some(push) = state.manager.catalog().oldest_push(repository).await? {
-        let events = push::evaluate(&state, &queries, &push).await?;
+        let evaluation = push::evaluate(&state, &queries, &push);
+        let events = state.manager.attempt_evaluation(repository, evaluation).await?;
         state.manager.finish_push(&push, &events).await?;
         let metrics = &state.metrics.evaluation;
         metrics

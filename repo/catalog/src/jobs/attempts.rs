@@ -1,0 +1,62 @@
+//! Attempts at work on a repository that began and did not end.
+
+use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
+use uuid::Uuid;
+
+use crate::{Catalog, CatalogError, in_transaction, on};
+
+/// A repository, a kind of work, the number of its unfinished attempts, and the number of those that ran alone.
+type AttemptRow = (RepositoryId, String, u32, u32);
+
+#[boxed]
+impl Catalog {
+    /// Lists the unfinished attempts of all repositories. Only running work and kills leave any.
+    #[doc(hidden)]
+    pub async fn unfinished_attempts(&self) -> Result<Vec<AttemptRow>, CatalogError> {
+        let rows: Result<Vec<(Uuid, String, i64, i64)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT repository_id, work, unfinished, blamed FROM codesearch_attempts",
+        )
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("reading attempts"))?;
+        let count = |count: i64| u32::try_from(count).unwrap_or(0);
+        let rows = rows.into_iter().map(|(id, work, unfinished, blamed)| {
+            (RepositoryId(id), work, count(unfinished), count(blamed))
+        });
+        Ok(rows.collect())
+    }
+
+    /// Records the unfinished attempts at some work. Does nothing if the repository was deleted.
+    #[doc(hidden)]
+    pub async fn set_attempts(
+        &self,
+        id: RepositoryId,
+        work: &str,
+        unfinished: u32,
+        blamed: u32,
+    ) -> Result<(), CatalogError> {
+        in_transaction!(self, "counting an attempt", tx => {
+            let statement = match unfinished {
+                0 => sqlx::query(
+                    "DELETE FROM codesearch_attempts WHERE repository_id = $1 AND work = $2",
+                )
+                .bind(id.0)
+                .bind(work),
+                _ => sqlx::query(
+                    "INSERT INTO codesearch_attempts (repository_id, work, unfinished, blamed) \
+                     SELECT id, $2, $3, $4 FROM codesearch_repositories WHERE id = $1 \
+                     ON CONFLICT (repository_id, work) DO UPDATE \
+                     SET unfinished = excluded.unfinished, blamed = excluded.blamed",
+                )
+                .bind(id.0)
+                .bind(work)
+                .bind(i64::from(unfinished))
+                .bind(i64::from(blamed)),
+            };
+            let done = statement.execute(&mut *tx).await;
+            done.map_err(CatalogError::database("counting an attempt"))?;
+        });
+        Ok(())
+    }
+}
