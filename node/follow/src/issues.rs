@@ -40,7 +40,7 @@ const NAMES_EVERY: Duration = Duration::hours(1);
 pub(super) const NAMES: u64 = 0;
 
 /// The source of issues for the repository manager. It is created before [`Forges`], so
-/// [`Self::set`] connects the two later.
+/// [`Self::set`] connects the two later, and lets the manager start its jobs and polls.
 #[derive(Default)]
 pub struct Issues(OnceLock<(Weak<Forges>, Handle)>);
 
@@ -93,10 +93,15 @@ impl Issues {
     pub fn set(&self, forges: &Arc<Forges>) {
         // `set` fails only if it is called twice, which never happens.
         let _ = self.0.set((Arc::downgrade(forges), Handle::current()));
+        forges.manager.wake_scheduler();
     }
 }
 
 impl DocumentSource for Issues {
+    fn is_ready(&self) -> bool {
+        self.0.get().is_some()
+    }
+
     fn open(&self, address: &str) -> Result<Box<dyn Documents>, ManagerError> {
         let away =
             || ManagerError::Internal("reading issues before the forges are set up".to_owned());

@@ -22,6 +22,19 @@ pub trait DocumentSource: Debug + Send + Sync {
     /// # Errors
     /// Fails with [`ManagerError::NotFound`] if the address no longer exists.
     fn open(&self, address: &str) -> Result<Box<dyn Documents>, ManagerError>;
+
+    /// A source that is set up after the manager was opened returns false until then. The manager starts no job and no
+    /// poll before, so the source must call [`RepoManager::wake_scheduler`](super::RepoManager::wake_scheduler).
+    fn is_ready(&self) -> bool {
+        true
+    }
+}
+
+impl super::inner::Inner {
+    /// Whether everything that jobs and polls need is set up.
+    pub(super) fn has_started(&self) -> bool {
+        self.remotes.documents.as_ref().is_none_or(|source| source.is_ready())
+    }
 }
 
 pub trait Documents {

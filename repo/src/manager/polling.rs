@@ -33,7 +33,9 @@ pub(crate) async fn run(inner: Arc<Inner>) {
     let longest = inner.remotes.quiet_interval.unwrap_or(shortest).max(shortest);
     let mut asked = HashMap::new();
     while !inner.stopping() {
-        if let Err(error) = poll_due(&inner, (shortest, longest), &mut asked).await {
+        if inner.has_started()
+            && let Err(error) = poll_due(&inner, (shortest, longest), &mut asked).await
+        {
             tracing::warn!(%error, "cannot list the remotes to poll; will retry");
         }
         inner.shutdown.sleep(shortest.min(CHECK_INTERVAL)).await;
@@ -91,6 +93,9 @@ async fn poll_due(
 
 /// Requests a sync if the remote has changes. Returns whether the remote answers.
 async fn poll(inner: &Arc<Inner>, id: RepositoryId) -> Result<bool, ManagerError> {
+    if inner.running.attempts.is_set_aside(id) {
+        return Ok(true);
+    }
     let record = inner.catalog.record(id).await?;
     let Some(record) = record.filter(|record| !record.removed) else { return Ok(true) };
     let repository = record.repository;

@@ -11,6 +11,7 @@ use super::bulk::BULK_JOBS;
 use super::inner::Inner;
 use super::job;
 use super::query_cache::CACHE_FACTOR;
+use super::running::attempts;
 use crate::catalog::{FairOrder, Job, JobKind, JobSource, now};
 use crate::{ManagerError, spans};
 
@@ -40,6 +41,7 @@ pub(crate) async fn run(inner: Arc<Inner>) {
             }
         }
     }
+    attempts::withdraw_all(&inner).await;
     while jobs.join_next().await.is_some() {}
 }
 
@@ -81,6 +83,9 @@ async fn start_due(
     planned: &mut JobQueue,
 ) -> Result<Duration, ManagerError> {
     let mut sleep = inner.cluster.as_ref().map_or(MAX_SLEEP, |cluster| cluster.config.jobs_every);
+    if !inner.has_started() {
+        return Ok(sleep);
+    }
     if inner.publish_parts().await? {
         sleep = sleep.min(MAX_SLEEP_WHILE_WATCHED);
     }

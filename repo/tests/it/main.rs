@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 mod access;
+mod attempts;
 mod boxed;
 mod browse;
 mod bulk;
@@ -13,6 +14,7 @@ mod content_check;
 mod copies;
 mod deliveries;
 mod descriptions;
+mod discard;
 mod fair_order;
 mod fences;
 mod fetch;
@@ -41,6 +43,7 @@ mod shards;
 mod shared;
 mod silent_database;
 mod stages;
+mod start;
 mod store_faults;
 mod support;
 mod trees;
