@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap};
 
 use super::facets::{most_frequent, newest};
+use super::file_order;
 use super::response::{Count, Counts, Facets, Relation};
 use super::running::Running;
 use super::verify::Verified;
@@ -40,8 +41,10 @@ impl Collector {
                 self.count_attributes(running, verified, repository)?;
             }
         }
-        // Repositories are ranked by their number of documents.
-        if !running.mode.repositories {
+        if running.mode.file_order.is_some() {
+            file_order::sort(running, &mut window);
+        } else if !running.mode.repositories {
+            // Repositories are ranked by their number of documents instead.
             window.sort_unstable_by(|a, b| compare(running, a, b));
         }
         Ok(window)

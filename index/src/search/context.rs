@@ -8,6 +8,7 @@ use super::budget::Budget;
 use super::candidates::{SegmentCandidates, candidates};
 use super::compile::{Compiled, Expr, compile};
 use super::cursor::Cursor;
+use super::file_order::FileOrder;
 use super::first_window::{Widening, order_and_widen};
 use super::mode::Mode;
 use super::order::Order;
@@ -15,8 +16,10 @@ use super::pace::Pace;
 use super::parsed::ParsedQuery;
 use super::past::add_commits;
 use super::pin::{Pinned, not_open, pin};
+use super::position::FilePosition;
 use super::question::Shortlist;
 use super::response::{SearchError, SearchRequest, SkipReason, Skipped};
+use super::rewind::rewind;
 use super::running::Running;
 use super::serializer::Serializer;
 use super::steps::Steps;
@@ -45,6 +48,8 @@ pub(super) struct Task<'a> {
     pub(super) parts_elsewhere: bool,
     /// Whether the caller merges the results with those of other shards.
     pub(super) is_merged: bool,
+    /// Set for a search in file order.
+    pub(super) after: Option<FilePosition>,
 }
 
 /// A compiled query, and the snapshots that it will search.
@@ -94,19 +99,28 @@ impl Planned {
     pub(super) fn new(
         open: &[Arc<Shard>],
         count: u32,
-        request: &SearchRequest,
+        task: &Task,
         parsed: &ParsedQuery,
         past: &PastRevisions,
     ) -> Result<Self, SearchError> {
+        let request = &task.request;
+        let after = task.after.as_ref().filter(|_| FilePosition::suits(parsed));
+        if after.is_some() && request.cursor.is_some() {
+            return Err(SearchError::BadCursor);
+        }
         let mut steps = Steps::start();
         let mut query = compile(parsed)?;
         query.weights = request.weights;
         let budget = Budget::start(&request.limits, query.options.timeout, request.cancel.clone());
         past.evict();
         let mut pinned = pin(open, count, request, &query, past)?;
+        let rewound =
+            after.map(|after| rewind(past, (&query, request), after, (&mut pinned, count)));
+        let not_rewound = rewound.transpose()?.unwrap_or_default();
         let without_commits = add_commits(past, &query, request, &mut pinned);
         let has_failed_lookups = !without_commits.is_empty();
-        let mode = Mode::of(&query, request, &pinned);
+        let file_order = after.cloned().map(FileOrder::new);
+        let mode = Mode { file_order, ..Mode::of(&query, request, &pinned) };
         steps.end("plan");
 
         let is_searched = |id| {
@@ -116,7 +130,7 @@ impl Planned {
         let missed = unindexed::missed(&query, request, &pinned.snapshots, is_searched);
         let report = Report {
             cursor: pinned.cursor.clone(),
-            skipped: missed.skipped.into_iter().chain(without_commits).collect(),
+            skipped: missed.skipped.into_iter().chain(without_commits).chain(not_rewound).collect(),
             archived: missed.archived,
             // The plan is printed before its grams are sorted, since their order depends on text that the caller may
             // not see.
@@ -146,12 +160,18 @@ impl Planned {
         query.alerts.extend(definitions::alert(&query, found));
         query.alerts.extend(files_left_out::alert(found));
         sort_by_cost(&mut query.expr, found);
-        let (order, shortlist) = match &query.question {
-            Some(question) => {
+        let after = mode.file_order.as_ref().map(|order| order.after.clone());
+        let (order, shortlist) = match (&query.question, after) {
+            (Some(question), _) => {
                 let shortlist = Shortlist::new(&query, question, found, workers)?;
                 (Order::of(found, shortlist.candidates()), Some(shortlist))
             }
-            None => {
+            (None, Some(after)) => {
+                let mut order = Order::by_file(found, after);
+                while order.read_more(&query, found, workers)? && mode.exhaustive {}
+                (order, None)
+            }
+            (None, None) => {
                 let widening = match request.cursor {
                     None => Widening::ByCandidates { is_merged: task.is_merged },
                     Some(_) => Widening::AsBefore { is_enlarged },

@@ -12,6 +12,7 @@ use super::event::SearchEvent;
 use super::lines::WriteLines;
 use super::pager::Pager;
 use super::parsed::ParsedQuery;
+use super::position::FilePosition;
 use super::response::{SearchError, SearchRequest, SearchResponse};
 use super::serializer::{Serializer, WriteResult};
 use super::turns::Turns;
@@ -59,6 +60,7 @@ impl Searcher {
             closed_elsewhere: false,
             parts_elsewhere: false,
             is_merged: false,
+            after: None,
         };
         let now = Instant::now();
         Search {
@@ -139,6 +141,15 @@ impl<'a> Search<'a> {
         self
     }
 
+    /// Returns the results after a position by repository id and path, if this order [suits](FilePosition::suits) the
+    /// query. The position's repository is searched at the position's commits, and all others at their current ones.
+    /// The request must have no cursor: to continue, pass the [position](super::RankKey::file_position) of the last
+    /// result, to any copy of the index.
+    pub fn in_file_order(mut self, after: FilePosition) -> Self {
+        self.task.after = Some(after);
+        self
+    }
+
     /// Uses a query that the caller has parsed already. If it is not of the request's text, it is ignored.
     pub fn with_parsed(mut self, parsed: &ParsedQuery) -> Self {
         self.parsed = parsed.for_text(&self.task.request.query);
@@ -183,7 +194,7 @@ impl<'a> Search<'a> {
         let (mut paging, turn) = match mem::replace(&mut self.stage, Stage::Failed) {
             Stage::New => {
                 let planned =
-                    Planned::new(&self.shards, self.count, &task.request, &self.parsed, self.past)?;
+                    Planned::new(&self.shards, self.count, task, &self.parsed, self.past)?;
                 let cursor = Cursor { window: 0, within: 0, ..planned.pinned.cursor.clone() };
                 let (cursor, closed) = (cursor.encode(), planned.pinned.closed.clone());
                 self.stage = Stage::Planned(Box::new(planned));

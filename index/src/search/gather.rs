@@ -363,7 +363,8 @@ impl Gather {
         let ranked = source.ready.pop_front()?;
         source.at = Place { window: ranked.window, within: ranked.within };
         let identity = ranked.key.identity();
-        if source.end.is_none() {
+        // In file order, a replacement begins after the last result and repeats none.
+        if source.end.is_none() && ranked.key.file_position().is_none() {
             source.taken.push(identity);
         }
         Some((!self.repeats.remove(&identity)).then_some(ranked))

@@ -5,6 +5,7 @@ use std::cmp::{Ordering, Reverse};
 use uuid::Uuid;
 use xxhash_rust::xxh3::Xxh3;
 
+use super::position::FilePosition;
 use crate::document::{ContentId, RepositoryId};
 
 /// Rank of a document or repository among everything that a search finds; the first result has the smallest key. It
@@ -16,6 +17,8 @@ pub struct RankKey(Kind);
 enum Kind {
     Document(DocumentKey),
     Repository(RepositoryKey),
+    /// A document of a search in file order.
+    File(FilePosition),
 }
 
 /// Ranks by score, highest first. Ties are ordered by repository, path and content, so that the order does not depend
@@ -65,9 +68,10 @@ impl Ord for RankKey {
         match (&self.0, &other.0) {
             (Kind::Document(a), Kind::Document(b)) => a.compare(b),
             (Kind::Repository(a), Kind::Repository(b)) => a.compare(b),
-            // No search finds both kinds.
-            (Kind::Document(_), Kind::Repository(_)) => Ordering::Less,
-            (Kind::Repository(_), Kind::Document(_)) => Ordering::Greater,
+            (Kind::File(a), Kind::File(b)) => a.compare(b),
+            // No search finds several kinds.
+            (Kind::Document(_), _) | (_, Kind::File(_)) => Ordering::Less,
+            (_, Kind::Document(_)) | (Kind::File(_), _) => Ordering::Greater,
         }
     }
 }
@@ -98,9 +102,16 @@ impl From<RepositoryKey> for RankKey {
     }
 }
 
+impl From<FilePosition> for RankKey {
+    fn from(position: FilePosition) -> Self {
+        Self(Kind::File(position))
+    }
+}
+
 /// Tags: the first byte of an encoded key gives its kind.
 const DOCUMENT: u8 = 1;
 const REPOSITORY: u8 = 2;
+const FILE: u8 = 3;
 
 impl RankKey {
     /// Returns a 128-bit hash that identifies the document or repository regardless of its rank. It is the same in
@@ -108,12 +119,13 @@ impl RankKey {
     pub fn identity(&self) -> u128 {
         let mut hash = Xxh3::new();
         match &self.0 {
-            Kind::Document(key) => {
-                let content = key.content.as_ref().map_or(&[][..], ContentId::as_bytes);
-                hash.update(&[DOCUMENT, key.attributes, content.len() as u8]);
-                hash.update(key.repository.0.as_bytes());
+            Kind::Document(DocumentKey { repository, path, content, attributes, .. })
+            | Kind::File(FilePosition { repository, path, content, attributes, .. }) => {
+                let content = content.as_ref().map_or(&[][..], ContentId::as_bytes);
+                hash.update(&[DOCUMENT, *attributes, content.len() as u8]);
+                hash.update(repository.0.as_bytes());
                 hash.update(content);
-                hash.update(&key.path);
+                hash.update(path);
             }
             Kind::Repository(key) => {
                 hash.update(&[REPOSITORY]);
@@ -126,6 +138,14 @@ impl RankKey {
     /// Returns whether this is the key of a repository.
     pub fn is_repository(&self) -> bool {
         matches!(self.0, Kind::Repository(_))
+    }
+
+    /// Returns the position of a result of a search [in file order](super::Search::in_file_order).
+    pub fn file_position(&self) -> Option<&FilePosition> {
+        match &self.0 {
+            Kind::File(position) => Some(position),
+            Kind::Document(_) | Kind::Repository(_) => None,
+        }
     }
 
     pub(super) fn is_named(&self) -> bool {
@@ -163,6 +183,7 @@ impl RankKey {
                 bytes.extend_from_slice(key.repository.0.as_bytes());
                 bytes.extend_from_slice(key.name.as_bytes());
             }
+            Kind::File(position) => bytes = [&[FILE][..], &position.encode()].concat(),
         }
         bytes
     }
@@ -195,6 +216,7 @@ impl RankKey {
                 let name = text(from)?;
                 Some(RepositoryKey { named, documents, name, repository }.into())
             }
+            [FILE] => FilePosition::decode(from).map(Self::from),
             _ => None,
         }
     }

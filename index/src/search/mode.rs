@@ -1,6 +1,7 @@
 //! Settings of a search that follow from its query and its request.
 
 use super::compile::Compiled;
+use super::file_order::FileOrder;
 use super::parsed::ParsedQuery;
 use super::pin::Pinned;
 use super::response::{SearchError, SearchRequest};
@@ -16,6 +17,8 @@ pub(crate) struct Mode {
     pub(crate) repositories: bool,
     /// Whether the results are definitions.
     pub(crate) symbols: bool,
+    /// Set if the results are ordered by repository and path instead of by rank.
+    pub(crate) file_order: Option<FileOrder>,
 }
 
 impl Mode {
@@ -29,6 +32,7 @@ impl Mode {
             window_size: WindowSize::new(query, pinned.cursor.share, pinned.growth),
             repositories,
             symbols: query.wants_symbols(),
+            file_order: None,
         }
     }
 }

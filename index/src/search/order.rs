@@ -10,7 +10,9 @@ use std::cmp::Reverse;
 
 use super::candidates::SegmentCandidates;
 use super::compile::{Atom, Compiled};
+use super::file_order::ByFile;
 use super::history::NewestFirst;
+use super::position::FilePosition;
 use super::workers::Workers;
 use crate::IndexError;
 use crate::bits::Bits;
@@ -71,6 +73,8 @@ pub(crate) struct Order {
     taken: usize,
     /// Used instead of the other fields in a history search.
     by_time: Option<NewestFirst>,
+    /// Used instead of the other fields in a search in file order.
+    by_file: Option<ByFile>,
 }
 
 impl Order {
@@ -95,6 +99,11 @@ impl Order {
         let mut order = Self::default();
         (0..).zip(sets).for_each(|(number, documents)| order.push(Class::new(number, documents)));
         order
+    }
+
+    /// Orders the candidates after a position by repository and path. The order is empty until [`Order::read_more`].
+    pub(crate) fn by_file(segments: &[SegmentCandidates], after: FilePosition) -> Self {
+        Self { by_file: Some(ByFile::new(segments, after)), ..Self::default() }
     }
 
     /// Orders candidates by prior. The order is empty until [`Order::read_more`] reads the first segments.
@@ -128,6 +137,11 @@ impl Order {
         if let Some(by_time) = &mut self.by_time {
             let has_more = by_time.list_more(segments);
             self.len = by_time.listed.len();
+            return Ok(has_more);
+        }
+        if let Some(by_file) = &mut self.by_file {
+            let has_more = by_file.list_more(query, segments, workers)?;
+            self.len = by_file.listed.len();
             return Ok(has_more);
         }
         let most = FIRST_SEGMENTS.max(self.taken);
@@ -190,7 +204,8 @@ impl Order {
     pub(crate) fn from(&self, start: usize) -> impl Iterator<Item = Candidate> + '_ {
         let mut before = start;
         let by_time = self.by_time.iter().flat_map(move |order| order.listed.iter().skip(start));
-        by_time.copied().chain(self.classes.iter().flat_map(move |class| {
+        let by_file = self.by_file.iter().flat_map(move |order| order.listed.iter().skip(start));
+        by_time.chain(by_file).copied().chain(self.classes.iter().flat_map(move |class| {
             let skipped = before.min(class.count);
             before -= skipped;
             let documents = class.documents.iter_from(skipped);

@@ -202,6 +202,10 @@ impl Pager {
         running.budget.search_again();
         // Most callers need few further results, and hardly any needs all of them.
         self.wanted = self.returned.clamp(1, MOST_AGAIN);
+        // In file order, the caller skips no results, so it never needs more than a page.
+        if running.mode.file_order.is_some() && self.returned < running.mode.page {
+            self.wanted = self.wanted.min(running.mode.page - self.returned);
+        }
         (self.page, self.phase) = (Page::default(), Phase::Verifying);
     }
 
@@ -227,7 +231,9 @@ impl Pager {
             posting_bytes: segments.iter().map(SegmentCandidates::posting_bytes).sum::<u64>()
                 + shortlist.map_or(0, |shortlist| shortlist.posting_bytes),
         });
-        let mut counts = self.collector.counts(all_verified && cursor.window == 0);
+        let after = running.mode.file_order.as_ref().and_then(|order| order.after.repository());
+        let mut counts =
+            self.collector.counts(all_verified && cursor.window == 0 && after.is_none());
         if let Some(Count { value, relation }) = self.repositories {
             counts.documents = Count { value, relation: relation.max(counts.documents.relation) };
         }

@@ -70,10 +70,7 @@ pub(super) fn add_commits(
     request: &SearchRequest,
     pinned: &mut Pinned,
 ) -> Vec<Skipped> {
-    let time = query.options.timeout.unwrap_or(request.limits.deadline);
-    // A quarter of the time is left for searching.
-    let until = Instant::now() + time.min(request.limits.deadline) / 4 * 3;
-    let allowance = Allowance::new(until, request.cancel.clone());
+    let allowance = allowance(query, request);
     let mut lookup = Lookup { past, query, allowance: &allowance, gaps: Gaps::default() };
     let wanted = lookup.commits(request, &pinned.snapshots);
     let mut gaps = lookup.gaps;
@@ -98,6 +95,13 @@ pub(super) fn add_commits(
         pinned.snapshots[place] = snapshot;
     }
     gaps.0
+}
+
+pub(super) fn allowance(query: &Compiled, request: &SearchRequest) -> Allowance {
+    let time = query.options.timeout.unwrap_or(request.limits.deadline);
+    // A quarter of the time is left for searching.
+    let until = Instant::now() + time.min(request.limits.deadline) / 4 * 3;
+    Allowance::new(until, request.cancel.clone())
 }
 
 struct Lookup<'a> {
@@ -228,7 +232,7 @@ fn names(query: &Compiled) -> BTreeSet<&str> {
 }
 
 #[derive(Default)]
-struct Gaps(Vec<Skipped>);
+pub(super) struct Gaps(pub(super) Vec<Skipped>);
 
 impl Gaps {
     fn add(&mut self, reason: SkipReason, message: String, item: &str) {
@@ -239,7 +243,7 @@ impl Gaps {
         }
     }
 
-    fn refuse(&mut self, query: &Compiled, repository: &RepositoryInfo, why: Refusal) {
+    pub(super) fn refuse(&mut self, query: &Compiled, repository: &RepositoryInfo, why: Refusal) {
         let (reason, message) = match why {
             Refusal::Late if query.history.is_some() => {
                 (SkipReason::ShardTimeout, LONG_HISTORY.to_owned())

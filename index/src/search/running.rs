@@ -108,6 +108,9 @@ impl<'a> Running<'a> {
     }
 
     pub(crate) fn key_of(&self, verified: &Verified) -> RankKey {
+        if let Some(order) = &self.mode.file_order {
+            return order.position_of(self, verified).into();
+        }
         let view = &self.segments[verified.segment as usize].view;
         let document = view.documents.get(verified.document);
         let id = self.repository_of(verified);

@@ -52,6 +52,12 @@ impl WindowSize {
         Self::new(query, 1, self.growth)
     }
 
+    /// Like [`Self::after`], for a search in file order that still lacks `missing` results. Its order does not depend on
+    /// the windows.
+    pub(super) fn for_files(start: usize, missing: usize) -> (u64, usize) {
+        (LATER_BYTES, missing.max(start / 4).clamp(FEW_CANDIDATES, MAX_CANDIDATES))
+    }
+
     /// Returns the most bytes and the most candidates of the window that follows `start` candidates.
     pub(super) fn after(&self, start: usize) -> (u64, usize) {
         if start == 0 {

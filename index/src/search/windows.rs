@@ -10,6 +10,7 @@ use super::order::{Candidate, Order};
 use super::response::Progress;
 use super::running::Running;
 use super::verify::{Interrupted, Verified, Verifier};
+use super::window_size::WindowSize;
 use crate::IndexError;
 
 /// Minimum number of documents that a thread takes at a time.
@@ -103,7 +104,7 @@ impl Windows {
         let (first, skipped) = (page.results.len(), self.within);
         let mut ready = match self.ready.take() {
             Some(ready) => ready,
-            None => self.next_window(running, collector)?,
+            None => self.next_window(running, collector, most.saturating_sub(first))?,
         };
         let is_last = self.is_last(running)?;
         page.results.extend(ready.by_ref().take(most.saturating_sub(first)));
@@ -140,8 +141,9 @@ impl Windows {
         &mut self,
         running: Running,
         collector: &mut Collector,
+        missing: usize,
     ) -> Result<vec::IntoIter<Verified>, IndexError> {
-        let window = self.window(running)?;
+        let window = self.window(running, missing)?;
         let found = match running.query.question.as_ref().zip(running.shortlist) {
             Some((question, shortlist)) if self.start == 0 => {
                 shortlist.answer(question, running)?
@@ -173,12 +175,15 @@ impl Windows {
         self.order.read_more(running.query, running.segments, running.workers)
     }
 
-    fn window(&mut self, running: Running) -> Result<Vec<Candidate>, IndexError> {
+    fn window(&mut self, running: Running, missing: usize) -> Result<Vec<Candidate>, IndexError> {
         if running.mode.exhaustive {
             return Ok(self.order.from(self.start).collect());
         }
         let reads = running.query.reads_content();
-        let (limit, most) = running.mode.window_size.after(self.start);
+        let (limit, most) = match running.mode.file_order {
+            Some(_) => WindowSize::for_files(self.start, missing),
+            None => running.mode.window_size.after(self.start),
+        };
         let mut bytes = 0;
         let mut window = Vec::new();
         loop {

@@ -205,6 +205,16 @@ impl Shard {
             .map(|(_, snapshot)| Arc::clone(snapshot))
     }
 
+    /// Returns the newest of the past states that are kept for cursors and that `fits` accepts.
+    pub(crate) fn recent_snapshot(
+        &self,
+        fits: impl Fn(&Snapshot) -> bool,
+    ) -> Option<Arc<Snapshot>> {
+        let past = self.past.lock().clone();
+        let mut kept = past.into_iter().rev().filter(|(since, _)| since.elapsed() < PAST_AGE);
+        kept.find_map(|(_, snapshot)| fits(&snapshot).then_some(snapshot))
+    }
+
     /// Writes the live set of a built segment and returns the segment's entry for the manifest.
     fn entry_of(&self, built: &Built, live: &Live) -> Result<SegmentEntry, IndexError> {
         let entry = SegmentEntry::of(built, self.next_id.fetch_add(1, Ordering::Relaxed));

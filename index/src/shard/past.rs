@@ -320,6 +320,34 @@ impl PastRevisions {
         snapshot
     }
 
+    /// Returns a copy of `base` in which indexed revisions of one repository are at the wanted commits, and those that
+    /// were `added` since then do not exist.
+    pub(crate) fn rewind(
+        &self,
+        base: &Snapshot,
+        (wanted, added): (&Wanted, &[&RevisionName]),
+        allowance: &Allowance,
+        with_symbols: bool,
+    ) -> Result<Arc<Snapshot>, Refusal> {
+        let id = wanted.repository.id;
+        let mut snapshot = base.clone();
+        snapshot.manifest.stamp = Uuid::new_v4().as_u64_pair().0;
+        self.add_files(&mut snapshot, wanted, allowance, with_symbols)?;
+        add_names(&mut snapshot, wanted);
+        // The revisions keep their names in results.
+        snapshot.past.remove(&id);
+        if let Some(state) = snapshot.manifest.repositories.get_mut(&id) {
+            state.revisions.retain(|name, _| !added.contains(&name));
+        }
+        for loaded in snapshot.segments.iter_mut().filter(|one| one.live.of(id).is_some()) {
+            let live = Arc::make_mut(&mut loaded.live);
+            added.iter().for_each(|name| live.set(id, name, RoaringBitmap::new()));
+            loaded.alive = Arc::new(live.union(loaded.segment.meta.documents));
+        }
+        snapshot.segments.retain(|one| one.entry.id < FIRST_ID || !one.alive.is_empty());
+        Ok(Arc::new(snapshot))
+    }
+
     /// Adds the files of one repository. After a failure, the snapshot may have new segments, but they have no live
     /// documents.
     fn add_files(
@@ -339,7 +367,10 @@ impl PastRevisions {
         let mut temporary: Vec<_> = of_repository.map(|(_, one)| Arc::clone(one)).collect();
         drop(cache);
         let unused = |one: &Arc<Temporary>| Loaded::unused(&one.entry, &one.segment);
-        snapshot.segments.extend(temporary.iter().map(unused));
+        // A snapshot that was rewound has some of them already.
+        let lacking = temporary.iter().filter(|one| snapshot.segment(one.entry.id).is_none());
+        let lacking: Vec<Loaded> = lacking.map(unused).collect();
+        snapshot.segments.extend(lacking);
 
         let Changes { mut live, mut missing, .. } =
             Changes::plan(snapshot, id, &listings, self.options.content_limit()).map_err(failed)?;

@@ -173,7 +173,7 @@ impl Snapshot {
     }
 
     /// Returns the default branch, or the first indexed revision if that branch is not indexed.
-    pub(super) fn main_revision(&self, id: RepositoryId) -> Option<&RevisionName> {
+    pub(crate) fn main_revision(&self, id: RepositoryId) -> Option<&RevisionName> {
         let state = self.manifest.repositories.get(&id)?;
         let default = state.info.default_branch.as_ref();
         let default = default.filter(|name| state.revisions.contains_key(*name));
