@@ -12,6 +12,9 @@ pub const LINES_TYPE: &str = "application/vnd.aeterna.lines";
 /// Upper bound of `pageSize` in this format.
 pub const MAX_LINES_PAGE: u64 = 10_000;
 
+/// Value of the header `Prefer` that asks for results by repository and path, with cursors that do not expire.
+pub const FILE_ORDER: &str = "order=files";
+
 /// Kind of a frame with the matching lines of a file: its repository, NUL, its path, NUL, and [`FileLines::text`].
 pub const FILE: u8 = b'F';
 /// Kind of a frame with a [`SearchResult`](super::search::SearchResult) as JSON.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use aeterna_cluster::name::NodeName;
 use aeterna_cluster::peers::{Caller as CallingNode, ControlService};
 use aeterna_cluster::shard_map::MAX_SHARDS;
-use aeterna_index::search::{Limits, SearchRequest, Visible};
+use aeterna_index::search::{FilePosition, Limits, SearchRequest, Visible};
 use aeterna_node_api::json;
 use aeterna_node_api::search::{MAX_LINE_BYTES, MAX_RANGES_PER_FILE};
 use aeterna_node_search::execute::{number_of, permit_of};
@@ -147,6 +147,11 @@ impl Node for NodeService {
         let mut request = ParsedRequest::new(engine_request(state, message, takes_lines));
         request.caller = number_of(&by);
         request.takes_lines = takes_lines;
+        if let Some(after) = metadata.get_bin(gather::AFTER_METADATA) {
+            let after = after.to_bytes().ok().and_then(|bytes| FilePosition::decode(&bytes));
+            let malformed = || Status::invalid_argument("the position is malformed");
+            request.file_order = Some(after.ok_or_else(malformed)?);
+        }
         let number = |name: &str| metadata.get(name)?.to_str().ok()?.parse::<u32>().ok();
         if let Some(ranges) = number(gather::RANGES_METADATA) {
             request.limits.ranges_per_document = ranges.min(MAX_RANGES_PER_FILE) as usize;

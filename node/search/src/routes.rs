@@ -25,7 +25,7 @@ use crate::request::extract::{JsonBody, Parameters};
 use crate::request::in_process::WithoutDefaultSet;
 use crate::request::problem::Problem;
 use crate::state::ServerState;
-use crate::{counts, related, stream};
+use crate::{counts, file_order, related, stream};
 
 pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
     OpenApiRouter::new()
@@ -91,6 +91,7 @@ async fn answer(
         let largest = lines::max_page_size(&state.config, request.takes_lines);
         request.page_size = within("pageSize", size, 1, largest)? as usize;
     }
+    request.file_order = file_order::requested(headers, &request)?;
     request.ignores_default_set = everywhere.is_some();
     let (sender, body) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let search = start(state, caller, request, move |state, caller, request| {

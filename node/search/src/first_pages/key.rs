@@ -52,7 +52,8 @@ pub fn key_of(
         line_bytes,
     } = limits;
     let parsed = request.parsed();
-    if cursor.is_some() || *explain || parsed.depends_on_time() || parsed.history_kind().is_some() {
+    let is_later = cursor.is_some() || request.file_order.is_some();
+    if is_later || *explain || parsed.depends_on_time() || parsed.history_kind().is_some() {
         return None;
     }
     let visible = match visible {

@@ -108,6 +108,10 @@ impl<'a> LocalSearch<'a> {
         let search =
             self.pages.manager.index().start(request, &write).with_parsed(&self.request.parsed());
         let search = if self.request.takes_lines { search.with_lines(&write_file) } else { search };
+        let search = match self.request.file_order.clone() {
+            Some(after) => search.in_file_order(after),
+            None => search,
+        };
         self.search = Some(if self.reader == Reader::Merger { search.merged() } else { search });
     }
 

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use aeterna_index::search::SearchError;
+use aeterna_index::search::{RankKey, SearchError};
 use tokio::time::timeout;
 
 use super::part::{KEEPALIVE_INTERVAL, MessageStream};
@@ -128,8 +128,11 @@ impl Gathering<'_> {
 
     fn open_stream(&self, assignment: &Assignment) -> MessageStream {
         let _runtime = self.runtime.enter();
-        let request =
+        let mut request =
             part_request(self.request, assignment, self.plan.assignments.len(), self.page);
+        if let Some(last) = self.last.as_ref().and_then(RankKey::file_position) {
+            request.file_order = Some(last.clone());
+        }
         if assignment.node == *self.cluster.name() {
             return start_part(
                 (self.cluster, self.access, self.pages),
@@ -175,8 +178,7 @@ impl Gathering<'_> {
             }
             Next::Late if Instant::now() < self.until => {
                 self.hedge_if_slow(source);
-                self.hedge_if_suspected(source);
-                Ok(())
+                self.hedge_if_suspected(source)
             }
             Next::Late => self.handle(source, Message::Failed(PartFailure::Silent)),
         }
@@ -192,6 +194,7 @@ impl Gathering<'_> {
         }
         match part {
             _ if self.lacks_feature(&part) => {
+                self.refuse_file_order(&part)?;
                 let what = match self.request.parsed().history_kind() {
                     Some(_) => "search the history",
                     None => "answer this query",
@@ -280,6 +283,10 @@ impl Gathering<'_> {
             PartFailure::Refused(error) if error.is_gone() => return Err(error),
             // Overload is no reason for an incomplete response: the client should retry.
             PartFailure::Refused(error) if error.busy_for().is_some() => return Err(error),
+            // Several holders may have the shards that no single one has.
+            _ if is_later_page && self.request.can_restart => {
+                return Err(SearchError::ExpiredCursor.into());
+            }
             // The error already lists what is missing.
             PartFailure::Refused(error) if error.is_incomplete() => return Err(error),
             _ if self.request.require_complete => {
@@ -358,11 +365,11 @@ impl Gathering<'_> {
 
     /// Probes a silent node, and starts hedged calls once it is suspected. Its own call stays open, as it may be the
     /// only node that can answer.
-    fn hedge_if_suspected(&mut self, source: usize) {
+    fn hedge_if_suspected(&mut self, source: usize) -> Result<(), GatherError> {
         let (call, now) = (&mut self.calls[source], Instant::now());
         let has_responded = call.has_responded();
         let Some(silence) = call.silence.as_mut().filter(|silence| silence.check_at <= now) else {
-            return;
+            return Ok(());
         };
         let node = &self.plan.assignments[source].node;
         {
@@ -373,9 +380,21 @@ impl Gathering<'_> {
         let is_lost = self.cluster.router().is_suspected(node)
             && (!has_responded || silence.since.elapsed() >= 2 * KEEPALIVE_INTERVAL);
         silence.check_at = now + if is_lost { REPLACE_PAUSE } else { SLOW_CHECK_INTERVAL };
-        if is_lost && let Some(assignments) = self.hedges_for(source) {
-            self.start_hedges(source, assignments);
+        if !is_lost {
+            return Ok(());
         }
+        match self.hedges_for(source) {
+            Some(assignments) => self.start_hedges(source, assignments),
+            // A search from the beginning can divide the node's shards among several holders.
+            None if self.request.can_restart
+                && self.plan.assignments[source].cursor.is_some()
+                && self.calls[source].hedges.is_empty() =>
+            {
+                return Err(SearchError::ExpiredCursor.into());
+            }
+            None => {}
+        }
+        Ok(())
     }
 
     /// Returns calls that would replace a node, unless some run already or a shard has no other responsive holder.

@@ -2,7 +2,7 @@
 
 use aeterna_cluster::name::ShardId;
 use aeterna_index::query::ErrorCode;
-use aeterna_index::search::{ParsedQuery, SkipReason, Skipped, Summary, is_cursor_of};
+use aeterna_index::search::{ParsedQuery, SearchError, SkipReason, Skipped, Summary, is_cursor_of};
 
 use super::plan::shard_names;
 use super::{GatherError, Gathering, Message, PartFailure};
@@ -11,8 +11,8 @@ use super::{GatherError, Gathering, Message, PartFailure};
 const WITHOUT_MIRRORS: &str = "0.1.0";
 
 impl Gathering<'_> {
-    /// Returns whether a message shows that its node cannot search the history or the structure of code. An older
-    /// node either refuses such a query, or runs it as a search for text.
+    /// Returns whether a message shows that its node cannot search the history or the structure of code, or list
+    /// results in file order. An older node either refuses such a query, or runs it as a ranked search for text.
     pub(super) fn lacks_feature(&self, part: &Message) -> bool {
         let is_recent = || {
             let parsed = self.request.parsed();
@@ -31,8 +31,26 @@ impl Gathering<'_> {
                 ];
                 codes.iter().any(|code| code.as_str() == refusal.body.code) && is_recent()
             }
+            Message::Ranked(ranked) if self.request.file_order.is_some() => {
+                ranked.iter().any(|one| one.key.file_position().is_none())
+            }
             _ => false,
         }
+    }
+
+    /// Fails if a node has sent results in rank order, and the whole search can still start again in that order.
+    pub(super) fn refuse_file_order(&self, part: &Message) -> Result<(), SearchError> {
+        let after = self.request.file_order.as_ref();
+        let is_start = self.last.is_none() && after.is_some_and(|one| one.repository().is_none());
+        if !is_start || !matches!(part, Message::Ranked(_)) {
+            return Ok(());
+        }
+        Err(SearchError::Query {
+            code: ErrorCode::NotSupportedHere.as_str().to_owned(),
+            message: "a node of an earlier release cannot list results in file order".to_owned(),
+            position: None,
+            rewrite: None,
+        })
     }
 
     /// Marks the answer of a replica without mirrors as incomplete if it could not look for a tag. Such a node reports

@@ -12,6 +12,7 @@ mod error;
 mod part;
 mod plan;
 mod remote;
+mod scope;
 mod shards;
 
 use std::collections::HashSet;
@@ -22,8 +23,8 @@ use std::time::{Duration, Instant};
 use aeterna_access::Caller;
 use aeterna_cluster::name::NodeName;
 use aeterna_index::search::{
-    Cancel, Ending, Gather, Held, Progress, Ranked, SearchError, SearchResponse, SkipReason,
-    Skipped, Step, cursor_at,
+    Cancel, Ending, Gather, Held, Progress, RankKey, Ranked, SearchError, SearchResponse,
+    SkipReason, Skipped, Step, cursor_at,
 };
 use aeterna_node_api::result::unite_results;
 use aeterna_node_service::access::Access;
@@ -34,10 +35,12 @@ use self::calls::Call;
 use self::cursor::{ClusterCursor, NodeCursor};
 pub use self::error::{GatherError, INCOMPLETE};
 pub use self::part::{PartSlot, ShardEpochs, start as start_part};
+pub(crate) use self::plan::has_earlier_release;
 use self::plan::{Assignment, Plan, shard_names};
 pub use self::remote::{
-    LINE_BYTES_METADATA, LINES_METADATA, RANGES_METADATA, WITHOUT_ACCESS, encoded,
+    AFTER_METADATA, LINE_BYTES_METADATA, LINES_METADATA, RANGES_METADATA, WITHOUT_ACCESS, encoded,
 };
+pub(crate) use self::scope::{NameLookups, shards_of};
 use self::shards::{UnservedShard, unserved_warnings};
 use crate::first_pages::FirstPages;
 use crate::request::parsed::ParsedRequest;
@@ -149,6 +152,7 @@ pub fn search(
         away: Vec::new(),
         reported_map_version: 0,
         progress: None,
+        last: None,
         // A slow owner is not replaced in these searches: a replica may be of an earlier release, or may still have to
         // download a mirror, and its incomplete answer would win.
         slow_after: cluster
@@ -193,6 +197,7 @@ fn unaccounted(cluster: &Cluster, plan: &mut Plan) -> Option<Skipped> {
     let assigned = plan.assignments.iter().flat_map(|assignment| assignment.shards.keys());
     let known: HashSet<u32> = assigned.chain(&plan.missing).copied().collect();
     let all = 0..cluster.manager().index().count();
+    let all = all.filter(|shard| plan.scope.as_ref().is_none_or(|scope| scope.contains(shard)));
     let others: Vec<u32> = all.filter(|shard| !known.contains(shard)).collect();
     plan.missing.extend(&others);
     (!others.is_empty()).then(|| Skipped {
@@ -235,6 +240,8 @@ struct Gathering<'a> {
     reported_map_version: u64,
     /// Progress of all nodes, until the sink has received it.
     progress: Option<Progress>,
+    /// Key of the last result that was taken in file order. Replacements continue after it.
+    last: Option<RankKey>,
     /// How long a node may take for its first results before it counts as slow.
     slow_after: Option<Duration>,
     /// With `require_complete`, results are held back here until the response is known to be
@@ -260,6 +267,9 @@ impl Gathering<'_> {
                 Step::Take(mut ranked) => {
                     if ranked.key.is_repository() {
                         unite_results(&mut ranked.results);
+                    }
+                    if self.request.file_order.is_some() {
+                        self.last = Some(ranked.key.clone());
                     }
                     bytes += ranked.results.iter().map(Vec::len).sum::<usize>();
                     batch.push(ranked);
@@ -358,7 +368,8 @@ fn next(
             None => missing.extend(assignment.shards.keys()),
         }
     }
-    ClusterCursor { request: plan.request, parts, missing, repeats, united: plan.united }.encode()
+    let (request, united, is_narrowed) = (plan.request, plan.united, plan.scope.is_some());
+    ClusterCursor { request, parts, missing, repeats, united, is_narrowed }.encode()
 }
 
 fn part_request(

@@ -18,7 +18,7 @@ use aeterna_node_service::telemetry::traces;
 use aeterna_proto::{self as proto, search_part};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
-use tonic::metadata::AsciiMetadataKey;
+use tonic::metadata::{AsciiMetadataKey, BinaryMetadataValue, MetadataMap};
 use tonic::{Code, Status};
 use tracing::Instrument;
 use uuid::Uuid;
@@ -40,6 +40,8 @@ pub const RANGES_METADATA: &str = "aeterna-ranges-per-file";
 pub const LINE_BYTES_METADATA: &str = "aeterna-line-bytes";
 /// Metadata of a search call whose results may be frames of the lines format. Earlier releases send JSON regardless.
 pub const LINES_METADATA: &str = "aeterna-lines";
+/// Metadata of a search call in file order, with the encoded position. Earlier releases answer in rank order.
+pub const AFTER_METADATA: &str = "aeterna-after-bin";
 /// Capacity of the channel, in messages.
 const PARTS_AHEAD: usize = 4;
 
@@ -57,11 +59,6 @@ pub fn start(
     let client = cluster.client(&assignment.node, &assignment.address);
     let left = until.saturating_duration_since(Instant::now());
     let message = message(caller, &request, assignment, left);
-    let mut metadata = vec![
-        (RANGES_METADATA, request.limits.ranges_per_document as u64),
-        (LINE_BYTES_METADATA, request.limits.line_bytes as u64),
-    ];
-    metadata.extend(request.takes_lines.then_some((LINES_METADATA, 1)));
     let has_signed_in = caller.sign_in != SignIn::Local;
     let peer_timeout = cluster.peer_timeout();
     let responded = Arc::new(AtomicBool::new(false));
@@ -81,7 +78,7 @@ pub fn start(
     let call = async move {
         let call = async {
             let to = (&sender, wanted_more);
-            match ask_node(client, (message, metadata), (left, peer_timeout), &timer, to).await {
+            match ask_node(client, (message, &request), (left, peer_timeout), &timer, to).await {
                 Ok(()) => {}
                 Err(failed) => {
                     traces::failed(|| match &failed {
@@ -171,6 +168,18 @@ fn message(
     }
 }
 
+/// Adds the options for which the message has no fields.
+fn add_options(metadata: &mut MetadataMap, request: &ParsedRequest) {
+    metadata.insert(RANGES_METADATA, (request.limits.ranges_per_document as u64).into());
+    metadata.insert(LINE_BYTES_METADATA, (request.limits.line_bytes as u64).into());
+    if request.takes_lines {
+        metadata.insert(LINES_METADATA, 1_u64.into());
+    }
+    if let Some(after) = &request.file_order {
+        metadata.insert_bin(AFTER_METADATA, BinaryMetadataValue::from_bytes(&after.encode()));
+    }
+}
+
 /// Wraps a message for another node, with the headers of the current trace.
 pub fn traced_request<T>(message: T) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
@@ -184,7 +193,7 @@ pub fn traced_request<T>(message: T) -> tonic::Request<T> {
 
 async fn ask_node(
     client: Result<NodeClient, Status>,
-    (message, metadata): (proto::SearchRequest, Vec<(&'static str, u64)>),
+    (message, options): (proto::SearchRequest, &ParsedRequest),
     (left, peer_timeout): (Duration, Duration),
     timer: &LatencyTimer,
     (sender, mut wanted_more): (&mpsc::Sender<Message>, mpsc::Receiver<()>),
@@ -192,9 +201,7 @@ async fn ask_node(
     let mut client = client.map_err(failed)?;
     let search = message.search;
     let mut request = traced_request(message);
-    for (name, value) in metadata {
-        request.metadata_mut().insert(name, value.into());
-    }
+    add_options(request.metadata_mut(), options);
     request.set_timeout(left);
     let peer_timeout = peer_timeout.min(left);
     let answered =
