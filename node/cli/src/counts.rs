@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 
 use super::access::{get, print_json};
 use super::client::{Client, ClientError};
+use super::outcome::{exit_status, lacks_results};
 use super::search::skipped_line;
 use super::search_args::SearchArgs;
 use super::server_args::ServerArgs;
@@ -24,7 +25,7 @@ const BAR_LENGTH: u64 = 30;
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Exit status: 0 when something was found, 1 when nothing was, 2 on an error.
+    after_help = "Exit status: 0 when something was found, 1 when nothing was, 2 on an error or if matches are missing.
 
 Examples:
   aeterna trend 'in:code ioutil. lang:go' --since 2025-01
@@ -69,7 +70,7 @@ pub async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
         true => print_json(&answer)?,
         false => print("DATE", &answer.points, &answer.skipped, &answer.alerts)?,
     }
-    Ok(exit(&answer.points, answer.complete))
+    Ok(exit(&answer.points, answer.complete, &answer.skipped))
 }
 
 pub async fn by_value(
@@ -94,7 +95,11 @@ pub async fn by_value(
             eprintln!("{} more values; `--limit` lists more", answer.other_values);
         }
     }
-    Ok(exit(&answer.values, answer.complete))
+    // As with lines, a pipe gets all values unless a limit was asked for.
+    if answer.other_values > 0 && args.limit.is_none() && !is_for_people {
+        return Ok(exit_status(true, true));
+    }
+    Ok(exit(&answer.values, answer.complete, &answer.skipped))
 }
 
 async fn ask<T: DeserializeOwned>(
@@ -111,10 +116,10 @@ async fn ask<T: DeserializeOwned>(
     }
 }
 
-/// No matches in an incomplete answer is an error, as for a search.
-fn exit(values: &[CountedValue], is_complete: bool) -> Exit {
+/// A count of zero is an error whatever the reason why the answer is incomplete.
+fn exit(values: &[CountedValue], is_complete: bool, skipped: &[Skipped]) -> Exit {
     let is_found = values.iter().any(|one| one.count > 0);
-    if is_found || is_complete { Exit::found(is_found) } else { Exit::Error }
+    exit_status(is_found, lacks_results(is_complete, skipped) || !is_found && !is_complete)
 }
 
 /// Prints a table with bars on a terminal, and otherwise the count, a tab and the value.

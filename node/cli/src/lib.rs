@@ -53,6 +53,7 @@ mod login;
 mod mcp;
 mod navigation;
 mod navigation_args;
+mod outcome;
 mod preview;
 mod print;
 pub mod progress;

@@ -10,6 +10,7 @@ use reqwest::Method;
 
 use super::client::Client;
 use super::navigation_args::PositionArgs;
+use super::outcome::{exit_status, lacks_results};
 use super::repos::print_json;
 use super::search::skipped_line;
 use super::terminal::printable;
@@ -30,9 +31,10 @@ pub async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, CommandErr
     {
         answer.append(ask(left.min(MAX_FILES), Some(cursor)).await?);
     }
+    let is_cut_short = lacks_results(answer.complete, &answer.skipped);
     if args.json {
         print_json(&answer)?;
-        return Ok(Exit::found(!answer.results.is_empty()));
+        return Ok(exit_status(!answer.results.is_empty(), is_cut_short));
     }
     let mut out = io::stdout().lock();
     for Place { repository, path, line, column, confidence, text, .. } in &answer.results {
@@ -49,7 +51,7 @@ pub async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, CommandErr
     if answer.next_cursor.is_some() {
         eprintln!("incomplete: more files have this name; raise `--files` to list them");
     }
-    Ok(Exit::found(!answer.results.is_empty()))
+    Ok(exit_status(!answer.results.is_empty(), is_cut_short))
 }
 
 fn count_files(answer: &Navigation) -> u32 {

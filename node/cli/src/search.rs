@@ -13,7 +13,7 @@ use aeterna_index::query::{
 };
 use aeterna_index::search::{self as engine, Intent, SkipReason};
 use aeterna_node_api::json as api_json;
-use aeterna_node_api::lines::LINES_TYPE;
+use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
 use aeterna_node_api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
 use aeterna_node_api::search::{
     MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped,
@@ -25,8 +25,9 @@ use serde_json::Value;
 use self::pipe::Pipe;
 use super::client::{Client, ClientError};
 use super::grep_args::GrepArgs;
-use super::listing::{Listing, total};
+use super::listing::{Listing, PAGE, total};
 use super::local::{self, LocalPaths};
+use super::outcome::{Gaps, exit_status, is_cut_short};
 use super::saved::find_search;
 use super::search_args::SearchArgs;
 use super::spool::SpooledAnswer;
@@ -129,6 +130,13 @@ fn has_count(query: &str) -> bool {
 /// The start of every serialised answer.
 const START: &[u8] = b"{\"results\":[";
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Order {
+    Rank,
+    /// By repository and path, if the server and the query allow it.
+    Files,
+}
+
 struct Search<'a> {
     args: &'a SearchArgs,
     client: &'a Client,
@@ -177,6 +185,16 @@ impl Search<'_> {
         page_size: Option<u64>,
         cursor: Option<String>,
     ) -> Result<SpooledAnswer, CommandError> {
+        self.ask_in(Order::Rank, query, page_size, cursor).await
+    }
+
+    async fn ask_in(
+        &self,
+        order: Order,
+        query: &str,
+        page_size: Option<u64>,
+        cursor: Option<String>,
+    ) -> Result<SpooledAnswer, CommandError> {
         let mut body = parameters(self.args, query, page_size, cursor);
         if self.wants_every_line(query) {
             body.ranges_per_file = Some(MAX_RANGES_PER_FILE.into());
@@ -188,21 +206,25 @@ impl Search<'_> {
             body.mode = Some(SearchMode::Exact);
         }
         let takes_lines = self.takes_lines(&body);
-        post(self.client, body, takes_lines).await
+        post(self.client, body, takes_lines, order).await
     }
 
     /// Prints the server's JSON. With `count:all`, the results of all pages are joined into one
     /// answer.
     async fn json(&self, query: &str) -> Result<Exit, CommandError> {
         let mut found = self.ask(query, self.limit, self.args.cursor.clone()).await?;
+        let (mut pipe, wants_all) = (Pipe::new(self), wants_all(query, self.limit));
+        if wants_all && self.args.cursor.is_none() && !self.is_question {
+            found = pipe.begin(query, found).await?;
+        }
         let has_results = found.results > 0 || self.is_question && !found.rest.related.is_empty();
-        let is_cut = is_cut_short(&found.rest);
+        let mut gaps = Gaps::new(&found.rest);
         let mut out = BufWriter::new(io::stdout().lock());
-        if found.rest.next_cursor.is_none() || !wants_all(query, self.limit) {
+        if found.rest.next_cursor.is_none() || !wants_all {
             found.write_to(&mut out)?;
             out.write_all(b"\n")?;
             out.flush()?;
-            return Ok(exit_status(has_results, is_cut));
+            return Ok(exit_status(has_results, gaps.is_cut_short));
         }
         // The counts on the first page cover the results of all pages.
         let mut rest = found.rest.clone();
@@ -216,16 +238,17 @@ impl Search<'_> {
                 Ok(())
             })?;
             rest.complete &= found.rest.complete;
-            let is_empty = found.results == 0 && found.rest.related.is_empty();
+            let is_empty = self.is_question && found.rest.related.is_empty();
             let Some(next) = found.rest.next_cursor.take().filter(|_| !is_empty) else { break };
-            found = self.ask(query, self.limit, Some(next)).await?;
+            found = pipe.next(query, PAGE, next).await?;
+            rest.skipped.extend(gaps.add(&found.rest));
             rest.related.extend_from_slice(&found.rest.related);
         }
         rest.next_cursor = None;
         out.write_all(&api_json(&rest)[START.len()..])?;
         out.write_all(b"\n")?;
         out.flush()?;
-        Ok(exit_status(has_results, is_cut))
+        Ok(exit_status(has_results || !is_first, gaps.is_cut_short))
     }
 
     async fn text(&self, typed: &str) -> Result<Exit, CommandError> {
@@ -234,8 +257,8 @@ impl Search<'_> {
         let mut listing = Listing::new(args, limit, self.paths.clone());
         let mut cursor = args.cursor.clone();
         // As with grep, a pipe gets every result unless a limit or a single page was asked for.
-        let is_unlimited = limit.is_none() && cursor.is_none() && !has_count(typed);
-        let is_piped_whole = is_unlimited && !io::stdout().is_terminal();
+        let is_unlimited = limit.is_none() && !has_count(typed) || wants_all(typed, limit);
+        let is_piped_whole = is_unlimited && cursor.is_none() && !io::stdout().is_terminal();
         let wants_all = is_piped_whole || wants_all(typed, limit);
         // On a terminal, prefer lines that contain the words as a phrase. A script gets every line with one of the
         // words.
@@ -252,7 +275,7 @@ impl Search<'_> {
         {
             return Ok(exit);
         }
-        let (mut is_first, mut is_cut, mut related) = (true, false, Vec::new());
+        let (mut is_first, mut gaps, mut related) = (true, None, Vec::new());
         let mut first_count = None;
         let (mut pipe, mut fetched) = (Pipe::new(self), None);
         loop {
@@ -260,10 +283,14 @@ impl Search<'_> {
                 Some(found) => found,
                 None => self.ask(&query, listing.left(), cursor.take()).await?,
             };
-            if !is_first && !is_cut && is_cut_short(&found.rest) {
-                print_gaps(&found.rest);
+            if first_count.is_none() && is_piped_whole && !is_about {
+                found = pipe.begin(&query, found).await?;
             }
-            is_cut |= is_cut_short(&found.rest);
+            let gaps = gaps.get_or_insert_with(|| Gaps::new(&found.rest));
+            gaps.add(&found.rest).iter().for_each(|one| eprintln!("{}", skipped_line(one)));
+            if !is_first {
+                print_unexplained_gap(&found.rest);
+            }
             if std::mem::take(&mut is_first) {
                 print_notices(&found.rest);
                 related = std::mem::take(&mut found.rest.related);
@@ -281,9 +308,8 @@ impl Search<'_> {
             }
             // The counts of later pages leave out the results before them.
             let count = *first_count.get_or_insert(found.rest.stats.document_count);
-            if let Some(next) =
-                found.rest.next_cursor.take_if(|_| is_piped_whole && found.results > 0)
-            {
+            // A page has no results if its files define nothing of the wanted kind.
+            if let Some(next) = found.rest.next_cursor.take_if(|_| is_piped_whole) {
                 let (printed, next) = pipe.advance(listing, found, &query, next).await?;
                 (listing, fetched) = (printed, Some(next));
                 continue;
@@ -302,7 +328,7 @@ impl Search<'_> {
             listing.end(&query, count, has_more)?;
             if lacks_lines {
                 eprintln!("aeterna: some matching lines are missing; narrow the query");
-                return Ok(Exit::Error);
+                return Ok(exit_status(true, true));
             }
             if let Some(apart) = apart {
                 let files = self.ask(&apart, Some(1), None).await?.rest.stats.document_count;
@@ -317,7 +343,7 @@ impl Search<'_> {
             if is_for_people && args.cursor.is_none() {
                 print_other_counts(client, typed, shown == 0).await;
             }
-            return Ok(exit_status(shown > 0, is_cut));
+            return Ok(exit_status(shown > 0, gaps.is_cut_short));
         }
     }
 
@@ -339,11 +365,15 @@ async fn post(
     client: &Client,
     mut body: SearchParameters,
     takes_lines: bool,
+    order: Order,
 ) -> Result<SpooledAnswer, CommandError> {
     loop {
         let mut request = client.request(Method::POST, &["api", "v1", "search"]).json(&body);
         if takes_lines {
             request = request.header(ACCEPT, format!("{LINES_TYPE}, application/json"));
+        }
+        if order == Order::Files {
+            request = request.header("prefer", FILE_ORDER);
         }
         let problem = match client.file(request).await {
             Ok((file, Some(media_type))) if takes_lines && media_type == LINES_TYPE => {
@@ -361,27 +391,6 @@ async fn post(
             return Err(ClientError::Problem(problem).into());
         }
     }
-}
-
-/// An empty answer is an error if the search was cut short.
-fn exit_status(has_results: bool, is_cut_short: bool) -> Exit {
-    if !has_results && is_cut_short {
-        eprintln!("aeterna: nothing was found in the part that was searched");
-        return Exit::Error;
-    }
-    Exit::found(has_results)
-}
-
-/// Returns whether a shard did not answer, or the search ended early.
-fn is_cut_short(answer: &SearchAnswer) -> bool {
-    let reasons = [
-        SkipReason::ShardRestoring,
-        SkipReason::ShardUnavailable,
-        SkipReason::ShardTimeout,
-        SkipReason::MatchLimit,
-    ];
-    let is_cut = |skipped: &Skipped| reasons.iter().any(|one| one.as_str() == skipped.reason);
-    !answer.complete && (answer.skipped.is_empty() || answer.skipped.iter().any(is_cut))
 }
 
 fn parameters(
@@ -439,13 +448,13 @@ fn print_notices(answer: &SearchAnswer) {
             eprintln!("  try: {}", printable(rewrite.as_bytes()));
         }
     }
-    print_gaps(answer);
-}
-
-fn print_gaps(answer: &SearchAnswer) {
     for skipped in &answer.skipped {
         eprintln!("{}", skipped_line(skipped));
     }
+    print_unexplained_gap(answer);
+}
+
+fn print_unexplained_gap(answer: &SearchAnswer) {
     if !answer.complete && answer.skipped.is_empty() {
         eprintln!("incomplete: some files that may match were not searched");
     }
@@ -516,7 +525,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_in_a_part_of_the_index_is_an_error() {
+    fn an_answer_that_lacks_a_part_of_the_index_is_an_error() {
         for (reasons, expected) in [
             (&["shardUnavailable"][..], Exit::Error),
             (&["fileNotIndexed", "shardTimeout"], Exit::Error),
@@ -525,7 +534,8 @@ mod tests {
             (&["revisionNotIndexed"], Exit::Nothing),
         ] {
             assert_eq!(exit_status(false, is_cut_short(&answer(reasons))), expected, "{reasons:?}");
-            assert_eq!(exit_status(true, is_cut_short(&answer(reasons))), Exit::Success);
+            let found = if expected == Exit::Error { Exit::Error } else { Exit::Success };
+            assert_eq!(exit_status(true, is_cut_short(&answer(reasons))), found, "{reasons:?}");
         }
     }
 

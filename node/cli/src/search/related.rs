@@ -6,8 +6,9 @@ use aeterna_node_api::question::QUESTION_PREFIX;
 use aeterna_node_api::search::SearchResult;
 use anstyle::Style;
 
-use super::{Search, exit_status, is_cut_short, print_facets_or_plan, print_notices};
+use super::{Search, print_facets_or_plan, print_notices};
 use crate::listing::Listing;
+use crate::outcome::{exit_status, is_cut_short};
 use crate::terminal::{paint, use_colors};
 use crate::{CommandError, Exit};
 
@@ -66,7 +67,7 @@ impl Search<'_> {
         eprintln!(
             "these passages fit best; `--question` shows more, and `--exact` the files with all of the words"
         );
-        Ok(Some(Exit::Success))
+        Ok(Some(exit_status(true, is_cut_short(&answer))))
     }
 
     /// Prints the best partial matches under a heading, if a person reads the output.
