@@ -36,6 +36,10 @@ pub struct ShardMap {
     version: u64,
     shards: Vec<Shard>,
     members: BTreeMap<NodeName, Member>,
+    /// See [`Self::returns_to`]. This follows from the commands and has no effect on their outcome, so nodes of earlier
+    /// releases, which ignore it, agree on all the rest.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    returning: BTreeMap<ShardId, NodeName>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -154,7 +158,7 @@ pub type Outcome = Vec<Result<(), Refusal>>;
 impl ShardMap {
     pub fn new(cluster: Uuid, shards: u32) -> Self {
         let shards = (0..shards).map(|_| Shard::default()).collect();
-        Self { cluster, version: 0, shards, members: BTreeMap::new() }
+        Self { cluster, version: 0, shards, members: BTreeMap::new(), returning: BTreeMap::new() }
     }
 
     pub fn cluster(&self) -> Uuid {
@@ -194,6 +198,19 @@ impl ShardMap {
 
     pub fn members(&self) -> &BTreeMap<NodeName, Member> {
         &self.members
+    }
+
+    /// Returns the former owner for which a shard's owner stands in, and which is to get the shard back.
+    ///
+    /// That is a leaving node that has handed the shard over, or a node that stayed a replica when the shard was assigned
+    /// to another. It ends when the node owns the shard again or is removed, when the shard is moved from a node that
+    /// stays, and with an assignment that leaves the node out or confirms the present holders.
+    pub fn returns_to(&self, shard: ShardId) -> Option<&NodeName> {
+        self.returning.get(&shard)
+    }
+
+    pub(crate) fn returning(&self) -> &BTreeMap<ShardId, NodeName> {
+        &self.returning
     }
 
     /// Applies a command. A refused command does not change the version either.
@@ -240,6 +257,9 @@ impl ShardMap {
                 return Some(format!("shard {number} has a holder twice: {holders:?}"));
             }
             let named = holders.into_iter().chain(&shard.pin).chain(&shard.moving_to);
+            let named = named.chain(
+                u32::try_from(number).ok().and_then(|number| self.returns_to(ShardId(number))),
+            );
             if let Some(unknown) = named.into_iter().find(|name| !self.members.contains_key(name)) {
                 return Some(format!("shard {number} names {unknown}, which is no member"));
             }
@@ -289,6 +309,7 @@ impl ShardMap {
             shard.moving_to.take_if(|to| *to == node);
             shard.copied &= shard.moving_to.is_some();
         }
+        self.returning.retain(|_, to| *to != node);
         self.members.remove(&node);
         Ok(())
     }
@@ -304,14 +325,20 @@ impl ShardMap {
         }
         [&owner].into_iter().chain(&replicas).try_for_each(|node| self.known(node))?;
         let shard = self.at_epoch(number, seen)?;
-        if shard.owner.as_ref() != Some(&owner) {
+        let former = shard.owner.clone();
+        let confirms = former.as_ref() == Some(&owner) && shard.replicas == replicas;
+        if former.as_ref() != Some(&owner) {
             shard.epoch = shard.epoch.next();
             shard.owner = Some(owner);
             // A new owner cancels the move, because the next owner's copy is from the earlier epoch.
             shard.moving_to = None;
             shard.copied = false;
         }
-        shard.replicas = replicas;
+        shard.replicas.clone_from(&replicas);
+        let returns_to = self.returning.remove(&number).or(former);
+        if let Some(to) = returns_to.filter(|to| !confirms && replicas.contains(to)) {
+            self.returning.insert(number, to);
+        }
         Ok(())
     }
 
@@ -354,8 +381,15 @@ impl ShardMap {
         let Some(to) = shard.moving_to.take() else { return Err(Refusal::NotMoving(number)) };
         shard.replicas.retain(|replica| *replica != to);
         shard.copied = false;
-        shard.owner = Some(to);
+        let former = shard.owner.replace(to.clone());
         shard.epoch = shard.epoch.next();
+        let leaves = |name: &NodeName| self.members.get(name).is_some_and(|member| member.leaving);
+        match former.filter(leaves) {
+            Some(former) if self.returns_to(number) != Some(&to) => {
+                self.returning.entry(number).or_insert(former);
+            }
+            _ => _ = self.returning.remove(&number),
+        }
         Ok(())
     }
 

@@ -93,6 +93,7 @@ fn receiver(planner: &Planner, shard: usize, from: usize) -> Option<usize> {
     let can_take = |node: &usize| {
         *node != from
             && planner.is_active(*node)
+            && planner.fits(shard, *node)
             && planner.is_in_other_zone(&others, *node)
             && planner.load(*node).saturating_add(planner.weight(shard)) <= planner.bound(*node)
     };

@@ -10,6 +10,7 @@
 //! The same input always gives the same plan, so any node can compute what the leader proposes.
 
 mod balance;
+mod context;
 mod owners;
 mod planner;
 mod repair;
@@ -18,6 +19,9 @@ mod ring;
 use std::collections::BTreeMap;
 
 use crate::name::{NodeName, ShardId};
+
+pub use context::Space;
+pub(crate) use context::{Context, Return};
 
 #[doc(hidden)]
 pub use crate::compat::placement::*;
@@ -104,18 +108,15 @@ pub struct Plan {
     pub homeless: Vec<ShardId>,
 }
 
-/// The previous owner of each shard that has just lost its owner.
-pub(crate) type FormerOwners = BTreeMap<ShardId, NodeName>;
-
 /// Finds holders for shards that have too few, and releases surplus replicas. A replica is promoted to owner before
 /// anything is copied. All other shards stay where they are.
 pub fn repair(input: &Input) -> Plan {
-    repair_after(input, &FormerOwners::new())
+    repair_in(input, &Context::default())
 }
 
-/// Like [`repair`], but places a missing copy on the shard's former owner if that node is eligible.
-pub(crate) fn repair_after(input: &Input, former: &FormerOwners) -> Plan {
-    let mut planner = planner::Planner::new(input, former);
+/// Like [`repair`], but goes by what the disks hold and have room for, and waits for restarting nodes.
+pub(crate) fn repair_in(input: &Input, context: &Context) -> Plan {
+    let mut planner = planner::Planner::new(input, context);
     repair::run(&mut planner);
     planner.plan()
 }
@@ -123,14 +124,13 @@ pub(crate) fn repair_after(input: &Input, former: &FormerOwners) -> Plan {
 /// Like [`repair`], but also separates copies that share a zone, and moves shards from nodes that own or hold too much
 /// to those with too little. A node with a copy is preferred as the new owner.
 pub fn rebalance(input: &Input) -> Plan {
-    rebalance_limited(input, usize::MAX)
+    rebalance_limited(input, &Context::default(), usize::MAX)
 }
 
 /// Returns at most the first `moves` moves of [`rebalance`]. A prefix of the plan improves the balance by itself; moves
 /// from the middle of the plan might not, and could be undone by the next plan.
-pub(crate) fn rebalance_limited(input: &Input, moves: usize) -> Plan {
-    let former = FormerOwners::new();
-    let mut planner = planner::Planner::new(input, &former);
+pub(crate) fn rebalance_limited(input: &Input, context: &Context, moves: usize) -> Plan {
+    let mut planner = planner::Planner::new(input, context);
     repair::run(&mut planner);
     planner.moves_left = moves;
     balance::run(&mut planner);

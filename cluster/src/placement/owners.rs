@@ -69,7 +69,9 @@ fn next_move_from(planner: &Planner, lists: &ShardLists, from: usize, excess: u6
     let owned = &lists.owned[from];
     let with_copy = owned.iter().flat_map(|shard| {
         let copies = planner.shards[*shard].replicas.iter();
-        copies.filter(|copy| planner.is_active(**copy)).map(|copy| (*shard, *copy))
+        copies
+            .filter(|copy| planner.is_active(**copy) && planner.has_copy(*shard, **copy))
+            .map(|copy| (*shard, *copy))
     });
     let emptiest =
         |(shard, to): &Move| (planner.ownership(*to), distance(planner, *shard, excess), *shard);
@@ -85,7 +87,8 @@ fn next_move_from(planner: &Planner, lists: &ShardLists, from: usize, excess: u6
 fn next_move_to(planner: &Planner, lists: &ShardLists, to: usize) -> Option<Move> {
     let missing = planner.missing(to)?;
     let is_nearer = |shard: &usize| planner.weight(*shard) / 2 < missing;
-    let copies = lists.copies[to].iter().copied().filter(is_nearer).map(|shard| (shard, to));
+    let copies = lists.copies[to].iter().copied().filter(|shard| planner.has_copy(*shard, to));
+    let copies = copies.filter(is_nearer).map(|shard| (shard, to));
     let fullest = |(shard, _): &Move| {
         let owner = planner.shards[*shard].owner.map(|owner| planner.ownership(owner));
         (Reverse(owner), distance(planner, *shard, missing), *shard)
@@ -105,7 +108,9 @@ fn next_move_to(planner: &Planner, lists: &ShardLists, to: usize) -> Option<Move
 fn best_copy_move(planner: &Planner, shards: &[usize], to: usize, wanted: u64) -> Option<Move> {
     let is_eligible = |shard: usize| {
         let held = &planner.shards[shard];
-        held.owner != Some(to) && planner.is_in_other_zone(&held.replicas, to)
+        held.owner != Some(to)
+            && planner.is_in_other_zone(&held.replicas, to)
+            && planner.fits(shard, to)
     };
     let moves = shards.iter().map(|shard| (*shard, to));
     let moves = moves.filter(|next| is_eligible(next.0) && is_better(planner, *next));
@@ -163,7 +168,7 @@ impl ShardLists {
 #[cfg(test)]
 mod tests {
     use crate::name::NodeName;
-    use crate::placement::{Input, Node, NodeState, Shard, rebalance_limited};
+    use crate::placement::{Context, Input, Node, NodeState, Shard, rebalance_limited};
 
     fn name(number: usize) -> NodeName {
         format!("node-{number}").parse().unwrap()
@@ -189,7 +194,7 @@ mod tests {
                 let mut input = lopsided(nodes, copies);
                 let mut moves = 0;
                 loop {
-                    let plan = rebalance_limited(&input, at_once);
+                    let plan = rebalance_limited(&input, &Context::default(), at_once);
                     if plan.changes.is_empty() {
                         break;
                     }

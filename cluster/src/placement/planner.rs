@@ -4,9 +4,10 @@ use std::collections::{BTreeSet, HashMap};
 
 use super::ring::Ring;
 use super::{
-    Change, FormerOwners, Input, Node, NodeState, OVERLOAD_PERCENT, Plan, Reason, SHARD_OVERHEAD,
+    Change, Context, Input, Node, NodeState, OVERLOAD_PERCENT, Plan, Reason, SHARD_OVERHEAD,
     UNDERLOAD_PERCENT,
 };
+use crate::gossip::Holdings;
 use crate::name::{NodeName, ShardId};
 
 /// Nodes are referred to by their index in the input.
@@ -27,8 +28,10 @@ pub(super) struct Planner<'a> {
     own_share: Vec<u64>,
     zones: usize,
     ring: Ring<'a>,
-    /// The previous owner of each shard that has just lost its owner. That node still has the shard's files.
-    former: &'a FormerOwners,
+    context: &'a Context,
+    reports: Vec<Option<&'a Holdings>>,
+    /// Bytes that each node has yet to download for the shards that it holds.
+    incoming: Vec<u64>,
     /// How many more moves for balance the plan may have.
     pub(super) moves_left: usize,
 }
@@ -41,7 +44,7 @@ pub(super) struct Holders {
 }
 
 impl<'a> Planner<'a> {
-    pub(super) fn new(input: &'a Input, former: &'a FormerOwners) -> Self {
+    pub(super) fn new(input: &'a Input, context: &'a Context) -> Self {
         let names: Vec<&NodeName> = input.nodes.keys().collect();
         let numbers: HashMap<&NodeName, usize> =
             names.iter().enumerate().map(|(number, name)| (*name, number)).collect();
@@ -64,15 +67,20 @@ impl<'a> Planner<'a> {
             zones: 0,
             ring: Ring::new(&input.nodes),
             nodes: input.nodes.values().collect(),
+            reports: names
+                .iter()
+                .map(|name| context.holdings.get(*name).map(|report| &**report))
+                .collect(),
+            incoming: vec![0; names.len()],
             names,
             numbers,
             shards,
-            former,
+            context,
             moves_left: usize::MAX,
         };
         for shard in 0..planner.shards.len() {
             for holder in planner.holders(shard) {
-                planner.load[holder] += planner.weight(shard);
+                planner.take(holder, shard);
             }
             if let Some(owner) = planner.shards[shard].owner {
                 planner.owned[owner] += planner.weight(shard);
@@ -126,6 +134,69 @@ impl<'a> Planner<'a> {
 
     pub(super) fn is_active(&self, node: usize) -> bool {
         self.state(node) == NodeState::Active
+    }
+
+    pub(super) fn is_restarting(&self, node: usize) -> bool {
+        self.context.restarting.contains(self.names[node])
+    }
+
+    pub(super) fn is_stopping(&self, node: usize) -> bool {
+        self.context.stopping.contains(self.names[node])
+    }
+
+    pub(super) fn is_unwritable(&self, node: usize) -> bool {
+        self.context.unwritable.contains(self.names[node])
+    }
+
+    /// Returns the node that gets a shard back after its restart, and whether it can take the shard now.
+    pub(super) fn returns_to(&self, shard: usize) -> Option<(usize, bool)> {
+        let planned = self.context.returns.get(&id(shard))?;
+        Some((self.number(&planned.to)?, planned.is_due))
+    }
+
+    fn holds(&self, shard: usize, node: usize) -> bool {
+        let held = &self.shards[shard];
+        held.owner == Some(node) || held.replicas.contains(&node)
+    }
+
+    /// Returns whether a node has a complete and current copy. Without its report, every holder counts.
+    pub(super) fn has_copy(&self, shard: usize, node: usize) -> bool {
+        self.reports[node]
+            .map_or_else(|| self.holds(shard, node), |report| report.has_copy(id(shard)))
+    }
+
+    /// Returns the bytes of a shard that are not on a node's disk.
+    fn lacks(&self, shard: usize, node: usize) -> u64 {
+        let (before, name) = (&self.input.shards[shard], self.names[node]);
+        let present = match self.reports[node] {
+            Some(report) if report.has_copy(id(shard)) => before.bytes,
+            Some(report) => report.disk_bytes.get(&id(shard)).copied().unwrap_or(0),
+            None if before.owner.as_ref() == Some(name) || before.replicas.contains(name) => {
+                before.bytes
+            }
+            None => 0,
+        };
+        before.bytes.saturating_sub(present)
+    }
+
+    /// Returns whether a node's disk stays below its high watermark with a shard, and with all others on their way.
+    pub(super) fn fits(&self, shard: usize, node: usize) -> bool {
+        let Some(space) = self.context.space.get(self.names[node]) else { return true };
+        let lacks = self.lacks(shard, node);
+        lacks == 0
+            || self.holds(shard, node)
+            || self.incoming[node].saturating_add(lacks) <= space.room
+    }
+
+    /// Returns the active node that has the most free space left with a shard, regardless of the high watermark.
+    pub(super) fn pick_emptiest_disk(&self, shard: usize) -> Option<usize> {
+        let left = |node: usize| {
+            let free = self.context.space.get(self.names[node])?.free;
+            let needed = self.incoming[node].saturating_add(self.lacks(shard, node));
+            Some((free.checked_sub(needed)?, node))
+        };
+        let active = (0..self.names.len()).filter(|node| self.is_active(*node));
+        active.filter_map(left).max().map(|(_, node)| node)
     }
 
     fn zone(&self, node: usize) -> &'a Option<String> {
@@ -197,10 +268,12 @@ impl<'a> Planner<'a> {
 
     pub(super) fn take(&mut self, node: usize, shard: usize) {
         self.load[node] = self.load[node].saturating_add(self.weight(shard));
+        self.incoming[node] = self.incoming[node].saturating_add(self.lacks(shard, node));
     }
 
     pub(super) fn give(&mut self, node: usize, shard: usize) {
         self.load[node] = self.load[node].saturating_sub(self.weight(shard));
+        self.incoming[node] = self.incoming[node].saturating_sub(self.lacks(shard, node));
     }
 
     pub(super) fn set_reason(&mut self, shard: usize, reason: Reason) {
@@ -232,9 +305,9 @@ impl<'a> Planner<'a> {
 
     /// Returns a shard's former owner if it is eligible for a copy. That node still has most of the shard's files.
     pub(super) fn former_owner(&self, shard: usize, others: &[usize]) -> Option<usize> {
-        let former = self.former.get(&ShardId(u32::try_from(shard).ok()?))?;
-        let former = self.number(former)?;
-        (self.is_active(former) && self.is_in_other_zone(others, former)).then_some(former)
+        let former = self.number(self.context.former_owners.get(&id(shard))?)?;
+        let stays = self.may_keep_shards(former) || self.is_restarting(former);
+        (stays && self.is_in_other_zone(others, former)).then_some(former)
     }
 
     fn has_room(&self, shard: usize, node: usize) -> bool {
@@ -248,7 +321,9 @@ impl<'a> Planner<'a> {
         has_room: impl Fn(usize) -> bool,
         fullness: impl Fn(usize) -> u128,
     ) -> Option<usize> {
-        let active = |node: &usize| self.is_active(*node) && !others.contains(node);
+        let active = |node: &usize| {
+            self.is_active(*node) && !others.contains(node) && self.fits(shard, *node)
+        };
         let apart = |node: &usize| active(node) && self.is_in_other_zone(others, *node);
         // The ring is tried first, because a few lookups usually find a node with room. Only otherwise are all nodes
         // scanned.
@@ -266,7 +341,7 @@ impl<'a> Planner<'a> {
     pub(super) fn plan(self) -> Plan {
         let mut plan = Plan::default();
         for (number, held) in self.shards.iter().enumerate() {
-            let shard = ShardId(u32::try_from(number).unwrap_or(u32::MAX));
+            let shard = id(number);
             let Some(owner) = held.owner else {
                 plan.homeless.push(shard);
                 continue;
@@ -292,6 +367,10 @@ impl<'a> Planner<'a> {
         }
         plan
     }
+}
+
+fn id(shard: usize) -> ShardId {
+    ShardId(u32::try_from(shard).unwrap_or(u32::MAX))
 }
 
 fn percent(of: u64, percent: u64) -> u64 {

@@ -10,8 +10,9 @@ use tokio::sync::watch;
 use super::view::{PeerView, PeersView, RaftView};
 use super::{ConsensusApi, MembershipApi, ProposeFailure};
 use crate::consensus::{Consensus, Electorate, ProposeError, RaftId, RaftNode};
-use crate::gossip::{Facts, KnownVoters, Membership, Peer};
+use crate::gossip::{Facts, Holdings, HoldingsView, KnownVoters, Membership, Peer};
 use crate::name::NodeName;
+use crate::placement::Space;
 use crate::shard_map::{Command, Outcome, ShardMap};
 
 #[async_trait]
@@ -80,6 +81,7 @@ impl From<ProposeError> for ProposeFailure {
 
 pub struct GossipAdapter {
     peers: watch::Receiver<Arc<BTreeMap<NodeName, Peer>>>,
+    holdings: watch::Receiver<Arc<HoldingsView>>,
     /// Usage, in thousandths, above which a disk is full.
     disk_full_permille: u64,
     /// The last view, which is reused until gossip changes.
@@ -93,10 +95,20 @@ struct CachedView {
 
 impl GossipAdapter {
     pub fn new(membership: &Membership, disk_full_permille: u64) -> Arc<Self> {
-        Arc::new(Self { peers: membership.peers(), disk_full_permille, made: Mutex::default() })
+        let (peers, holdings) = (membership.peers(), membership.watch_holdings());
+        Arc::new(Self { peers, holdings, disk_full_permille, made: Mutex::default() })
     }
 
-    fn view(&self, peer: &Peer) -> PeerView {
+    fn view(&self, peer: &Peer, holdings: &HoldingsView) -> PeerView {
+        let sizes = peer.facts.shard_bytes.iter().map(|(shard, index)| {
+            let bytes_on = |node: &Arc<Holdings>| node.disk_bytes.get(shard).copied();
+            let all = match holdings.get(&peer.name).filter(|own| own.has_copy(*shard)) {
+                Some(own) => bytes_on(own),
+                // A new owner is still downloading the mirrors.
+                None => holdings.values().filter_map(bytes_on).max(),
+            };
+            (*shard, all.unwrap_or(0).max(*index))
+        });
         let Facts { grpc, raft_id, zone, capacity, ready, draining, map_version, .. } =
             &*peer.facts;
         PeerView {
@@ -111,7 +123,7 @@ impl GossipAdapter {
             full: self.is_full(&peer.facts),
             map_version: *map_version,
             shards_serving: peer.facts.shards_serving,
-            shard_bytes: peer.facts.shard_bytes.clone(),
+            shard_bytes: sizes.collect(),
             heartbeat_age: peer.heartbeat_age,
             suspected: peer.suspected,
             liveness: peer.liveness,
@@ -139,9 +151,22 @@ impl MembershipApi for GossipAdapter {
         {
             return Arc::clone(&made.view);
         }
-        let view = of.iter().map(|(name, peer)| (name.clone(), self.view(peer)));
+        let holdings = self.holdings();
+        let view = of.iter().map(|(name, peer)| (name.clone(), self.view(peer, &holdings)));
         let view = Arc::new(view.collect::<PeersView>());
         *made = Some(CachedView { of, view: Arc::clone(&view) });
         view
+    }
+
+    fn holdings(&self) -> Arc<HoldingsView> {
+        Arc::clone(&self.holdings.borrow())
+    }
+
+    fn space(&self) -> BTreeMap<NodeName, Space> {
+        let peers = Arc::clone(&self.peers.borrow());
+        let known = peers.iter().filter(|(_, peer)| peer.facts.disk_total > 0);
+        let space =
+            |facts: &Facts| Space::new(facts.disk_total, facts.disk_free, self.disk_full_permille);
+        known.map(|(name, peer)| (name.clone(), space(&peer.facts))).collect()
     }
 }

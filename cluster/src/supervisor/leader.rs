@@ -60,6 +60,7 @@ impl Leader {
         let (peers, raft) = (self.membership.peers(), self.consensus.status());
         let now = start.elapsed();
         self.activity.set_leads(raft.leads);
+        memory.set_reports(self.membership.holdings(), self.membership.space());
         memory.observe(&map, &peers, &raft, now, &self.rules);
         let situation = Situation {
             map: &map,

@@ -16,6 +16,7 @@
 
 mod activity;
 mod adapters;
+mod cleanup;
 pub mod decide;
 mod drain;
 mod leader;
@@ -26,6 +27,8 @@ pub mod observations;
 pub mod proposals;
 mod rebalance;
 mod reconciler;
+mod reports;
+mod restarts;
 pub mod rules;
 mod run;
 mod sizes;
@@ -41,7 +44,9 @@ use thiserror::Error;
 use tokio::sync::watch;
 
 use crate::consensus::{RaftId, RaftNode};
+use crate::gossip::HoldingsView;
 use crate::name::{Epoch, NodeName, ShardId};
+use crate::placement::Space;
 use crate::shard_map::{Command, Outcome, ShardMap};
 use view::{PeersView, RaftView};
 
@@ -49,7 +54,7 @@ pub use activity::{ActiveStep, Failure, SupervisorStatus};
 pub use adapters::GossipAdapter;
 pub use drain::DrainReport;
 #[cfg(feature = "mistakes")]
-pub use mistakes::take_votes_along;
+pub use mistakes::{delete_shards_at_once, take_votes_along};
 pub use rebalance::{Load, RebalancePlan, RebalanceReport};
 pub use run::{Supervisor, SupervisorConfig, SupervisorParts};
 
@@ -98,8 +103,23 @@ pub trait ShardHost: Send + Sync + 'static {
     /// The call is retried.
     async fn release(&self, shard: ShardId, upload: bool) -> Result<(), HostError>;
 
-    /// Lists the shards on disk, without blocking.
+    /// Lists the shards that are open, or being opened or closed, without blocking.
     fn held(&self) -> Vec<HostedShard>;
+
+    /// Lists the shards that are not held but have files on disk, without blocking.
+    fn left_behind(&self) -> Vec<ShardId> {
+        Vec::new()
+    }
+
+    /// Deletes all files of a shard that was left behind. Does nothing if the shard is held. Unlike the other calls,
+    /// this one may overlap with them, and its future may be dropped.
+    ///
+    /// # Errors
+    /// [`HostError::Waits`] if the files may be the only copy. The call is retried.
+    async fn discard(&self, shard: ShardId) -> Result<(), HostError> {
+        let _ = shard;
+        Ok(())
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -186,6 +206,17 @@ pub trait ConsensusApi: Send + Sync + 'static {
 
 pub trait MembershipApi: Send + Sync + 'static {
     fn peers(&self) -> Arc<PeersView>;
+
+    /// Returns what the nodes report about their disks. Read it after [`Self::peers`], or a node that has just appeared
+    /// may lack its report.
+    fn holdings(&self) -> Arc<HoldingsView> {
+        Arc::default()
+    }
+
+    /// Returns the unused space of the nodes that know it. Placement sets no limit to the others.
+    fn space(&self) -> BTreeMap<NodeName, Space> {
+        BTreeMap::new()
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

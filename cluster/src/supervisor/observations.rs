@@ -1,15 +1,18 @@
 //! The leader's record of past observations, such as how long a node has been dead.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::reports::Reports;
+use super::restarts::Intent;
 use super::rules::Rules;
 use super::sizes::Sizes;
 use super::view::{PeersView, RaftView};
 use crate::consensus::RaftId;
-use crate::gossip::Liveness;
+use crate::gossip::{HoldingsView, Liveness};
 use crate::name::{NodeName, ShardId};
-use crate::placement::FormerOwners;
+use crate::placement::Space;
 use crate::shard_map::ShardMap;
 
 /// How long a shard's former owner is preferred for a missing copy. Its files are deleted soon after.
@@ -17,6 +20,9 @@ const FORMER_OWNER_FOR: Duration = Duration::from_secs(60);
 /// Maximum length of a node's probation, as a multiple of [`Rules::return_grace`]. During probation, rebalancing moves
 /// no shards to the node. Probation doubles each time that the node restarts after a short run.
 const LONGEST_PROBATION: u32 = 16;
+/// Number of restarts in a row, each after a short run, after which a node still gets its shards back. Rotating the
+/// cluster key takes three.
+const RESTARTS_FORGIVEN: u32 = 3;
 
 /// All times are measured from the same moment, by a monotonic clock.
 #[derive(Clone, Debug, Default)]
@@ -32,6 +38,7 @@ pub struct Observations {
     lost_voters: BTreeMap<RaftId, Duration>,
     departure: Option<Departure>,
     sizes: Sizes,
+    reports: Reports,
     balanced_at: Option<Duration>,
     /// A version of the map, and the owner of each shard in that version.
     owners: (u64, Vec<Option<NodeName>>),
@@ -57,18 +64,13 @@ struct NodeRecord {
     run: Option<(u64, Duration)>,
     /// Number of restarts in a row after a short run.
     restarts: u32,
+    intent: Intent,
 }
 
 impl NodeRecord {
-    fn observe_generation(
-        &mut self,
-        generation: u64,
-        was_dead: bool,
-        now: Duration,
-        rules: &Rules,
-    ) {
+    fn observe_generation(&mut self, generation: u64, was_out: bool, now: Duration, rules: &Rules) {
         match self.run {
-            Some((known, _)) if known == generation && !was_dead => return,
+            Some((known, _)) if known == generation && !was_out => return,
             Some((_, since)) => {
                 let was_short = now.saturating_sub(since) < rules.return_grace * LONGEST_PROBATION;
                 self.restarts = if was_short { self.restarts.saturating_add(1) } else { 1 };
@@ -103,10 +105,26 @@ impl Observations {
         }
         self.looked_at = now;
         self.observe_nodes(map, peers, now, rules);
+        self.observe_intents(map, peers, raft, now, rules);
+        self.observe_disks(peers, now, rules);
         self.observe_owners(map, now);
+        self.forget_former_owners(map, peers, now, rules);
         self.observe_voters(map, peers, raft, now);
         self.observe_departure(map, peers, raft, now);
         self.learn_sizes(map, peers);
+    }
+
+    /// Stores the nodes' reports for the next observation and decision.
+    pub(super) fn set_reports(
+        &mut self,
+        holdings: Arc<HoldingsView>,
+        space: BTreeMap<NodeName, Space>,
+    ) {
+        (self.reports.holdings, self.reports.space) = (holdings, space);
+    }
+
+    pub(super) fn reports(&self) -> &Reports {
+        &self.reports
     }
 
     pub(super) fn learn_sizes(&mut self, map: &ShardMap, peers: &PeersView) {
@@ -146,8 +164,47 @@ impl Observations {
         }
     }
 
+    fn observe_intents(
+        &mut self,
+        map: &ShardMap,
+        peers: &PeersView,
+        raft: &RaftView,
+        now: Duration,
+        rules: &Rules,
+    ) {
+        for (name, member) in map.members() {
+            if let Some(seen) = self.nodes.get_mut(name) {
+                seen.intent.observe((member, peers.get(name)), raft.leads, now, rules);
+            }
+        }
+    }
+
+    /// Puts a node that can write again on probation, like one that has restarted. Otherwise rebalancing would at once
+    /// fill the space that its hand-overs have freed.
+    fn observe_disks(&mut self, peers: &PeersView, now: Duration, rules: &Rules) {
+        for name in self.reports.observe(peers, now) {
+            if let Some((seen, peer)) = self.nodes.get_mut(&name).zip(peers.get(&name)) {
+                seen.observe_generation(peer.generation, true, now, rules);
+            }
+        }
+    }
+
+    /// Forgets the former owners whose copies are no longer needed, or may have been deleted.
+    fn forget_former_owners(
+        &mut self,
+        map: &ShardMap,
+        peers: &PeersView,
+        now: Duration,
+        rules: &Rules,
+    ) {
+        self.former_owners.retain(|number, (_, since)| {
+            let replicas = map.shard(*number).into_iter().flat_map(|shard| &shard.replicas);
+            let current = replicas.filter(|name| self.reports.has_copy(peers, name, *number));
+            current.count() + 1 < rules.copies && now.saturating_sub(*since) < FORMER_OWNER_FOR
+        });
+    }
+
     fn observe_owners(&mut self, map: &ShardMap, now: Duration) {
-        self.former_owners.retain(|_, (_, since)| now.saturating_sub(*since) < FORMER_OWNER_FOR);
         let (version, owners) = &mut self.owners;
         if *version == map.version() {
             return;
@@ -262,7 +319,27 @@ impl Observations {
         steady_at.is_some_and(|at| at <= now)
     }
 
-    pub(super) fn former_owners(&self) -> FormerOwners {
+    /// Returns whether a node has restarted too often to be waited for.
+    pub(super) fn is_flapping(&self, name: &NodeName, rules: &Rules) -> bool {
+        self.nodes.get(name).is_some_and(|seen| {
+            let run = seen.run.map(|(_, since)| self.looked_at.saturating_sub(since));
+            seen.restarts > RESTARTS_FORGIVEN && run < Some(rules.return_grace * LONGEST_PROBATION)
+        })
+    }
+
+    pub(super) fn is_drained(&self, name: &NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|seen| seen.intent.is_drained)
+    }
+
+    pub(super) fn starts_afresh(&self, name: &NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|seen| seen.intent.starts_afresh)
+    }
+
+    pub(super) fn former_owner(&self, shard: ShardId) -> Option<&NodeName> {
+        self.former_owners.get(&shard).map(|(owner, _)| owner)
+    }
+
+    pub(super) fn former_owners(&self) -> BTreeMap<ShardId, NodeName> {
         let former = self.former_owners.iter();
         former.map(|(shard, (owner, _))| (*shard, owner.clone())).collect()
     }

@@ -43,7 +43,8 @@ impl Supervisor {
     pub fn plan_rebalance(&self) -> RebalancePlan {
         self.with_situation(|situation| {
             let input = decide::placement_input(situation);
-            let plan = placement::rebalance(&input);
+            let plan =
+                placement::rebalance_limited(&input, &decide::context(situation), usize::MAX);
             let before = loads(&input, None);
             let after = loads(&input, Some(&plan));
             RebalancePlan { plan, before, after }
@@ -80,6 +81,7 @@ impl Supervisor {
         // Read the sizes now, so that the plan agrees with the list of shards even if the leader's task has not read
         // them yet.
         memory.learn_sizes(&map, &peers);
+        memory.set_reports(self.membership().holdings(), self.membership().space());
         let (peers, raft): (&PeersView, _) = (&peers, RaftView::default());
         let (rules, now) = (self.rules(), memory.looked_at());
         inspect(&Situation { map: &map, peers, raft: &raft, memory: &memory, rules, now })

@@ -1,5 +1,8 @@
 use std::time::Duration;
 
+/// [`Rules::restart_grace`] in heartbeat timeouts.
+const RESTART_TIMEOUTS: u32 = 6;
+
 /// The leader's timeouts and limits. The defaults suit a cluster in production.
 #[derive(Clone, Debug)]
 pub struct Rules {
@@ -19,7 +22,8 @@ pub struct Rules {
     /// How long a voter may be dead before it is replaced.
     pub voter_grace: Duration,
     /// How long a voter may be lost for good before it is replaced: its node is back with another disk, or is no longer
-    /// a member. This is short because, with three voters, one more failed disk would cost the majority.
+    /// a member. This is short because, with three voters, one more failed disk would cost the majority. Also how
+    /// long a node may be unable to write before it hands its shards over.
     pub disk_grace: Duration,
     /// How long a voter may be away after an orderly stop before it is replaced.
     pub stop_grace: Duration,
@@ -35,6 +39,13 @@ pub struct Rules {
     /// Whether shards are rebalanced automatically.
     pub rebalance: bool,
     pub rebalance_interval: Duration,
+}
+
+impl Rules {
+    /// Returns how long a stopped or dead node keeps its place as a holder of its shards: a minute by default.
+    pub fn restart_grace(&self) -> Duration {
+        self.heartbeat_timeout.saturating_mul(RESTART_TIMEOUTS).min(self.voter_grace)
+    }
 }
 
 impl Default for Rules {

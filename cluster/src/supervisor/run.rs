@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::activity::{Activity, SupervisorStatus};
+use super::cleanup::Cleanup;
 use super::leader::Leader;
 use super::observations::Observations;
 use super::proposals::Proposals;
@@ -83,6 +84,13 @@ impl Supervisor {
         let activity = Arc::new(Activity::default());
         let mode = watch::Sender::new(Mode::Follow);
         let draining = Arc::new(Draining::new(false));
+        let cleanup = Cleanup {
+            host: Arc::clone(&host),
+            router: Arc::clone(&router),
+            membership: Arc::clone(&membership),
+            mode: mode.subscribe(),
+            copies: config.rules.copies,
+        };
         let follower = Reconciler {
             host,
             router: Arc::clone(&router),
@@ -120,6 +128,7 @@ impl Supervisor {
             spawn_monitored("the leader's decisions", &failed, leader.run()),
             spawn_monitored("the feed of shard maps", &failed, feed),
             spawn_monitored("the return after a restart", &failed, home.run()),
+            spawn_monitored("the deletion of moved shards", &failed, cleanup.run()),
         ];
         Self { parts, proposals, activity, rules, memory, mode, draining, failed, tasks }
     }

@@ -187,3 +187,45 @@ fn a_map_in_an_unknown_format_is_refused() {
     let error = ShardMap::from_bytes(&bytes).unwrap_err().to_string();
     assert!(error.contains("has version 2, and this node reads version 1"), "{error}");
 }
+
+#[test]
+fn the_map_remembers_for_whom_an_owner_stands_in() {
+    let shard = ShardId(0);
+    let moved = |map: &mut ShardMap, to: u8| {
+        let seen = map.shard(shard).unwrap().epoch;
+        assert_eq!(map.apply(Command::BeginMove { shard, seen, to: name(to) }), [Ok(())]);
+        assert_eq!(map.apply(Command::EndMove { shard, seen }), [Ok(())]);
+    };
+    let mut map = map();
+    map.apply(assign(0, 0, 0, &[1]));
+    let before = map.clone();
+    assert!(!String::from_utf8_lossy(&before.to_bytes().unwrap()).contains("returning"));
+
+    // The owner dies, and stays a replica or does not.
+    for (replicas, returns_to) in [(&[0][..], Some(name(0))), (&[2], None)] {
+        let mut map = before.clone();
+        map.apply(assign(0, 1, 1, replicas));
+        assert_eq!(map.returns_to(shard), returns_to.as_ref());
+    }
+    // The owner stops, and so does the node that stands in for it.
+    map.apply(Command::Leave { node: name(0) });
+    moved(&mut map, 1);
+    map.apply(Command::Leave { node: name(1) });
+    moved(&mut map, 2);
+    map.apply(assign(0, 3, 2, &[0]));
+    map.apply(Command::Join { node: name(0), zone: None, capacity: 100 });
+    map.apply(Command::Join { node: name(1), zone: None, capacity: 100 });
+    assert_eq!(map.returns_to(shard), Some(&name(0)));
+    assert_eq!(ShardMap::from_bytes(&map.to_bytes().unwrap()).unwrap(), map);
+
+    for end in [assign(0, 3, 2, &[0]), assign(0, 3, 2, &[1]), Command::Remove { node: name(0) }] {
+        let mut map = map.clone();
+        assert_eq!(map.apply(end.clone()), [Ok(())]);
+        assert_eq!(map.returns_to(shard), None, "{end:?}");
+    }
+    for to in [0, 1] {
+        let mut map = map.clone();
+        moved(&mut map, to);
+        assert_eq!(map.returns_to(shard), None, "moved to {to}");
+    }
+}

@@ -89,8 +89,7 @@ fn all_nodes_have_their_share_of_shards_after_a_rolling_restart() {
         let nodes = status["nodes"].as_array().unwrap().iter();
         nodes.map(|node| node["shardsOwned"].as_u64().unwrap()).collect()
     };
-    assert_eq!(owned(&cluster.status(0))[0], 0, "the last one has handed over what it had");
-    // Searches stay complete while shards move.
+    // No restart has waited for green. Searches stay complete while the shards go back.
     cluster.wait_for(1, "balanced", |status| {
         for node in 0..3 {
             assert_eq!(found(&cluster.search(node, QUERY, "").json()), wanted);
@@ -110,7 +109,7 @@ fn a_restarted_node_is_ready_once_it_can_route_searches() {
     cluster.copied(12);
     let wanted = found(&cluster.search(0, QUERY, "").json());
     cluster.kill(1);
-    cluster.settled(0, 2);
+    cluster.wait_for(0, "taken over", |status| status["nodes"][1]["shardsOwned"] == 0);
     // The disk has an outdated shard map, in which this node owns most shards.
     cluster.start_again(1);
     cluster.wait_until("ready", || cluster.get(1, "/readyz").status == 200);

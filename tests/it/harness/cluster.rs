@@ -126,6 +126,11 @@ impl Cluster {
         command
     }
 
+    /// Adds a setting for the nodes that are restarted from now on.
+    pub fn set_for_restarts(&mut self, setting: &str) {
+        self.settings.push(setting.to_owned());
+    }
+
     /// Restarts a node with the same gossip address.
     pub fn start_again(&mut self, node: usize) {
         self.begin_again(node, "127.0.0.1:0");

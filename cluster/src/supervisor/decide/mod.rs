@@ -1,10 +1,12 @@
 //! Decides what the leader of the Raft group does, as a pure function of what it sees.
 //!
-//! Shards of dead nodes get new owners in one command. Shards of leaving nodes are moved, which is slower but loses
-//! nothing. A leader that was paused treats no node as dead at first, see [`Observations`]. The caller confirms the
-//! leadership before it acts on a decision.
+//! Shards of dead nodes get new owners in one command. Shards of nodes that leave or cannot write are moved, which is
+//! slower but loses nothing. A leader that was paused treats no node as dead at first, see [`Observations`]. The caller
+//! confirms the leadership before it acts on a decision.
 
+mod copies;
 mod ownership;
+mod returns;
 #[cfg(test)]
 mod tests;
 mod voters;
@@ -70,6 +72,10 @@ pub fn placement_input(situation: &Situation) -> placement::Input {
 /// Returns the commands that carry out a plan, without the limit of [`Rules::moves_at_once`].
 pub fn carry_out(situation: &Situation, plan: placement::Plan) -> Vec<Command> {
     ownership::carry_out(situation, plan, usize::MAX)
+}
+
+pub(super) fn context(situation: &Situation) -> placement::Context {
+    ownership::context(situation)
 }
 
 pub(super) fn checks_balance(situation: &Situation) -> bool {

@@ -1,10 +1,11 @@
 //! Decides which nodes are members, and which of them owns each shard.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use super::Situation;
+use super::{Situation, copies, returns};
 use crate::name::{NodeName, ShardId};
-use crate::placement::{self, Change, Input, Node, NodeState, Plan};
+use crate::placement::{self, Change, Context, Input, Node, NodeState, Plan};
 use crate::shard_map::{Assignment, Command, Member, Shard};
 use crate::supervisor::view::PeerView;
 
@@ -63,19 +64,74 @@ pub(super) fn owners(situation: &Situation) -> Vec<Command> {
     }
     let nodes = nodes(situation);
     let moving = situation.map.shards().iter().filter(|shard| shard.moving_to.is_some()).count();
+    let room = situation.rules.moves_at_once.saturating_sub(moving);
     let mut plan = Plan::default();
     // Placement is expensive, and usually nothing has to change.
     if !is_settled(situation, &nodes) {
-        let input = input_of(situation, nodes.clone());
-        plan = placement::repair_after(&input, &situation.memory.former_owners());
+        plan = placement::repair_in(&input_of(situation, nodes.clone()), &context(situation));
+        plan.changes.retain(|change| !must_wait(situation, change));
     }
-    if plan.changes.is_empty() && is_time_to_balance(situation) {
-        plan = balance(situation, nodes.clone());
+    copies::add_moved_shards(situation, &mut plan);
+    // These come first, because they repeat the holders that the plan may change.
+    let mut commands = assign(&returns::abandoned(situation));
+    commands.extend(carry_out(situation, plan, room));
+    if commands.is_empty() && is_time_to_balance(situation) {
+        commands = carry_out(situation, balance(situation, nodes.clone()), room);
     }
-    let room = situation.rules.moves_at_once.saturating_sub(moving);
-    let mut commands = carry_out(situation, plan, room);
+    commands.extend(assign(&takeovers(situation)));
     commands.extend(aborts(situation, &nodes));
     commands
+}
+
+pub(super) fn context(situation: &Situation) -> Context {
+    let members = || situation.map.members().keys();
+    let reports = situation.memory.reports();
+    let stopping = situation.peers.iter().filter(|(_, peer)| peer.draining);
+    Context {
+        holdings: Arc::clone(&reports.holdings),
+        space: reports.space.clone(),
+        former_owners: situation.memory.former_owners(),
+        restarting: members()
+            .filter(|name| returns::is_restarting(situation, name))
+            .cloned()
+            .collect(),
+        stopping: stopping.map(|(name, _)| name.clone()).collect(),
+        unwritable: members().filter(|name| is_unwritable(situation, name)).cloned().collect(),
+        returns: returns::pending(situation),
+    }
+}
+
+/// Returns whether a change is a move that must not begin yet.
+fn must_wait(situation: &Situation, change: &Change) -> bool {
+    let Situation { map, peers, memory, .. } = situation;
+    let now = map.shard(change.shard).and_then(|shard| shard.owner.as_ref());
+    let Some(now) = now.filter(|now| **now != change.owner && !memory.is_dead(now)) else {
+        return false;
+    };
+    match peers.get(now).is_some_and(|peer| peer.draining) {
+        // The map notes whose shard it was only if the departure is committed before the move ends.
+        true => map.members().get(now).is_some_and(|member| !member.leaving),
+        // The next owner could serve the shard only read-only.
+        false => !memory.reports().reaches_database(&change.owner),
+    }
+}
+
+/// Ends the moves that an owner which cannot write has failed to end, since a hand-over writes to its disk. As after a
+/// death, the next owner fetches again what was not uploaded.
+fn takeovers(situation: &Situation) -> Vec<Assignment> {
+    let Situation { map, peers, memory, rules, now, .. } = situation;
+    let (reports, patience) = (memory.reports(), rules.disk_grace + rules.heartbeat_timeout);
+    let copied = (0u32..).map(ShardId).zip(map.shards()).filter(|(_, shard)| shard.copied);
+    let takeovers = copied.filter_map(|(number, shard)| {
+        let (from, to) = (shard.owner.as_ref()?, shard.moving_to.clone()?);
+        let can_take = state(situation, &to, map.members().get(&to)?) != NodeState::Leaving
+            && reports.has_copy(peers, &to, number)
+            && reports.reaches_database(&to);
+        let replicas = shard.replicas.iter().filter(|name| **name != to).cloned().collect();
+        let takeover = Assignment { shard: number, seen: shard.epoch, owner: to, replicas };
+        (can_take && reports.is_unwritable_for(from, patience, *now)).then_some(takeover)
+    });
+    takeovers.collect()
 }
 
 /// Returns a plan with a few rebalancing moves. Nodes on probation get no shards.
@@ -93,28 +149,30 @@ fn balance(situation: &Situation, mut nodes: Nodes) -> Plan {
             node.state = NodeState::Full;
         }
     }
-    placement::rebalance_limited(&input_of(situation, nodes), BALANCED_AT_ONCE)
+    placement::rebalance_limited(&input_of(situation, nodes), &context(situation), BALANCED_AT_ONCE)
 }
 
 /// Returns whether every shard has the wanted number of holders, and all of them may keep their copies.
 fn is_settled(situation: &Situation, nodes: &Nodes) -> bool {
     let state = |name: &NodeName| nodes.get(name).map(|node| node.state);
     let stays = |name: &NodeName| matches!(state(name), Some(NodeState::Active | NodeState::Full));
-    let holders = nodes.values().filter(|node| node.state == NodeState::Active).count();
+    let is_holder = |name: &&NodeName| stays(name) || returns::is_restarting(situation, name);
+    let holders = nodes.keys().filter(is_holder).count();
     let copies = situation.rules.copies.clamp(1, holders.max(1));
-    situation.map.shards().iter().all(|shard| {
-        let owner = shard.owner.as_ref();
-        let target = shard.moving_to.as_ref().filter(|to| stays(to)).or(owner);
-        let is_pinned_elsewhere = shard
-            .pin
-            .as_ref()
-            .is_some_and(|pin| state(pin) == Some(NodeState::Active) && target != Some(pin));
-        owner.is_some_and(|owner| !matches!(state(owner), None | Some(NodeState::Dead)))
-            && target.is_some_and(stays)
-            && !is_pinned_elsewhere
-            && shard.replicas.iter().all(stays)
-            && shard.replicas.len() + 1 == copies
-    })
+    situation.map.returning().is_empty()
+        && situation.map.shards().iter().all(|shard| {
+            let owner = shard.owner.as_ref();
+            let target = shard.moving_to.as_ref().filter(|to| stays(to)).or(owner);
+            let is_pinned_elsewhere = shard
+                .pin
+                .as_ref()
+                .is_some_and(|pin| state(pin) == Some(NodeState::Active) && target != Some(pin));
+            owner.is_some_and(|owner| !matches!(state(owner), None | Some(NodeState::Dead)))
+                && target.is_some_and(stays)
+                && !is_pinned_elsewhere
+                && shard.replicas.iter().all(stays)
+                && shard.replicas.len() + 1 == copies
+        })
 }
 
 /// Returns the commands for a plan. Shards whose owner cannot hand them over are assigned at once; the others are
@@ -130,9 +188,12 @@ pub(super) fn carry_out(situation: &Situation, plan: Plan, room: usize) -> Vec<C
         }
     }
     moves.truncate(room);
+    assign(&assignments).into_iter().chain(moves).collect()
+}
+
+fn assign(assignments: &[Assignment]) -> Vec<Command> {
     let parts = assignments.chunks(ASSIGNMENTS_AT_ONCE);
-    let assigns = parts.map(|part| Command::Assign { assignments: part.to_vec() });
-    assigns.chain(moves).collect()
+    parts.map(|part| Command::Assign { assignments: part.to_vec() }).collect()
 }
 
 enum OwnerChange {
@@ -153,7 +214,12 @@ fn owner_change(situation: &Situation, shard: &Shard, change: Change) -> Option<
         }
         // The replicas change after the move.
         Some(now) if *now == owner && shard.moving_to.is_some() => None,
-        _ => Some(OwnerChange::Assign(Assignment { shard: number, seen, owner, replicas })),
+        now => {
+            let replicas = copies::with_predecessors(situation, (number, shard), &owner, replicas);
+            let changes = now.as_ref() != Some(&owner) || replicas != shard.replicas;
+            let assignment = Assignment { shard: number, seen, owner, replicas };
+            changes.then_some(OwnerChange::Assign(assignment))
+        }
     }
 }
 
@@ -222,7 +288,10 @@ fn state(situation: &Situation, name: &NodeName, member: &Member) -> NodeState {
     let peer = situation.peers.get(name);
     if situation.memory.is_dead(name) {
         NodeState::Dead
-    } else if member.leaving || peer.is_some_and(|peer| peer.draining) {
+    } else if member.leaving
+        || peer.is_some_and(|peer| peer.draining)
+        || is_unwritable(situation, name)
+    {
         NodeState::Leaving
     } else if !may_take(situation, name)
         || situation.memory.has_just_returned(name, situation.now, situation.rules)
@@ -236,6 +305,12 @@ fn state(situation: &Situation, name: &NodeName, member: &Member) -> NodeState {
 fn may_take(situation: &Situation, name: &NodeName) -> bool {
     let peer = situation.peers.get(name);
     peer.is_some_and(|peer| peer.alive() && peer.ready && !peer.full && !peer.suspected)
+        && situation.memory.reports().can_write(name)
+}
+
+/// Returns whether a node has been unable to write for so long that it hands its shards over.
+fn is_unwritable(situation: &Situation, name: &NodeName) -> bool {
+    situation.memory.reports().is_unwritable_for(name, situation.rules.disk_grace, situation.now)
 }
 
 /// Returns whether a new cluster should wait for more nodes.
@@ -250,14 +325,22 @@ fn is_forming(situation: &Situation) -> bool {
     map.members().len() < rules.expected_nodes || memory.stable_for(*now) < rules.settle
 }
 
-/// Returns whether a rebalancing check should run: all shards are served, none is moving, and the check is due.
+/// Returns whether a rebalancing check should run: the check is due, all nodes reach the database, and all shards are
+/// served and in their places.
 pub(super) fn is_time_to_balance(situation: &Situation) -> bool {
     let Situation { map, peers, memory, rules, now, .. } = situation;
     if !rules.rebalance || !memory.is_balance_due(*now, rules) {
         return false;
     }
+    if !map.returning().is_empty() || !memory.reports().all_reach_database(peers) {
+        return false;
+    }
     let mut owned: BTreeMap<&NodeName, usize> = BTreeMap::new();
     for shard in map.shards() {
+        let is_away = |name: &NodeName| returns::is_restarting(situation, name);
+        if shard.replicas.len() >= rules.copies.max(1) || shard.replicas.iter().any(is_away) {
+            return false;
+        }
         let Some(owner) = shard.owner.as_ref().filter(|_| shard.moving_to.is_none()) else {
             return false;
         };

@@ -50,13 +50,15 @@ impl TestCluster {
 
     /// Stops a node in an orderly way and starts it again a little later.
     fn restart(&mut self, number: u64) {
+        self.peers.get_mut(&name(number)).unwrap().draining = true;
         self.map.apply(Command::Leave { node: name(number) });
         self.simulate_for(secs(5));
         assert!(self.owned(number).is_empty());
         self.peers.get_mut(&name(number)).unwrap().liveness = Liveness::Left;
         self.simulate_for(secs(5));
         self.hear(number);
-        self.peers.get_mut(&name(number)).unwrap().generation += 1;
+        let peer = self.peers.get_mut(&name(number)).unwrap();
+        (peer.generation, peer.draining) = (peer.generation + 1, false);
         self.map.apply(Command::Join { node: name(number), zone: None, capacity: 100 });
     }
 
@@ -97,7 +99,7 @@ fn old_nodes_exchange_no_shards_while_new_nodes_are_on_probation() {
 }
 
 #[test]
-fn all_nodes_have_their_share_after_a_rolling_restart() {
+fn all_nodes_have_their_share_after_a_hurried_rolling_restart() {
     for copies in [1, 2] {
         let mut world = TestCluster::balancing(3, 16, copies);
         for number in [2, 1, 0] {

@@ -1,6 +1,8 @@
 //! Tests the leader's decisions in small clusters.
 
 mod balance;
+mod disks;
+mod restarts;
 mod voters;
 
 use std::collections::BTreeMap;

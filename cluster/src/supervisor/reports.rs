@@ -1,0 +1,65 @@
+//! What the nodes report about their disks and the database, and since when a node cannot write.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::view::PeersView;
+use crate::gossip::HoldingsView;
+use crate::name::{NodeName, ShardId};
+use crate::placement::Space;
+
+/// A node without a report is of an earlier release. It is assumed to work, and to have what the map gives it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reports {
+    pub holdings: Arc<HoldingsView>,
+    pub space: BTreeMap<NodeName, Space>,
+    unwritable_since: BTreeMap<NodeName, Duration>,
+}
+
+impl Reports {
+    /// Notes which live nodes cannot write, and returns those that have just become able to write again.
+    pub fn observe(&mut self, peers: &PeersView, now: Duration) -> Vec<NodeName> {
+        let mut before = std::mem::take(&mut self.unwritable_since);
+        let mut recovered = Vec::new();
+        for (name, _) in peers.iter().filter(|(_, peer)| peer.alive()) {
+            match (self.can_write(name), before.remove(name)) {
+                (false, since) => {
+                    self.unwritable_since.insert(name.clone(), since.unwrap_or(now));
+                }
+                (true, Some(_)) => recovered.push(name.clone()),
+                (true, None) => {}
+            }
+        }
+        recovered
+    }
+
+    /// Returns whether a live node has been unable to write for at least `time`.
+    pub fn is_unwritable_for(&self, name: &NodeName, time: Duration, now: Duration) -> bool {
+        self.unwritable_since.get(name).is_some_and(|since| now.saturating_sub(*since) >= time)
+    }
+
+    pub fn can_write(&self, name: &NodeName) -> bool {
+        self.holdings.get(name).is_none_or(|report| report.can_write)
+    }
+
+    pub fn reaches_database(&self, name: &NodeName) -> bool {
+        self.holdings.get(name).is_none_or(|report| report.reaches_database)
+    }
+
+    pub fn all_reach_database(&self, peers: &PeersView) -> bool {
+        peers.iter().all(|(name, peer)| !peer.alive() || self.reaches_database(name))
+    }
+
+    /// Returns whether a holder of a shard is alive, and its copy is complete and current.
+    pub fn has_copy(&self, peers: &PeersView, holder: &NodeName, shard: ShardId) -> bool {
+        peers.get(holder).is_some_and(|peer| peer.alive())
+            && self.holdings.get(holder).is_none_or(|report| report.has_copy(shard))
+    }
+
+    /// Returns whether a present or recent holder of a shard has any of its files, current or not.
+    pub fn has_files(&self, holder: &NodeName, shard: ShardId) -> bool {
+        let report = self.holdings.get(holder);
+        report.is_none_or(|report| report.has_copy(shard) || report.disk_bytes.contains_key(&shard))
+    }
+}
