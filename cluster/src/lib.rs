@@ -41,6 +41,7 @@
 pub mod codec;
 mod compat;
 pub mod consensus;
+pub mod copies;
 #[cfg(any(feature = "fuzzing", test))]
 pub mod fuzzing;
 pub mod gossip;

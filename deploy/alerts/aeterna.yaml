@@ -49,9 +49,19 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Shards that cannot be searched: {{ $value }}"
-          description: "Searches lack the repositories of these shards, and say so."
+          summary: "Shards without a running owner: {{ $value }}"
+          description: "These shards are not updated. Without a replica, searches lack their repositories, and say so."
           runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternashardsnotserved
+      - alert: AeternaCopiesMissing
+        expr: >-
+          max(code_search_cluster_missing_copies) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Missing copies of shards: {{ $value }}"
+          description: "Stopping or losing another node may make searches incomplete."
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternacopiesmissing
       - alert: AeternaSearchesIncomplete
         expr: >-
           sum(rate(code_search_searches_incomplete_total{reason=~"shard.+"}[5m])) / sum(rate(code_search_searches_total[5m])) > 0.01

@@ -101,6 +101,29 @@ tests:
     alert_rule_test:
       - eval_time: 5m
         alertname: AeternaCertificateExpires
+  - name: AeternaCopiesMissing fires
+    interval: 1m
+    input_series:
+      - series: 'code_search_cluster_missing_copies{instance="a"}'
+        values: '2x60'
+    alert_rule_test:
+      - eval_time: 35m
+        alertname: AeternaCopiesMissing
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+            exp_annotations:
+              summary: "Missing copies of shards: 2"
+              description: "Stopping or losing another node may make searches incomplete."
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternacopiesmissing
+  - name: AeternaCopiesMissing does not fire
+    interval: 1m
+    input_series:
+      - series: 'code_search_cluster_missing_copies{instance="a"}'
+        values: '2x10 0x50'
+    alert_rule_test:
+      - eval_time: 35m
+        alertname: AeternaCopiesMissing
   - name: AeternaShardsNotServed fires
     interval: 1m
     input_series:
@@ -113,8 +136,8 @@ tests:
           - exp_labels:
               severity: critical
             exp_annotations:
-              summary: "Shards that cannot be searched: 3"
-              description: "Searches lack the repositories of these shards, and say so."
+              summary: "Shards without a running owner: 3"
+              description: "These shards are not updated. Without a replica, searches lack their repositories, and say so."
               runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternashardsnotserved
   - name: AeternaShardsNotServed does not fire
     interval: 1m

@@ -1,16 +1,18 @@
 //! The state of the cluster as one node sees it.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Health {
-    /// All shards are served and writable.
+    /// All shards are served and writable, and have all their copies.
     Green,
-    /// All shards are served, but something needs attention.
+    /// All shards can be searched, but something needs attention.
     Yellow,
-    /// Some shards are not served.
+    /// Some shards cannot be searched, so searches are incomplete.
     Red,
 }
 
@@ -47,7 +49,7 @@ pub struct ClusterStatus {
     pub shards: u32,
     /// All members, and all other nodes known from gossip.
     pub nodes: Vec<Node>,
-    /// Shards that are not served, or have too few replicas.
+    /// Shards that their owner does not serve, that lack a copy, or that return to a restarted node.
     pub unhealthy_shards: Vec<Shard>,
     /// Shards that are being copied to another node.
     pub moves: Vec<Move>,
@@ -56,6 +58,83 @@ pub struct ClusterStatus {
     /// The most recent failure on the answering node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<Failure>,
+}
+
+/// The status, with what the nodes report about their disks.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ClusterReport {
+    #[serde(flatten)]
+    pub status: ClusterStatus,
+    /// The reports of the running nodes, ordered by name. Nodes of earlier releases have none.
+    #[serde(default)]
+    pub holdings: Vec<NodeHoldings>,
+    /// The copies that `cluster.replicas` asks for and that do not exist, ordered by shard.
+    #[serde(default)]
+    pub missing_copies: Vec<MissingCopy>,
+}
+
+impl ClusterReport {
+    pub fn new(
+        status: ClusterStatus,
+        holdings: Vec<NodeHoldings>,
+        missing_copies: Vec<MissingCopy>,
+    ) -> Self {
+        Self { status, holdings, missing_copies }
+    }
+
+    pub fn holdings_of(&self, node: &str) -> Option<&NodeHoldings> {
+        self.holdings.iter().find(|held| held.node == node)
+    }
+}
+
+/// What a node has on its disk.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct NodeHoldings {
+    /// Name of the node.
+    pub node: String,
+    /// The shards, owned or not, of which the node has a complete and current copy.
+    pub copies: Vec<u32>,
+    /// The sum of `shardBytes`.
+    pub bytes: u64,
+    /// Bytes of index, history and mirrors by shard, also of shards that are incomplete or wait to be deleted.
+    #[schema(value_type = BTreeMap<String, u64>)]
+    pub shard_bytes: BTreeMap<u32, u64>,
+    /// False while the node's disk lacks space or inodes, or is read-only.
+    pub can_write: bool,
+    /// False while the database refuses the node's connections, or is silent.
+    pub reaches_database: bool,
+}
+
+impl NodeHoldings {
+    /// Returns the holdings of a node that can write and reaches the database.
+    pub fn new(node: String, copies: Vec<u32>, shard_bytes: BTreeMap<u32, u64>) -> Self {
+        let bytes = shard_bytes.values().fold(0, |sum: u64, bytes| sum.saturating_add(*bytes));
+        Self { node, copies, bytes, shard_bytes, can_write: true, reaches_database: true }
+    }
+}
+
+/// A copy of a shard that should exist, and does not.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct MissingCopy {
+    /// Number of the shard.
+    pub shard: u32,
+    /// The node that should have the copy; missing if none is assigned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
+    /// Why the copy is missing, for people.
+    pub reason: String,
+}
+
+impl MissingCopy {
+    pub fn new(shard: u32, node: Option<String>, reason: String) -> Self {
+        Self { shard, node, reason }
+    }
 }
 
 /// The Raft group as the answering node sees it.
@@ -138,7 +217,7 @@ pub struct Node {
     pub disk_free: u64,
     /// Number of shards that the shard map assigns to the node as their owner.
     pub shards_owned: u32,
-    /// Number of shards of which the node holds a copy.
+    /// Number of shards that the shard map assigns to the node as a replica.
     pub shards_replicated: u32,
     /// Number of shards that the node reports as served.
     pub shards_serving: u32,
@@ -155,7 +234,7 @@ pub struct Shard {
     /// The node that writes the shard.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,
-    /// The nodes that hold copies.
+    /// The nodes that should hold copies.
     pub replicas: Vec<String>,
     /// The node that the shard is pinned to; rebalancing does not move a pinned shard.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
-use aeterna_node_api::cluster::{ClusterStatus, Health, Node, Shard, ShardList};
+use aeterna_node_api::cluster::{ClusterReport, ClusterStatus, Health, Node, Shard, ShardList};
 use aeterna_node_api::cluster_events::ClusterFacts;
 use indicatif::HumanBytes;
 use reqwest::Method;
@@ -23,13 +23,13 @@ pub async fn status(args: &ClusterStatusArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let mut shown = String::new();
     loop {
-        let text = match fetch_status(&client).await {
-            Ok(status) => {
-                let text = if args.json { json_line(&status)? } else { table(&status) };
+        let text = match fetch_report(&client).await {
+            Ok(report) => {
+                let text = if args.json { json_line(&report)? } else { report_table(&report) };
                 if !args.watch {
                     print!("{text}");
                     io::stdout().flush()?;
-                    return Ok(exit_of(status.status));
+                    return Ok(exit_of(report.status.status));
                 }
                 text
             }
@@ -45,6 +45,10 @@ pub async fn status(args: &ClusterStatusArgs) -> Result<Exit, CommandError> {
 }
 
 pub async fn fetch_status(client: &Client) -> Result<ClusterStatus, ClientError> {
+    Ok(fetch_report(client).await?.status)
+}
+
+async fn fetch_report(client: &Client) -> Result<ClusterReport, ClientError> {
     client.json(client.request(Method::GET, &["api", "v1", "cluster"])).await
 }
 
@@ -62,9 +66,9 @@ fn exit_of(health: Health) -> Exit {
     }
 }
 
-fn json_line(status: &ClusterStatus) -> Result<String, CommandError> {
+fn json_line(report: &ClusterReport) -> Result<String, CommandError> {
     let text =
-        serde_json::to_string(status).map_err(|error| CommandError::Other(error.to_string()))?;
+        serde_json::to_string(report).map_err(|error| CommandError::Other(error.to_string()))?;
     Ok(format!("{text}\n"))
 }
 
@@ -80,6 +84,28 @@ pub fn redraw(before: &str, now: &str) -> io::Result<()> {
 }
 
 pub fn table(status: &ClusterStatus) -> String {
+    table_with(status, &columns(NODE_HEADING, node_rows(&status.nodes)))
+}
+
+/// Like [`table`], with further columns for what each node has on its disk.
+fn report_table(report: &ClusterReport) -> String {
+    let nodes = &report.status.nodes;
+    let rows = nodes.iter().zip(node_rows(nodes)).map(|(node, row)| {
+        let held = report.holdings_of(&node.name).map(|held| {
+            let writes = if held.can_write { "yes" } else { "no" };
+            [held.copies.len().to_string(), HumanBytes(held.bytes).to_string(), writes.to_owned()]
+        });
+        joined(row, held.unwrap_or_else(|| ["-"; 3].map(str::to_owned)))
+    });
+    let heading = joined(NODE_HEADING, ["COPIES", "SIZE", "WRITABLE"]);
+    table_with(&report.status, &columns(heading, rows.collect()))
+}
+
+fn joined<T>([a, b, c, d, e, f, g, h]: [T; 8], [i, j, k]: [T; 3]) -> [T; 11] {
+    [a, b, c, d, e, f, g, h, i, j, k]
+}
+
+fn table_with(status: &ClusterStatus, nodes: &str) -> String {
     let mut text = String::new();
     let raft = &status.raft;
     let leader = raft.leader.as_deref().unwrap_or("none");
@@ -101,7 +127,7 @@ pub fn table(status: &ClusterStatus) -> String {
         let message = printable(failure.message.as_bytes());
         let _ = writeln!(text, "  last failure, {}: {message}", failure.at);
     }
-    text.push_str(&columns(NODE_HEADING, node_rows(&status.nodes)));
+    text.push_str(nodes);
     for restore in &status.restores {
         let _ = writeln!(
             text,

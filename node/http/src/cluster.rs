@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_node_api::cluster::{
-    ClusterStatus, NodeList, Rebalance, RecoverPlan, RecoverRequest, Shard, ShardList,
+    ClusterReport, NodeList, Rebalance, RecoverPlan, RecoverRequest, Shard, ShardList,
 };
 use aeterna_node_api::cluster_events::ClusterEventList;
 use aeterna_node_search::request::extract::{JsonBody, Parameters};
@@ -65,15 +65,16 @@ fn cluster_of(state: &ServerState) -> Result<&Arc<Cluster>, Problem> {
 
 /// Shows the cluster status as this node sees it, without waiting for other nodes.
 #[utoipa::path(get, path = "/api/v1/cluster", tag = "cluster", responses(
-    (status = 200, body = ClusterStatus),
+    (status = 200, body = ClusterReport),
     (status = 404, description = "The server is not in a cluster"),
 ))]
 pub async fn status(
     State(state): State<Arc<ServerState>>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<ClusterStatus>, Problem> {
-    let policy_version = state.access.policy_version();
-    Ok(Json(ClusterStatus { policy_version, ..cluster_of(&state)?.status() }))
+) -> Result<Json<ClusterReport>, Problem> {
+    let mut report = cluster_of(&state)?.report();
+    report.status.policy_version = state.access.policy_version();
+    Ok(Json(report))
 }
 
 /// Lists the nodes.

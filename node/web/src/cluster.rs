@@ -1,6 +1,6 @@
 //! The cluster page: each node with its shards, and recent events.
 
-use aeterna_node_api::cluster::{ClusterStatus, Node, Shard, ShardList};
+use aeterna_node_api::cluster::{ClusterReport, ClusterStatus, Node, Shard, ShardList};
 use aeterna_node_api::cluster_events::{ClusterEvent, ClusterEventList};
 use aeterna_node_search::request::problem::Problem;
 use askama::Template;
@@ -13,7 +13,7 @@ use super::visitor::Visitor;
 /// A shard on a node.
 struct Tile {
     number: u32,
-    /// The shard's state on its owner; otherwise `copy` or `arriving`.
+    /// The shard's state on its owner; otherwise `copy`, `missing` or `arriving`.
     kind: String,
     title: String,
     /// Bytes that are downloaded, and all bytes.
@@ -38,7 +38,7 @@ struct ClusterPage {
     events: Vec<ClusterEvent>,
 }
 
-fn tile(status: &ClusterStatus, shard: &Shard, node: &str) -> Option<Tile> {
+fn tile(report: &ClusterReport, shard: &Shard, node: &str) -> Option<Tile> {
     let is_here = |name: &Option<String>| name.as_deref() == Some(node);
     let (kind, role) = if is_here(&shard.owner) {
         let moves = shard.moving_to.as_ref().map(|to| format!(", moves to {to}"));
@@ -46,11 +46,15 @@ fn tile(status: &ClusterStatus, shard: &Shard, node: &str) -> Option<Tile> {
     } else if is_here(&shard.moving_to) {
         ("arriving", "moves here".to_owned())
     } else if shard.replicas.iter().any(|replica| replica == node) {
-        ("copy", "a copy".to_owned())
+        match report.holdings_of(node).is_none_or(|held| held.copies.contains(&shard.shard)) {
+            true => ("copy", "a copy".to_owned()),
+            false => ("missing", "the copy is incomplete or behind".to_owned()),
+        }
     } else {
         return None;
     };
-    let restore = status.restores.iter().find(|one| one.shard == shard.shard && one.node == node);
+    let restore =
+        report.status.restores.iter().find(|one| one.shard == shard.shard && one.node == node);
     Some(Tile {
         number: shard.shard,
         kind: kind.to_owned(),
@@ -60,7 +64,7 @@ fn tile(status: &ClusterStatus, shard: &Shard, node: &str) -> Option<Tile> {
 }
 
 impl NodeView {
-    fn new(mut about: Node, status: &ClusterStatus, shards: &[Shard], is_silent: bool) -> Self {
+    fn new(mut about: Node, report: &ClusterReport, shards: &[Shard], is_silent: bool) -> Self {
         if is_silent && about.state == "alive" {
             "suspected".clone_into(&mut about.state);
         }
@@ -69,17 +73,22 @@ impl NodeView {
             facts.push(format!("load {} %", about.load_permille / 10));
             facts.push(format!("{} free", text::size(about.disk_free)));
         }
+        if let Some(held) = report.holdings_of(&about.name) {
+            facts.push(format!("{} in {} copies", text::size(held.bytes), held.copies.len()));
+            facts.extend((!held.can_write).then(|| "cannot write".to_owned()));
+            facts.extend((!held.reaches_database).then(|| "no database".to_owned()));
+        }
         facts.retain(|fact| !fact.is_empty());
         let mut tiles =
-            Vec::from_iter(shards.iter().filter_map(|one| tile(status, one, &about.name)));
-        tiles.sort_by_key(|tile| tile.kind == "copy");
-        let is_leader = status.raft.leader.as_ref() == Some(&about.name);
+            Vec::from_iter(shards.iter().filter_map(|one| tile(report, one, &about.name)));
+        tiles.sort_by_key(|tile| matches!(&*tile.kind, "copy" | "missing"));
+        let is_leader = report.status.raft.leader.as_ref() == Some(&about.name);
         Self { about, is_leader, facts: facts.join(" · "), tiles }
     }
 }
 
 pub async fn show(visitor: Visitor) -> Result<Response, Problem> {
-    let (mut status, ShardList { shards, .. }, ClusterEventList { events }): (ClusterStatus, _, _) =
+    let (mut report, ShardList { shards, .. }, ClusterEventList { events }): (ClusterReport, _, _) =
         tokio::try_join!(
             visitor.get("/api/v1/cluster"),
             visitor.get("/api/v1/cluster/shards"),
@@ -88,12 +97,14 @@ pub async fn show(visitor: Visitor) -> Result<Response, Problem> {
     let silent = visitor.state.cluster.as_ref().map(|cluster| cluster.unreachable());
     let is_silent =
         |node: &Node| silent.iter().flatten().any(|(name, _)| name.as_str() == node.name);
-    let view = |node: Node, status: &ClusterStatus| {
+    let view = |node: Node, report: &ClusterReport| {
         let is_silent = is_silent(&node);
-        NodeView::new(node, status, &shards, is_silent)
+        NodeView::new(node, report, &shards, is_silent)
     };
-    let nodes =
-        std::mem::take(&mut status.nodes).into_iter().map(|node| view(node, &status)).collect();
+    let nodes = std::mem::take(&mut report.status.nodes)
+        .into_iter()
+        .map(|node| view(node, &report))
+        .collect();
     let unassigned = shards.iter().filter(|one| one.owner.is_none()).map(|one| one.shard).collect();
     let sized = |shard: Shard| {
         let size = text::size(shard.bytes);
@@ -101,5 +112,5 @@ pub async fn show(visitor: Visitor) -> Result<Response, Problem> {
     };
     let shards = shards.into_iter().map(sized).collect();
     let frame = visitor.frame("Cluster").at("/cluster").live(true);
-    page(&frame, &ClusterPage { status, nodes, unassigned, shards, events })
+    page(&frame, &ClusterPage { status: report.status, nodes, unassigned, shards, events })
 }

@@ -94,6 +94,7 @@ pub struct ClusterMetrics {
     cold_retries: Counter,
     backups: Family<KindLabels, Gauge<f64, std::sync::atomic::AtomicU64>>,
     drill: Gauge<f64, std::sync::atomic::AtomicU64>,
+    missing_copies: Gauge,
     replicas: Gauge,
     oldest_replica: Gauge<f64, std::sync::atomic::AtomicU64>,
     refused_packets: Family<ReasonLabels, Gauge>,
@@ -147,6 +148,7 @@ impl Default for ClusterMetrics {
             cold_retries: Counter::default(),
             backups: Family::default(),
             drill: Gauge::default(),
+            missing_copies: Gauge::default(),
             replicas: Gauge::default(),
             oldest_replica: Gauge::default(),
             refused_packets: Family::default(),
@@ -313,6 +315,11 @@ impl ClusterMetrics {
         );
         self.register_cold(to);
         to.register(
+            "code_search_cluster_missing_copies",
+            "Copies of shards that `cluster.replicas` asks for and that no running node has",
+            self.missing_copies.clone(),
+        );
+        to.register(
             "code_search_replicas",
             "Copies that this node has of other nodes' shards",
             self.replicas.clone(),
@@ -476,6 +483,10 @@ impl ClusterMetrics {
 
     pub fn elected(&self) {
         self.elections.inc();
+    }
+
+    pub(super) fn set_missing_copies(&self, count: usize) {
+        self.missing_copies.set(i64::try_from(count).unwrap_or(i64::MAX));
     }
 
     pub fn set(&self, now: &ClusterGauges) {

@@ -1,15 +1,18 @@
 //! The status of the cluster as this node sees it, computed without calls to other nodes.
 
+mod copies;
+mod rollout;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use aeterna_cluster::consensus::{RaftId, Role, Status};
-use aeterna_cluster::gossip::{Liveness, Peer};
+use aeterna_cluster::gossip::{HoldingsView, Liveness, Peer};
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::peers::Refusal;
 use aeterna_cluster::shard_map::{self, ShardMap};
 use aeterna_node_api::cluster::{
-    ClusterStatus, Health, Move, Node, Raft, Restore, Shard, ShardList,
+    ClusterReport, ClusterStatus, Health, Move, Node, Raft, Restore, Shard, ShardList,
 };
 use aeterna_repo::{DiskSpace, ShardStatus};
 
@@ -28,6 +31,7 @@ struct Counts {
 struct StatusInputs {
     map: std::sync::Arc<ShardMap>,
     peers: std::sync::Arc<BTreeMap<NodeName, Peer>>,
+    holdings: std::sync::Arc<HoldingsView>,
     voters: BTreeSet<String>,
     me: NodeName,
     /// Number of nodes that should hold each shard, the owner included.
@@ -39,6 +43,8 @@ impl Cluster {
         StatusInputs {
             map: self.map(),
             peers: self.peers(),
+            // After the peers, so that no node lacks its report.
+            holdings: self.membership.holdings(),
             voters: self.raft().voters.into_iter().collect(),
             me: self.name().clone(),
             copies: self.copies,
@@ -46,13 +52,27 @@ impl Cluster {
     }
 
     pub fn status(&self) -> ClusterStatus {
+        self.status_of(&self.view())
+    }
+
+    pub fn report(&self) -> ClusterReport {
         let view = self.view();
+        ClusterReport::new(self.status_of(&view), view.node_holdings(), view.missing_copies())
+    }
+
+    /// Sets the metrics of the cluster's state.
+    pub fn measure(&self) {
+        self.metrics.set(&self.gauges());
+        self.metrics.set_missing_copies(self.view().missing_copies().len());
+    }
+
+    fn status_of(&self, view: &StatusInputs) -> ClusterStatus {
         let raft = self.raft();
         let nodes = view.nodes();
         let shards: Vec<Shard> = view.shards();
         let unhealthy: Vec<Shard> =
             shards.iter().filter(|shard| shard.waits_for.is_some()).cloned().collect();
-        let (status, reasons) = self.health(&nodes, &unhealthy, shards.len(), &raft);
+        let (status, reasons) = self.health(view, &nodes, &unhealthy, &raft);
         ClusterStatus {
             cluster_id: self.id().to_string(),
             node: self.name().to_string(),
@@ -319,7 +339,7 @@ impl StatusInputs {
                 let what = "to take it over, which needs the database; meanwhile it is searched";
                 ("read-only", Some(format!("{owner} {what}")))
             }
-            (Some(_), Some(_), Some(_)) => ("serving", self.missing_copies(shard)),
+            (Some(_), Some(_), Some(_)) => ("serving", copies::awaited(&self.copies_of(number))),
         };
         let text = |name: &Option<NodeName>| name.as_ref().map(NodeName::to_string);
         Shard {
@@ -337,12 +357,6 @@ impl StatusInputs {
 }
 
 impl StatusInputs {
-    /// Returns why a shard has fewer copies than configured, if so.
-    fn missing_copies(&self, shard: &shard_map::Shard) -> Option<String> {
-        let missing = self.copies.saturating_sub(1 + shard.replicas.len());
-        (missing > 0).then(|| format!("nodes for {missing} more copies"))
-    }
-
     /// Returns the progress of a move, as its receiving node gossips it.
     fn moving(&self, shard: &Shard) -> Option<Move> {
         let (from, to) = (shard.owner.clone()?, shard.moving_to.clone()?);
@@ -377,21 +391,23 @@ impl StatusInputs {
 }
 
 impl Cluster {
-    /// Returns red if any shard is not served, yellow for all other problems, and the reasons.
+    /// Returns red if no node can search some shard, yellow for all other problems, and the reasons.
     fn health(
         &self,
+        view: &StatusInputs,
         nodes: &[Node],
         unhealthy: &[Shard],
-        shards: usize,
         raft: &Raft,
     ) -> (Health, Vec<String>) {
+        let shards = view.map.shards().len();
         let mut reasons = Vec::new();
         let mut health = Health::Green;
-        let of = |states: &[&str]| {
-            let is_so = |shard: &&Shard| states.contains(&shard.state.as_str());
-            unhealthy.iter().filter(is_so).count()
-        };
-        let not_served = of(&["restoring", "unavailable", "unassigned"]);
+        let of = |state: &str| unhealthy.iter().filter(|shard| shard.state == state).count();
+        let (with_replica, not_served): (Vec<&Shard>, Vec<&Shard>) = unhealthy
+            .iter()
+            .filter(|shard| matches!(&*shard.state, "restoring" | "unavailable" | "unassigned"))
+            .partition(|shard| !view.copies_of(shard.shard).holders.is_empty());
+        let not_served = not_served.len();
         if not_served > 0 {
             health = Health::Red;
             reasons.push(format!("{not_served} of {shards} shards are not served"));
@@ -401,16 +417,17 @@ impl Cluster {
             health = health.max(Health::Yellow);
             reasons.push(reason);
         };
-        for (state, what) in [
-            ("suspected", "are owned by nodes that are slow to answer or gone"),
-            ("read-only", "are read-only until their owners can reach the database"),
-            ("serving", "have fewer copies than `cluster.replicas` says"),
+        self.database_warning(view).into_iter().for_each(&mut yellow);
+        for (count, what) in [
+            (with_replica.len(), "are searched in replicas until an owner has opened them"),
+            (of("suspected"), "are owned by nodes that are slow to answer or gone"),
+            (of("read-only"), "are read-only until their owners can reach the database"),
         ] {
-            match of(&[state]) {
-                0 => {}
-                count => yellow(format!("{count} of {shards} shards {what}")),
+            if count > 0 {
+                yellow(format!("{count} of {shards} shards {what}"));
             }
         }
+        view.copy_warnings().into_iter().for_each(&mut yellow);
         if raft.leader.is_none() {
             yellow(no_leader_warning(nodes, raft));
         }
@@ -419,8 +436,13 @@ impl Cluster {
             |node: &Node| DiskSpace { total: node.disk_total, free: node.disk_free }.used_percent();
         let critical = |node: &&Node| used(node) >= self.disk_critical_percent;
         let full = |node: &&Node| used(node) >= self.disk_high_percent && !critical(node);
+        let cannot_write = |node: &&Node| {
+            let mut reports = view.reports();
+            !critical(node)
+                && reports.any(|(name, held)| name.as_str() == node.name && !held.can_write)
+        };
         let state = |state: &'static str| move |node: &&Node| node.state == state;
-        let kinds: [(&str, Vec<&Node>); 5] = [
+        let kinds: [(&str, Vec<&Node>); 6] = [
             ("dead", nodes.iter().filter(state("dead")).collect()),
             ("slow to answer", nodes.iter().filter(state("suspected")).collect()),
             ("draining, gets no shards", nodes.iter().filter(state("draining")).collect()),
@@ -428,6 +450,10 @@ impl Cluster {
             (
                 "out of disk space: it neither fetches nor indexes, and gets no more shards",
                 nodes.iter().filter(critical).collect(),
+            ),
+            (
+                "cannot write to its disk, which is full, out of inodes or read-only: it neither fetches nor indexes",
+                nodes.iter().filter(cannot_write).collect(),
             ),
         ];
         for (what, of) in kinds {
@@ -447,6 +473,22 @@ impl Cluster {
             [self.uploads_waiting(), self.cold_storage_warning(), self.clock_skew_warning()];
         troubles.into_iter().flatten().for_each(yellow);
         (health, reasons)
+    }
+
+    fn database_warning(&self, view: &StatusInputs) -> Option<String> {
+        let cut_off = view.reports().filter(|(_, held)| !held.reaches_database);
+        let mut names: BTreeSet<&str> = cut_off.map(|(name, _)| name.as_str()).collect();
+        // This node's own report is a moment older.
+        if !self.manager.catalog().is_available() {
+            names.insert(self.name.as_str());
+        }
+        (!names.is_empty()).then(|| {
+            format!(
+                "{} cannot reach the database: searches and reads go on, but changes are refused and pushes are not \
+                 indexed",
+                Vec::from_iter(names).join(", ")
+            )
+        })
     }
 
     /// Returns a warning about nodes whose clocks differ too much: they refuse each other's gossip,

@@ -1,0 +1,115 @@
+//! The part of the status that comes from what the nodes report about their disks.
+
+use std::collections::BTreeMap;
+
+use aeterna_cluster::copies::{Cause, Copies, MissingCopy};
+use aeterna_cluster::gossip::Holdings;
+use aeterna_cluster::name::{NodeName, ShardId};
+use aeterna_node_api::cluster::{self as api, NodeHoldings};
+
+use super::StatusInputs;
+
+/// Number of shards that a reason names.
+const NAMED_SHARDS: usize = 8;
+
+fn reason_of(cause: Cause) -> &'static str {
+    match cause {
+        Cause::Incomplete => "still downloading or catching up",
+        Cause::CannotWrite => "the node cannot write to its disk",
+        Cause::Down => "the node is down",
+        _ => "no node is assigned",
+    }
+}
+
+fn place_of(copy: &MissingCopy) -> String {
+    copy.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default()
+}
+
+fn listed(shards: &[u32]) -> String {
+    let named: Vec<String> = shards.iter().take(NAMED_SHARDS).map(u32::to_string).collect();
+    match shards.len() {
+        1 => format!("shard {}", named.concat()),
+        ..=NAMED_SHARDS => format!("shards {}", named.join(", ")),
+        all => format!("shards {} and {} more", named.join(", "), all - NAMED_SHARDS),
+    }
+}
+
+/// Returns what a served shard still waits for, if anything.
+pub(super) fn awaited(copies: &Copies) -> Option<String> {
+    let missing = copies.missing.iter();
+    let missing =
+        missing.map(|copy| format!("a copy{} ({})", place_of(copy), reason_of(copy.cause)));
+    let back = copies.returns_to.iter().map(|node| format!("its return to {node}"));
+    let all: Vec<String> = missing.chain(back).collect();
+    (!all.is_empty()).then(|| all.join(", "))
+}
+
+impl StatusInputs {
+    pub(super) fn is_running(&self, node: &NodeName) -> bool {
+        self.peers.get(node).is_some_and(|peer| !peer.gone())
+    }
+
+    pub(super) fn copies_of(&self, shard: u32) -> Copies {
+        let is_running = |node: &NodeName| self.is_running(node);
+        Copies::of(ShardId(shard), self.copies, &self.map, &self.holdings, is_running)
+    }
+
+    pub(super) fn all_copies(&self) -> impl Iterator<Item = (u32, Copies)> {
+        (0..).zip(self.map.shards()).map(|(shard, _)| (shard, self.copies_of(shard)))
+    }
+
+    /// Returns the reports of the running nodes.
+    pub(super) fn reports(&self) -> impl Iterator<Item = (&NodeName, &Holdings)> {
+        let all = self.holdings.iter().map(|(node, held)| (node, &**held));
+        all.filter(|(node, _)| self.is_running(node))
+    }
+
+    pub(super) fn node_holdings(&self) -> Vec<NodeHoldings> {
+        let shown = |(node, held): (&NodeName, &Holdings)| {
+            let copies = held.copies.iter().map(|shard| shard.0).collect();
+            let bytes = held.disk_bytes.iter().map(|(shard, bytes)| (shard.0, *bytes)).collect();
+            let mut shown = NodeHoldings::new(node.to_string(), copies, bytes);
+            (shown.can_write, shown.reaches_database) = (held.can_write, held.reaches_database);
+            shown
+        };
+        self.reports().map(shown).collect()
+    }
+
+    pub(super) fn missing_copies(&self) -> Vec<api::MissingCopy> {
+        let of_shard = |(shard, copies): (u32, Copies)| {
+            copies.missing.into_iter().map(move |copy| {
+                let node = copy.node.as_ref().map(NodeName::to_string);
+                api::MissingCopy::new(shard, node, reason_of(copy.cause).to_owned())
+            })
+        };
+        self.all_copies().flat_map(of_shard).collect()
+    }
+
+    /// Returns one reason for each node and cause for which copies are missing, and for each node to which shards return.
+    pub(super) fn copy_warnings(&self) -> Vec<String> {
+        let mut missing: BTreeMap<(String, Cause), Vec<u32>> = BTreeMap::new();
+        let mut returning: BTreeMap<NodeName, Vec<u32>> = BTreeMap::new();
+        for (shard, copies) in self.all_copies() {
+            for copy in &copies.missing {
+                let shards = missing.entry((place_of(copy), copy.cause)).or_default();
+                if shards.last() != Some(&shard) {
+                    shards.push(shard);
+                }
+            }
+            if let Some(node) = copies.returns_to {
+                returning.entry(node).or_default().push(shard);
+            }
+        }
+        let missing = missing.iter().map(|((place, cause), shards)| {
+            let advice = match cause {
+                Cause::Unassigned => "; `cluster.replicas` needs as many nodes with free space",
+                _ => "",
+            };
+            format!("a copy of {} is missing{place}: {}{advice}", listed(shards), reason_of(*cause))
+        });
+        let returning = returning
+            .iter()
+            .map(|(node, shards)| format!("{node} is taking back {}", listed(shards)));
+        missing.chain(returning).collect()
+    }
+}

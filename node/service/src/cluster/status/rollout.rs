@@ -1,0 +1,46 @@
+//! Whether a rolling update must wait before it replaces the next node.
+//!
+//! Kubernetes continues when the new pod is ready, so a node that has just started delays its readiness. That must not
+//! leave a cluster without ready pods, nor wait for pods that start only afterwards. So the node that has run longest
+//! never waits, and no node waits for more copies than the running nodes can hold.
+
+use std::time::Duration;
+
+use aeterna_cluster::gossip::Peer;
+
+use crate::cluster::Cluster;
+
+/// How long a node that has not heard of the other members assumes that they run.
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(30);
+
+impl Cluster {
+    /// Returns why the next node should not be stopped yet. Warnings that do not concern copies or votes, such as an
+    /// expiring certificate, are no reason.
+    pub fn rollout_obstacle(&self) -> Option<String> {
+        if self.is_cut_off() && self.joined.elapsed() < DISCOVERY_TIMEOUT {
+            return Some("no other node has been heard of".to_owned());
+        }
+        let mut view = self.view();
+        // A generation is the time of a node's start.
+        let serves_longer = |peer: &Peer| {
+            (peer.generation, &peer.name) < (self.generation, &self.name)
+                && !peer.gone()
+                && !peer.facts.draining
+        };
+        if !view.peers.values().any(serves_longer) {
+            return None;
+        }
+        let running = view.peers.values().filter(|peer| !peer.gone()).count();
+        let full = view.reports().filter(|(_, held)| !held.can_write).count();
+        view.copies = view.copies.min(running.saturating_sub(full));
+        let waiting = view.shards().iter().filter(|shard| shard.waits_for.is_some()).count();
+        let raft = self.raft();
+        if waiting > 0 {
+            Some(format!("{waiting} shards lack a copy or their owner"))
+        } else if raft.leader.is_none() {
+            Some("there is no leader".to_owned())
+        } else {
+            (!raft.lost_voters.is_empty()).then(|| "a voter has lost its disk".to_owned())
+        }
+    }
+}
