@@ -9,6 +9,7 @@ use aeterna_node_search::request::problem::{self, Problem};
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::telemetry::request::{ACCESS_LOG, Ids, with_ids};
 use aeterna_node_service::telemetry::traces;
+use aeterna_repo::catalog::without_waiting;
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::middleware::Next;
@@ -45,7 +46,11 @@ pub async fn with_context(
     }
 
     let ids = Ids { request: id.clone(), trace: trace.unwrap_or_default() };
-    let answered = with_ids(ids, next.run(request));
+    let is_read = method.is_safe();
+    let answered = with_ids(ids, async move {
+        let answer = next.run(request);
+        if is_read { without_waiting(Box::pin(answer)).await } else { answer.await }
+    });
     let response = answered.instrument(span.clone()).await;
     let response = with_id(problem::finish(response, &id), &id);
     let status = response.status().as_u16();

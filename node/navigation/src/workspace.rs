@@ -24,6 +24,7 @@ use aeterna_node_search::request::checked::CheckedRepository;
 use aeterna_node_search::request::in_process::InProcess;
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
+use aeterna_repo::catalog::without_waiting;
 use aeterna_syntax::SymbolKind;
 use aeterna_syntax::navigation::{FileId, MAX_FILE_BYTES};
 use axum::http::{Method, StatusCode};
@@ -208,7 +209,7 @@ impl Workspace {
                 biased;
                 () = self.cancel.cancelled() => None,
                 () = sleep_until(self.deadline) => None,
-                answer = request => Some(answer),
+                answer = without_waiting(request) => Some(answer),
             }
         });
         match answer {

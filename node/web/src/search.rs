@@ -157,14 +157,18 @@ struct Searched {
 struct Home {
     searched: Searched,
     saved: Vec<Entry>,
+    lacks_saved: bool,
 }
 
 impl Home {
     async fn of(visitor: &Visitor) -> Result<Self, Problem> {
-        let mut saved = saved_searches(visitor).await?;
+        let (mut saved, lacks_saved) = match saved_searches(visitor).await {
+            Err(problem) if problem.body().code == "catalog-unavailable" => (Vec::new(), true),
+            saved => (saved?, false),
+        };
         saved.sort_by_key(|entry| entry.summary.owner != visitor.caller.principal);
         saved.truncate(LISTED_SEARCHES);
-        Ok(Self { searched: searched(visitor).await?, saved })
+        Ok(Self { searched: searched(visitor).await?, saved, lacks_saved })
     }
 }
 

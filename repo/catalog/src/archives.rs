@@ -10,6 +10,7 @@ use sqlx::AssertSqlSafe;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
+use super::memory::Memory;
 use super::rows::unreadable;
 use super::stages::{record_transition, staged};
 use super::text::{MAX_IDS_PER_STATEMENT, placeholders};
@@ -92,6 +93,19 @@ impl Catalog {
 
     /// Repositories with neither an archive nor a pin are left out.
     pub async fn archive_statuses(
+        &self,
+        ids: &[RepositoryId],
+    ) -> Result<HashMap<RepositoryId, ArchiveStatus>, CatalogError> {
+        let recall = |memory: &Memory| {
+            let known = memory.details(ids.iter().copied())?.into_iter();
+            let statuses = known.map(|(id, details)| (id, details.status));
+            Some(statuses.filter(|(_, status)| *status != ArchiveStatus::default()).collect())
+        };
+        let read = self.read_archive_statuses(ids).await;
+        self.or_from_memory(read, recall).await
+    }
+
+    pub(crate) async fn read_archive_statuses(
         &self,
         ids: &[RepositoryId],
     ) -> Result<HashMap<RepositoryId, ArchiveStatus>, CatalogError> {

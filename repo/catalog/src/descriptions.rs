@@ -4,6 +4,7 @@ use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
+use super::memory::HoldsChanges;
 use super::naming::record_former_name;
 use super::{Catalog, CatalogError, JobKind, count_change, in_transaction, now, request_job};
 
@@ -75,6 +76,7 @@ impl Catalog {
             .map_err(failed())?
             .rows_affected();
             if moved + changed > 0 {
+                HoldsChanges::hold(&mut *tx, self.memory.narrow(id));
                 count_change!(self, tx, id.0);
                 // The parts are in other shards, whose owners update the index.
                 let parts: Vec<(Uuid,)> = sqlx::query_as(
@@ -104,7 +106,27 @@ impl Catalog {
             }
             moved + changed > 0
         });
+        if is_new && self.fence.is_none() {
+            self.count_unfenced_change(id).await?;
+        }
         Ok(is_new)
+    }
+
+    /// Tells other nodes of a change by a node that does not own the shard. This has its own transaction, because
+    /// owners lock the shard's row before the repository's.
+    async fn count_unfenced_change(&self, id: RepositoryId) -> Result<(), CatalogError> {
+        in_transaction!(self, "counting a change", tx => {
+            for statement in [
+                "UPDATE codesearch_shard_epochs SET changes = changes + 1 \
+                 WHERE shard = (SELECT shard FROM codesearch_repositories WHERE id = $1)",
+                "UPDATE codesearch_repositories SET changed = COALESCE((SELECT e.changes \
+                 FROM codesearch_shard_epochs e WHERE e.shard = codesearch_repositories.shard), changed) WHERE id = $1",
+            ] {
+                let counted = sqlx::query(statement).bind(id.0).execute(&mut *tx).await;
+                counted.map_err(CatalogError::database("counting a change"))?;
+            }
+        });
+        Ok(())
     }
 }
 

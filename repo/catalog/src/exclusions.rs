@@ -8,6 +8,7 @@ use sqlx::AssertSqlSafe;
 use uuid::Uuid;
 
 use super::descriptions::{list, topics as parsed};
+use super::memory::Memory;
 use super::text::{MAX_IDS_PER_STATEMENT, placeholders};
 use super::{Catalog, CatalogError, JobKind, in_transaction, on, request_job};
 
@@ -20,6 +21,19 @@ impl Catalog {
 
     /// Like [`Catalog::exclusions`]. Owners without patterns are missing from the result.
     pub async fn exclusions_of_all(
+        &self,
+        owners: &[Uuid],
+    ) -> Result<HashMap<Uuid, Vec<String>>, CatalogError> {
+        let recall = |memory: &Memory| {
+            let known = memory.details(owners.iter().copied().map(RepositoryId))?.into_iter();
+            let patterns = known.map(|(id, details)| (id.0, details.exclusions));
+            Some(patterns.filter(|(_, patterns)| !patterns.is_empty()).collect())
+        };
+        let read = self.read_exclusions_of_all(owners).await;
+        self.or_from_memory(read, recall).await
+    }
+
+    pub(crate) async fn read_exclusions_of_all(
         &self,
         owners: &[Uuid],
     ) -> Result<HashMap<Uuid, Vec<String>>, CatalogError> {

@@ -42,6 +42,7 @@ mod activity;
 pub mod alerts;
 mod archives;
 mod audit;
+mod availability;
 mod clone_urls;
 mod compat;
 mod connect_error;
@@ -51,12 +52,15 @@ pub mod deliveries;
 mod descriptions;
 mod error;
 mod events;
+mod exact_names;
 mod exclusions;
 mod failover;
 mod fair_order;
 mod forge_repositories;
 mod issue_notifications;
 mod jobs;
+mod memory;
+mod memory_refresh;
 mod migrations;
 pub mod naming;
 mod nodes;
@@ -66,6 +70,7 @@ mod parts;
 mod people;
 mod policies;
 mod poll_pauses;
+mod positions;
 mod postgres;
 mod postgres_checks;
 pub mod pushes;
@@ -108,6 +113,7 @@ pub use accounts::AccountSource;
 pub use activity::{Activity, Work};
 pub use archives::{Archive, ArchiveStatus};
 pub use audit::{AuditPage, UnreadableRecord};
+pub use availability::without_waiting;
 pub use clone_urls::Listing;
 pub use connected_status::ConnectedStatus;
 pub use connections::{ConnectedCounts, Connection, NewConnection};
@@ -119,6 +125,7 @@ pub use nodes::{NodeReport, NodeRow, NodeStatus};
 pub use parts::PartLayout;
 pub use people::{Person, SignedOut};
 pub use policies::{PolicySet, PolicyVersion};
+pub use positions::PositionPage;
 pub use readers::{Readers, ReadersVersion};
 pub use repositories::{FetchedFacts, IndexedFacts, InsertOutcome, ListFilter, NewRepository};
 pub use requests::{
@@ -135,6 +142,7 @@ pub use tokens::TokenFilter;
 pub use usage::{IdleRepository, RepositoryUsage, UsageCounts};
 
 use self::activity::RecentActivity;
+use self::memory::Memory;
 use self::postgres::Connections;
 use self::read_replicas::ReadReplicas;
 
@@ -238,11 +246,13 @@ macro_rules! check_fence {
     };
 }
 
-/// Assigns the shard's next change number to a repository, in the transaction that changes the repository. Does nothing
+/// Assigns the shard's next change number to a repository, in the transaction that changes the repository. There is none
 /// outside of a cluster. The fence check has locked the shard's row, so a reader that sees a number also sees all
-/// changes with lower numbers.
+/// changes with lower numbers. This node's memory reads the repository again after the transaction.
 macro_rules! count_change {
     ($catalog:expr, $tx:ident, $id:expr) => {
+        let change = $catalog.memory.change(aeterna_index::RepositoryId($id));
+        $crate::memory::HoldsChanges::hold(&mut *$tx, change);
         if let Some(fence) = $catalog.fence {
             let failed = || CatalogError::database("counting a change");
             let shard = i64::from(fence.shard);
@@ -325,6 +335,7 @@ pub struct Catalog {
     writer: Arc<tokio::sync::Mutex<()>>,
     read_replicas: Option<Arc<ReadReplicas>>,
     recent_activity: Arc<RecentActivity>,
+    memory: Arc<Memory>,
     max_events: u32,
     /// Shard and epoch that every change is checked against.
     fence: Option<Fence>,
@@ -360,9 +371,9 @@ impl Catalog {
                 return Err(CatalogError::UnknownDatabase { scheme });
             }
         };
-        let (writer, recent_activity) = Default::default();
+        let (writer, recent_activity, memory) = Default::default();
         let catalog =
-            Self { pool, writer, read_replicas, recent_activity, max_events, fence: None };
+            Self { pool, writer, read_replicas, recent_activity, memory, max_events, fence: None };
         catalog.separate_local_urls().await?;
         catalog.adopt_legacy_restrictions().await?;
         Ok(catalog)

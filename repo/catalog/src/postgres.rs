@@ -31,8 +31,10 @@ use sqlx::{
 use tokio::runtime::Handle;
 use tokio::time::{sleep, timeout};
 
+use super::availability::Availability;
 use super::connect_error::{self, ConnectErrorProbe};
 use super::failover::{self, ConnectionHealth};
+use super::memory::{Change, HoldsChanges};
 use super::{CatalogError, migrations};
 
 /// Shorter than the deadline of a forwarded request, so that the caller learns that the database is unavailable.
@@ -44,6 +46,10 @@ const PING_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for each part of an answer. It exceeds the time for which a paused node's transaction can hold locks,
 /// because a statement may have to wait for those locks.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a probe waits for the pool, whose connections may all be in use, before it also opens its own.
+const PROBE_POOL_PATIENCE: Duration = Duration::from_millis(500);
+/// A server that answers no probe in this time is silent.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(2_500);
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Begins a transaction that the server ends if its node is paused or has vanished, as its locks
@@ -70,6 +76,7 @@ pub(super) struct Connections {
     is_read_only: Arc<AtomicBool>,
     /// Time at which a connection was last acquired, which proves that the server was reachable.
     taken: Arc<Mutex<Option<Instant>>>,
+    pub(super) availability: Arc<Availability>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,6 +105,13 @@ pub(super) struct LeasedTransaction<'a> {
     transaction: Transaction<'a, Postgres>,
     session: Session,
     health: &'a ConnectionHealth,
+    changes: Vec<Change>,
+}
+
+impl HoldsChanges for LeasedTransaction<'_> {
+    fn hold(&mut self, change: Change) {
+        self.changes.push(change);
+    }
 }
 
 pub(super) fn timeout_error() -> Error {
@@ -159,7 +173,8 @@ impl Connections {
             })
             .connect_lazy_with(options);
         let (address, refusal, taken) = (address.clone(), Arc::default(), Arc::default());
-        Ok(Self { pool, address, role, session, refusal, is_read_only, taken })
+        let availability = Arc::new(Availability::new());
+        Ok(Self { pool, address, role, session, refusal, is_read_only, taken, availability })
     }
 
     /// Takes a connection. If none is available in time, the error contains the server's reason.
@@ -247,9 +262,36 @@ impl Connections {
     }
 
     pub(super) async fn lease(&self) -> Result<Lease, Error> {
-        let (connection, session) = (self.acquire().await?, self.session);
+        let (connection, session) = (self.availability.guard(self.acquire()).await?, self.session);
         *self.taken.lock() = Some(Instant::now());
+        self.availability.note_answer();
         Ok(Lease { connection, session, health: ConnectionHealth::default() })
+    }
+
+    /// Checks that the server answers.
+    pub(super) async fn probe(&self) -> Result<(), Error> {
+        let pooled = pin!(async { self.lease().await.map(drop) });
+        let direct = pin!(async {
+            sleep(PROBE_POOL_PATIENCE).await;
+            let options = options(&self.address)?;
+            let mut connection = match options.connect().await {
+                Err(Error::Database(error)) if is_overloaded(error.code().as_deref()) => {
+                    return Ok(());
+                }
+                connected => connected?,
+            };
+            // A pooler accepts connections without its server.
+            failover::accepts_writes(&mut connection).await?;
+            connection.close().await
+        });
+        match timeout(PROBE_TIMEOUT, select(pooled, direct)).await {
+            Ok(First::Left((answer, _)) | First::Right((answer, _))) => answer,
+            Err(_) => Err(timeout_error()),
+        }
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.pool.is_closed()
     }
 
     /// Takes an idle connection that keeps its session, without a check that it works and accepts changes.
@@ -304,7 +346,8 @@ impl Lease {
     pub(super) async fn begin(&mut self) -> Result<LeasedTransaction<'_>, Error> {
         let begun = with_timeout(Connection::begin_with(&mut *self.connection, BEGIN)).await;
         let transaction = self.health.note(begun)?;
-        Ok(LeasedTransaction { transaction, session: self.session, health: &self.health })
+        let (session, health) = (self.session, &self.health);
+        Ok(LeasedTransaction { transaction, session, health, changes: Vec::new() })
     }
 }
 
@@ -448,7 +491,8 @@ impl Connections {
     where
         F: Future<Output = Result<T, Error>>,
     {
-        match run(self.lease().await?, query.clone()).await {
+        let lease = self.lease().await?;
+        match self.availability.guard(run(lease, query.clone())).await {
             Err(error) if failover::is_read_only(&error) => {
                 sleep(failover::RETRY_AFTER).await;
                 run(self.lease().await?, query).await
@@ -536,6 +580,11 @@ fn options(address: &DatabaseUrl) -> Result<PgConnectOptions, Error> {
     // PgBouncer refuses connections with this setting, and the catalog has no floating-point
     // numbers.
     Ok(options.extra_float_digits(None))
+}
+
+/// Matches PostgreSQL's `too_many_connections`.
+fn is_overloaded(code: Option<&str>) -> bool {
+    code == Some("53300")
 }
 
 /// Matches PostgreSQL's `invalid_password` and `invalid_authorization_specification`.

@@ -1,6 +1,7 @@
 //! Adds, finds, lists and removes repositories, and records the results of their fetches and indexing runs.
 
 use std::collections::{BTreeMap, HashMap};
+use std::time::Instant;
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
@@ -154,13 +155,29 @@ impl Catalog {
 
     /// Returns a repository, even if it was removed.
     pub async fn record(&self, id: RepositoryId) -> Result<Option<Record>, CatalogError> {
+        let read = self.read_record(id).await;
+        self.or_from_memory(read, |memory| Some(memory.record(id))).await
+    }
+
+    pub(crate) async fn read_record(
+        &self,
+        id: RepositoryId,
+    ) -> Result<Option<Record>, CatalogError> {
+        let began = Instant::now();
         let row: Result<Option<RepositoryRow>, _> = on!(self, pool => sqlx::query_as(
             concat!(repository_columns!(), "WHERE r.id = $1"),
         )
         .bind(id.0)
         .fetch_optional(pool)
         .await);
-        self.with_revisions(row).await
+        let record = self.with_revisions(row).await?;
+        match &record {
+            Some(record) => self.memory.keep(began, record),
+            // Callers choose the id, so only known ones get an entry.
+            None if self.memory.record(id).is_some() => self.memory.forget(began, id),
+            None => {}
+        }
+        Ok(record)
     }
 
     pub async fn find_url(&self, tenant: &str, key: &str) -> Result<Option<Record>, CatalogError> {
@@ -186,6 +203,7 @@ impl Catalog {
         if name.contains('\0') {
             return Ok(None);
         }
+        let began = Instant::now();
         let row: Result<Option<RepositoryRow>, _> = on!(self, pool => sqlx::query_as(
             concat!(
                 repository_columns!(),
@@ -196,7 +214,11 @@ impl Catalog {
         .bind(name)
         .fetch_optional(pool)
         .await);
-        self.with_revisions(row).await
+        let read = self.with_revisions(row).await;
+        if let Ok(Some(record)) = &read {
+            self.memory.keep(began, record);
+        }
+        self.or_from_memory(read, |memory| memory.named(tenant, name).map(Some)).await
     }
 
     async fn with_revisions(
@@ -219,6 +241,15 @@ impl Catalog {
 
     /// Lists repositories, sorted by name. If `stage` is set, it replaces the filter's state.
     pub async fn list_in(
+        &self,
+        filter: &ListFilter,
+        stage: Option<Stage>,
+    ) -> Result<Vec<Record>, CatalogError> {
+        let read = self.read_list(filter, stage).await;
+        self.or_from_memory(read, |memory| memory.list(filter, stage)).await
+    }
+
+    async fn read_list(
         &self,
         filter: &ListFilter,
         stage: Option<Stage>,
@@ -473,6 +504,7 @@ impl Catalog {
     /// # Errors
     /// [`CatalogError::OtherParts`] if the repository still has other parts.
     pub async fn mark_removed(&self, id: RepositoryId) -> Result<(), CatalogError> {
+        let _change = self.memory.narrow(id);
         in_transaction!(self, "removing a repository", tx => {
             // Locks the connection before the repository, as a fetch does; otherwise the two could
             // deadlock.

@@ -2,9 +2,11 @@
 //! and updates to watchers.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
 
 use aeterna_index::{RepositoryId, Shard};
 
+use super::RepoManager;
 use super::inner::Inner;
 use crate::ManagerError;
 use crate::catalog::{Job, JobKind, Record};
@@ -19,6 +21,14 @@ const EVENTS_PER_TRANSACTION: usize = 32;
 
 /// Number of jobs that run before the job of each repository.
 pub(crate) type QueuePositions = HashMap<RepositoryId, u32>;
+
+impl RepoManager {
+    /// Runs [`Catalog::monitor`](crate::catalog::Catalog::monitor), without which reads wait for a database that is down.
+    pub async fn monitor_catalog(self: Arc<Self>) {
+        let index = Arc::clone(&self.inner.index);
+        self.inner.catalog.monitor(Box::new(move |id| index.number_of(id))).await;
+    }
+}
 
 impl Inner {
     /// Adds progress, readiness, queue position and parts to a catalog record.
@@ -102,7 +112,8 @@ impl Inner {
         counts: impl Fn(&RepositoryId) -> bool,
     ) -> Result<QueuePositions, ManagerError> {
         let (now, longest) = (crate::catalog::now(), self.longest_wait());
-        if due.is_empty() {
+        // Without the database, no job starts.
+        if due.is_empty() || !self.catalog.is_available() {
             return Ok(QueuePositions::new());
         }
         let listed = |jobs: &[Job]| -> HashSet<RepositoryId> {

@@ -17,7 +17,7 @@ const SETTINGS: [&str; 4] = [
 const SLOW_CATALOG: &str = "copies that may be old";
 
 /// Creates a repository with two commits and a tag at the first. Also returns the id of that commit.
-fn shop() -> (Git, String) {
+pub(super) fn shop() -> (Git, String) {
     let git = Git::new("shop");
     git.write("src/cart.rs", b"pub fn total_price() -> u32 {\n    legacy_discount()\n}\n");
     git.write("src/main.rs", b"mod cart;\nfn main() {\n    cart::total_price();\n}\n");
@@ -38,7 +38,7 @@ fn search(query: &str) -> Request {
 }
 
 /// Returns a request of each kind, with a text that its response must contain.
-fn reads(first: &str) -> Vec<(Request, &'static str)> {
+pub(super) fn reads(first: &str) -> Vec<(Request, &'static str)> {
     let position = "repo=owner%2Fshop&path=src%2Fmain.rs&line=3&name=total_price";
     let read = json!({"name": "read", "arguments": {"file": "owner/shop:src/cart.rs"}});
     let tool = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": read});

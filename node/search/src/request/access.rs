@@ -11,6 +11,7 @@ use aeterna_access::token::TOKEN_PREFIX;
 use aeterna_access::{Action, Caller, Scope};
 use aeterna_node_service::access::{Access, SignInFailure, attributes_of};
 use aeterna_node_service::telemetry::request::current;
+use aeterna_repo::catalog::without_waiting;
 use aeterna_repo::{ManagerError, Repository};
 use axum::extract::{FromRequestParts, MatchedPath, Request, State};
 use axum::http::request::Parts;
@@ -190,6 +191,8 @@ pub struct Authorized {
     operation: &'static str,
     /// Whether the access decision is already in the audit log, or does not need to be recorded.
     is_recorded: Arc<AtomicBool>,
+    /// Whether the request is a read that another node has checked and forwarded.
+    pub(super) is_forwarded_read: bool,
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for Authorized {
@@ -247,7 +250,7 @@ pub fn object_of(repository: &Repository) -> Object {
 /// Authenticates the caller, and checks the route's permission.
 pub async fn admit(
     State(state): State<Arc<ServerState>>,
-    mut request: Request,
+    request: Request,
     next: Next,
 ) -> Response {
     // There is no handler for this path.
@@ -262,7 +265,20 @@ pub async fn admit(
         Requirement::Callers => None,
         Requirement::For(action) => Some(action),
     };
+    // Searches and the agents' tools use POST, and have no action.
+    let is_read = request.method().is_safe() || action.is_none();
+    let answer = Box::pin(check_and_run(state, (route, action), request, next));
+    if is_read { without_waiting(answer).await } else { answer.await }
+}
+
+async fn check_and_run(
+    state: Arc<ServerState>,
+    (route, action): (MatchedPath, Option<Action>),
+    mut request: Request,
+    next: Next,
+) -> Response {
     let forwarded = request.extensions().get::<Forwarded>();
+    let is_forwarded_read = forwarded.is_some() && request.method().is_safe();
     // The forwarding node has already recorded its decision.
     let mut is_recorded = forwarded.is_some() || request.method().is_safe();
     let (caller, in_progress) = match forwarded {
@@ -287,7 +303,8 @@ pub async fn admit(
     // Searches may use POST, but change nothing.
     is_recorded |= action.is_none();
     let operation = objects::operation(request.method(), route.as_str());
-    let by = Authorized { caller, action, operation, is_recorded: Arc::new(is_recorded.into()) };
+    let recorded = Arc::new(is_recorded.into());
+    let by = Authorized { caller, action, operation, is_recorded: recorded, is_forwarded_read };
     let resource = match action.map(Action::resource) {
         Some(ResourceKind::Tenant) => Some(Resource::Tenant(&by.caller.tenant)),
         Some(ResourceKind::Cluster) => Some(Resource::Cluster),

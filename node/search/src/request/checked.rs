@@ -41,17 +41,37 @@ impl Authorized {
         state: &Arc<ServerState>,
         what: &str,
     ) -> Result<CheckedRepository, Problem> {
-        let repository = state.manager.for_caller(&self.caller).resolve(what).await?;
-        state.access.load_readers_of(&[repository.id]).await?;
+        let repository = match self.find(state, what).await {
+            Ok(repository) => repository,
+            Err(error) if state.manager.catalog().is_available() => return Err(error.into()),
+            // The owner's refusal must be final, as a replica may not have heard of a removal.
+            Err(_) if self.is_forwarded_read => return Err(not_found(what).into()),
+            // One answer for hidden, removed and unknown repositories, of which the last may exist.
+            Err(_) => {
+                let detail = "the database is unavailable, and this node knows no such repository; \
+                              use its current name, or try again later";
+                return Err(Problem::unavailable("catalog-unavailable", detail));
+            }
+        };
         let action = self.action.ok_or_else(Problem::internal)?;
-        if !state.access.may_find(&self.caller, &repository) {
-            return Err(ManagerError::NotFound { what: what.chars().take(200).collect() }.into());
-        }
         let resource = resource_of(&repository);
         self.check(&state.access, action, &resource, &object_of(&repository)).await?;
         let (caller, state) = (Arc::clone(&self.caller), Arc::clone(state));
         Ok(CheckedRepository { repository, caller, state })
     }
+
+    async fn find(&self, state: &ServerState, what: &str) -> Result<Repository, ManagerError> {
+        let repository = state.manager.for_caller(&self.caller).resolve(what).await?;
+        state.access.load_readers_of(&[repository.id]).await?;
+        match state.access.may_find(&self.caller, &repository) {
+            true => Ok(repository),
+            false => Err(not_found(what)),
+        }
+    }
+}
+
+fn not_found(what: &str) -> ManagerError {
+    ManagerError::NotFound { what: what.chars().take(200).collect() }
 }
 
 impl Deref for CheckedRepository {
@@ -99,10 +119,12 @@ impl CheckedRepository {
     }
 
     pub async fn sync(&self) -> Result<(), ManagerError> {
+        self.operations().resume(self.id).await?;
         self.operations().sync(self.id).await
     }
 
     pub async fn reindex(&self) -> Result<(), ManagerError> {
+        self.operations().resume(self.id).await?;
         self.operations().reindex(self.id).await
     }
 

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
 use aeterna_repo::ManagerError;
-use aeterna_repo::catalog::Catalog;
 use aeterna_repo::catalog::saved::{SavedItem, SavedKind};
+use aeterna_repo::catalog::{Catalog, without_waiting};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
@@ -72,7 +72,7 @@ impl DefaultSets {
             }
         };
         // A separate task lets the SQL statement finish even if the search stops waiting for it.
-        let task = self.runtime.spawn(read(catalog.clone(), person.clone()));
+        let task = self.runtime.spawn(without_waiting(read(catalog.clone(), person.clone())));
         let (set, age) = match self.runtime.block_on(async { timeout(WAIT_TIMEOUT, task).await }) {
             Ok(Ok(Ok(set))) => (set.map(Arc::new), MAX_AGE),
             _ => {

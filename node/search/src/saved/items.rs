@@ -12,10 +12,10 @@ use aeterna_node_service::sets::names::{
     MAX_NAME_BYTES, MAX_TEXT, Reference, full_name, is_name, is_text,
 };
 use aeterna_repo::ManagerError;
-use aeterna_repo::catalog::Catalog;
 use aeterna_repo::catalog::saved::{
     MAX_PER_OWNER, MAX_PER_TENANT, SaveOutcome, SavedItem, SavedKind,
 };
+use aeterna_repo::catalog::{Catalog, without_waiting};
 use axum::http::StatusCode;
 use time::OffsetDateTime;
 
@@ -116,7 +116,9 @@ pub async fn candidates(
 ) -> Result<Vec<SavedItem>, Problem> {
     let references: Vec<Reference> = names.iter().copied().filter_map(Reference::parse).collect();
     let names: Vec<&str> = references.iter().map(|reference| &*reference.name).collect();
-    Ok(catalog.saved_items_named(kind, &names).await.map_err(ManagerError::from)?)
+    Ok(without_waiting(catalog.saved_items_named(kind, &names))
+        .await
+        .map_err(ManagerError::from)?)
 }
 
 /// An item as one caller sees it.

@@ -1,0 +1,122 @@
+//! Tracks whether PostgreSQL answers, so that reads do not wait for a database that is down.
+//!
+//! Changes and background work keep waiting for their timeouts, which lets them outlast a failover.
+
+use std::io;
+use std::time::Duration;
+
+use aeterna_index::RepositoryId;
+use futures_util::future::{BoxFuture, join};
+use sqlx::Error;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use super::postgres::Connections;
+use super::{Catalog, Pool};
+
+const PROBE_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a read that has lost its connection waits for the next probe to confirm an outage.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
+
+tokio::task_local! {
+    static IN_READ: ();
+}
+
+/// Runs a caller's read. While the database is down, its statements fail at once, also those that are under way, and
+/// repositories are looked up in this node's memory. Tasks that the read spawns are not covered.
+pub fn without_waiting<F: Future>(read: F) -> impl Future<Output = F::Output> {
+    IN_READ.scope((), read)
+}
+
+pub(crate) fn is_in_read() -> bool {
+    IN_READ.try_with(|()| ()).is_ok()
+}
+
+#[derive(Debug)]
+pub(crate) struct Availability {
+    is_down: watch::Sender<bool>,
+}
+
+impl Availability {
+    pub(crate) fn new() -> Self {
+        Self { is_down: watch::Sender::new(false) }
+    }
+
+    fn is_down(&self) -> bool {
+        *self.is_down.borrow()
+    }
+
+    pub(crate) fn note_answer(&self) {
+        if self.is_down() && self.is_down.send_replace(false) {
+            tracing::info!("the database answers again");
+        }
+    }
+
+    fn note_failure(&self, error: &Error) {
+        if !self.is_down.send_replace(true) {
+            tracing::warn!(%error, "the database is unavailable; reads are answered from memory");
+        }
+    }
+
+    async fn outage(&self) {
+        // This cannot fail, as `self` has the sender.
+        let _ = self.is_down.subscribe().wait_for(|is_down| *is_down).await;
+    }
+
+    /// Returns whether the database is down, or is found to be so by the next probe.
+    pub(crate) async fn confirms_outage(&self) -> bool {
+        timeout(CONFIRMATION_TIMEOUT, self.outage()).await.is_ok()
+    }
+
+    /// Runs `work`. Inside [`without_waiting`], an outage ends it.
+    pub(crate) async fn guard<T>(
+        &self,
+        work: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        if !is_in_read() {
+            return work.await;
+        }
+        tokio::select! {
+            biased;
+            () = self.outage() => {
+                Err(Error::Io(io::Error::new(io::ErrorKind::NotConnected, "the database is unavailable")))
+            }
+            answer = work => answer,
+        }
+    }
+}
+
+impl Catalog {
+    /// Returns false while [`Self::monitor`] finds that PostgreSQL refuses connections or is silent.
+    pub fn is_available(&self) -> bool {
+        match &self.pool {
+            Pool::Sqlite(_) => true,
+            Pool::Postgres(connections) => !connections.availability.is_down(),
+        }
+    }
+
+    /// Probes PostgreSQL, and keeps its repositories in memory for [`without_waiting`], until the catalog is closed.
+    /// `shard_of` returns a repository's shard. Returns at once for SQLite.
+    pub fn monitor(
+        &self,
+        shard_of: Box<dyn Fn(RepositoryId) -> u32 + Send + Sync>,
+    ) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let Pool::Postgres(connections) = &self.pool {
+                let refreshing = without_waiting(self.refresh_memory(connections, &*shard_of));
+                join(probe_regularly(connections), refreshing).await;
+            }
+        })
+    }
+}
+
+async fn probe_regularly(connections: &Connections) {
+    loop {
+        match connections.probe().await {
+            _ if connections.is_closed() => return,
+            Ok(()) => connections.availability.note_answer(),
+            Err(error) => connections.availability.note_failure(&error),
+        }
+        sleep(PROBE_INTERVAL).await;
+    }
+}
