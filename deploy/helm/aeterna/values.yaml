@@ -95,6 +95,10 @@ resources:
 # Maximum duration of a graceful shutdown, in seconds: a node hands over its shards and finishes its responses.
 shutdownSeconds: 120
 
+# Maximum time for which a new pod stays unready while shards lack copies or owners, in seconds, so that a rolling update
+# does not stop the next pod too early. Raise it if a node needs longer to download its shards; 0 turns the wait off.
+waitForGreenSeconds: 1800
+
 service:
   type: ClusterIP
   port: 80

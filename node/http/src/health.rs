@@ -2,18 +2,21 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Instant;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
+use aeterna_node_search::request::extract::Parameters;
 use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::stop::Stop;
 use aeterna_node_service::telemetry::RepositoryGauges;
+use aeterna_repo::catalog::without_waiting;
 use aeterna_repo::{DiskSpace, RepoManager, State as RepositoryState};
 use axum::Json;
 use axum::extract::{Extension, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::listener::Peer;
@@ -98,23 +101,49 @@ pub async fn ready(State(state): State<Arc<ServerState>>) -> Result<Json<Ready>,
     Ok(Json(if state.access.is_on() { ready.without_repositories() } else { ready }))
 }
 
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ProbeParameters {
+    /// Seconds after the node's start for which it delays a rolling update that must wait.
+    #[serde(default)]
+    wait_for_green: u64,
+}
+
+/// Whether a probe with `waitForGreen` has passed. The wait never begins again, so that no serving node turns unready.
+#[derive(Clone, Default)]
+pub(super) struct HasWaited(Arc<AtomicBool>);
+
 /// The readiness probe of the operations listener, which has no sign-in.
 pub(super) async fn ready_for_anyone(
     State(state): State<Arc<ServerState>>,
+    Extension(HasWaited(has_waited)): Extension<HasWaited>,
+    Parameters(ProbeParameters { wait_for_green }): Parameters<ProbeParameters>,
 ) -> Result<Json<Ready>, Problem> {
-    Ok(Json(readiness(&state).await?.without_repositories()))
+    let ready = readiness(&state).await?;
+    if wait_for_green > 0 && !has_waited.load(Ordering::Acquire) {
+        if let Some(why) = state.cluster.as_ref().and_then(|cluster| cluster.rollout_obstacle()) {
+            if state.started.elapsed() < Duration::from_secs(wait_for_green) {
+                return Err(not_ready(format!("the node waits for a green cluster: {why}")));
+            }
+            tracing::warn!(why, "the cluster is not green in time; a rolling update continues");
+        }
+        has_waited.store(true, Ordering::Release);
+    }
+    Ok(Json(ready.without_repositories()))
+}
+
+fn not_ready(detail: String) -> Problem {
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, "not-ready", detail)
 }
 
 async fn readiness(state: &ServerState) -> Result<Ready, Problem> {
-    let not_ready =
-        |detail: String| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "not-ready", detail);
     if state.stop.asked.is_cancelled() {
         return Err(not_ready("the server is stopping".to_owned()));
     }
     if let Some(why) = state.cluster.as_ref().and_then(|cluster| cluster.missing_map_reason()) {
         return Err(not_ready(why));
     }
-    let health = state.manager.health().await;
+    let health = without_waiting(state.manager.health()).await;
     match &state.cluster {
         None if !health.catalog => {
             return Err(not_ready("the catalog does not answer; the log says why".to_owned()));
@@ -150,9 +179,8 @@ pub(super) fn openmetrics(text: String) -> Response {
 }
 
 pub(super) async fn measure(state: &ServerState) -> Result<String, Problem> {
-    let health = state.manager.health().await;
-    // Skip the catalog if it is down: `health` has already waited for it once, and the other metrics matter most during
-    // such an outage.
+    let health = without_waiting(state.manager.health()).await;
+    // Skip the catalog if it is down: the other metrics matter most during such an outage.
     let (by_state, readers) = match health.catalog {
         true => {
             let readers = state.manager.catalog().readers_version().await;
@@ -186,7 +214,7 @@ pub(super) async fn measure(state: &ServerState) -> Result<String, Problem> {
         gauges.index_segments += stats.segments;
     }
     if let Some(cluster) = &state.cluster {
-        cluster.metrics().set(&cluster.gauges());
+        cluster.measure();
     }
     Ok(state.metrics.encode(&gauges))
 }

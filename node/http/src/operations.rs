@@ -10,7 +10,7 @@ use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::starting::Starting;
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Extension, State};
 use axum::http::StatusCode;
 use axum::middleware::{from_fn, map_response};
 use axum::response::Response;
@@ -39,7 +39,8 @@ pub fn router(state: Arc<ServerState>) -> Router {
     let routes = Router::new()
         .route("/livez", get(health::live))
         .route("/readyz", get(health::ready_for_anyone))
-        .route("/metrics", get(metrics));
+        .route("/metrics", get(metrics))
+        .layer(Extension(health::HasWaited::default()));
     layered(routes.with_state(state))
 }
 

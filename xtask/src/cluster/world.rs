@@ -221,6 +221,13 @@ impl World {
         })
     }
 
+    /// Waits until a node's status is green, as the manual asks for between the nodes of an upgrade.
+    pub fn green(&self, via: usize) -> Result<()> {
+        self.wait("green status", |world| {
+            Ok((world.nodes[via].status()?["status"] == "green").then_some(()))
+        })
+    }
+
     /// Gives every running node its share of the shards now, and waits until they are served.
     pub fn balance(&self) -> Result<()> {
         let rebalance = |is_dry: bool| {

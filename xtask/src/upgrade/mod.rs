@@ -114,6 +114,7 @@ impl Rehearsal<'_> {
             world.start_node(place)?;
             rotation.set(place, true);
             world.settled(place)?;
+            world.green(place)?;
             // Otherwise shards would return later, and changes would be refused for a moment during the checks.
             world.balance()?;
             world.copied()

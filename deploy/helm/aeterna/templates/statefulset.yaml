@@ -90,9 +90,11 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # A rolling update continues when the new pod is ready. The wait applies only until a pod is first ready.
+          # `helm upgrade --reuse-values` from an earlier chart lacks the value.
           readinessProbe:
             httpGet:
-              path: /readyz
+              path: /readyz?waitForGreen={{ dig "waitForGreenSeconds" 1800 .Values.AsMap | int }}
               port: operations
             periodSeconds: 3
             timeoutSeconds: 5
