@@ -107,6 +107,15 @@ impl Catalog {
         .await
     }
 
+    pub async fn answers(&self) -> bool {
+        self.call(|_| Ok(())).await.is_ok()
+    }
+
+    /// Returns the queued documents of a shard at once, for checks.
+    pub fn planned(&self, shard: u32) -> BTreeSet<Document> {
+        self.database.rows(shard).planned
+    }
+
     pub async fn rows_of(&self, shard: u32) -> Result<Rows, CatalogError> {
         self.call(move |tables| Ok(tables.shards.get(&shard).cloned().unwrap_or_default())).await
     }

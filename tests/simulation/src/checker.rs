@@ -12,6 +12,8 @@ use parking_lot::Mutex;
 use crate::catalog::Document;
 
 const MAX_LOG_LINES: usize = 20_000;
+/// A copy that is further behind the uploads does not count as one. Nodes allow 30 seconds, by clocks that may be slow.
+const MAX_LAG: Duration = Duration::from_secs(40);
 
 /// A point in the order of events of one simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,6 +45,8 @@ struct History {
     /// The last fence of each shard: its epoch and time.
     fences: BTreeMap<u32, (u64, Moment)>,
     uploads: BTreeMap<u32, BTreeMap<u64, BTreeSet<Document>>>,
+    /// For each shard, the time and epoch of each document's first upload.
+    first_uploads: BTreeMap<u32, BTreeMap<Document, (Duration, u64)>>,
     /// For each shard, the documents of every upload that has begun.
     contents: BTreeMap<u32, BTreeSet<BTreeSet<Document>>>,
     acknowledged: BTreeMap<u32, BTreeSet<Document>>,
@@ -143,6 +147,50 @@ impl Checker {
             ));
         }
         state.uploads.entry(shard).or_default().entry(epoch).or_default().extend(documents);
+        let now = state.now;
+        let first = state.first_uploads.entry(shard).or_default();
+        for document in documents {
+            first.entry(*document).or_insert((now, epoch));
+        }
+    }
+
+    /// Returns whether a copy has all documents that were uploaded at least [`MAX_LAG`] ago, up to its epoch.
+    pub fn is_recent(&self, fence: Fence, documents: &BTreeSet<Document>) -> bool {
+        let state = self.0.lock();
+        let mut first = state.first_uploads.get(&fence.shard).into_iter().flatten();
+        first.all(|(document, (at, epoch))| {
+            *epoch > fence.epoch || *at + MAX_LAG > state.now || documents.contains(document)
+        })
+    }
+
+    /// Checks that a cluster that counts as green has a shard on the wanted number of nodes.
+    pub fn check_green(&self, node: &str, shard: u32, holders: &BTreeSet<NodeName>, wanted: usize) {
+        if holders.len() < wanted {
+            self.fail(format!(
+                "{node} reports green, but of {wanted} copies of shard {shard} only these exist: {holders:?}"
+            ));
+        }
+    }
+
+    /// Checks the deletion of a shard's files. `holders` are the other nodes that had the shard. `kept` are the documents
+    /// on their disks and in the catalog's queue.
+    pub fn check_deletion(
+        &self,
+        (node, shard): (usize, u32),
+        holders: &BTreeSet<NodeName>,
+        deleted: &BTreeSet<Document>,
+        kept: &BTreeSet<Document>,
+    ) {
+        let (acknowledged, uploaded) =
+            (self.acknowledged_documents(shard), self.uploads_of(shard, u64::MAX));
+        let is_lost =
+            |document: &&Document| !kept.contains(document) && !uploaded.contains(document);
+        let lost: Vec<_> = deleted.intersection(&acknowledged).filter(is_lost).collect();
+        if !lost.is_empty() {
+            self.fail(format!("node {node} deletes the only copy of {lost:?} of shard {shard}"));
+        } else if holders.is_empty() {
+            self.fail(format!("node {node} deletes shard {shard}, which no other node has"));
+        }
     }
 
     pub fn uploads_of(&self, shard: u32, epoch: u64) -> BTreeSet<Document> {
@@ -245,6 +293,16 @@ impl Checker {
                 "an answer for shard {shard} under epoch {epoch} says that it is complete, without {missing:?}"
             ));
         }
+    }
+
+    /// Checks the documents that a reader has got page by page since `begun`. `fence` has the lowest epoch of its pages.
+    pub fn check_pages(&self, fence: Fence, begun: Moment, documents: &[Document]) {
+        let once: BTreeSet<Document> = documents.iter().copied().collect();
+        if once.len() < documents.len() {
+            let shard = fence.shard;
+            self.fail(format!("the pages of shard {shard} have a document twice: {documents:?}"));
+        }
+        self.check_complete_answer(fence, begun, &once);
     }
 }
 
@@ -470,5 +528,38 @@ mod tests {
         assert_eq!(checker.failure(), None);
         checker.check_complete_answer(NEW, checker.moment(), &BTreeSet::from([1]));
         assert_failure(&checker, "complete, without [2]");
+    }
+
+    #[test]
+    fn a_copy_that_is_behind_for_long_is_not_recent() {
+        let checker = Checker::default();
+        checker.uploaded(NEW, checker.moment(), &BTreeSet::from([1]));
+        assert!(checker.is_recent(NEW, &BTreeSet::new()));
+        checker.set_now(MAX_LAG);
+        assert!(!checker.is_recent(NEW, &BTreeSet::new()));
+        assert!(checker.is_recent(NEW, &BTreeSet::from([1])));
+    }
+
+    #[test]
+    fn a_deletion_of_the_only_copy_of_a_document_is_found() {
+        let (checker, holders) = (Checker::default(), BTreeSet::from(["a".parse().unwrap()]));
+        (1..=3).for_each(|document| checker.acknowledged(0, document));
+        checker.uploaded(OLD, checker.moment(), &BTreeSet::from([1]));
+        checker.check_deletion((1, 0), &holders, &BTreeSet::from([1, 2]), &BTreeSet::from([2]));
+        assert_eq!(checker.failure(), None);
+        checker.check_deletion((1, 0), &holders, &BTreeSet::from([2, 3]), &BTreeSet::from([2]));
+        assert_failure(&checker, "the only copy of [3]");
+    }
+
+    #[test]
+    fn pages_that_repeat_or_miss_a_document_are_found() {
+        for (pages, sign) in [(&[1, 2, 2][..], "twice"), (&[2], "without [1]")] {
+            let checker = Checker::default();
+            (1..=2).for_each(|document| checker.indexed(OLD, document));
+            checker.check_pages(OLD, checker.moment(), &[1, 2]);
+            assert_eq!(checker.failure(), None);
+            checker.check_pages(OLD, checker.moment(), pages);
+            assert_failure(&checker, sign);
+        }
     }
 }

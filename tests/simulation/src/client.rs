@@ -1,5 +1,5 @@
-//! Simulates clients that add documents and read shards through random nodes. Some clusters also have an operator who
-//! moves shards.
+//! Simulates clients that add documents and read shards through random nodes, and one that reads slowly, page by page.
+//! Some clusters also have an operator who moves shards.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -16,7 +16,7 @@ use crate::catalog::Document;
 use crate::checker::Checker;
 use crate::machine::Clock;
 use crate::network::Link;
-use crate::node::{Move, ShardRequest, ShardResponse, Size};
+use crate::node::{Move, PAGE, ShardRequest, ShardResponse, Size};
 
 const CLIENTS: usize = 3;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
@@ -26,6 +26,7 @@ pub struct Clients {
     size: Size,
     checker: Arc<Checker>,
     is_running: AtomicBool,
+    may_move: AtomicBool,
     documents: AtomicU64,
     busy: AtomicUsize,
 }
@@ -44,13 +45,15 @@ impl Clients {
             size,
             checker: Arc::clone(checker),
             is_running: AtomicBool::new(true),
+            may_move: AtomicBool::new(false),
             documents: AtomicU64::new(1),
-            busy: AtomicUsize::new(CLIENTS),
+            busy: AtomicUsize::new(CLIENTS + 1),
         });
         clock.spawn(calls.serve(link.listen(), Arc::new(NoHandler)));
         for _ in 0..CLIENTS {
             clock.spawn(Arc::clone(&clients).run(rng.fork()));
         }
+        clock.spawn(Arc::clone(&clients).read_slowly(rng.fork()));
         let mut rng = rng.fork();
         if rng.permille(500) {
             clients.busy.fetch_add(1, Ordering::Relaxed);
@@ -61,6 +64,11 @@ impl Clients {
 
     pub fn are_busy(&self) -> bool {
         self.busy.load(Ordering::Relaxed) > 0
+    }
+
+    /// Lets the operator begin to move shards.
+    pub fn allow_moves(&self) {
+        self.may_move.store(true, Ordering::Relaxed);
     }
 
     pub fn stop(&self) {
@@ -76,7 +84,13 @@ impl Clients {
     }
 
     async fn add(&self, through: usize, shard: u32, document: Document) {
-        let asked = ShardRequest { shard, document: Some(document), epoch: None, hedges: false };
+        let asked = ShardRequest {
+            shard,
+            document: Some(document),
+            epoch: None,
+            hedges: false,
+            after: None,
+        };
         match self.ask(through, asked).await {
             Ok(_) => self.checker.acknowledged(shard, document),
             Err(why) => self.checker.log(|| {
@@ -87,8 +101,9 @@ impl Clients {
 
     async fn read(&self, through: usize, shard: u32, hedges: bool) -> Option<ShardResponse> {
         let asked = self.checker.moment();
-        let answered =
-            self.ask(through, ShardRequest { shard, document: None, epoch: None, hedges }).await;
+        let answered = self
+            .ask(through, ShardRequest { shard, document: None, epoch: None, hedges, after: None })
+            .await;
         match &answered {
             Ok(ShardResponse { epoch, documents, is_complete }) => {
                 self.checker.log(|| {
@@ -137,6 +152,33 @@ impl Clients {
         self.busy.fetch_sub(1, Ordering::Relaxed);
     }
 
+    /// Reads one shard after another, each page through another node. A page that fails or is incomplete is repeated,
+    /// so the last shard is only finished if the cluster recovers.
+    async fn read_slowly(self: Arc<Self>, mut rng: Random) {
+        let is_running = || self.is_running.load(Ordering::Relaxed);
+        while is_running() {
+            let shard = u32::try_from(rng.below(self.size.shards.into())).unwrap_or(0);
+            let (begun, mut read) = (self.checker.moment(), Vec::<Document>::new());
+            let mut fence = Fence { shard, epoch: u64::MAX };
+            loop {
+                sleep(rng.millis(50, if is_running() { 2_500 } else { 100 })).await;
+                let hedges = self.size.copies > 1 && rng.permille(400);
+                let after = Some(read.last().copied().unwrap_or(0));
+                let asked = ShardRequest { shard, document: None, epoch: None, hedges, after };
+                let page = self.ask(rng.index(self.size.nodes), asked).await;
+                let Some(page) = page.ok().filter(|page| page.is_complete) else { continue };
+                fence.epoch = fence.epoch.min(page.epoch.unwrap_or(u64::MAX));
+                read.extend(&page.documents);
+                if page.documents.len() < PAGE {
+                    break;
+                }
+            }
+            self.checker.log(|| format!("the pages of shard {shard}: {} documents", read.len()));
+            self.checker.check_pages(fence, begun, &read);
+        }
+        self.busy.fetch_sub(1, Ordering::Relaxed);
+    }
+
     async fn move_shard(&self, through: usize, wanted: Move) {
         let Ok(body) = serde_json::to_vec(&wanted) else { return };
         let message = match self.calls.call(through, Method::Move, &body, REQUEST_TIMEOUT).await {
@@ -152,7 +194,9 @@ impl Clients {
             sleep(rng.millis(500, most)).await;
             let (through, to) = (rng.index(self.size.nodes), rng.index(self.size.nodes));
             let shard = u32::try_from(rng.below(self.size.shards.into())).unwrap_or(0);
-            self.move_shard(through, Move { shard, to }).await;
+            if self.may_move.load(Ordering::Relaxed) {
+                self.move_shard(through, Move { shard, to }).await;
+            }
         }
         self.busy.fetch_sub(1, Ordering::Relaxed);
     }

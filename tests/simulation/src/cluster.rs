@@ -5,7 +5,7 @@ use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use aeterna_cluster::consensus::{RaftNode, Status};
-use aeterna_cluster::name::NodeName;
+use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::shard_map::{Shard, ShardMap};
 use aeterna_testkit::Random;
 use anyhow::Context;
@@ -26,6 +26,7 @@ use crate::shutdown::ShutdownPhase;
 use crate::store::{Bucket, Store};
 
 pub const TICK: Duration = Duration::from_millis(20);
+const GREEN_INTERVAL: Duration = Duration::from_millis(200);
 const RESTART: Duration = Duration::from_millis(500);
 pub const NORMAL_NETWORK_LATENCY: Duration = Duration::from_millis(40);
 
@@ -203,6 +204,9 @@ impl Cluster {
             self.checker.fail(panic);
         }
         self.check_invariants();
+        if self.now.as_millis().is_multiple_of(GREEN_INTERVAL.as_millis()) {
+            self.check_green();
+        }
         Ok(())
     }
 
@@ -225,6 +229,7 @@ impl Cluster {
             latency,
             incarnation: self.recoveries,
             folder: machine.folder.clone(),
+            is_full: Arc::clone(&machine.is_full),
             known: Arc::clone(&slot.known),
             election,
             packets: machine.link.listen(),
@@ -264,13 +269,12 @@ impl Cluster {
         self.crash(number, RESTART, false)?;
         let slot = &self.slots[number];
         let claim = slot.known.lock().claim.clone();
-        let newest_map = self.running_nodes().into_iter().map(|(_, process)| process.router.map());
         let name = network::host_name(number);
         let survivor = Survivor {
             node: RaftNode { name: name.parse()?, address: name.clone() },
             disk: slot.machine.disk.clone(),
             claim: claim.context("the node knows no cluster")?,
-            newest_map: newest_map.max_by_key(|map| map.version()),
+            newest_map: self.newest_map(),
             number: self.recoveries + 1,
             epochs: self.tables.epochs(),
             bucket: Arc::clone(&self.bucket),
@@ -331,6 +335,50 @@ impl Cluster {
         }
     }
 
+    /// Checks that every copy exists for each node that would report the cluster as green.
+    fn check_green(&self) {
+        for (number, process) in self.running_nodes() {
+            if !self.slots[number].machine.is_running() || !process.is_green(self.size) {
+                continue;
+            }
+            let name = network::host_name(number);
+            for shard in 0..self.size.shards {
+                let holders = process.heartbeats.real_holders(shard);
+                self.checker.check_green(&name, shard, &holders, self.size.copies);
+            }
+        }
+    }
+
+    /// Returns a node that does not take part or would not report the cluster as green, if there is one.
+    pub fn not_green(&self) -> Option<String> {
+        let is_green = |slot: &NodeSlot| {
+            cloned(&slot.process).is_some_and(|process| process.is_green(self.size))
+        };
+        let number = self.slots.iter().position(|slot| slot.ending.is_some() || !is_green(slot))?;
+        Some(format!("node {number} does not report green"))
+    }
+
+    /// Describes a shard that a node has on its disk although the map does not name the node for it, if there is one.
+    pub fn undeleted(&self) -> Option<String> {
+        self.running_nodes().into_iter().find_map(|(number, process)| {
+            let (map, me) = (process.router.map(), process.router.me());
+            let is_named =
+                |shard: &Shard| shard.owner.as_ref() == Some(me) || shard.replicas.contains(me);
+            let mut on_disk = process.host.on_disk().into_iter();
+            let shard = on_disk.find(|shard| !map.shard(ShardId(*shard)).is_some_and(is_named))?;
+            Some(format!("node {number} has not deleted shard {shard}"))
+        })
+    }
+
+    pub fn newest_map(&self) -> Option<Arc<ShardMap>> {
+        let maps = self.running_nodes().into_iter().map(|(_, process)| process.router.map());
+        maps.max_by_key(|map| map.version())
+    }
+
+    pub fn cut_database(&self, is_cut: bool) {
+        (0..self.slots.len()).for_each(|node| self.database.set_cut(node, is_cut));
+    }
+
     /// Returns why the cluster has not settled yet; `None` if it has.
     pub fn unsettled(&self) -> Option<String> {
         let processes = self.running_nodes();
@@ -361,6 +409,9 @@ impl Cluster {
             if served != Some(shard.epoch.0) {
                 return Some(format!("shard {number} is not served: {shard:?}"));
             }
+            if let Some(former) = map.returns_to(ShardId(number)) {
+                return Some(format!("shard {number} has not returned to {former}"));
+            }
             if let Some(left) = self.unsettled_copies(number, shard, &processes) {
                 return Some(left);
             }
@@ -384,7 +435,7 @@ impl Cluster {
             Some(status) if status.changing || status.voters.len() != 3 => {
                 Some(format!("the Raft group has these voters: {:?}", status.voters))
             }
-            Some(_) => None,
+            Some(_) => self.not_green(),
         }
     }
 
@@ -402,10 +453,7 @@ impl Cluster {
         if !leads {
             return Some("the others have no leader".to_owned());
         }
-        let map = processes
-            .iter()
-            .map(|(_, process)| process.router.map())
-            .max_by_key(|map| map.version())?;
+        let map = self.newest_map()?;
         (0u32..).zip(map.shards()).find_map(|(number, shard)| {
             let owner = shard.owner.as_ref().map(crate::calls::number_of);
             let process =

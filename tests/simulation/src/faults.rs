@@ -29,10 +29,14 @@ pub enum Fault {
     PauseAtWork(usize),
     /// Each access to a node's disk takes up to this long.
     SlowDisk(usize, Duration),
+    /// A node's disk for shards has no space, so that it can neither index nor download.
+    FullDisk(usize),
     /// A node's clock runs at this rate, in thousandths.
     Clock(usize, u64),
     NoStore(usize),
     NoDatabase(usize),
+    /// No node reaches the database.
+    LostDatabase,
     BadStore,
     BadDatabase,
     /// The leader crashes, and crashes again after each vote that it grants. The other two voters cannot reach each
@@ -78,7 +82,7 @@ const fn kind(name: &'static str, make: fn(usize, usize, &mut Random) -> Fault) 
     Kind { name, make }
 }
 
-const KINDS: [Kind; 17] = [
+const KINDS: [Kind; 19] = [
     kind("Partition", |one, other, _| Fault::Partition(one, other)),
     kind("OneWayPartition", |from, to, _| Fault::OneWayPartition { from, to }),
     kind("Isolation", |one, _, _| Fault::Isolation(one)),
@@ -93,6 +97,8 @@ const KINDS: [Kind; 17] = [
     kind("Clock", |one, _, rng| Fault::Clock(one, rng.between(850, 1_150))),
     kind("NoStore", |one, _, _| Fault::NoStore(one)),
     kind("NoDatabase", |one, _, _| Fault::NoDatabase(one)),
+    kind("FullDisk", |one, _, _| Fault::FullDisk(one)),
+    kind("LostDatabase", |_, _, _| Fault::LostDatabase),
     kind("BadStore", |_, _, _| Fault::BadStore),
     kind("BadDatabase", |_, _, _| Fault::BadDatabase),
     // These nodes are placeholders: the leader and the other voters replace them when the fault begins.

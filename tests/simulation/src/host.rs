@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use aeterna_host::LocalShards;
@@ -17,14 +17,19 @@ use aeterna_repo::shards::{
 use aeterna_repo::{Activated, ClusterShards, ManagerError, catalog};
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
 use crate::catalog::{Catalog, CatalogError, Document, Rows};
 use crate::checker::{Checker, Moment};
 use crate::index::Index;
+use crate::membership::{DiskReport, Heartbeats};
+use crate::network::host_name;
 
 const CATALOG_TIMEOUT: Duration = Duration::from_millis(500);
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// Number of unanswered probes in a row after which the database counts as lost.
+const PROBES: usize = 2;
 
 pub struct HostSetup {
     pub node: usize,
@@ -33,6 +38,8 @@ pub struct HostSetup {
     pub cold: ColdStorage,
     pub catalog: Catalog,
     pub checker: Arc<Checker>,
+    pub is_full: Arc<AtomicBool>,
+    pub heartbeats: Arc<Heartbeats>,
 }
 
 /// Returns settings with short intervals, because a simulation lasts only minutes.
@@ -52,6 +59,9 @@ fn config((cluster, shards): (Uuid, u32), cold: ColdStorage) -> ClusterShards {
 pub struct Host {
     shards: Arc<Shards>,
     indexes: Arc<Indexes>,
+    count: u32,
+    heartbeats: Arc<Heartbeats>,
+    failed_probes: AtomicUsize,
 }
 
 pub struct ReadResult {
@@ -69,6 +79,7 @@ struct Indexes {
     open: Mutex<BTreeMap<u32, OpenShard>>,
     writing: Mutex<BTreeMap<u32, Arc<tokio::sync::Mutex<()>>>>,
     in_flight: AtomicUsize,
+    is_full: Arc<AtomicBool>,
 }
 
 #[derive(Default)]
@@ -109,9 +120,17 @@ impl Indexes {
         })
     }
 
+    fn can_write(&self) -> bool {
+        !self.is_full.load(Ordering::Relaxed)
+    }
+
     fn read(&self, shard: u32) -> Result<Index, ManagerError> {
         self.disk(Index::open(&self.places(shard).folder))
     }
+}
+
+fn places(disk: &Path, shard: u32) -> ShardPaths {
+    ShardPaths::new(disk.to_owned(), disk.join(format!("{shard:04}")), shard)
 }
 
 fn manager_error(fence: Fence, error: CatalogError) -> ManagerError {
@@ -124,7 +143,7 @@ fn manager_error(fence: Fence, error: CatalogError) -> ManagerError {
 
 impl ShardBackend for Indexes {
     fn places(&self, shard: u32) -> ShardPaths {
-        ShardPaths::new(self.disk.clone(), self.disk.join(format!("{shard:04}")), shard)
+        places(&self.disk, shard)
     }
 
     fn is_stopping(&self) -> bool {
@@ -156,6 +175,10 @@ impl ShardBackend for Indexes {
     }
 
     async fn replace(&self, shard: u32, exchange: Exchange) -> Result<(), ManagerError> {
+        if !self.can_write() {
+            let (path, source) = (self.disk.clone(), io::ErrorKind::StorageFull.into());
+            return Err(ManagerError::Io { action: "cannot write to", path, source });
+        }
         let was_upload = self.with(shard, |open| open.is_upload);
         // An index that did not come from an upload may have documents that were never uploaded, and may lose them.
         let before = if was_upload { self.documents(shard) } else { BTreeSet::new() };
@@ -244,19 +267,70 @@ impl ShardBackend for Indexes {
 
 impl Host {
     pub fn new(parts: HostSetup) -> Arc<Self> {
-        let HostSetup { node, disk, cluster, cold, catalog, checker } = parts;
+        let HostSetup { node, disk, cluster, cold, catalog, checker, is_full, heartbeats } = parts;
         let (open, writing, in_flight) = Default::default();
-        let indexes = Indexes { node, disk, catalog, checker, open, writing, in_flight };
+        let indexes = Indexes { node, disk, catalog, checker, open, writing, in_flight, is_full };
         Arc::new(Self {
             shards: Arc::new(Shards::new(config(cluster, cold))),
             indexes: Arc::new(indexes),
+            count: cluster.1,
+            heartbeats,
+            failed_probes: AtomicUsize::new(0),
         })
     }
 
-    pub fn start(&self) {
+    pub fn start(self: &Arc<Self>) {
+        tokio::spawn(Arc::clone(self).probe_database());
         let (indexes, shards) = (&self.indexes, &self.shards);
         tokio::spawn(shards::upload(Arc::clone(indexes), Arc::clone(shards)));
         tokio::spawn(shards::follow(Arc::clone(indexes), Arc::clone(shards)));
+    }
+
+    async fn probe_database(self: Arc<Self>) {
+        loop {
+            match timeout(PROBE_INTERVAL, self.indexes.catalog.answers()).await {
+                Ok(true) => self.failed_probes.store(0, Ordering::Relaxed),
+                Ok(false) | Err(_) => _ = self.failed_probes.fetch_add(1, Ordering::Relaxed),
+            }
+            sleep(PROBE_INTERVAL).await;
+        }
+    }
+
+    pub fn on_disk(&self) -> Vec<u32> {
+        let is_there = |shard: &u32| {
+            self.shards.held(*shard).is_some() || self.indexes.places(*shard).has_files()
+        };
+        (0..self.count).filter(is_there).collect()
+    }
+
+    pub fn report(&self) -> DiskReport {
+        let is_real = |shard: &u32| {
+            let (held, open) = (self.shards.held(*shard), self.indexes.open.lock());
+            held.zip(open.get(shard)).is_some_and(|(held, OpenShard { index, .. })| {
+                let fence = Fence { shard: *shard, epoch: held.epoch };
+                index.is_on_disk() && self.indexes.checker.is_recent(fence, index.documents())
+            })
+        };
+        DiskReport {
+            copies: self.shards.current_copies(),
+            on_disk: self.on_disk(),
+            can_write: self.indexes.can_write(),
+            reaches_database: self.failed_probes.load(Ordering::Relaxed) < PROBES,
+            real: (0..self.count).filter(is_real).collect(),
+        }
+    }
+
+    /// Returns the documents of a shard on the disks of the other nodes, which are beside this one's.
+    fn documents_elsewhere(&self, shard: u32) -> io::Result<BTreeSet<Document>> {
+        let own = &self.indexes.disk;
+        let mut documents = BTreeSet::new();
+        for disk in std::fs::read_dir(own.parent().unwrap_or(own))? {
+            let disk = disk?.path();
+            if disk != *own {
+                documents.extend(Index::open(&places(&disk, shard).folder)?.documents());
+            }
+        }
+        Ok(documents)
     }
 
     pub fn is_at_work(&self) -> bool {
@@ -328,7 +402,7 @@ impl Host {
         let Ok(rows) = self.indexes.catalog.rows_of(shard).await else { return };
         let planned: Vec<Document> = rows.planned.into_iter().collect();
         // A closed shard must not be written.
-        if !is_served() || planned.is_empty() {
+        if !is_served() || planned.is_empty() || !self.indexes.can_write() {
             return;
         }
         self.indexes.with(shard, |open| {
@@ -398,6 +472,28 @@ impl LocalShards for Host {
 
     async fn release(&self, shard: u32, upload: bool) -> Result<(), ManagerError> {
         shards::release(&*self.indexes, &self.shards, shard, upload).await
+    }
+
+    fn left_behind(&self) -> Vec<u32> {
+        let is_left = |shard: &u32| {
+            self.shards.held(*shard).is_none() && self.indexes.places(*shard).has_files()
+        };
+        (0..self.count).filter(is_left).collect()
+    }
+
+    async fn discard(&self, shard: u32) -> Result<bool, ManagerError> {
+        let Indexes { node, checker, catalog, .. } = &*self.indexes;
+        let mut holders = self.heartbeats.real_holders(shard);
+        holders.retain(|name| name.as_str() != host_name(*node));
+        let deleted = self.indexes.read(shard)?;
+        let is_done = shards::discard(&*self.indexes, &self.shards, shard).await?;
+        if !self.indexes.places(shard).has_files() {
+            self.indexes.log(|| format!("deleted shard {shard}"));
+            let mut kept = self.indexes.disk(self.documents_elsewhere(shard))?;
+            kept.extend(catalog.planned(shard));
+            checker.check_deletion((*node, shard), &holders, deleted.documents(), &kept);
+        }
+        Ok(is_done)
     }
 
     fn states(&self) -> Vec<ShardStatus> {

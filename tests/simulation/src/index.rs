@@ -49,6 +49,11 @@ impl Index {
         !self.folder.as_os_str().is_empty()
     }
 
+    /// Returns whether the index is open and its files still exist. There are none before the first commit.
+    pub fn is_on_disk(&self) -> bool {
+        self.is_open() && (self.generation() == 0 || self.folder.join(MANIFEST_FILE).exists())
+    }
+
     pub fn generation(&self) -> u64 {
         self.manifest.generation
     }

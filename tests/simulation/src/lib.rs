@@ -22,6 +22,7 @@ mod randomness;
 mod recovery;
 mod remote;
 mod run;
+mod scenarios;
 mod shutdown;
 mod store;
 

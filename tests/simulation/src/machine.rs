@@ -6,6 +6,7 @@
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use aeterna_testkit::Random;
@@ -76,6 +77,8 @@ pub struct Machine {
     pub latency: Arc<DiskLatency>,
     /// Folder for the disk with the shards.
     pub folder: PathBuf,
+    /// Whether the disk with the shards has no space.
+    pub is_full: Arc<AtomicBool>,
     /// Rate of the clock, in thousandths.
     pub rate: u64,
     clock: Option<Clock>,
@@ -92,6 +95,7 @@ impl Machine {
             disk: Disk::default(),
             latency,
             folder,
+            is_full: Arc::default(),
             rate: NORMAL_CLOCK_RATE,
             clock: None,
             rng,

@@ -30,12 +30,18 @@ struct Arguments {
     #[cfg(feature = "mistakes")]
     #[arg(long, value_name = "NAME")]
     mistake: Option<aeterna_simulation::mistakes::Mistake>,
+    /// Inject a known bug about green or the deletion of shards
+    #[cfg(feature = "mistakes")]
+    #[arg(long, value_name = "NAME")]
+    disk_mistake: Option<aeterna_simulation::mistakes::DiskMistake>,
 }
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     #[cfg(feature = "mistakes")]
     aeterna_simulation::mistakes::make(arguments.mistake);
+    #[cfg(feature = "mistakes")]
+    aeterna_simulation::mistakes::make_with_disks(arguments.disk_mistake);
     let begun = Instant::now();
     let known = if arguments.regressions { regressions() } else { Vec::new() };
     let range = arguments.from..arguments.from.saturating_add(arguments.seeds);

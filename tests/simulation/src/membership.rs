@@ -1,12 +1,12 @@
 //! Simulates the gossip with heartbeats that each node sends to all others. chitchat itself cannot be used, because its
 //! random choice of peers does not follow from the seed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::{Electorate, RaftId};
-use aeterna_cluster::gossip::Liveness;
+use aeterna_cluster::gossip::{Holdings, HoldingsView, Liveness};
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::supervisor::MembershipApi;
 use aeterna_cluster::supervisor::view::{PeerView, PeersView};
@@ -31,6 +31,29 @@ pub struct NodeReport {
     pub map_version: u64,
     /// The shards that the node serves, with their sizes in bytes.
     pub serving: BTreeMap<u32, u64>,
+    pub disk: DiskReport,
+}
+
+/// A node's [`Holdings`], with the truth about them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskReport {
+    pub copies: Vec<u32>,
+    pub on_disk: Vec<u32>,
+    pub can_write: bool,
+    pub reaches_database: bool,
+    /// The shards that the node really had when it made this report. Only checks read this: gossip is always somewhat
+    /// late, so a conclusion from it can only be as true as its reports were.
+    pub real: BTreeSet<u32>,
+}
+
+impl DiskReport {
+    fn holdings(&self) -> Arc<Holdings> {
+        let mut disk = aeterna_repo::shards::DiskReport::default();
+        disk.copies.extend(&self.copies);
+        disk.bytes.extend(self.on_disk.iter().map(|shard| (*shard, 1)));
+        disk.is_unwritable = !self.can_write;
+        Arc::new(aeterna_host::holdings(&disk, self.reaches_database))
+    }
 }
 
 struct Peer {
@@ -43,6 +66,7 @@ struct Peer {
 struct Peers {
     known: BTreeMap<NodeName, Peer>,
     view: Arc<PeersView>,
+    holdings: Arc<HoldingsView>,
     made: Instant,
 }
 
@@ -54,7 +78,8 @@ pub struct Heartbeats {
 
 impl Heartbeats {
     pub fn new(me: NodeName, timeout: Duration) -> Arc<Self> {
-        let state = Peers { known: BTreeMap::new(), view: Arc::default(), made: Instant::now() };
+        let (known, view, holdings) = Default::default();
+        let state = Peers { known, view, holdings, made: Instant::now() };
         Arc::new(Self { me, timeout, state: Mutex::new(state) })
     }
 
@@ -81,6 +106,19 @@ impl Heartbeats {
             }
         }
         self.renew(&mut state);
+    }
+
+    /// Returns the nodes that really had a shard at their last report that has arrived here.
+    pub fn real_holders(&self, shard: u32) -> BTreeSet<NodeName> {
+        let state = self.state.lock();
+        let holders =
+            state.known.iter().filter(|(_, known)| known.facts.disk.real.contains(&shard));
+        holders.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Returns the view as it was last renewed. Unlike [`MembershipApi::peers`], this needs no node's clock.
+    pub fn last_peers(&self) -> Arc<PeersView> {
+        Arc::clone(&self.state.lock().view)
     }
 
     fn renew(&self, state: &mut Peers) {
@@ -133,12 +171,17 @@ impl Peers {
         let now = Instant::now();
         match self.known.get_mut(name) {
             None => {
+                Arc::make_mut(&mut self.holdings).insert(name.clone(), facts.disk.holdings());
                 self.known.insert(name.clone(), Peer { facts, since: now, is_seen: false });
             }
             Some(known) => {
                 let was = (known.facts.generation, known.facts.heartbeat);
                 let is = (facts.generation, facts.heartbeat);
                 if is > was {
+                    if facts.disk != known.facts.disk {
+                        Arc::make_mut(&mut self.holdings)
+                            .insert(name.clone(), facts.disk.holdings());
+                    }
                     let is_seen = known.is_seen || is.0 == was.0;
                     *known = Peer { facts, since: now, is_seen };
                 }
@@ -154,5 +197,9 @@ impl MembershipApi for Heartbeats {
             self.renew(&mut state);
         }
         Arc::clone(&state.view)
+    }
+
+    fn holdings(&self) -> Arc<HoldingsView> {
+        Arc::clone(&self.state.lock().holdings)
     }
 }

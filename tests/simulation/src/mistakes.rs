@@ -52,6 +52,23 @@ impl ValueEnum for Mistake {
     }
 }
 
+/// Bugs in the use of the nodes' reports about their disks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[non_exhaustive]
+pub enum DiskMistake {
+    /// A copy counts for green as soon as the shard map names it.
+    GreenByNames,
+    /// A moved shard is deleted before other nodes have it.
+    DeletedAtOnce,
+}
+
+/// Chooses the bug for all simulations of this process.
+#[cfg(feature = "mistakes")]
+pub fn make_with_disks(mistake: Option<DiskMistake>) {
+    aeterna_cluster::copies::trust_names(mistake == Some(DiskMistake::GreenByNames));
+    aeterna_cluster::supervisor::delete_shards_at_once(mistake == Some(DiskMistake::DeletedAtOnce));
+}
+
 #[cfg(feature = "mistakes")]
 mod chosen {
     use aeterna_repo::shards::mistakes::make as make_with_shards;

@@ -3,13 +3,15 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::{Consensus, ConsensusConfig};
+use aeterna_cluster::copies::Copies;
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::peers::ControlService;
 use aeterna_cluster::router::{Router, Target};
-use aeterna_cluster::shard_map::Command;
+use aeterna_cluster::shard_map::{Command, Member, Shard};
 use aeterna_cluster::supervisor::rules::Rules;
 use aeterna_cluster::supervisor::{MembershipApi, Parts, Supervisor, SupervisorConfig};
 use aeterna_proto::{ProposeRequest, RaftRequest, ShardMapRequest};
@@ -36,6 +38,8 @@ use crate::shutdown::{self, Shutdown, ShutdownPhase};
 use crate::store::Store;
 
 pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(4);
+/// Number of documents on a page.
+pub const PAGE: usize = 2;
 const INDEX_INTERVAL: Duration = Duration::from_millis(300);
 const FORWARD_DEADLINE: Duration = Duration::from_secs(3);
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(6);
@@ -60,6 +64,7 @@ pub struct Setup {
     /// How often the Raft group has been recreated, according to cold storage.
     pub incarnation: u32,
     pub folder: PathBuf,
+    pub is_full: Arc<AtomicBool>,
     /// The disk's identity and its record of the cluster's claim.
     pub known: Arc<Mutex<KnownClaim>>,
     /// Minimum time without a leader before the node becomes a candidate.
@@ -85,6 +90,30 @@ pub struct RunningNode {
     pub host: Arc<Host>,
     pub supervisor: Arc<Supervisor>,
     pub ending: Arc<Shutdown>,
+    pub heartbeats: Arc<Heartbeats>,
+}
+
+impl RunningNode {
+    /// Returns whether the node would report the cluster as green, like `node::cluster::status`. The real code counts
+    /// the copies.
+    pub fn is_green(&self, size: Size) -> bool {
+        let (map, peers) = (self.router.map(), self.heartbeats.last_peers());
+        let holdings = self.heartbeats.holdings();
+        let is_running = |name: &NodeName| peers.get(name).is_some_and(|peer| !peer.gone());
+        let is_well = |(name, member): (&NodeName, &Member)| {
+            !member.leaving
+                && peers
+                    .get(name)
+                    .is_some_and(|peer| peer.alive() && !peer.suspected && !peer.draining)
+                && holdings.get(name).is_some_and(|disk| disk.can_write && disk.reaches_database)
+        };
+        let is_complete = |(id, shard): (ShardId, &Shard)| {
+            let owner = shard.owner.as_ref().and_then(|owner| peers.get(owner));
+            owner.is_some_and(|owner| owner.shard_bytes.contains_key(&id))
+                && Copies::of(id, size.copies, &map, &holdings, is_running).is_complete()
+        };
+        map.members().iter().all(is_well) && (0..).map(ShardId).zip(map.shards()).all(is_complete)
+    }
 }
 
 /// Returns limits with short times, because a simulation lasts only minutes.
@@ -174,6 +203,8 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
         cold,
         catalog: setup.catalog.clone(),
         checker: Arc::clone(checker),
+        is_full: Arc::clone(&setup.is_full),
+        heartbeats: Arc::clone(&heartbeats),
     });
     let config = SupervisorConfig { rules: rules(*size), ..SupervisorConfig::default() };
     let supervisor = Arc::new(Supervisor::start(
@@ -187,7 +218,7 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
         },
     ));
     let ending = Shutdown::begin();
-    let running = RunningNode { consensus, router, host, supervisor, ending };
+    let running = RunningNode { consensus, router, host, supervisor, ending, heartbeats };
     let node = Node {
         answers: ControlService {
             consensus: Arc::clone(&running.consensus),
@@ -196,24 +227,15 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
         },
         process: running.clone(),
         calls: Arc::clone(&calls),
-        heartbeats: Arc::clone(&heartbeats),
     };
     *begun.lock() = Some(running.clone());
     checker.log(|| format!("{name} takes part as disk {}", running.consensus.raft_id()));
-    let seen = Arc::clone(&heartbeats);
-    tokio::spawn(beat(
-        *number,
-        *generation,
-        size.nodes,
-        running.clone(),
-        Arc::clone(&calls),
-        heartbeats,
-    ));
+    tokio::spawn(beat(*number, *generation, size.nodes, running.clone(), Arc::clone(&calls)));
     tokio::spawn(shutdown::run(running.clone(), *number, Arc::clone(checker)));
     tokio::spawn(work(Arc::clone(&running.host)));
     running.host.start();
     if is_made(Mistake::BootstrapFromGossip) {
-        tokio::spawn(found_if_first(running.clone(), Arc::clone(&seen)));
+        tokio::spawn(found_if_first(running.clone()));
     } else if is_founder {
         tokio::spawn(found(Arc::clone(&running.consensus)));
     }
@@ -252,9 +274,9 @@ async fn claim(setup: &Setup, cold: &ColdStorage) -> (ClusterClaim, bool) {
 }
 
 /// Deliberate bug: founds the Raft group based on the gossip view.
-async fn found_if_first(process: RunningNode, heartbeats: Arc<Heartbeats>) {
+async fn found_if_first(process: RunningNode) {
     sleep(4 * INTERVAL).await;
-    if heartbeats.peers().keys().next() == Some(process.router.me()) {
+    if process.heartbeats.peers().keys().next() == Some(process.router.me()) {
         found(process.consensus).await;
     }
 }
@@ -271,7 +293,6 @@ async fn beat(
     nodes: usize,
     process: RunningNode,
     calls: Arc<Calls>,
-    heartbeats: Arc<Heartbeats>,
 ) {
     let mut heartbeat = 0;
     let mut ticks = interval(INTERVAL);
@@ -280,7 +301,7 @@ async fn beat(
         ticks.tick().await;
         heartbeat += 1;
         let serving = process.host.serving().into_keys().map(|shard| (shard, 1)).collect();
-        let message = heartbeats.beat(NodeReport {
+        let message = process.heartbeats.beat(NodeReport {
             generation,
             heartbeat,
             raft_id: process.consensus.raft_id().0,
@@ -291,6 +312,7 @@ async fn beat(
             left: process.ending.is(ShutdownPhase::Left),
             map_version: process.router.map().version(),
             serving,
+            disk: process.host.report(),
         });
         for other in (0..nodes).filter(|other| *other != number) {
             calls.send_heartbeat(other, &message);
@@ -314,6 +336,8 @@ pub struct ShardRequest {
     pub epoch: Option<u64>,
     /// Whether copies are asked before the owner, as searches do when the owner is slow.
     pub hedges: bool,
+    /// Limits the answer to one page of the documents after this one.
+    pub after: Option<Document>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -334,7 +358,6 @@ struct Node {
     answers: ControlService,
     process: RunningNode,
     calls: Arc<Calls>,
-    heartbeats: Arc<Heartbeats>,
 }
 
 impl Node {
@@ -405,7 +428,10 @@ impl Node {
         let map = self.process.router.map();
         let newest = map.shard(ShardId(asked.shard)).map_or(0, |shard| shard.epoch.0).max(epoch);
         let found = self.process.host.read(asked.shard, newest).await?;
-        let documents = found.documents.into_iter().collect();
+        let documents = match asked.after {
+            Some(after) => found.documents.range(after + 1..).take(PAGE).copied().collect(),
+            None => found.documents.into_iter().collect(),
+        };
         Ok(ShardResponse { epoch: found.epoch, documents, is_complete: found.is_complete })
     }
 }
@@ -465,6 +491,6 @@ impl Handler for Node {
     }
 
     fn on_heartbeat(&self, _from: usize, body: &[u8]) {
-        self.heartbeats.on_heartbeat(body);
+        self.process.heartbeats.on_heartbeat(body);
     }
 }

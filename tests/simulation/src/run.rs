@@ -3,6 +3,7 @@
 
 use std::panic::catch_unwind;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::Status;
@@ -16,8 +17,9 @@ use crate::network::host_name;
 use crate::node::HEARTBEAT_TIMEOUT;
 use crate::randomness;
 use crate::remote::LinkQuality;
+use crate::scenarios::{lose_database, restart_all, wait_until};
 
-const FAULT_PHASE: Duration = Duration::from_secs(40);
+const FAULT_PHASE: Duration = Duration::from_secs(30);
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(120);
 const STABLE_FOR: Duration = Duration::from_secs(1);
 const CRASHES_AT_VOTES: u32 = 4;
@@ -78,7 +80,13 @@ fn simulate(seed: u64) -> anyhow::Result<Report> {
     cluster.checker.log(|| format!("{size:?}, {plan:?}"));
     let (active, next) = Default::default();
     let mut injector = FaultInjector { rng, plan, active, next, at_votes: None, at_work: None };
-    while cluster.now < FAULT_PHASE && cluster.checker.failure().is_none() {
+    let mut fault_phase = FAULT_PHASE;
+    if size.copies > 1 && injector.rng.permille(500) {
+        restart_all(&mut cluster, &mut injector.rng)?;
+        fault_phase = cluster.now + FAULT_PHASE / 2;
+    }
+    cluster.clients.allow_moves();
+    while cluster.now < fault_phase && cluster.checker.failure().is_none() {
         injector.advance(&mut cluster)?;
         cluster.step()?;
     }
@@ -92,6 +100,11 @@ fn simulate(seed: u64) -> anyhow::Result<Report> {
     if cluster.checker.failure().is_none() && injector.rng.permille(250) {
         lose_majority(&mut cluster, &mut injector.rng)?;
     }
+    if cluster.checker.failure().is_none() && injector.rng.permille(100) {
+        lose_database(&mut cluster, &mut injector.rng)?;
+        heal(&mut cluster)?;
+    }
+    wait_until(&mut cluster, "after everything has healed", Cluster::undeleted)?;
     let checker = Arc::clone(&cluster.checker);
     Ok(Report {
         wrong: checker.failure(),
@@ -268,6 +281,10 @@ impl FaultInjector {
             Fault::Clock(node, rate) => cluster.slots[node].machine.rate = rate,
             Fault::NoStore(node) => cluster.store.set_cut(node, true),
             Fault::NoDatabase(node) => cluster.database.set_cut(node, true),
+            Fault::LostDatabase => cluster.cut_database(true),
+            Fault::FullDisk(node) => {
+                cluster.slots[node].machine.is_full.store(true, Ordering::Relaxed)
+            }
             Fault::BadStore => cluster.store.set_quality(BAD_STORE),
             Fault::BadDatabase => cluster.database.set_quality(BAD_DATABASE),
             Fault::CrashAtVotes { leader, others: (one, other) } => {
@@ -371,6 +388,10 @@ fn end(fault: &Fault, cluster: &mut Cluster) {
         Fault::Clock(node, _) => cluster.slots[node].machine.rate = NORMAL_CLOCK_RATE,
         Fault::NoStore(node) => cluster.store.set_cut(node, false),
         Fault::NoDatabase(node) => cluster.database.set_cut(node, false),
+        Fault::LostDatabase => cluster.cut_database(false),
+        Fault::FullDisk(node) => {
+            cluster.slots[node].machine.is_full.store(false, Ordering::Relaxed)
+        }
         Fault::BadStore => cluster.store.set_quality(LinkQuality::HEALTHY),
         Fault::BadDatabase => cluster.database.set_quality(LinkQuality::HEALTHY),
         Fault::CrashAtVotes { others: (one, other), .. } => {

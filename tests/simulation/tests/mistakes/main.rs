@@ -6,11 +6,16 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use aeterna_repo::shards::mistakes::Mistake as OfShards;
-use aeterna_simulation::mistakes::{Mistake, make};
+use aeterna_simulation::mistakes::{DiskMistake, Mistake, make, make_with_disks};
 use aeterna_simulation::run;
 use clap::ValueEnum;
 
-const SEEDS: u64 = 400;
+const SEEDS: u64 = 1_000;
+
+const DISK_MISTAKES: [(DiskMistake, &[&str]); 2] = [
+    (DiskMistake::GreenByNames, &["reports green, but"]),
+    (DiskMistake::DeletedAtOnce, &["which no other node has", "deletes the only copy"]),
+];
 
 /// Returns substrings of the failure messages that a bug is expected to cause.
 fn signs(mistake: Mistake) -> &'static [&'static str] {
@@ -56,14 +61,13 @@ fn known_seeds(mistake: Mistake) -> &'static [u64] {
 }
 
 /// Returns the problem that was found, and its seed.
-fn find(mistake: Mistake) -> Option<(u64, String)> {
-    make(Some(mistake));
-    let seeds = Mutex::new(known_seeds(mistake).iter().copied().chain(1..=SEEDS));
+fn find(known_seeds: &[u64], signs: &[&str]) -> Option<(u64, String)> {
+    let seeds = Mutex::new(known_seeds.iter().copied().chain(1..=SEEDS));
     let found = AtomicBool::new(false);
     let look = || {
         while !found.load(Ordering::Relaxed) {
             let seed = seeds.lock().unwrap().next()?;
-            let is_sign = |wrong: &String| signs(mistake).iter().any(|sign| wrong.contains(sign));
+            let is_sign = |wrong: &String| signs.iter().any(|sign| wrong.contains(sign));
             if let Some(wrong) = run(seed).unwrap().wrong.filter(is_sign) {
                 found.store(true, Ordering::Relaxed);
                 return Some((seed, wrong));
@@ -79,16 +83,19 @@ fn find(mistake: Mistake) -> Option<(u64, String)> {
 
 #[test]
 fn each_known_mistake_is_found() {
-    let found: Vec<_> = Mistake::value_variants()
-        .iter()
-        .map(|mistake| {
-            let found = find(*mistake);
-            println!("{mistake:?}: {found:?}");
-            (mistake, found)
-        })
-        .collect();
+    let mut found = Vec::new();
+    for &mistake in Mistake::value_variants() {
+        make(Some(mistake));
+        found.push((format!("{mistake:?}"), find(known_seeds(mistake), signs(mistake))));
+    }
     make(None);
+    for (mistake, signs) in DISK_MISTAKES {
+        make_with_disks(Some(mistake));
+        found.push((format!("{mistake:?}"), find(&[], signs)));
+    }
+    make_with_disks(None);
+    println!("{found:#?}");
     for (mistake, found) in found {
-        assert!(found.is_some(), "{mistake:?} is not found within {SEEDS} seeds");
+        assert!(found.is_some(), "{mistake} is not found within {SEEDS} seeds");
     }
 }
