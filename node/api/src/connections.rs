@@ -210,11 +210,25 @@ fn exposed<S: Serializer>(secret: &Secret, serializer: S) -> Result<S::Ok, S::Er
     serializer.serialize_str(secret.expose())
 }
 
+/// Returns a connection's URL as it is shown. The query of a list's URL may select a branch, or hold a token or signature.
+pub fn with_masked_secrets(url: &str) -> String {
+    const SECRET_WORDS: [&str; 8] =
+        ["token", "secret", "sig", "key", "pass", "auth", "credential", "jwt"];
+    let Some((start, query)) = url.split_once('?') else { return url.to_owned() };
+    let masked = |parameter: &str| match parameter.split_once('=') {
+        Some((name, _)) if SECRET_WORDS.iter().any(|word| name.to_lowercase().contains(word)) => {
+            format!("{name}=***")
+        }
+        _ => parameter.to_owned(),
+    };
+    format!("{start}?{}", Vec::from_iter(query.split('&').map(masked)).join("&"))
+}
+
 impl Connection {
     pub fn new(connection: catalog::Connection, counts: catalog::ConnectedCounts) -> Self {
         Self {
             id: connection.id.to_string(),
-            url: connection.url,
+            url: with_masked_secrets(&connection.url),
             kind: connection.kind,
             filter: serde_json::from_str(&connection.filter).unwrap_or_default(),
             exclude_paths: Vec::new(),
@@ -273,4 +287,27 @@ pub struct PreviewedRepository {
     /// The repository's name on the forge.
     pub name: String,
     pub public: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_secret_parameters_are_masked() {
+        for (url, shown) in [
+            ("https://a.example/acme", "https://a.example/acme"),
+            ("https://a.example/keys?ref=main", "https://a.example/keys?ref=main"),
+            (
+                "https://a.example/l?ref=a&private_token=x",
+                "https://a.example/l?ref=a&private_token=***",
+            ),
+            (
+                "https://a.example/l?X-Amz-Signature=x=&raw",
+                "https://a.example/l?X-Amz-Signature=***&raw",
+            ),
+        ] {
+            assert_eq!(with_masked_secrets(url), shown);
+        }
+    }
 }

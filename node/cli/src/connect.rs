@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use aeterna_node_api::connections::{
-    ConnectRequest, Connection, ConnectionList, FilterChange, Permissions,
+    ConnectRequest, Connection, ConnectionList, FilterChange, Permissions, with_masked_secrets,
 };
 use reqwest::Method;
 
@@ -136,7 +136,9 @@ async fn find(client: &Client, which: &str) -> Result<Connection, CommandError> 
             .replace("/users/", "/scm/~")
     };
     let list: ConnectionList = get(client, &["connections"], &[]).await?;
-    let is_meant = |one: &Connection| one.id == which || plain(&one.url) == plain(which);
+    let url = plain(&with_masked_secrets(which));
+    let is_meant =
+        |one: &Connection| one.id == which || plain(&with_masked_secrets(&one.url)) == url;
     list.connections.into_iter().find(is_meant).ok_or_else(|| {
         let which = aeterna_access::without_secrets(which);
         let which = printable(which.as_bytes());

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use aeterna_access::audit::{AuditEvent, Object};
-use aeterna_access::{Action, Caller, SignIn};
+use aeterna_access::{Action, Caller, SignIn, without_secrets};
 use aeterna_repo::ManagerError;
 
 use super::{ConnectError, Forges};
@@ -68,12 +68,13 @@ impl Forges {
     ) -> Result<(), ConnectError> {
         // A server without access control keeps no audit log.
         if caller.sign_in != SignIn::Local {
+            let url = without_secrets(url);
             let mut lists = lists_of(repositories);
             if lists.is_empty() {
                 lists.push(format!("connection to {url}"));
             }
             let event = |name| {
-                let object = Object { name, url: Some(url.to_owned()), id: None };
+                let object = Object { name, url: Some(url.clone()), id: None };
                 AuditEvent::decision(caller, WIDEN, &object, widening.operation(), may_widen)
             };
             let events: Vec<AuditEvent> = lists.into_iter().map(event).collect();
