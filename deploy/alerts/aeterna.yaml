@@ -1,4 +1,4 @@
-# Alerts for Prometheus. docs/alerts.md has a runbook for each alert.
+# Alerts for Prometheus. docs/runbooks.md has a runbook for each alert.
 groups:
   - name: aeterna
     rules:
@@ -11,7 +11,7 @@ groups:
         annotations:
           summary: "Dead nodes in the search cluster: {{ $value }}"
           description: "Other nodes own their shards now. Searches are complete, with less capacity."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternanodedead
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternanodedead
       - alert: AeternaNoLeader
         expr: >-
           max(code_search_raft_has_leader) == 0
@@ -21,7 +21,7 @@ groups:
         annotations:
           summary: "The search cluster has no leader"
           description: "Shards of dead nodes stay unserved, and no node can be drained or removed."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternanoleader
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternanoleader
       - alert: AeternaNodeUnreachable
         expr: >-
           max(code_search_nodes_unreachable) > 0
@@ -31,7 +31,7 @@ groups:
         annotations:
           summary: "Live nodes that another node cannot call: {{ $value }}"
           description: "Searches lack the shards of these nodes, and say so."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternanodeunreachable
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternanodeunreachable
       - alert: AeternaCertificateExpires
         expr: >-
           code_search_certificate_left_ratio < 0.1
@@ -41,7 +41,7 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} for {{ $labels.purpose }} has {{ $value | humanizePercentage }} of its time left"
           description: "It was not renewed. Once it has expired, nobody can connect."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternacertificateexpires
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternacertificateexpires
       - alert: AeternaShardsNotServed
         expr: >-
           max(sum by (instance) (code_search_shards{state=~"unassigned|unavailable"})) > 0
@@ -51,7 +51,7 @@ groups:
         annotations:
           summary: "Shards without a running owner: {{ $value }}"
           description: "These shards are not updated. Without a replica, searches lack their repositories, and say so."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternashardsnotserved
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternashardsnotserved
       - alert: AeternaCopiesMissing
         expr: >-
           max(code_search_cluster_missing_copies) > 0
@@ -61,7 +61,7 @@ groups:
         annotations:
           summary: "Missing copies of shards: {{ $value }}"
           description: "Stopping or losing another node may make searches incomplete."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternacopiesmissing
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternacopiesmissing
       - alert: AeternaSearchesIncomplete
         expr: >-
           sum(rate(code_search_searches_incomplete_total{reason=~"shard.+"}[5m])) / sum(rate(code_search_searches_total[5m])) > 0.01
@@ -71,7 +71,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of searches are incomplete"
           description: "They reached their time limit, or a node did not answer. Repositories that cannot be indexed are not counted."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternasearchesincomplete
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternasearchesincomplete
       - alert: AeternaSearchesSlow
         expr: >-
           histogram_quantile(0.95, sum by (le) (rate(code_search_search_duration_seconds_bucket[5m]))) > 1
@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: "One search in 20 takes more than {{ $value | humanizeDuration }}"
           description: "Most searches take milliseconds."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternasearchesslow
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternasearchesslow
       - alert: AeternaRequestsFail
         expr: >-
           sum(rate(code_search_http_requests_total{status=~"5.."}[5m])) / sum(rate(code_search_http_requests_total[5m])) > 0.01
@@ -91,7 +91,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of requests fail"
           description: "They are answered with a status of 500 or more."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternarequestsfail
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternarequestsfail
       - alert: AeternaRequestsRefused
         expr: >-
           sum(rate(code_search_http_requests_total{status="429"}[5m])) / sum(rate(code_search_http_requests_total[5m])) > 0.05
@@ -101,7 +101,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of requests are refused as too many"
           description: "Clients ask for more than their limits or the nodes allow."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternarequestsrefused
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternarequestsrefused
       - alert: AeternaDiskNearlyFull
         expr: >-
           code_search_disk_used_ratio > 0.9
@@ -111,7 +111,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
           description: "Above `cluster.disk_high_percent` a node gets no more shards; above `indexing.disk_critical_percent` indexing pauses."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternadisknearlyfull
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternadisknearlyfull
       - alert: AeternaIndexingPaused
         expr: >-
           code_search_indexing_paused == 1
@@ -121,7 +121,7 @@ groups:
         annotations:
           summary: "Indexing pauses on {{ $labels.instance }}"
           description: "Its disk is full or nearly full. Searches go on, and find what was indexed before."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternaindexingpaused
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternaindexingpaused
       - alert: AeternaRepositoriesFail
         expr: >-
           max(code_search_repositories{state="error"}) / max(sum by (instance) (code_search_repositories)) > 0.05
@@ -131,7 +131,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the repositories cannot be fetched or indexed"
           description: "They are searched as they were when that worked last."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternarepositoriesfail
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternarepositoriesfail
       - alert: AeternaForgePermissionsOutdated
         expr: >-
           max(code_search_forge_permissions_outdated) > 0
@@ -141,7 +141,7 @@ groups:
         annotations:
           summary: "Private repositories of {{ $value }} connected forges are hidden"
           description: "Their read permissions could not be refreshed from the forge in time. Only the administrator token finds them."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternaforgepermissionsoutdated
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternaforgepermissionsoutdated
       - alert: AeternaColdStorageFails
         expr: >-
           sum by (operation) (increase(code_search_cold_storage_operations_total{outcome=~"failed|denied"}[10m])) > 0
@@ -151,7 +151,7 @@ groups:
         annotations:
           summary: "Cold storage does not answer: {{ $labels.operation }}"
           description: "If a node is lost now, what it indexed since its last upload has to be indexed again."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternacoldstoragefails
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternacoldstoragefails
       - alert: AeternaUploadsLate
         expr: >-
           max(code_search_oldest_upload_seconds) > 900
@@ -161,7 +161,7 @@ groups:
         annotations:
           summary: "Cold storage has lacked a change for {{ $value | humanizeDuration }}"
           description: "If its node is lost, the change has to be indexed again."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternauploadslate
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternauploadslate
       - alert: AeternaLeaderChanges
         expr: >-
           max(increase(code_search_raft_elections_total[15m])) > 5
@@ -171,7 +171,7 @@ groups:
         annotations:
           summary: "Leaders elected in 15 minutes: {{ $value | humanize }}"
           description: "Nodes do not hear from each other in time."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternaleaderchanges
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternaleaderchanges
       - alert: AeternaBackupMissing
         expr: >-
           time() - max by (kind) (code_search_last_backup_timestamp_seconds) > 36 * 3600
@@ -181,7 +181,7 @@ groups:
         annotations:
           summary: "No backup of the {{ $labels.kind }} in the last 36 hours"
           description: "If it is lost now, what changed since the last backup may be lost for good."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternabackupmissing
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternabackupmissing
       - alert: AeternaDrillMissing
         expr: >-
           time() - (max(code_search_last_restore_drill_timestamp_seconds) > 0) > 8 * 24 * 3600
@@ -191,4 +191,4 @@ groups:
         annotations:
           summary: "No restore drill succeeded in the last 8 days"
           description: "The backups may be incomplete."
-          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternadrillmissing
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternadrillmissing

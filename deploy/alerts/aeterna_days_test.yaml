@@ -22,7 +22,7 @@ tests:
             exp_annotations:
               summary: "No backup of the database in the last 36 hours"
               description: "If it is lost now, what changed since the last backup may be lost for good."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternabackupmissing
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternabackupmissing
   - name: AeternaBackupMissing does not fire
     interval: 1m
     input_series:
@@ -47,7 +47,7 @@ tests:
             exp_annotations:
               summary: "No restore drill succeeded in the last 8 days"
               description: "The backups may be incomplete."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternadrillmissing
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternadrillmissing
   - name: AeternaDrillMissing does not fire
     interval: 1m
     input_series:

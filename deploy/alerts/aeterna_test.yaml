@@ -17,7 +17,7 @@ tests:
             exp_annotations:
               summary: "Dead nodes in the search cluster: 1"
               description: "Other nodes own their shards now. Searches are complete, with less capacity."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternanodedead
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternanodedead
   - name: AeternaNodeDead does not fire
     interval: 1m
     input_series:
@@ -42,7 +42,7 @@ tests:
             exp_annotations:
               summary: "The search cluster has no leader"
               description: "Shards of dead nodes stay unserved, and no node can be drained or removed."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternanoleader
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternanoleader
   - name: AeternaNoLeader does not fire
     interval: 1m
     input_series:
@@ -67,7 +67,7 @@ tests:
             exp_annotations:
               summary: "Live nodes that another node cannot call: 2"
               description: "Searches lack the shards of these nodes, and say so."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternanodeunreachable
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternanodeunreachable
   - name: AeternaNodeUnreachable does not fire
     interval: 1m
     input_series:
@@ -92,7 +92,7 @@ tests:
             exp_annotations:
               summary: "The certificate of a for nodes has 5% of its time left"
               description: "It was not renewed. Once it has expired, nobody can connect."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternacertificateexpires
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternacertificateexpires
   - name: AeternaCertificateExpires does not fire
     interval: 1m
     input_series:
@@ -115,7 +115,7 @@ tests:
             exp_annotations:
               summary: "Missing copies of shards: 2"
               description: "Stopping or losing another node may make searches incomplete."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternacopiesmissing
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternacopiesmissing
   - name: AeternaCopiesMissing does not fire
     interval: 1m
     input_series:
@@ -138,7 +138,7 @@ tests:
             exp_annotations:
               summary: "Shards without a running owner: 3"
               description: "These shards are not updated. Without a replica, searches lack their repositories, and say so."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternashardsnotserved
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternashardsnotserved
   - name: AeternaShardsNotServed does not fire
     interval: 1m
     input_series:
@@ -163,7 +163,7 @@ tests:
             exp_annotations:
               summary: "10% of searches are incomplete"
               description: "They reached their time limit, or a node did not answer. Repositories that cannot be indexed are not counted."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternasearchesincomplete
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternasearchesincomplete
   - name: AeternaSearchesIncomplete does not fire
     interval: 1m
     input_series:
@@ -192,7 +192,7 @@ tests:
             exp_annotations:
               summary: "One search in 20 takes more than 2.425s"
               description: "Most searches take milliseconds."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternasearchesslow
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternasearchesslow
   - name: AeternaSearchesSlow does not fire
     interval: 1m
     input_series:
@@ -221,7 +221,7 @@ tests:
             exp_annotations:
               summary: "10% of requests fail"
               description: "They are answered with a status of 500 or more."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternarequestsfail
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternarequestsfail
   - name: AeternaRequestsFail does not fire
     interval: 1m
     input_series:
@@ -248,7 +248,7 @@ tests:
             exp_annotations:
               summary: "10% of requests are refused as too many"
               description: "Clients ask for more than their limits or the nodes allow."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternarequestsrefused
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternarequestsrefused
   - name: AeternaRequestsRefused does not fire
     interval: 1m
     input_series:
@@ -274,7 +274,7 @@ tests:
             exp_annotations:
               summary: "The disk of a is 95% full"
               description: "Above `cluster.disk_high_percent` a node gets no more shards; above `indexing.disk_critical_percent` indexing pauses."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternadisknearlyfull
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternadisknearlyfull
   - name: AeternaDiskNearlyFull does not fire
     interval: 1m
     input_series:
@@ -298,7 +298,7 @@ tests:
             exp_annotations:
               summary: "Indexing pauses on a"
               description: "Its disk is full or nearly full. Searches go on, and find what was indexed before."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternaindexingpaused
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternaindexingpaused
   - name: AeternaIndexingPaused does not fire
     interval: 1m
     input_series:
@@ -323,7 +323,7 @@ tests:
             exp_annotations:
               summary: "10% of the repositories cannot be fetched or indexed"
               description: "They are searched as they were when that worked last."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternarepositoriesfail
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternarepositoriesfail
   - name: AeternaRepositoriesFail does not fire
     interval: 1m
     input_series:
@@ -348,7 +348,7 @@ tests:
             exp_annotations:
               summary: "Private repositories of 2 connected forges are hidden"
               description: "Their read permissions could not be refreshed from the forge in time. Only the administrator token finds them."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternaforgepermissionsoutdated
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternaforgepermissionsoutdated
   - name: AeternaForgePermissionsOutdated does not fire
     interval: 1m
     input_series:
@@ -372,7 +372,7 @@ tests:
             exp_annotations:
               summary: "Cold storage does not answer: write"
               description: "If a node is lost now, what it indexed since its last upload has to be indexed again."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternacoldstoragefails
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternacoldstoragefails
   - name: AeternaColdStorageFails does not fire
     interval: 1m
     input_series:
@@ -395,7 +395,7 @@ tests:
             exp_annotations:
               summary: "Cold storage has lacked a change for 30m 0s"
               description: "If its node is lost, the change has to be indexed again."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternauploadslate
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternauploadslate
   - name: AeternaUploadsLate does not fire
     interval: 1m
     input_series:
@@ -418,7 +418,7 @@ tests:
             exp_annotations:
               summary: "Leaders elected in 15 minutes: 15"
               description: "Nodes do not hear from each other in time."
-              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternaleaderchanges
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternaleaderchanges
   - name: AeternaLeaderChanges does not fire
     interval: 1m
     input_series:

@@ -15,13 +15,13 @@ macro_rules! pages {
 pub static PAGES: &[Page] = pages![
     Some("Searching") => [
         "local"
-        "query-compatibility"
+        "query-language"
         "command-line"
         "web"
         "history"
         "navigation"
         "questions"
-        "migrations"
+        "structure"
         "saved-searches"
         "search-alerts"
         "agents-and-editors"
@@ -39,7 +39,7 @@ pub static PAGES: &[Page] = pages![
         "cluster"
         "kubernetes"
         "recovery"
-        "alerts"
+        "runbooks"
         "cluster-internals"
     ];
     Some("Reference") => [
@@ -75,7 +75,7 @@ mod tests {
     use std::fs;
     use std::path::Path;
 
-    use aeterna_node_web::manual::{html_of, sections};
+    use aeterna_node_web::manual::{find, html_of, sections};
 
     use super::*;
 
@@ -90,7 +90,12 @@ mod tests {
             }
         }
         let names: BTreeSet<String> = PAGES.iter().map(|page| page.name.to_owned()).collect();
-        assert_eq!(names, files, "left: in this file; right: in docs/");
+        assert!(names.is_subset(&files));
+        for former in files.difference(&names) {
+            let page = find(PAGES, former).unwrap_or_else(|| panic!("{former} is not listed"));
+            let text = fs::read_to_string(root.join(format!("{former}.md"))).unwrap();
+            assert_eq!(text, format!("Moved to [{0}.md]({0}.md).\n", page.name));
+        }
         assert!(PAGES.iter().all(|page| page.text.starts_with("# ")));
     }
 

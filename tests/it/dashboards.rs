@@ -142,13 +142,13 @@ fn alerts_fire_on_their_conditions_and_have_advice() {
     assert!(tested.status.success(), "{}", String::from_utf8_lossy(&tested.stderr));
     let rules = fs::read_to_string(deploy("alerts/aeterna.yaml")).unwrap();
     let tests = files.map(|file| fs::read_to_string(file).unwrap()).concat();
-    let manual = fs::read_to_string(deploy("../docs/alerts.md")).unwrap();
+    let manual = fs::read_to_string(deploy("../docs/runbooks.md")).unwrap();
     let names: Vec<&str> =
         rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
     assert!(names.len() > 10, "{names:?}");
     for name in names {
-        assert!(manual.contains(&format!("\n## {name}\n")), "docs/alerts.md lacks {name}");
-        assert!(rules.contains(&format!("docs/alerts.md#{}\n", name.to_lowercase())), "{name}");
+        assert!(manual.contains(&format!("\n## {name}\n")), "docs/runbooks.md lacks {name}");
+        assert!(rules.contains(&format!("docs/runbooks.md#{}\n", name.to_lowercase())), "{name}");
         for test in ["fires", "does not fire"] {
             assert!(tests.contains(&format!("- name: {name} {test}\n")), "{name} {test}");
         }

@@ -1,4 +1,4 @@
-//! Tests the meaning of queries, and the examples in `docs/query-compatibility.md`.
+//! Tests the meaning of queries, and the examples in `docs/query-language.md`.
 
 use std::path::{Path, PathBuf};
 
@@ -23,7 +23,7 @@ fn queries_mean_what_the_table_says() {
 }
 
 fn page() -> PathBuf {
-    Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap()).join("../docs/query-compatibility.md")
+    Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap()).join("../docs/query-language.md")
 }
 
 #[test]

@@ -32,8 +32,17 @@ pub fn sections(manual: &[Page]) -> Vec<Section<'_>> {
     groups.filter_map(|pages| Some(Section { title: pages.first()?.section?, pages })).collect()
 }
 
+/// Former names of pages, each with the current one. Links and scripts still use them.
+const RENAMED: [(&str, &str); 3] = [
+    ("alerts", "runbooks"),
+    ("migrations", "structure"),
+    ("query-compatibility", "query-language"),
+];
+
+/// Finds a page by its current or former name.
 pub fn find<'a>(manual: &'a [Page], name: &str) -> Option<&'a Page> {
-    manual.iter().find(|page| page.name == name)
+    let named = |name: &str| manual.iter().find(|page| page.name == name);
+    named(name).or_else(|| named(RENAMED.iter().find(|(former, _)| *former == name)?.1))
 }
 
 /// Base URL for links to files that are not compiled in.
