@@ -144,6 +144,11 @@ impl<'a> Planner<'a> {
         self.context.stopping.contains(self.names[node])
     }
 
+    /// An owner without the database serves its shards read-only.
+    pub(super) fn reaches_database(&self, node: usize) -> bool {
+        self.reports[node].is_none_or(|report| report.reaches_database)
+    }
+
     pub(super) fn is_unwritable(&self, node: usize) -> bool {
         self.context.unwritable.contains(self.names[node])
     }
@@ -294,13 +299,15 @@ impl<'a> Planner<'a> {
     /// otherwise the least full one.
     pub(super) fn pick(&self, shard: usize, others: &[usize]) -> Option<usize> {
         let has_room = |node: usize| self.has_room(shard, node);
-        self.pick_by(shard, others, has_room, |node| self.fullness(node))
+        self.pick_by(shard, others, |_| true, has_room, |node| self.fullness(node))
     }
 
     /// Like [`Self::pick`], but for the owner. A node has room if the shard fits into its share of owned shards.
     pub(super) fn pick_owner(&self, shard: usize, others: &[usize]) -> Option<usize> {
         let has_room = |node: usize| self.missing(node) >= Some(self.weight(shard));
-        self.pick_by(shard, others, has_room, |node| self.ownership(node))
+        let ownership = |node: usize| self.ownership(node);
+        self.pick_by(shard, others, |node| self.reaches_database(node), has_room, ownership)
+            .or_else(|| self.pick_by(shard, others, |_| true, has_room, ownership))
     }
 
     /// Returns a shard's former owner if it is eligible for a copy. That node still has most of the shard's files.
@@ -318,11 +325,15 @@ impl<'a> Planner<'a> {
         &self,
         shard: usize,
         others: &[usize],
+        is_eligible: impl Fn(usize) -> bool,
         has_room: impl Fn(usize) -> bool,
         fullness: impl Fn(usize) -> u128,
     ) -> Option<usize> {
         let active = |node: &usize| {
-            self.is_active(*node) && !others.contains(node) && self.fits(shard, *node)
+            self.is_active(*node)
+                && is_eligible(*node)
+                && !others.contains(node)
+                && self.fits(shard, *node)
         };
         let apart = |node: &usize| active(node) && self.is_in_other_zone(others, *node);
         // The ring is tried first, because a few lookups usually find a node with room. Only otherwise are all nodes

@@ -96,19 +96,22 @@ fn find_owner(planner: &mut Planner, shard: usize) {
 /// making one, else any node with room.
 fn successor(planner: &Planner, shard: usize) -> Option<usize> {
     let held = &planner.shards[shard];
+    let can_wait = held.owner.is_some_and(|owner| !planner.is_stopping(owner));
     let nodes = (0..planner.names.len()).filter(|node| planner.may_keep_shards(*node));
     let promoted = nodes
+        .filter(|node| !can_wait || planner.reaches_database(*node))
         .filter(|node| held.replicas.contains(node) || planner.has_copy(shard, *node))
         .min_by_key(|node| {
             (
                 !planner.has_copy(shard, *node),
+                !planner.reaches_database(*node),
                 !planner.is_active(*node),
                 planner.ownership(*node),
                 *node,
             )
         });
     let chosen = promoted.or_else(|| planner.pick_owner(shard, held.owner.as_slice()));
-    if chosen.is_some() || held.owner.is_some_and(|owner| !planner.is_stopping(owner)) {
+    if chosen.is_some() || can_wait {
         return chosen;
     }
     // Nobody would serve the shard otherwise.

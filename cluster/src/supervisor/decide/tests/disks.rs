@@ -289,3 +289,18 @@ fn only_the_shards_of_dead_nodes_change_owners_without_the_database() {
     assert_eq!(disks.world.owned(2), owned);
     assert!(disks.world.owned(1).contains(&shard) && disks.is_green());
 }
+
+#[test]
+fn a_node_without_the_database_gets_no_shards_that_others_can_take() {
+    for (copies, is_killed) in [(1, false), (2, false), (1, true), (3, true)] {
+        let mut disks = Disks::new(4, 24, copies);
+        let before = disks.world.owned(2);
+        disks.report(2).reaches_database = false;
+        match is_killed {
+            true => disks.world.silence(1),
+            false => _ = disks.world.map.apply(Command::Leave { node: name(1) }),
+        }
+        disks.run(secs(12));
+        assert_eq!((disks.world.owned(1), disks.world.owned(2)), (Vec::new(), before), "{copies}");
+    }
+}
