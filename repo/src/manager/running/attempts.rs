@@ -37,6 +37,8 @@ const MAX_WAIT: Duration = Duration::from_secs(300);
 const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// A download is not blamed for a kill before the process has grown by this much.
 const SUSPICIOUS_GROWTH_KIB: u64 = 16 << 10;
+/// After this time, a suspect's download lets other work run until the process grows.
+const MAX_DOWNLOAD_ALONE: Duration = Duration::from_secs(5);
 const MEMORY_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -268,7 +270,8 @@ pub(crate) struct Attempt<'a> {
     work: Work,
     /// The watched repositories, with their counts before this attempt.
     counted: Vec<(RepositoryId, Count)>,
-    alone: Option<OwnedRwLockWriteGuard<()>>,
+    is_cancelled: &'a (dyn Fn() -> bool + Sync),
+    alone: Mutex<Option<OwnedRwLockWriteGuard<()>>>,
     _shared: Option<OwnedRwLockReadGuard<()>>,
 }
 
@@ -278,31 +281,19 @@ impl<'a> Attempt<'a> {
         inner: &'a Inner,
         work: Work,
         id: Option<RepositoryId>,
-        is_cancelled: &(dyn Fn() -> bool + Sync),
+        is_cancelled: &'a (dyn Fn() -> bool + Sync),
     ) -> Self {
         let attempts = &inner.running.attempts;
         let is_suspect = id.is_some_and(|id| attempts.is_suspect(id, work));
         let turns = Arc::clone(&attempts.turns);
-        let turn = async move {
-            match is_suspect {
-                true => (Some(turns.write_owned().await), None),
-                false => (None, Some(turns.read_owned().await)),
-            }
+        let (alone, _shared) = match is_suspect {
+            true => (wait_for(turns.write_owned(), is_cancelled).await, None),
+            false => (None, wait_for(turns.read_owned(), is_cancelled).await),
         };
-        let until = Instant::now() + MAX_WAIT;
-        let given_up = async {
-            while !is_cancelled() && Instant::now() < until {
-                tokio::time::sleep(CANCEL_CHECK_INTERVAL).await;
-            }
-        };
-        let (alone, _shared) = tokio::select! {
-            biased;
-            guards = turn => guards,
-            () = given_up => (None, None),
-        };
-        let mut attempt = Self { inner, work, counted: Vec::new(), alone, _shared };
+        let alone = Mutex::new(alone);
+        let mut attempt = Self { inner, work, counted: Vec::new(), is_cancelled, alone, _shared };
         if let Some(id) = id.filter(|_| !is_cancelled()) {
-            if attempt.alone.is_some() {
+            if attempt.is_alone() {
                 let work = work.names().0;
                 tracing::info!(repository = %id, work, "running alone, after kills during earlier attempts");
             }
@@ -311,10 +302,14 @@ impl<'a> Attempt<'a> {
         attempt
     }
 
+    fn is_alone(&self) -> bool {
+        self.alone.lock().is_some()
+    }
+
     /// Whether a further repository may join the batch.
     pub(crate) fn admits(&self, id: RepositoryId) -> bool {
         let attempts = &self.inner.running.attempts;
-        self.alone.is_none() && !attempts.is_suspect(id, self.work) && !attempts.is_set_aside(id)
+        !self.is_alone() && !attempts.is_suspect(id, self.work) && !attempts.is_set_aside(id)
     }
 
     pub(crate) async fn add(&mut self, id: RepositoryId) {
@@ -325,7 +320,7 @@ impl<'a> Attempt<'a> {
             watched.count
         };
         self.counted.push((id, before));
-        self.count(id, before.next(self.alone.is_some())).await;
+        self.count(id, before.next(self.is_alone())).await;
     }
 
     /// Work goes on if it cannot be counted: no node takes it over without the catalog either.
@@ -341,7 +336,7 @@ impl<'a> Attempt<'a> {
     /// Runs a step that waits for the network, and so may last until any kill. The attempt is not blamed for a kill
     /// meanwhile, unless the process grows.
     pub(crate) async fn download<T>(&self, step: impl Future<Output = T>) -> T {
-        let suspect = self.counted.first().copied().filter(|_| self.alone.is_some());
+        let suspect = self.counted.first().copied().filter(|_| self.is_alone());
         let Some(((id, before), used)) = suspect.and_then(|one| Some((one, used_kib()?))) else {
             return step.await;
         };
@@ -353,12 +348,21 @@ impl<'a> Attempt<'a> {
             result
         };
         let blame = async {
+            let began = Instant::now();
             while !has_ended.load(Ordering::Relaxed)
                 && used_kib().is_some_and(|now| now < used + SUSPICIOUS_GROWTH_KIB)
             {
+                if began.elapsed() >= MAX_DOWNLOAD_ALONE {
+                    *self.alone.lock() = None;
+                }
                 tokio::time::sleep(MEMORY_CHECK_INTERVAL).await;
             }
-            self.count(id, before.next(true)).await;
+            if !self.is_alone() {
+                let turns = Arc::clone(&self.inner.running.attempts.turns);
+                let alone = wait_for(turns.write_owned(), self.is_cancelled).await;
+                *self.alone.lock() = alone;
+            }
+            self.count(id, before.next(self.is_alone())).await;
         };
         tokio::join!(step, blame).0
     }
@@ -376,6 +380,24 @@ impl<'a> Attempt<'a> {
                 false => known.watched.insert(key, Watched { count, is_running: false }),
             };
         }
+    }
+}
+
+/// Returns `None` if the work is cancelled first, or after [`MAX_WAIT`].
+async fn wait_for<T>(
+    turn: impl Future<Output = T>,
+    is_cancelled: &(dyn Fn() -> bool + Sync),
+) -> Option<T> {
+    let until = Instant::now() + MAX_WAIT;
+    let given_up = async {
+        while !is_cancelled() && Instant::now() < until {
+            tokio::time::sleep(CANCEL_CHECK_INTERVAL).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        turn = turn => Some(turn),
+        () = given_up => None,
     }
 }
 
