@@ -19,7 +19,7 @@ const CLICKS_OF_NAME: usize = 4;
 /// A word is skipped once this many clicks on it found no name, because it is probably a keyword or comment text.
 const MAX_MISSES: usize = 4;
 const SECOND_PAGES: usize = 20;
-/// The head of the table in `docs/navigation-accuracy.md`.
+/// The head of the table in `benches/README.md`.
 const HEADER: &str = "| request | count | median, ms | 95th percentile, ms | maximum, ms | places, median \
                       | with a next page | incomplete |\n|---|---|---|---|---|---|---|---|";
 

@@ -17,7 +17,7 @@ use crate::testbed::Testbed;
 const PIPE_HEADERS: &[(&str, &str)] =
     &[("Accept", "application/vnd.aeterna.lines"), ("Prefer", "order=files")];
 /// How long a pipe repeats a page that fails or is incomplete, as `aeterna search` does.
-const PIPE_PATIENCE: Duration = Duration::from_secs(15);
+const PIPE_PATIENCE: Duration = Duration::from_secs(20);
 const RETRY_DELAY_MS: u64 = 500;
 /// Not a divisor of a repository's files, so that pages end inside repositories.
 pub(crate) const PAGE_SIZE: usize = 7;

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, anyhow};
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 
-use crate::check::{self, Rules, STALENESS_OF_COPIES};
+use crate::check::{self, Rules};
 use crate::clients::{self, Writer, WriterState};
 use crate::faults::{self, Schedule};
 use crate::history::{Entry, Format, clock};
@@ -23,6 +23,9 @@ const READERS: usize = 2;
 const WRITERS: usize = 2;
 /// Time limit for the cluster to settle after a fault has been undone.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
+/// Maximum age in microseconds of a complete answer from a copy. A copy reports after ten seconds that it is behind;
+/// the other two seconds allow for delays in measuring.
+const STALENESS_OF_COPIES: u64 = 12_000_000;
 /// Environment variables that are passed on to the nodes.
 const INHERITED_VARIABLES: [&str; 8] = [
     "DATABASE_URL",

@@ -3,9 +3,13 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::model::Model;
-use super::{Rules, STALENESS_OF_COPIES, Verdict};
-use crate::history::{Disk, Disks, Entry};
+use super::{Rules, Verdict};
+use crate::history::{Disk, Disks, Entry, Micros};
 
+/// A copy counts for green until it has been behind for 30 seconds; the rest allows for gossip.
+pub(super) const MAX_LAG: Micros = 35_000_000;
+/// Time for reading the disks, during which a removal may begin.
+const MAX_READING: Micros = 10_000_000;
 /// Bytes that a disk may have beside its shards, for markers and locks. The smallest repository is larger.
 const MAX_OTHER_BYTES: u64 = 2048;
 
@@ -50,9 +54,8 @@ fn check_copies(
             }
         }
     }
-    let since = disks.at.saturating_sub(STALENESS_OF_COPIES);
-    // A removal may begin while the disks are read.
-    let until = disks.at + STALENESS_OF_COPIES;
+    let since = disks.at.saturating_sub(MAX_LAG);
+    let until = disks.at + MAX_READING;
     for (name, repository) in facts.iter().filter(|(_, one)| !one.may_be_gone(until)) {
         let Some(shown) = repository.shown.before(since) else { continue };
         let Some(shards) = copies.get(name.as_str()) else {

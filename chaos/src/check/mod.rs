@@ -16,9 +16,6 @@ use crate::history::{Entry, Micros, clock};
 
 /// The client that sends the final requests, after all faults and changes have ended.
 pub(crate) const JUDGE: &str = "judge";
-/// Maximum age in microseconds of a complete answer from a copy. A copy reports after ten seconds that it is behind;
-/// the other two seconds allow for delays in measuring.
-pub(crate) const STALENESS_OF_COPIES: Micros = 12_000_000;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Rules {

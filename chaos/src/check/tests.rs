@@ -2,7 +2,8 @@
 
 use aeterna_xtask::workload::{Found, Kind, Message, Read};
 
-use super::{JUDGE, Rules, STALENESS_OF_COPIES, Verdict, judge};
+use super::disks::MAX_LAG;
+use super::{JUDGE, Rules, Verdict, judge};
 use crate::history::{
     Answer, Call, Disk, Disks, Ending, Entry, FaultRecord, Format, Indexed, LongAnswer, Operation,
     Push, Span, View,
@@ -325,7 +326,7 @@ fn disk(node: &str, held: &[u32], number: u32) -> Disk {
 #[test]
 fn green_needs_every_copy_on_a_holders_disk() {
     let green = |at, disks: &[Disk]| [Entry::Green(Disks { at, disks: disks.to_vec() })];
-    let (late, owner) = (100 + STALENESS_OF_COPIES, || disk("node-1", &[3], 2));
+    let (late, owner) = (100 + MAX_LAG, || disk("node-1", &[3], 2));
     assert_with_copies(2, &green(late, &[owner(), disk("node-2", &[3], 2)]), "");
     let empty = Disk { indexed: Vec::new(), ..disk("node-2", &[3], 2) };
     assert_with_copies(
