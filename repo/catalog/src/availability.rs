@@ -1,8 +1,10 @@
 //! Tracks whether PostgreSQL answers, so that reads do not wait for a database that is down.
 //!
-//! Changes and background work keep waiting for their timeouts, which lets them outlast a failover.
+//! Changes and background work keep waiting for their timeouts, which lets them outlast a failover. A database that is
+//! merely slow must not count as down: that takes a refusal or a long silence, with no answer to anything on this node.
 
 use std::io;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
@@ -11,12 +13,15 @@ use sqlx::Error;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::postgres::Connections;
+use super::postgres::{Connections, timeout_error};
 use super::{Catalog, Pool};
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
+/// Silence is counted in steps, so that the time in which this process is paused or starved does not count.
+const SILENCE_STEP: Duration = Duration::from_millis(100);
+const SILENCE_STEPS: u32 = 50;
 /// How long a read that has lost its connection waits for the next probe to confirm an outage.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(3);
 
 tokio::task_local! {
     static IN_READ: ();
@@ -35,11 +40,12 @@ pub(crate) fn is_in_read() -> bool {
 #[derive(Debug)]
 pub(crate) struct Availability {
     is_down: watch::Sender<bool>,
+    answers: AtomicU64,
 }
 
 impl Availability {
     pub(crate) fn new() -> Self {
-        Self { is_down: watch::Sender::new(false) }
+        Self { is_down: watch::Sender::new(false), answers: AtomicU64::new(0) }
     }
 
     fn is_down(&self) -> bool {
@@ -47,14 +53,39 @@ impl Availability {
     }
 
     pub(crate) fn note_answer(&self) {
+        self.answers.fetch_add(1, Ordering::Relaxed);
         if self.is_down() && self.is_down.send_replace(false) {
             tracing::info!("the database answers again");
         }
     }
 
-    fn note_failure(&self, error: &Error) {
-        if !self.is_down.send_replace(true) {
-            tracing::warn!(%error, "the database is unavailable; reads are answered from memory");
+    /// Waits for one interval. If the database has answered nothing in it, runs `probe` and records the outcome.
+    async fn check(&self, probe: impl Future<Output = Result<(), Error>>) {
+        let before = self.answers.load(Ordering::Relaxed);
+        let has_answered = || self.answers.load(Ordering::Relaxed) != before;
+        sleep(PROBE_INTERVAL).await;
+        let silence = async {
+            for _ in 0..SILENCE_STEPS {
+                if has_answered() {
+                    break;
+                }
+                sleep(SILENCE_STEP).await;
+            }
+        };
+        let probed = tokio::select! {
+            biased;
+            () = silence => Err(timeout_error()),
+            probed = probe => probed,
+        };
+        match probed {
+            Ok(()) => self.note_answer(),
+            Err(Error::PoolClosed) => {}
+            Err(_) if has_answered() => {}
+            Err(error) => {
+                if !self.is_down.send_replace(true) {
+                    tracing::warn!(%error, "the database is unavailable; reads are answered from memory");
+                }
+            }
         }
     }
 
@@ -111,12 +142,31 @@ impl Catalog {
 }
 
 async fn probe_regularly(connections: &Connections) {
-    loop {
-        match connections.probe().await {
-            _ if connections.is_closed() => return,
-            Ok(()) => connections.availability.note_answer(),
-            Err(error) => connections.availability.note_failure(&error),
+    while !connections.is_closed() {
+        connections.availability.check(connections.probe()).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_failed_probe_is_no_outage_while_other_statements_are_answered() {
+        let availability = Availability::new();
+        let answered = async |is_silent: bool| {
+            availability.note_answer();
+            if is_silent { pending().await } else { Err(timeout_error()) }
+        };
+        for is_silent in [true, false] {
+            availability.check(answered(is_silent)).await;
+            assert!(!availability.is_down());
         }
-        sleep(PROBE_INTERVAL).await;
+        availability.check(async { Err(timeout_error()) }).await;
+        assert!(availability.is_down());
+        availability.check(async { Ok(()) }).await;
+        assert!(!availability.is_down());
     }
 }

@@ -106,8 +106,12 @@ impl Catalog {
             }
             moved + changed > 0
         });
-        if is_new && self.fence.is_none() {
-            self.count_unfenced_change(id).await?;
+        // The change is committed, so the caller must go on to request its job.
+        if is_new
+            && self.fence.is_none()
+            && let Err(error) = self.count_unfenced_change(id).await
+        {
+            tracing::warn!(%error, repository = %id, "other nodes may notice a new description late");
         }
         Ok(is_new)
     }

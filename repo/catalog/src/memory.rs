@@ -52,6 +52,10 @@ fn name_of(record: &Record) -> (String, String) {
 }
 
 impl Entries {
+    fn is_complete(&self) -> bool {
+        self.is_loaded && self.by_id.len() < MAX_ENTRIES
+    }
+
     fn put(&mut self, id: RepositoryId, read_at: Instant, record: Option<Record>) {
         let is_full = self.by_id.len() >= MAX_ENTRIES;
         if self.by_id.get(&id).map_or(is_full, |old| old.read_at > read_at) {
@@ -176,7 +180,7 @@ impl Memory {
     /// Like [`Catalog::list_in`]. Returns `None` unless all repositories are known.
     pub(crate) fn list(&self, filter: &ListFilter, stage: Option<Stage>) -> Option<Vec<Record>> {
         let entries = self.entries.lock();
-        if !entries.is_loaded || entries.by_id.len() >= MAX_ENTRIES {
+        if !entries.is_complete() {
             return None;
         }
         let after = (filter.tenant.clone(), filter.after.clone().unwrap_or_default());
@@ -236,6 +240,11 @@ impl HoldsChanges for SqliteConnection {
 }
 
 impl Catalog {
+    /// Returns whether this node has all repositories in memory, so that one that it lacks was removed.
+    pub fn is_memory_complete(&self) -> bool {
+        self.memory.entries.lock().is_complete()
+    }
+
     /// Returns a query's result. If a read has failed because the database is down, returns what `recall` finds instead.
     pub(crate) async fn or_from_memory<T>(
         &self,

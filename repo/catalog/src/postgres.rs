@@ -48,8 +48,6 @@ const PING_TIMEOUT: Duration = Duration::from_secs(2);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a probe waits for the pool, whose connections may all be in use, before it also opens its own.
 const PROBE_POOL_PATIENCE: Duration = Duration::from_millis(500);
-/// A server that answers no probe in this time is silent.
-const PROBE_TIMEOUT: Duration = Duration::from_millis(2_500);
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Begins a transaction that the server ends if its node is paused or has vanished, as its locks
@@ -268,7 +266,7 @@ impl Connections {
         Ok(Lease { connection, session, health: ConnectionHealth::default() })
     }
 
-    /// Checks that the server answers.
+    /// Checks that the server answers. The caller limits the wait.
     pub(super) async fn probe(&self) -> Result<(), Error> {
         let pooled = pin!(async { self.lease().await.map(drop) });
         let direct = pin!(async {
@@ -284,10 +282,7 @@ impl Connections {
             failover::accepts_writes(&mut connection).await?;
             connection.close().await
         });
-        match timeout(PROBE_TIMEOUT, select(pooled, direct)).await {
-            Ok(First::Left((answer, _)) | First::Right((answer, _))) => answer,
-            Err(_) => Err(timeout_error()),
-        }
+        select(pooled, direct).await.factor_first().0
     }
 
     pub(super) fn is_closed(&self) -> bool {

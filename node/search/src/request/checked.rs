@@ -45,7 +45,9 @@ impl Authorized {
             Ok(repository) => repository,
             Err(error) if state.manager.catalog().is_available() => return Err(error.into()),
             // The owner's refusal must be final, as a replica may not have heard of a removal.
-            Err(_) if self.is_forwarded_read => return Err(not_found(what).into()),
+            Err(_) if self.is_forwarded_read && state.manager.catalog().is_memory_complete() => {
+                return Err(not_found(what).into());
+            }
             // One answer for hidden, removed and unknown repositories, of which the last may exist.
             Err(_) => {
                 let detail = "the database is unavailable, and this node knows no such repository; \
