@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aeterna_node_api::repos::{
     AddRequest, EventList, NotIndexedFile, NotIndexedList, Repository, RepositoryList,
@@ -21,6 +21,8 @@ use crate::repo_args::{RepoArgs, RepoCommand};
 
 /// Polling interval of `--wait`.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// How long `--wait` repeats a poll that is refused with 503, as during a failover.
+const UNAVAILABLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Page size of list requests.
 const PAGE: &str = "1000";
 
@@ -265,9 +267,20 @@ impl RepoCommands {
                     return Ok(Exit::Error);
                 }
             }
+            repository = self.poll(&repository.id).await?;
+        }
+    }
+
+    async fn poll(&self, id: &str) -> Result<Repository, ClientError> {
+        let until = Instant::now() + UNAVAILABLE_TIMEOUT;
+        loop {
             tokio::time::sleep(POLL_INTERVAL).await;
-            let id = repository.id.clone();
-            repository = self.get(&id).await?;
+            let request = self.client.request(Method::GET, &["api", "v1", "repos", id]);
+            match self.client.json(request).await {
+                Err(ClientError::Problem(problem))
+                    if problem.status == 503 && Instant::now() < until => {}
+                answer => return answer,
+            }
         }
     }
 
