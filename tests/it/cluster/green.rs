@@ -78,7 +78,9 @@ fn a_shard_whose_replica_answers_is_yellow_without_its_owner() {
     let leader =
         cluster.nodes.iter().position(|node| status["raft"]["leader"] == node.name.as_str());
     let (leader, other) = (leader.unwrap(), 1 - leader.unwrap());
-    super::give(&cluster, leader, "owner/repository0", leader);
+    if cluster.owner_of(leader, "owner/repository0") != leader {
+        super::give(&cluster, leader, "owner/repository0", leader);
+    }
     cluster.wait_for(other, "green", |status| status["status"] == "green");
     cluster.kill(leader);
     let status = cluster.wait_for(other, "searched in replicas", |status| {
