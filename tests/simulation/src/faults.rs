@@ -21,6 +21,8 @@ pub enum Fault {
     Delay(Duration),
     Crash(usize),
     CrashWithDisks(usize),
+    /// A node is down until it has lost its shards, and returns while no other node can restore them from cold storage.
+    CrashWithoutSuccessor(usize),
     /// A node stops in an orderly way, and starts again later with its disks.
     Drain(usize),
     /// A node's process is paused for some time, as by SIGSTOP.
@@ -82,7 +84,7 @@ const fn kind(name: &'static str, make: fn(usize, usize, &mut Random) -> Fault) 
     Kind { name, make }
 }
 
-const KINDS: [Kind; 19] = [
+const KINDS: [Kind; 20] = [
     kind("Partition", |one, other, _| Fault::Partition(one, other)),
     kind("OneWayPartition", |from, to, _| Fault::OneWayPartition { from, to }),
     kind("Isolation", |one, _, _| Fault::Isolation(one)),
@@ -90,6 +92,7 @@ const KINDS: [Kind; 19] = [
     kind("Delay", |_, _, rng| Fault::Delay(rng.millis(100, 1_500))),
     kind("Crash", |one, _, _| Fault::Crash(one)),
     kind("CrashWithDisks", |one, _, _| Fault::CrashWithDisks(one)),
+    kind("CrashWithoutSuccessor", |one, _, _| Fault::CrashWithoutSuccessor(one)),
     kind("Drain", |one, _, _| Fault::Drain(one)),
     kind("Pause", |one, _, _| Fault::Pause(one)),
     kind("PauseAtWork", |one, _, _| Fault::PauseAtWork(one)),

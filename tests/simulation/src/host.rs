@@ -484,7 +484,10 @@ impl LocalShards for Host {
     async fn discard(&self, shard: u32) -> Result<bool, ManagerError> {
         let Indexes { node, checker, catalog, .. } = &*self.indexes;
         let mut holders = self.heartbeats.real_holders(shard);
-        holders.retain(|name| name.as_str() != host_name(*node));
+        let peers = self.heartbeats.last_peers();
+        holders.retain(|name| {
+            name.as_str() != host_name(*node) && peers.get(name).is_some_and(|peer| peer.alive())
+        });
         let deleted = self.indexes.read(shard)?;
         let is_done = shards::discard(&*self.indexes, &self.shards, shard).await?;
         if !self.indexes.places(shard).has_files() {

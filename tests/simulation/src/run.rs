@@ -26,6 +26,7 @@ const CRASHES_AT_VOTES: u32 = 4;
 const MIN_VOTE_CRASH_DURATION: Duration = Duration::from_secs(12);
 /// How long the leader is down, so that others become candidates.
 const LEADERLESS: Duration = Duration::from_secs(4);
+const SHARDS_LOST_AFTER: Duration = HEARTBEAT_TIMEOUT.saturating_add(Duration::from_secs(2));
 
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
 const FOREVER: Duration = Duration::from_secs(100_000);
@@ -238,10 +239,16 @@ impl FaultInjector {
             (*leader, *others) = group;
             lasts = lasts.max(MIN_VOTE_CRASH_DURATION);
         }
+        if let Fault::CrashWithoutSuccessor(_) = fault {
+            lasts += 2 * SHARDS_LOST_AFTER;
+        }
         let is_running =
             |number: usize, cluster: &Cluster| cluster.slots[number].machine.is_running();
         match &fault {
-            Fault::Crash(node) | Fault::Drain(node) | Fault::Pause(node)
+            Fault::Crash(node)
+            | Fault::CrashWithoutSuccessor(node)
+            | Fault::Drain(node)
+            | Fault::Pause(node)
                 if !is_running(*node, cluster) =>
             {
                 return Ok(());
@@ -270,6 +277,10 @@ impl FaultInjector {
             Fault::Crash(node) => cluster.crash(node, lasts, false)?,
             Fault::CrashWithDisks(node) => {
                 cluster.crash(node, lasts.max(Duration::from_secs(1)), true)?;
+            }
+            Fault::CrashWithoutSuccessor(node) => {
+                cut_store_of_others(cluster, node, true);
+                cluster.crash(node, SHARDS_LOST_AFTER, false)?;
             }
             Fault::Drain(node) => cluster.end(node, lasts),
             Fault::Pause(node) => {
@@ -353,6 +364,11 @@ impl FaultInjector {
     }
 }
 
+fn cut_store_of_others(cluster: &Cluster, node: usize, is_cut: bool) {
+    let others = (0..cluster.slots.len()).filter(|other| *other != node);
+    others.for_each(|other| cluster.store.set_cut(other, is_cut));
+}
+
 fn each_other(
     cluster: &mut Cluster,
     node: usize,
@@ -386,6 +402,7 @@ fn end(fault: &Fault, cluster: &mut Cluster) {
             cluster.slots[node].machine.latency.set(NORMAL_DISK_LATENCY);
         }
         Fault::Clock(node, _) => cluster.slots[node].machine.rate = NORMAL_CLOCK_RATE,
+        Fault::CrashWithoutSuccessor(node) => cut_store_of_others(cluster, node, false),
         Fault::NoStore(node) => cluster.store.set_cut(node, false),
         Fault::NoDatabase(node) => cluster.database.set_cut(node, false),
         Fault::LostDatabase => cluster.cut_database(false),
