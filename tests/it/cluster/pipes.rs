@@ -26,8 +26,8 @@ fn a_pipe_survives_a_killed_node_and_fails_if_it_lacks_a_shard() {
 
     cluster.kill(2);
     for arguments in [
-        &["search", "needle"][..],
-        &["search", "needle", "-l"],
+        &["search", "needle path:f0"][..],
+        &["search", "needle", "-l", "--limit", "1"],
         &["search", "needle", "--json"],
         &["search", "needle", "--count-by", "repo"],
         &["trend", "needle"],
