@@ -35,12 +35,14 @@ fn a_repository_whose_indexing_is_killed_is_set_aside_until_a_sync() {
     let small = Git::with_files("small", &[("b.txt", b"needle")]);
     let (data, options) =
         (tempfile::tempdir().unwrap(), ServerOptions::set(&["indexing.attempts=2"]));
-    for attempt in 1..=3 {
+    // The fourth kill is needed if the third comes before the process has grown.
+    for attempt in 1..=4 {
         let server = Server::start_in(data.path(), &options);
         if attempt == 1 {
             server.try_add(&large.url(), "t/large").unwrap();
         }
-        until("fetched", || fetches(&server, "large") == attempt);
+        let is_over = || attempt == 4 && shown(&server, "large")["state"] == "error";
+        until("fetched", || fetches(&server, "large") == attempt || is_over());
         if attempt == 3 {
             server.try_add(&small.url(), "t/small").unwrap();
             assert_eq!(fetches(&server, "small"), 0, "a suspect runs alone");
@@ -54,7 +56,7 @@ fn a_repository_whose_indexing_is_killed_is_set_aside_until_a_sync() {
     let aside = shown(&server, "large");
     assert_eq!(aside["lastErrorCode"], "set-aside", "{aside}");
     assert!(aside["lastError"].as_str().unwrap().contains("repo sync"), "{aside}");
-    assert_eq!(fetches(&server, "large"), 3);
+    assert!((3..=4).contains(&fetches(&server, "large")));
 
     large.write("dump.sql", b"");
     large.commit("shrink");

@@ -20,7 +20,7 @@ async fn a_new_owner_sets_a_repository_aside_and_only_a_person_resumes_it() {
 
     let b = shared.open("b").await;
     // The counts that kills leave behind: the other repository never failed alone.
-    b.catalog().set_attempts(fatal, "last-changes", 7, 6).await.unwrap();
+    b.catalog().set_attempts(fatal, "last-changes", 7, 48).await.unwrap();
     b.catalog().set_attempts(other, "job", 1, 0).await.unwrap();
     activate_all(&b, 2).await;
     let aside = wait(&b, fatal, |now| now.state == State::Error).await;

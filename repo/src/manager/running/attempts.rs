@@ -5,7 +5,8 @@
 //! 1. New work runs uncounted, and costs no write.
 //! 2. Work that is pending at a start or takeover may have killed the previous process. It is *watched*: each attempt
 //!    is counted in the catalog before it begins, and the count is removed when it ends or is cancelled.
-//! 3. Work with an unfinished attempt is a *suspect*, and runs alone on its node. Only these attempts are blamed on it.
+//! 3. Work with an unfinished attempt is a *suspect*, and runs alone on its node. Only these attempts are blamed on it,
+//!    and hardly at all unless the process grows.
 //! 4. After enough of them, no work on the repository starts until a person requests a sync.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -16,7 +17,8 @@ use std::time::Duration;
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use parking_lot::Mutex;
-use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock};
+use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, oneshot};
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::ManagerError;
@@ -35,7 +37,7 @@ const MAX_UNEXPLAINED: u32 = 16;
 /// Maximum time that a suspect waits for other work, or other work for a suspect.
 const MAX_WAIT: Duration = Duration::from_secs(300);
 const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(50);
-/// A download is not blamed for a kill before the process has grown by this much.
+/// Growth of the process from which a kill may be for lack of memory.
 const SUSPICIOUS_GROWTH_KIB: u64 = 16 << 10;
 /// After this time, a suspect's download lets other work run until the process grows.
 const MAX_DOWNLOAD_ALONE: Duration = Duration::from_secs(5);
@@ -68,26 +70,49 @@ impl Work {
     }
 }
 
+/// How strongly a kill during an attempt would point to its work.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Evidence {
+    /// Other work runs too, or the work waits for the network.
+    None,
+    Alone,
+    /// The work runs alone, and the process has grown.
+    Growth,
+}
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Count {
     unfinished: u32,
+    /// Kills with [`Evidence::Alone`] count once, and those with [`Evidence::Growth`] [`growth_weight`] times.
     blamed: u32,
 }
 
+fn growth_weight(attempts: u32) -> u32 {
+    attempts.max(2)
+}
+
+fn blame_limit(attempts: u32) -> u32 {
+    attempts.saturating_sub(SHARED_ATTEMPTS).max(1).saturating_mul(growth_weight(attempts))
+}
+
 impl Count {
-    fn next(self, is_blamed: bool) -> Self {
-        let blamed = self.blamed.saturating_add(is_blamed.into());
+    fn next(self, evidence: Evidence, attempts: u32) -> Self {
+        let blamed = self.blamed.saturating_add(match evidence {
+            Evidence::None => 0,
+            Evidence::Alone => 1,
+            Evidence::Growth => growth_weight(attempts),
+        });
         Self { unfinished: self.unfinished.saturating_add(1), blamed }
     }
 
-    /// Returns the count of a suspect that one more kill sets aside.
+    /// Returns the count of a suspect that is set aside if it exhausts the memory once more.
     fn last_chance(attempts: u32) -> Self {
-        Self { unfinished: 1, blamed: attempts.saturating_sub(SHARED_ATTEMPTS + 1) }
+        Self { unfinished: 1, blamed: blame_limit(attempts) - growth_weight(attempts) }
     }
 
     fn is_exhausted(self, attempts: u32) -> bool {
-        self.blamed > Self::last_chance(attempts).blamed
-            || self.unfinished >= attempts.saturating_add(MAX_UNEXPLAINED)
+        let limit = blame_limit(attempts);
+        self.blamed >= limit || self.unfinished >= limit.saturating_add(MAX_UNEXPLAINED)
     }
 }
 
@@ -273,6 +298,8 @@ pub(crate) struct Attempt<'a> {
     is_cancelled: &'a (dyn Fn() -> bool + Sync),
     alone: Mutex<Option<OwnedRwLockWriteGuard<()>>>,
     _shared: Option<OwnedRwLockReadGuard<()>>,
+    /// The task that records [`Evidence::Growth`]. It ends when the sender is dropped.
+    memory_watch: Mutex<Option<(oneshot::Sender<()>, JoinHandle<()>)>>,
 }
 
 impl<'a> Attempt<'a> {
@@ -290,8 +317,9 @@ impl<'a> Attempt<'a> {
             true => (wait_for(turns.write_owned(), is_cancelled).await, None),
             false => (None, wait_for(turns.read_owned(), is_cancelled).await),
         };
-        let alone = Mutex::new(alone);
-        let mut attempt = Self { inner, work, counted: Vec::new(), is_cancelled, alone, _shared };
+        let (alone, memory_watch) = (Mutex::new(alone), Mutex::default());
+        let mut attempt =
+            Self { inner, work, counted: Vec::new(), is_cancelled, alone, _shared, memory_watch };
         if let Some(id) = id.filter(|_| !is_cancelled()) {
             if attempt.is_alone() {
                 let work = work.names().0;
@@ -320,11 +348,44 @@ impl<'a> Attempt<'a> {
             watched.count
         };
         self.counted.push((id, before));
-        self.count(id, before.next(self.is_alone())).await;
+        self.count_and_watch(id, before).await;
+    }
+
+    async fn count_and_watch(&self, id: RepositoryId, before: Count) {
+        if !self.is_alone() {
+            return self.count(id, before, Evidence::None).await;
+        }
+        let (Some(used), Ok(catalog)) = (used_kib(), self.inner.catalog_of(id)) else {
+            // Without a measurement, growth must be assumed.
+            return self.count(id, before, Evidence::Growth).await;
+        };
+        self.count(id, before, Evidence::Alone).await;
+        let (key, (sender, mut ended)) = ((id, self.work), oneshot::channel());
+        let grown = before.next(Evidence::Growth, self.inner.config.retry.attempts);
+        let task = tokio::spawn(async move {
+            while !has_grown(used) {
+                if tokio::time::timeout(MEMORY_CHECK_INTERVAL, &mut ended).await.is_ok() {
+                    return;
+                }
+            }
+            if let Err(error) = store(&catalog, key, grown).await {
+                tracing::warn!(repository = %id, %error, "cannot count an attempt");
+            }
+        });
+        *self.memory_watch.lock() = Some((sender, task));
+    }
+
+    async fn stop_watching(&self) {
+        let Some((sender, task)) = self.memory_watch.lock().take() else { return };
+        drop(sender);
+        if let Err(error) = task.await {
+            tracing::warn!(%error, "the watch of the memory has failed");
+        }
     }
 
     /// Work goes on if it cannot be counted: no node takes it over without the catalog either.
-    async fn count(&self, id: RepositoryId, count: Count) {
+    async fn count(&self, id: RepositoryId, before: Count, evidence: Evidence) {
+        let count = before.next(evidence, self.inner.config.retry.attempts);
         let catalog = self.inner.catalog_of(id).ok().filter(|_| !self.inner.stopping());
         if let Some(catalog) = catalog
             && let Err(error) = store(&catalog, (id, self.work), count).await
@@ -340,7 +401,8 @@ impl<'a> Attempt<'a> {
         let Some(((id, before), used)) = suspect.and_then(|one| Some((one, used_kib()?))) else {
             return step.await;
         };
-        self.count(id, before.next(false)).await;
+        self.stop_watching().await;
+        self.count(id, before, Evidence::None).await;
         let has_ended = AtomicBool::new(false);
         let step = async {
             let result = step.await;
@@ -349,9 +411,7 @@ impl<'a> Attempt<'a> {
         };
         let blame = async {
             let began = Instant::now();
-            while !has_ended.load(Ordering::Relaxed)
-                && used_kib().is_some_and(|now| now < used + SUSPICIOUS_GROWTH_KIB)
-            {
+            while !has_ended.load(Ordering::Relaxed) && !has_grown(used) {
                 if began.elapsed() >= MAX_DOWNLOAD_ALONE {
                     *self.alone.lock() = None;
                 }
@@ -362,7 +422,10 @@ impl<'a> Attempt<'a> {
                 let alone = wait_for(turns.write_owned(), self.is_cancelled).await;
                 *self.alone.lock() = alone;
             }
-            self.count(id, before.next(self.is_alone())).await;
+            match self.is_alone() && !has_ended.load(Ordering::Relaxed) {
+                true => self.count(id, before, Evidence::Growth).await,
+                false => self.count_and_watch(id, before).await,
+            }
         };
         tokio::join!(step, blame).0
     }
@@ -370,6 +433,7 @@ impl<'a> Attempt<'a> {
     /// Clears the suspicion of the repositories that `is_cleared` accepts. The others get their earlier counts back, as
     /// work that was cancelled or put off proves nothing.
     pub(crate) async fn end(self, is_cleared: impl Fn(RepositoryId) -> bool) {
+        self.stop_watching().await;
         for &(id, before) in &self.counted {
             let (key, is_cleared) = ((id, self.work), is_cleared(id));
             let count = if is_cleared { Count::default() } else { before };
@@ -399,6 +463,10 @@ async fn wait_for<T>(
         turn = turn => Some(turn),
         () = given_up => None,
     }
+}
+
+fn has_grown(since_kib: u64) -> bool {
+    used_kib().is_some_and(|now| now >= since_kib + SUSPICIOUS_GROWTH_KIB)
 }
 
 /// Returns the memory of the process that no file backs; `None` except on Linux.
@@ -436,25 +504,33 @@ mod tests {
     use super::*;
 
     /// Returns the number of kills until work is set aside. The first kill is not counted.
-    fn kills(attempts: u32, is_to_blame: bool) -> u32 {
+    fn kills(attempts: u32, evidence: Evidence) -> u32 {
         let mut count = Count::default();
         while !count.is_exhausted(attempts) {
-            count = count.next(is_to_blame && count.unfinished > 0);
+            count =
+                count.next(if count.unfinished > 0 { evidence } else { Evidence::None }, attempts);
         }
         count.unfinished + 1
     }
 
     #[test]
     fn work_is_set_aside_after_its_attempts_of_which_one_at_least_ran_alone() {
-        assert_eq!([1, 2, 3, 4, 8].map(|attempts| kills(attempts, true)), [3, 3, 3, 4, 8]);
-        assert_eq!(kills(2, false), 2 + MAX_UNEXPLAINED + 1);
+        assert_eq!(
+            [1, 2, 3, 4, 8].map(|attempts| kills(attempts, Evidence::Growth)),
+            [3, 3, 3, 4, 8]
+        );
+        assert_eq!([2, 8].map(|attempts| kills(attempts, Evidence::Alone)), [4, 50]);
+        assert_eq!(kills(2, Evidence::None), 2 + MAX_UNEXPLAINED + 1);
     }
 
     #[test]
     fn resumed_work_gets_one_attempt() {
         for attempts in [1, 3, 8, 1000] {
             let count = Count::last_chance(attempts);
-            assert!(!count.is_exhausted(attempts) && count.next(true).is_exhausted(attempts));
+            assert!(
+                !count.is_exhausted(attempts)
+                    && count.next(Evidence::Growth, attempts).is_exhausted(attempts)
+            );
         }
     }
 }
