@@ -12,8 +12,8 @@ use crate::workload::{Kind, Outcome, Sample, Workload};
 
 const SEARCH_EVERY: Duration = Duration::from_millis(50);
 const ADD_EVERY: Duration = Duration::from_secs(2);
-/// Requests of each kind in a second.
-const RATE: u32 = 2;
+/// Requests of each kind in a second. They do not wait for answers, so more would overload unoptimised nodes on two cores.
+const RATE: u32 = 1;
 
 struct Traffic<'a> {
     rotation: &'a Rotation,
