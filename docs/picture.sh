@@ -1,12 +1,22 @@
 #!/bin/sh
-# Makes the README's picture from a running server: `docs/picture.sh target/release/aeterna`. Needs Chromium.
+# Makes the README's pictures from a running server and a cluster: `docs/picture.sh target/release/aeterna`. Needs Chromium.
 set -eu
 
 program=$1
 root=$(git rev-parse --show-toplevel)
 folder=$(mktemp -d)
 server=
-trap '[ -z "$server" ] || { kill "$server"; wait "$server"; }; rm -rf "$folder"' EXIT
+stop() {
+    [ -z "$server" ] || { kill "$server"; wait "$server"; }
+    server=
+}
+trap 'stop; rm -rf "$folder"' EXIT
+
+# Takes the name of the picture, its height and the URL.
+picture() {
+    chromium --headless --no-sandbox --disable-background-networking --user-data-dir="$folder/browser" --hide-scrollbars \
+        --window-size="1280,$2" --timeout=3000 --screenshot="$root/docs/$1.png" "$3"
+}
 
 # One commit with a part of this repository, so that indexing is quick, by an author whose name fits the page.
 sources=$folder/aeterna/aeterna
@@ -23,6 +33,18 @@ until url=$(grep -o -m 1 'http://[0-9.:]*' "$folder/out"); do
 done
 "$program" repo add "$sources" --wait --server "$url"
 until "$program" repo events aeterna/aeterna --server "$url" | grep -q symbols-ready; do sleep 1; done
+picture web 560 "$url/search?q=hand_over"
+stop
 
-chromium --headless --no-sandbox --disable-background-networking --user-data-dir="$folder/browser" --hide-scrollbars \
-    --window-size=1280,560 --virtual-time-budget=5000 --screenshot="$root/docs/web.png" "$url/search?q=hand_over"
+"$program" cluster dev --nodes 5 --dir "$folder/cluster" --set cluster.replicas=2 --set cluster.shards=24 \
+    --set cluster.heartbeat_timeout_seconds=4 >"$folder/out" 2>"$folder/log" &
+server=$!
+until url=$(grep -o -m 1 '^http://[0-9.:]*' "$folder/out") && "$program" cluster status --server "$url" >/dev/null; do
+    kill -0 "$server"
+    sleep 1
+done
+"$program" repo add "$sources" --wait --server "$url"
+kill -9 "$(sed -n '3s/.*"pid":\([0-9]*\).*/\1/p' "$folder/out")"
+until "$program" cluster status --server "$url" | grep -q dead; do sleep 1; done
+"$program" search hand_over --require-complete --server "$url" >/dev/null
+picture cluster 800 "$url/cluster"
