@@ -23,6 +23,12 @@ fn placement(cluster: &Cluster) -> Placement {
     shards.map(|shard| (shard.owner.clone(), shard.replicas.iter().cloned().collect())).collect()
 }
 
+/// Returns the sum of the squares of each node's number of copies.
+fn unevenness(placement: &Placement) -> usize {
+    let holders = || placement.iter().flat_map(|(owner, replicas)| owner.iter().chain(replicas));
+    holders().map(|name| holders().filter(|other| *other == name).count()).sum()
+}
+
 /// Runs the cluster until `pending` describes nothing more, and reports a problem if that takes too long.
 pub fn wait_until(
     cluster: &mut Cluster,
@@ -47,6 +53,7 @@ fn pass(cluster: &mut Cluster, time: Duration) -> anyhow::Result<()> {
 }
 
 /// Restarts one node after another, each as soon as the cluster is green. All shards must return to their nodes.
+/// Only the automatic rebalancing, which goes on between the restarts, may move replicas of an uneven first placement.
 pub fn restart_all(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
     wait_until(cluster, "after the start", Cluster::not_green)?;
     let before = placement(cluster);
@@ -58,7 +65,13 @@ pub fn restart_all(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()
     }
     wait_until(cluster, "after a rolling restart", |cluster| {
         let after = placement(cluster);
-        (after != before).then(|| format!("the placement was {before:?}, and is {after:?}"))
+        let has_same_owners = after.iter().zip(&before).all(|(after, before)| after.0 == before.0);
+        let is_complete =
+            after.iter().all(|(_, replicas)| replicas.len() + 1 == cluster.size.copies);
+        let was_rebalanced =
+            has_same_owners && is_complete && unevenness(&after) < unevenness(&before);
+        (after != before && !was_rebalanced)
+            .then(|| format!("the placement was {before:?}, and is {after:?}"))
     })
 }
 
