@@ -24,6 +24,8 @@ struct NodeView {
     about: Node,
     is_leader: bool,
     facts: String,
+    /// What the node reports about its disk; empty without a report.
+    holdings: String,
     tiles: Vec<Tile>,
 }
 
@@ -38,7 +40,8 @@ struct ClusterPage {
     events: Vec<ClusterEvent>,
 }
 
-fn tile(report: &ClusterReport, shard: &Shard, node: &str) -> Option<Tile> {
+fn tile(report: &ClusterReport, shard: &Shard, about: &Node) -> Option<Tile> {
+    let node = about.name.as_str();
     let is_here = |name: &Option<String>| name.as_deref() == Some(node);
     let (kind, role) = if is_here(&shard.owner) {
         let moves = shard.moving_to.as_ref().map(|to| format!(", moves to {to}"));
@@ -46,9 +49,14 @@ fn tile(report: &ClusterReport, shard: &Shard, node: &str) -> Option<Tile> {
     } else if is_here(&shard.moving_to) {
         ("arriving", "moves here".to_owned())
     } else if shard.replicas.iter().any(|replica| replica == node) {
-        match report.holdings_of(node).is_none_or(|held| held.copies.contains(&shard.shard)) {
-            true => ("copy", "a copy".to_owned()),
-            false => ("missing", "the copy is incomplete or behind".to_owned()),
+        let lacks_copy =
+            report.holdings_of(node).is_some_and(|held| !held.copies.contains(&shard.shard));
+        if matches!(about.state.as_str(), "dead" | "left") {
+            ("missing", "the node of the copy is down".to_owned())
+        } else if lacks_copy {
+            ("missing", "the copy is incomplete or behind".to_owned())
+        } else {
+            ("copy", "a copy".to_owned())
         }
     } else {
         return None;
@@ -73,17 +81,17 @@ impl NodeView {
             facts.push(format!("load {} %", about.load_permille / 10));
             facts.push(format!("{} free", text::size(about.disk_free)));
         }
+        let mut holdings = Vec::new();
         if let Some(held) = report.holdings_of(&about.name) {
-            facts.push(format!("{} in {} copies", text::size(held.bytes), held.copies.len()));
-            facts.extend((!held.can_write).then(|| "cannot write".to_owned()));
-            facts.extend((!held.reaches_database).then(|| "no database".to_owned()));
+            holdings.push(format!("{} in {} copies", text::size(held.bytes), held.copies.len()));
+            holdings.extend((!held.can_write).then(|| "cannot write".to_owned()));
+            holdings.extend((!held.reaches_database).then(|| "no database".to_owned()));
         }
         facts.retain(|fact| !fact.is_empty());
-        let mut tiles =
-            Vec::from_iter(shards.iter().filter_map(|one| tile(report, one, &about.name)));
+        let mut tiles = Vec::from_iter(shards.iter().filter_map(|one| tile(report, one, &about)));
         tiles.sort_by_key(|tile| matches!(&*tile.kind, "copy" | "missing"));
         let is_leader = report.status.raft.leader.as_ref() == Some(&about.name);
-        Self { about, is_leader, facts: facts.join(" · "), tiles }
+        Self { about, is_leader, facts: facts.join(" · "), holdings: holdings.join(" · "), tiles }
     }
 }
 
