@@ -42,6 +42,12 @@ impl ColdStorage {
         self.newest_mirror(id).await
     }
 
+    /// Returns whether a mirror has a manifest after `known`, without reading any.
+    #[doc(hidden)]
+    pub async fn has_newer_mirror(&self, id: Uuid, known: Position) -> Result<bool, ColdError> {
+        Ok(!self.positions(ManifestScope::Mirror(id), Some(known)).await?.is_empty())
+    }
+
     /// Uploads files of a mirror under the epoch of its shard's owner. Files in `kept` were uploaded before. `known`
     /// is the position of an existing manifest.
     #[doc(hidden)]

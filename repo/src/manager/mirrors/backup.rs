@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 
 use super::marks::Stored;
 use crate::ManagerError;
-use crate::cold_storage::{ColdError, ColdFile, ColdManifest, ColdStorage, LocalFile};
+use crate::cold_storage::{ColdError, ColdFile, ColdManifest, ColdStorage, LocalFile, Position};
 use crate::git::{self, Git, GitError, Mirror};
 use crate::manager::inner::Inner;
 use crate::repository::Repository;
@@ -75,6 +75,14 @@ impl MirrorBackup<'_> {
         let newest = self.wait(self.cold.newest_mirror_from(id, queue.notes(self.id).position))?;
         queue.note(self.id, |notes| notes.position = newest.as_ref().map(|one| one.position));
         Ok(newest)
+    }
+
+    pub(super) fn has_newer(
+        &self,
+        repository: &Repository,
+        known: Position,
+    ) -> Result<bool, ManagerError> {
+        self.wait(self.cold.has_newer_mirror(whole(repository).0, known))
     }
 }
 

@@ -136,6 +136,14 @@ impl Pass<'_> {
         let is_owner = matches!(self.role, Role::Owner | Role::Leaving);
         let held = inner.cluster.as_ref().and_then(|all| all.held(inner.index.number_of(id)));
         let epoch = held.ok_or(GitError::Cancelled)?.epoch;
+        // A complete copy needs the manifest only if there is a newer one.
+        if !is_owner
+            && *is_complete
+            && let Some(stored) = marks::stored(&home)
+            && !backup.has_newer(repository, stored.position)?
+        {
+            return Ok(Outcome::Done);
+        }
         // After a fetch by this owner, cold storage has nothing newer, even if a forced push has dropped commits.
         let is_fetched =
             || is_owner && marks::fetched(&home) == Some(epoch) && !marks::is_damaged(&home);
