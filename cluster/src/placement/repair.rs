@@ -120,6 +120,17 @@ fn successor(planner: &Planner, shard: usize) -> Option<usize> {
     planner
         .pick_emptiest_disk(shard)
         .or_else(|| replicas.find(|node| held.owner.is_none() && planner.is_unwritable(*node)))
+        .or_else(|| first_owner_without_space(planner, shard))
+}
+
+/// The shards of a new cluster are empty, so a node can serve them without space.
+fn first_owner_without_space(planner: &Planner, shard: usize) -> Option<usize> {
+    if planner.input.shards[shard].owner.is_some() {
+        return None;
+    }
+    (0..planner.names.len())
+        .filter(|node| planner.is_unwritable(*node) && !planner.is_stopping(*node))
+        .min_by_key(|node| (planner.ownership(*node), *node))
 }
 
 fn find_replicas(planner: &mut Planner, shard: usize) {
