@@ -147,8 +147,11 @@ async fn a_change_whose_leader_was_lost_is_finished_by_the_next() {
     let from = node(leader).address;
     *group.net.loss.lock().unwrap() = Some(Box::new(move |sender, _, payload| {
         let text = String::from_utf8_lossy(payload);
-        let uniform = text.contains("\"Membership\":{\"configs\":[[") && !text.contains("],[");
-        sender == from && uniform && text.contains(&newcomer.to_string())
+        let is_final = |rest: &str| {
+            let voters = rest.split("]]").next().unwrap();
+            !voters.contains("],[") && voters.contains(&newcomer.to_string())
+        };
+        sender == from && text.split("\"Membership\":{\"configs\":[[").skip(1).any(is_final)
     }));
     let half = {
         let leader = group.node(leader);
@@ -156,8 +159,10 @@ async fn a_change_whose_leader_was_lost_is_finished_by_the_next() {
         tokio::spawn(async move { leader.change_voters(&add, &none).await })
     };
     let rest: Vec<usize> = (0..3).filter(|number| *number != leader).collect();
-    for number in &rest {
-        group.status(*number, |status| status.changing).await;
+    // A follower that is behind would get both configurations in one message, so it gets neither.
+    tokio::select! {
+        _ = group.status(rest[0], |status| status.changing) => {}
+        _ = group.status(rest[1], |status| status.changing) => {}
     }
     group.stop(leader).await;
     assert!(with_timeout("the change", half).await.unwrap().is_err());
