@@ -87,6 +87,7 @@ struct FailureSpan {
     since: Instant,
     last: Instant,
     reason: String,
+    is_denied: bool,
 }
 
 #[derive(Debug, Default)]
@@ -107,12 +108,17 @@ impl Counters {
         let mut failing = self.failing_at(action);
         let last = Instant::now();
         let since = failing.as_ref().map_or(last, |before| before.since);
-        *failing = Some(FailureSpan { since, last, reason: reason.to_owned() });
+        let is_denied = outcome == ColdOutcome::Denied;
+        *failing = Some(FailureSpan { since, last, reason: reason.to_owned(), is_denied });
     }
 
     pub(crate) fn answered(&self, action: ColdAction) {
         self.count(action, ColdOutcome::Answered);
         *self.failing_at(action) = None;
+        // These calls are rare and may never be repeated, so any answer ends their outage.
+        for rare in [ColdAction::Head, ColdAction::Remove] {
+            self.failing_at(rare).take_if(|failure| !failure.is_denied);
+        }
     }
 
     fn failing_at(&self, action: ColdAction) -> MutexGuard<'_, Option<FailureSpan>> {
@@ -121,7 +127,7 @@ impl Counters {
 
     pub(crate) fn ongoing_failure(&self) -> Option<ColdFailure> {
         let failures = ColdAction::ALL.into_iter().filter_map(|action| {
-            let FailureSpan { since, last, reason } = self.failing_at(action).clone()?;
+            let FailureSpan { since, last, reason, .. } = self.failing_at(action).clone()?;
             let is_present = last.elapsed() < FAILURE_EXPIRY;
             is_present.then(|| ColdFailure { action, lasts: since.elapsed(), reason })
         });
@@ -165,6 +171,16 @@ mod tests {
         assert_eq!(report, Some((ColdAction::Write, "no answer".to_owned())));
         counters.answered(ColdAction::Write);
         assert_eq!(counters.ongoing_failure(), None);
+    }
+
+    #[test]
+    fn any_answer_ends_the_failure_of_a_rare_call_unless_it_was_denied() {
+        let counters = Counters::default();
+        for (outcome, remains) in [(ColdOutcome::Failed, false), (ColdOutcome::Denied, true)] {
+            counters.failed(ColdAction::Head, outcome, "reason");
+            counters.answered(ColdAction::Read);
+            assert_eq!(counters.ongoing_failure().is_some(), remains);
+        }
     }
 
     #[test]
