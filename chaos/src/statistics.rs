@@ -5,6 +5,10 @@ use std::collections::BTreeMap;
 use crate::check::JUDGE;
 use crate::history::{Answer, Ending, Entry, Micros, Operation, Outage, Span};
 
+/// Gaps that the clients' own additions and pushes cause, also without a fault.
+const USUAL_GAPS: [&str; 2] =
+    ["repositoryNotIndexed:", "indexStale: these repositories are indexed in parts"];
+
 /// The searches during and after an outage. No time includes a wait for the test to end the outage.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Recovery {
@@ -60,9 +64,13 @@ pub(crate) fn recoveries(entries: &[Entry]) -> Vec<Recovery> {
             outages.extend(fault.outages.iter().map(|outage| (fault.fault.as_str(), outage)));
         }
     }
-    let ends = outages.iter().skip(1).map(|(_, outage)| outage.span.begun).chain([Micros::MAX]);
+    // A fault that ends the run has no record, and its searches must not count for the one before.
+    let last = outages.last().map(|(_, outage)| outage.green);
+    let ends = outages.iter().skip(1).map(|(_, outage)| outage.span.begun).chain(last);
     let searches: Vec<&Operation> = operations(entries)
         .filter(|operation| operation.client != JUDGE && operation.call.kind_name() == "search")
+        // Such a refusal does not say whether a fault caused it.
+        .filter(|search| !matches!(&search.answer, Answer::Refused { code, .. } if code == "incomplete"))
         .collect();
     let recovery = |((fault, outage), end): (&(&str, &Outage), Micros)| {
         // A search that the next outage catches on its way belongs to that one.
@@ -76,6 +84,12 @@ pub(crate) fn recoveries(entries: &[Entry]) -> Vec<Recovery> {
     outages.iter().zip(ends).map(recovery).collect()
 }
 
+fn is_unharmed(answer: &Answer) -> bool {
+    let Answer::Found { complete, skipped, .. } = answer else { return false };
+    let is_usual = |gap: &String| USUAL_GAPS.iter().any(|usual| gap.starts_with(usual));
+    *complete || (!skipped.is_empty() && skipped.iter().all(is_usual))
+}
+
 fn recovery<'a>(
     fault: &str,
     outage: &Outage,
@@ -83,7 +97,7 @@ fn recovery<'a>(
 ) -> Recovery {
     let Span { begun, ended } = outage.span;
     let (good, bad): (Vec<&Operation>, Vec<&Operation>) =
-        searches.partition(|search| matches!(search.answer, Answer::Found { complete: true, .. }));
+        searches.partition(|search| is_unharmed(&search.answer));
     let ends = |before: Micros| {
         bad.iter().filter(|search| search.span.begun < before).map(|search| search.span.ended).max()
     };
@@ -234,6 +248,22 @@ mod tests {
             fault(&[(10, 12), (20, 25)]),
         ];
         assert_eq!(measured(&history), [(0, false, 0.0, 2.0), (1, false, 0.499_999, 2.0)]);
+    }
+
+    #[test]
+    fn only_gaps_of_the_fault_count() {
+        let with = |gaps: &[&str]| {
+            let mut entry = search("node-2", 12 * SECOND, false);
+            if let Entry::Operation(Operation { answer: Answer::Found { skipped, .. }, .. }) =
+                &mut entry
+            {
+                skipped.extend(gaps.iter().map(|gap| (*gap).to_owned()));
+            }
+            let unrecorded = search("node-2", 50 * SECOND, false);
+            recoveries(&[entry, unrecorded, fault(&[(10, 12)])])[0].bad
+        };
+        assert_eq!(with(&USUAL_GAPS), 0);
+        assert_eq!(with(&[USUAL_GAPS[0], "shardUnavailable: node-1 does not answer"]), 1);
     }
 
     #[test]
