@@ -16,7 +16,7 @@ use crate::testbed::Testbed;
 const INDEXING_TIMEOUT: Duration = Duration::from_secs(120);
 /// Longer than the first four pauses between attempts to send a message.
 const ALERT_TIMEOUT: Duration = Duration::from_secs(180);
-/// Time for the nodes to delete what they no longer hold.
+/// Time for the nodes to delete moved shards.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

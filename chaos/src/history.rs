@@ -38,7 +38,7 @@ pub(crate) enum Entry {
     Fault(FaultRecord),
     /// The disks just after every node reported green.
     Green(Disks),
-    /// The disks at the end, after the nodes have had time to delete what they no longer hold.
+    /// The disks at the end, after the nodes have had time to delete moved shards.
     FinalDisks(Disks),
     /// A node's new view of the shard map or of the leader.
     View(View),

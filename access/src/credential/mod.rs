@@ -2,7 +2,7 @@
 //!
 //! The [`IdentityStore`] keeps all credentials in one encrypted document, which every node of a cluster can read. A
 //! secret is either in that document, or stays in HashiCorp Vault or AWS Secrets Manager and is read there for each
-//! fetch. While a store is unavailable, what was last read from it is used.
+//! fetch. While a store is unavailable, its last known values are used.
 
 mod client_grant;
 mod document;

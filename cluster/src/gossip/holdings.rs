@@ -31,7 +31,7 @@ pub struct Holdings {
 }
 
 /// The reports of all nodes that gossip shows, this one included. A dead node keeps its last report. A node without one
-/// is of an earlier release: only the shard map tells what it holds.
+/// is of an earlier release: only the shard map names its shards.
 pub type HoldingsView = BTreeMap<NodeName, Arc<Holdings>>;
 
 impl Default for Holdings {

@@ -117,7 +117,7 @@ fn must_wait(situation: &Situation, change: &Change) -> bool {
 }
 
 /// Ends the moves that an owner which cannot write has failed to end, since a hand-over writes to its disk. As after a
-/// death, the next owner fetches again what was not uploaded.
+/// death, the next owner fetches the commits that cold storage lacks.
 fn takeovers(situation: &Situation) -> Vec<Assignment> {
     let Situation { map, peers, memory, rules, now, .. } = situation;
     let (reports, patience) = (memory.reports(), rules.disk_grace + rules.heartbeat_timeout);
