@@ -1,7 +1,7 @@
 //! Reasons why opening, updating or reading an index fails.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// An error of the index. Its message names the failed operation and, if there is one, the remedy.
 #[derive(Debug, thiserror::Error)]
@@ -106,6 +106,11 @@ pub enum IndexError {
     },
 }
 
+/// The source of an [`IndexError::Io`] for bytes that have not arrived intact.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}; its shard is still being restored, so try again in a moment")]
+struct Unfetched(String);
+
 impl IndexError {
     pub(crate) fn io(
         action: &'static str,
@@ -113,6 +118,32 @@ impl IndexError {
     ) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
         move |source| Self::Io { action, path, source }
+    }
+
+    pub(crate) fn unfetched(path: &Path, detail: String) -> Self {
+        Self::io("cannot fetch", path)(io::Error::other(Unfetched(detail)))
+    }
+
+    /// Whether a shard that [is being restored](crate::Shard::is_restoring) did not get the bytes of a read, or not
+    /// intact. This is no damage: the same read may succeed later.
+    pub fn is_unfetched(&self) -> bool {
+        self.unfetched_detail().is_some()
+    }
+
+    fn unfetched_detail(&self) -> Option<&str> {
+        let Self::Io { source, .. } = self else { return None };
+        source.get_ref()?.downcast_ref::<Unfetched>().map(|Unfetched(detail)| detail.as_str())
+    }
+
+    /// Copies the error of a read. Other errors keep only their message.
+    pub(crate) fn duplicate(&self) -> Self {
+        match (self, self.unfetched_detail()) {
+            (Self::Damaged { path, detail }, _) => {
+                Self::Damaged { path: path.clone(), detail: detail.clone() }
+            }
+            (Self::Io { path, .. }, Some(detail)) => Self::unfetched(path, detail.to_owned()),
+            _ => Self::io("cannot read", "the index")(io::Error::other(self.to_string())),
+        }
     }
 
     /// Whether the disk is full. Indexing should then pause while searches continue.

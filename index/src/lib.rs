@@ -92,6 +92,8 @@ mod owners;
 mod parallel;
 pub mod plan;
 pub mod query;
+mod remote;
+mod rounds;
 pub mod search;
 mod segment;
 mod shard;
@@ -125,11 +127,12 @@ pub use error::IndexError;
 pub use mailmap::Mailmap;
 pub use options::{NoProgress, ProgressSink, ShardOptions, yield_to_searches};
 pub use owners::CodeOwners;
+pub use remote::{RemoteFile, RemoteFiles};
 pub use shard::{
     Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, ExclusionRules, Exclusions,
     Exported, ExportedFile, History, HistoryCut, HistoryGaps, HistoryUpdate, LastChange,
     MANIFEST_FILE, Maintenance, OmittedChange, OmittedContent, OmittedFile, Shard, ShardSet,
     ShardStats, Sharing, Snapshot, StoredCommits, Updates,
 };
-pub use shard::{CommitSource, RevisionSource, Scratch};
+pub use shard::{ChangeLog, CommitSource, LogPosition, RevisionSource, Scratch};
 pub use ticket::{Ticket, TicketKind};

@@ -123,6 +123,22 @@ impl Budget {
         self.time.fetch_add(nanoseconds(waited), Ordering::Relaxed);
     }
 
+    /// Returns the time until the deadline; none if the search was cancelled.
+    pub(crate) fn time_left(&self) -> Duration {
+        let time = Duration::from_nanos(self.time.load(Ordering::Relaxed));
+        match self.cancel.is_cancelled() {
+            true => Duration::ZERO,
+            false => time.saturating_sub(self.start.elapsed()),
+        }
+    }
+
+    /// Ends the search before its deadline if that is nearer than `needed`.
+    pub(crate) fn stop_unless_left(&self, needed: Duration) {
+        if self.go_on() && self.time_left() < needed {
+            self.stop(Stop::Time);
+        }
+    }
+
     fn stop(&self, reason: Stop) {
         let number = match reason {
             Stop::Time => 1,

@@ -1,5 +1,6 @@
 //! A running search, from which the caller pulls results.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 use std::{fmt, mem};
@@ -9,16 +10,19 @@ use rayon::{ThreadPool, ThreadPoolBuilder};
 use super::context::{Context, Planned, Task};
 use super::cursor::Cursor;
 use super::event::SearchEvent;
+use super::fetches::{Fetches, cut_short, not_fetched};
 use super::lines::WriteLines;
 use super::pager::Pager;
 use super::parsed::ParsedQuery;
 use super::position::FilePosition;
 use super::response::{SearchError, SearchRequest, SearchResponse};
 use super::serializer::{Serializer, WriteResult};
+use super::summary::Together;
 use super::turns::Turns;
 use super::workers::Workers;
 use crate::IndexError;
 use crate::document::RepositoryInfo;
+use crate::remote::wait::{self, Entered};
 use crate::shard::Shard;
 use crate::shard::past::PastRevisions;
 
@@ -28,7 +32,7 @@ const DAMAGE_TRIES: u32 = 8;
 /// Runs searches on the threads that request them, assisted by a thread pool.
 pub(crate) struct Searcher {
     pool: ThreadPool,
-    turns: Turns,
+    turns: Arc<Turns>,
     pub(crate) past: PastRevisions,
 }
 
@@ -41,7 +45,7 @@ impl Searcher {
             .map_err(|error| {
                 IndexError::io("cannot start threads for", "searches")(std::io::Error::other(error))
             })?;
-        Ok(Self { pool, turns: Turns::new(threads), past })
+        Ok(Self { pool, turns: Arc::new(Turns::new(threads)), past })
     }
 
     /// Creates a search of the open `shards`; `count` is the total number of shards, open or not. Without `write`, the
@@ -61,6 +65,8 @@ impl Searcher {
             parts_elsewhere: false,
             is_merged: false,
             after: None,
+            fetches: Arc::new(Fetches::new(Arc::clone(&self.turns))),
+            unfetched: Vec::new(),
         };
         let now = Instant::now();
         Search {
@@ -119,6 +125,8 @@ enum Stage {
     New,
     Planned(Box<Planned>),
     Paging(Box<(Context, Pager)>),
+    /// The events have ended at a page that did not arrive.
+    Cut(Box<SearchResponse>),
     Failed,
 }
 
@@ -163,9 +171,34 @@ impl<'a> Search<'a> {
     /// When the search fails, or has failed before.
     pub fn response(&mut self) -> Result<SearchResponse, SearchError> {
         self.try_for_each(|event| event.map(drop))?;
-        let Stage::Paging(paging) = &mut self.stage else { return Err(SearchError::Cancelled) };
+        if let Stage::Cut(response) = &self.stage {
+            return Ok((**response).clone());
+        }
+        let response = self.response_so_far().ok_or(SearchError::Cancelled)?;
+        if let Some(path) = self.task.fetches.failure() {
+            return self.cut(response, &path);
+        }
+        if let Stage::Paging(paging) = &self.stage
+            && let Err(error) = paging.0.running(&self.task).check_reads()
+        {
+            self.shards.iter().for_each(|shard| shard.report(&error));
+            self.stage = Stage::Failed;
+            return Err(error.into());
+        }
+        Ok(response)
+    }
+
+    fn response_so_far(&mut self) -> Option<SearchResponse> {
+        let _waiter = self.enter();
+        let Stage::Paging(paging) = &mut self.stage else { return None };
         let (context, pager) = &mut **paging;
-        Ok(pager.response(context.running(&self.task)))
+        Some(pager.response(context.running(&self.task)))
+    }
+
+    /// Makes the reads of this thread wait within the search's limits.
+    fn enter(&self) -> Entered {
+        let fetches = Arc::clone(&self.task.fetches);
+        wait::enter(Some(fetches))
     }
 
     /// Returns whether the events have ended because of [`SearchRequest::first`], and more results may follow.
@@ -190,6 +223,7 @@ impl<'a> Search<'a> {
     }
 
     fn advance(&mut self) -> Result<Option<SearchEvent>, SearchError> {
+        let _waiter = self.enter();
         let task = &self.task;
         let (mut paging, turn) = match mem::replace(&mut self.stage, Stage::Failed) {
             Stage::New => {
@@ -212,12 +246,72 @@ impl<'a> Search<'a> {
                 pager.exclude(context.running(task), self.idle_since.elapsed());
                 (paging, None)
             }
-            Stage::Failed => return Ok(None),
+            ended @ (Stage::Cut(_) | Stage::Failed) => {
+                self.stage = ended;
+                return Ok(None);
+            }
         };
         let (context, pager) = &mut *paging;
-        let event = pager.next(context.running(task), turn)?;
-        self.stage = Stage::Paging(paging);
-        Ok(event)
+        let event = pager.next(context.running(task), turn);
+        if event.is_ok() || task.fetches.failure().is_some() {
+            self.stage = Stage::Paging(paging);
+        }
+        event
+    }
+
+    /// Restarts the search without the shard of a file that could not be fetched, or ends it if it cannot restart.
+    fn leave_out(&mut self, path: &Path) -> Result<(), SearchError> {
+        // Waiting for each shard in turn would leave no time for those that are whole.
+        let is_first = self.task.unfetched.is_empty();
+        let is_failing =
+            |shard: &Shard| shard.is_restoring() && (shard.has_file(path) || !is_first);
+        let request = &self.task.request;
+        let is_asked =
+            |number: &u32| request.shards.as_ref().is_none_or(|all| all.contains(number));
+        let failing = self.shards.iter().filter(|shard| is_failing(shard));
+        let failing: Vec<u32> = failing.map(|shard| shard.number()).filter(is_asked).collect();
+        if request.cursor.is_some() && !self.has_results && !request.cancel.is_cancelled() {
+            self.stage = Stage::Failed;
+            self.task.fetches.forget_failure();
+            return Err(SearchError::ExpiredCursor);
+        }
+        if self.has_results || failing.is_empty() || request.cancel.is_cancelled() {
+            let response = self.response_so_far();
+            let response =
+                response.unwrap_or_else(|| Together::default().response(self.started.elapsed()));
+            return self.cut(SearchResponse { results: Vec::new(), ..response }, path).map(drop);
+        }
+        self.shards.retain(|shard| !failing.contains(&shard.number()));
+        let task = &mut self.task;
+        if let Some(asked) = &mut task.request.shards {
+            asked.retain(|number| !failing.contains(number));
+        }
+        task.unfetched.extend(failing);
+        task.request.limits.deadline = task.fetches.time_left();
+        task.fetches.forget_failure();
+        (self.stage, self.started) = (Stage::New, Instant::now());
+        Ok(())
+    }
+
+    /// Ends the search at a file that could not be fetched, with an incomplete response.
+    fn cut(
+        &mut self,
+        response: SearchResponse,
+        path: &Path,
+    ) -> Result<SearchResponse, SearchError> {
+        self.stage = Stage::Failed;
+        self.task.fetches.forget_failure();
+        let shards = self.shards.iter().filter(|shard| shard.has_file(path));
+        let shards: Vec<u32> = shards.map(|shard| shard.number()).collect();
+        let response = cut_short(response, not_fetched(&shards));
+        if self.task.request.cancel.is_cancelled() {
+            return Err(SearchError::Cancelled);
+        }
+        if self.task.request.require_complete {
+            return Err(SearchError::Incomplete(response.skipped));
+        }
+        self.stage = Stage::Cut(Box::new(response.clone()));
+        Ok(response)
     }
 
     /// Reports a damaged file to the shards, which set it aside, and restarts the search without it if possible.
@@ -241,7 +335,12 @@ impl Iterator for Search<'_> {
     type Item = Result<SearchEvent, SearchError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let event = match self.advance() {
+        let event = self.advance();
+        // Even an event that was made is dropped, as it may rest on a read whose error was ignored.
+        if let Some(path) = self.task.fetches.failure() {
+            return self.leave_out(&path).map_or_else(|error| Some(Err(error)), |()| self.next());
+        }
+        let event = match event {
             Err(SearchError::Index(error @ IndexError::Damaged { .. })) => {
                 return self.recover(error).map_or_else(|error| Some(Err(error)), |()| self.next());
             }

@@ -28,6 +28,10 @@ pub(crate) struct Turns {
 struct Schedule {
     /// Number of free processors; 0 while a search waits.
     free: usize,
+    /// Number of threads that wait for cold storage, and whose processors others may use meanwhile.
+    lent: usize,
+    /// Number of turns too many, as threads have come back from cold storage. The next ones that end are not passed on.
+    owed: usize,
     /// Waiting searches by caller. The caller to serve next comes first.
     queues: VecDeque<(u64, VecDeque<Arc<Waiter>>)>,
     /// Threads whose turn is extended, each with its number of extensions.
@@ -56,8 +60,8 @@ impl Drop for Turn<'_> {
 
 impl Turns {
     pub(crate) fn new(processors: usize) -> Self {
-        let state =
-            Schedule { free: processors.max(1), queues: VecDeque::new(), extended: Vec::new() };
+        let (queues, extended) = Default::default();
+        let state = Schedule { free: processors.max(1), lent: 0, owed: 0, queues, extended };
         Self {
             state: Mutex::new(state),
             waiting: AtomicUsize::new(0),
@@ -80,11 +84,34 @@ impl Turns {
     /// Releases the processor without ending the [`Turn`]. [`take_again`](Self::take_again) must be called before the
     /// turn is dropped.
     pub(crate) fn give_back(&self) {
+        self.release(&mut self.state.lock());
+    }
+
+    /// Lets another search work while this thread waits for cold storage, until it calls [`reclaim`](Self::reclaim).
+    pub(crate) fn lend(&self) {
         let mut state = self.state.lock();
+        state.lent += 1;
+        self.release(&mut state);
+    }
+
+    /// Takes a lent processor back. This never waits, since the thread may hold a lock that the borrower needs.
+    pub(crate) fn reclaim(&self) {
+        let mut state = self.state.lock();
+        state.lent -= 1;
+        match state.free.checked_sub(1) {
+            Some(free) => state.free = free,
+            None => state.owed += 1,
+        }
+    }
+
+    fn release(&self, state: &mut Schedule) {
         state.end_extension();
-        match self.next(&mut state) {
-            Some(waiter) => waiter.wake(),
-            None => state.free += 1,
+        if state.owed > 0 {
+            state.owed -= 1;
+        } else if let Some(waiter) = self.next(state) {
+            waiter.wake();
+        } else {
+            state.free += 1;
         }
     }
 
@@ -93,9 +120,13 @@ impl Turns {
         mem::forget(self.take(caller));
     }
 
+    /// Returns a turn for a thread of the pool. Lent processors are not spare, as all of its threads may be waiting.
     pub(crate) fn spare(&self) -> Option<Turn<'_>> {
         let mut state = self.state.lock();
-        state.free = state.free.checked_sub(1)?;
+        if state.free <= state.lent {
+            return None;
+        }
+        state.free -= 1;
         Some(Turn(self))
     }
 
@@ -241,6 +272,21 @@ mod tests {
         assert!(turns.extend(), "the other extension has ended with its turn");
         drop(turn);
         assert!(other_extends());
+    }
+
+    #[test]
+    fn a_lent_processor_serves_a_search_and_comes_back_without_waiting() {
+        let turns = Turns::new(1);
+        let lender = turns.take(0);
+        turns.lend();
+        assert!(turns.spare().is_none());
+        let borrower = turns.take(1);
+        turns.reclaim();
+        drop(borrower);
+        assert!(turns.spare().is_none());
+        drop(lender);
+        let spare = turns.spare();
+        assert!(spare.is_some() && turns.spare().is_none());
     }
 
     #[test]

@@ -43,6 +43,7 @@ pub(crate) struct SymbolReader<'a> {
 impl SymbolReader<'_> {
     /// Writes and syncs the file. If this fails or is cancelled, no file is left.
     pub(crate) fn write(&self, path: &Path) -> Result<(), IndexError> {
+        let _scan = self.view.segment.file().sequential();
         let batches = self.batches();
         let start = || {
             yield_to_searches(self.options.nice);

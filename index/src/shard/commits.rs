@@ -21,7 +21,6 @@ use super::live::Live;
 use super::manifest::{Manifest, RepositoryState, RevisionState, sync_folder};
 use super::past::{Allowance, Refusal, Wanted};
 use super::sharing::Sharing;
-use super::snapshot::Loaded;
 use super::{Maintenance, Shard, Snapshot, now_ms};
 use crate::IndexError;
 use crate::allocator::release_memory_of;
@@ -50,13 +49,20 @@ impl CommitIndex {
         let options = ShardOptions { threads, nice, ..ShardOptions::default() };
         let folder = of.join(Shard::COMMITS_FOLDER);
         let mut shard = Shard::open_folder(&folder, number, options.clone(), None)?;
-        let has_other_layout = |loaded: &Loaded| loaded.segment.meta.layout != Layout::History;
-        if shard.snapshot().segments.iter().any(has_other_layout) {
+        if Self::has_older_format(&shard.snapshot()) {
             tracing::info!(shard = number, "rebuilding an index of commits in an older format");
             fs::remove_dir_all(&folder).map_err(IndexError::io("cannot remove", &folder))?;
             shard = Shard::open_folder(&folder, number, options, None)?;
         }
-        Ok(Self { shard, views: CommitViews::default() })
+        Ok(Self::of(shard))
+    }
+
+    pub(super) fn of(shard: Shard) -> Self {
+        Self { shard, views: CommitViews::default() }
+    }
+
+    pub(super) fn has_older_format(snapshot: &Snapshot) -> bool {
+        snapshot.segments.iter().any(|loaded| loaded.segment.meta.layout != Layout::History)
     }
 }
 

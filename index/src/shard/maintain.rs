@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 
 use super::Shard;
 use super::manifest::SegmentEntry;
-use super::merge::known_symbols;
+use super::merge::{known_symbols, scans_of};
 use super::sharing::{Sharing, overlapping};
 use super::snapshot::{Loaded, Snapshot};
 use crate::IndexError;
@@ -234,6 +234,7 @@ impl Shard {
     ) -> Result<(), IndexError> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let path = self.folder.join(file_name(id));
+        let _scan = loaded.segment.file().sequential();
         let bytes = recompress(&loaded.segment.view()?, &path, &self.options, cancelled)?;
         fail::fail_point!("recompress-before-commit");
         self.commit_file(loaded, &path, |entry| (entry.id, entry.bytes) = (id, bytes))
@@ -266,6 +267,7 @@ impl Shard {
         loaded: &Loaded,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<(), IndexError> {
+        let _scans = scans_of(loaded);
         let mut known = KnownSymbols::new();
         if loaded.lasting_symbols().is_some() {
             let view = loaded.segment.view()?;

@@ -14,6 +14,7 @@ use crate::document::{FileEntry, OmitReason, PathAttributes};
 use crate::languages::Language;
 use crate::options::ProgressSink;
 use crate::segment::build::{BlobLocation, Builder, Built, NewDocument, StoredFacts};
+use crate::segment::file::{SectionFile, Sequential};
 use crate::segment::read_symbols::KnownSymbols;
 use crate::segment::source::{Groups, Source};
 use crate::segment::symbols::SymbolFile;
@@ -30,6 +31,7 @@ impl Shard {
         groups: &Groups,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
+        let _scans: Vec<_> = inputs.iter().flat_map(scans_of).collect();
         let merge = Merge::of(inputs)?;
         let progress = CancelledBy(cancelled);
         let builder = Builder {
@@ -117,6 +119,12 @@ impl Shard {
         self.commit_or_discard(manifest, written)?;
         Ok(Maintenance::Merged)
     }
+}
+
+/// Lets the kernel read ahead in a segment and in its symbols.
+pub(super) fn scans_of(loaded: &Loaded) -> Vec<Sequential<'_>> {
+    let symbols = loaded.symbols.iter().map(|symbols| symbols.file());
+    symbols.chain([loaded.segment.file()]).map(SectionFile::sequential).collect()
 }
 
 struct CancelledBy<'a>(&'a (dyn Fn() -> bool + Sync));

@@ -5,6 +5,8 @@
 //! last commit, and no file stays behind.
 
 mod apply;
+mod change_log;
+mod changes;
 mod commit_order;
 mod commit_reach;
 mod commit_views;
@@ -14,8 +16,10 @@ mod count;
 mod damage;
 mod exclusions;
 mod export;
+pub(crate) mod folder;
 mod gate;
 mod history;
+mod history_records;
 mod live;
 mod maintain;
 pub(crate) mod manifest;
@@ -24,10 +28,12 @@ mod own_contents;
 pub(crate) mod owners;
 pub(crate) mod past;
 mod renumbering;
+mod restoring;
 mod scratch;
 mod set;
 mod sharing;
 pub(crate) mod snapshot;
+mod stored_file;
 mod update;
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
@@ -40,6 +46,7 @@ use std::time::{Duration, Instant, SystemTime};
 use parking_lot::{Mutex, RwLock};
 use uuid::Uuid;
 
+pub use self::change_log::{ChangeLog, LogPosition};
 pub(crate) use self::commit_views::Gap;
 use self::commits::CommitIndex;
 pub use self::commits::{
@@ -49,6 +56,7 @@ pub use self::contents::{OmittedContent, OmittedFile, ShardStats};
 pub use self::damage::Damage;
 pub use self::exclusions::{ExclusionRules, Exclusions};
 pub use self::export::{Exported, ExportedFile};
+use self::folder::Folder;
 use self::gate::{Gate, Writing};
 pub use self::history::{Changed, History, HistoryGaps, HistoryUpdate, LastChange};
 use self::live::Live;
@@ -91,6 +99,8 @@ pub struct Shard {
     gate: Gate,
     damage: Mutex<Vec<Damage>>,
     groups: GroupsCache,
+    description_changes: Mutex<ChangeLog>,
+    is_restoring: bool,
     /// `None` if this shard is itself an index of commits.
     commits: Option<Box<CommitIndex>>,
 }
@@ -130,27 +140,39 @@ impl Shard {
         if folder.exists() {
             remove_unnamed(folder, &manifest)?;
         }
-        let next_id = manifest.next_id;
-        let (snapshot, broken) = Snapshot::open(folder, manifest, None)?;
-        let shard = Self {
+        let (snapshot, broken) = Snapshot::open(Folder::local(folder), manifest, None)?;
+        let shard = Self::new(folder, number, options, snapshot, commits);
+        shard.damage.lock().extend(lost);
+        if !broken.is_empty() {
+            shard.set_aside(&broken)?;
+        }
+        Ok(shard)
+    }
+
+    fn new(
+        folder: &Path,
+        number: u32,
+        options: ShardOptions,
+        snapshot: Snapshot,
+        commits: Option<Box<CommitIndex>>,
+    ) -> Self {
+        Self {
             number,
             folder: folder.to_owned(),
             options,
-            next_id: AtomicU64::new(next_id),
+            next_id: AtomicU64::new(snapshot.manifest.next_id),
             current: RwLock::new(Arc::new(snapshot)),
             past: Mutex::default(),
             commit: Mutex::default(),
             maintenance: Mutex::default(),
             busy: Mutex::default(),
             gate: Gate::default(),
-            damage: Mutex::new(lost.into_iter().collect()),
+            damage: Mutex::default(),
             groups: GroupsCache::default(),
+            description_changes: Mutex::default(),
+            is_restoring: false,
             commits,
-        };
-        if !broken.is_empty() {
-            shard.set_aside(&broken)?;
         }
-        Ok(shard)
     }
 
     /// The shard's number in the index.
@@ -275,15 +297,15 @@ impl Shard {
         manifest.next_id = self.next_id.load(Ordering::Relaxed);
         let before = self.snapshot();
         // Opened before the commit, so that an unreadable state is never committed.
-        let (snapshot, broken) = Snapshot::open(&self.folder, manifest, Some(&before))?;
+        let (snapshot, broken) =
+            Snapshot::open(Folder::local(&self.folder), manifest, Some(&before))?;
         if let Some(broken) = broken.into_iter().next() {
             return Err(broken.error);
         }
         fail::fail_point!("commit-before-manifest");
         snapshot.manifest.write(&self.folder)?;
         fail::fail_point!("commit-after-manifest");
-        let snapshot = Arc::new(snapshot);
-        *self.current.write() = Arc::clone(&snapshot);
+        self.publish(Arc::new(snapshot));
         self.keep_past(Arc::clone(&before));
         // Until the folder is synced, a crash can bring back the old manifest, which needs its files.
         sync_folder(&self.folder)?;
@@ -308,6 +330,7 @@ impl Shard {
         *past = earlier;
         drop(past);
         self.keep_past(before.snapshot());
+        self.continue_changes_of(before);
         if let (Some(commits), Some(before)) = (&self.commits, &before.commits) {
             commits.views.remember(&before.views);
         }

@@ -15,6 +15,7 @@ use super::{Scratch, Shard, count};
 use crate::IndexError;
 use crate::document::RepositoryId;
 use crate::options::ShardOptions;
+use crate::remote::RemoteFiles;
 use crate::search::{
     Output, Search, SearchError, SearchRequest, SearchResponse, Searcher, WriteResult,
 };
@@ -164,6 +165,35 @@ impl ShardSet {
         let shard = Arc::new(shard);
         let mut open = self.open.write();
         open.insert(number, Arc::clone(&shard));
+        Ok(shard)
+    }
+
+    /// Opens a shard from a folder whose files are still arriving, in place of an open one with this number. It answers
+    /// searches, which wait for the pages that they need, and is incomplete for those that cannot get them. It writes
+    /// nothing: writes fail with [`IndexError::Closed`]. When the files are whole, [`Self::replace_shard`] installs them.
+    ///
+    /// This blocks until the footers and the small sections of all files have arrived.
+    ///
+    /// # Errors
+    /// [`IndexError::NoSuchShard`], or when a file is missing, damaged or [not fetched](IndexError::is_unfetched).
+    /// Nothing has changed then.
+    pub fn open_restoring(
+        &self,
+        number: u32,
+        folder: &Path,
+        files: Arc<dyn RemoteFiles>,
+    ) -> Result<Arc<Shard>, IndexError> {
+        if number >= self.count {
+            return Err(IndexError::NoSuchShard { shard: number, count: self.count });
+        }
+        let _change = self.change(number);
+        let shard = Shard::open_restoring(folder, number, &self.options, &*files)?;
+        if let Some(before) = self.shard(number) {
+            before.close();
+            shard.remember(&before);
+        }
+        let shard = Arc::new(shard);
+        self.open.write().insert(number, Arc::clone(&shard));
         Ok(shard)
     }
 

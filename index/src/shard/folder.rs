@@ -1,0 +1,82 @@
+//! The folder from which a shard opens its files, some of which may still be arriving.
+
+use std::path::Path;
+use std::thread;
+
+use parking_lot::Mutex;
+
+use super::manifest::{MANIFEST, Manifest};
+use crate::IndexError;
+use crate::remote::{RemoteFiles, wait};
+use crate::segment::file::{SectionFile, tail_of};
+
+/// Maximum number of threads that open the files of a shard that is being restored. They mostly wait.
+const OPENING_THREADS: usize = 32;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Folder<'a> {
+    path: &'a Path,
+    remote: Option<&'a dyn RemoteFiles>,
+}
+
+impl<'a> Folder<'a> {
+    pub(crate) fn local(path: &'a Path) -> Self {
+        Self { path, remote: None }
+    }
+
+    pub(super) fn restoring(path: &'a Path, remote: &'a dyn RemoteFiles) -> Self {
+        Self { path, remote: Some(remote) }
+    }
+
+    pub(crate) fn open(self, name: &str) -> Result<SectionFile, IndexError> {
+        SectionFile::open_from(&self.path.join(name), self.remote)
+    }
+
+    /// Calls `open` for each item, and returns the values in order. Waits for cold storage overlap.
+    pub(crate) fn map<'i, T: Sync, R: Send>(
+        self,
+        items: &'i [T],
+        open: impl Fn(&'i T) -> R + Sync,
+    ) -> Vec<R> {
+        if self.remote.is_none() {
+            return items.iter().map(open).collect();
+        }
+        let (left, made) = (Mutex::new(items.iter().enumerate()), Mutex::new(Vec::new()));
+        let next = || left.lock().next();
+        let work = || {
+            while let Some((place, item)) = next() {
+                let value = open(item);
+                made.lock().push((place, value));
+            }
+        };
+        thread::scope(|scope| {
+            for _ in 1..items.len().min(OPENING_THREADS) {
+                if let Err(error) = thread::Builder::new().spawn_scoped(scope, work) {
+                    tracing::debug!(%error, "files are opened by fewer threads");
+                    break;
+                }
+            }
+            work();
+        });
+        let mut made = made.into_inner();
+        made.sort_unstable_by_key(|(place, _)| *place);
+        made.into_iter().map(|(_, value)| value).collect()
+    }
+
+    /// Reads the manifest, and asks for the footers of all files that it names together.
+    pub(super) fn fetch_manifest(self) -> Result<Manifest, IndexError> {
+        let remote = |path: &Path| {
+            // Opening reports a file that is missing.
+            Some((self.remote?.file(path)?, path.metadata().ok()?.len()))
+        };
+        let path = self.path.join(MANIFEST);
+        if let Some((file, length)) = remote(&path) {
+            wait::for_bytes(&*file, &path, 0..length)?;
+        }
+        let manifest = Manifest::read(self.path)?;
+        for (file, length) in manifest.files().filter_map(|name| remote(&self.path.join(name))) {
+            file.request(&[tail_of(length)]);
+        }
+        Ok(manifest)
+    }
+}
