@@ -11,10 +11,10 @@ use crate::bits::Bits;
 use crate::search::{RankKey, cursor_at, place_of};
 use crate::segment::compression::{Compressor, decompress};
 use crate::segment::file::{SectionFile, SectionWriter};
-use crate::segment::postings::{ListReader, ListSections, little_endian};
+use crate::segment::postings::{Directory, ListReader, ListSections, little_endian};
 use crate::segment::symbols::{decode_symbols, encode_symbols};
 
-const SECTIONS: ListSections = ListSections { grams: 1, places: 2, lists: 3 };
+const SECTIONS: ListSections = ListSections { grams: 1, places: 2, lists: 3, directory: 4 };
 
 /// Checks that a text survives compression, and that decompressing invalid bytes does no harm.
 ///
@@ -45,7 +45,9 @@ pub fn lists(path: &Path, places: &[u32], lists: &[u8], units: u16) {
     writer.section(3, lists).and_then(|()| writer.finish()).expect("the file can be written");
     let file = SectionFile::open(path).expect("the file is whole");
     std::fs::remove_file(path).expect("the file can be removed");
-    let reader = ListReader::open(&file, SECTIONS, units).expect("each gram has a place");
+    let directory = Directory::default();
+    let reader =
+        ListReader::open(&file, SECTIONS, &directory, units).expect("each gram has a place");
     for gram in grams {
         if let Ok(Some(place)) = reader.find(gram) {
             let mut found = Bits::none(units);

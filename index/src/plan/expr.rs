@@ -49,6 +49,17 @@ impl GramExpr {
         }
     }
 
+    /// Appends the [numbers](Gram::number) of all grams.
+    pub(crate) fn list_grams(&self, numbers: &mut Vec<u32>) {
+        match self {
+            Self::All | Self::Nothing => {}
+            Self::Gram(gram) => numbers.push(gram.number()),
+            Self::And(children) | Self::Or(children) => {
+                children.iter().for_each(|child| child.list_grams(numbers));
+            }
+        }
+    }
+
     /// Sorts subexpressions by the estimated number of gram sets that satisfy them, rarest first. `holding` returns the
     /// number of sets that contain a gram. Returns an upper bound on that number for the whole expression.
     pub(crate) fn rarest_first<E>(

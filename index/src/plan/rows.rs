@@ -1,5 +1,7 @@
 //! Conditions on the rows of a [sieve](crate::segment::sieve), as a tree of AND and OR.
 
+use std::ops::Range;
+
 /// Maximum number of rows in a tree. Omitting further ones makes the condition weaker, but never wrong.
 pub(super) const MAX_TREE_ROWS: usize = 256;
 /// Maximum number of rows that one AND requires.
@@ -118,6 +120,33 @@ impl RowExpr {
                 failing.iter_mut().zip(&*passing).for_each(|(word, passing)| *word &= !passing);
             }
             held.iter_mut().zip(&*failing).for_each(|(word, failing)| *word &= !failing);
+        }
+        Ok(())
+    }
+
+    /// Lists the rows at some `depths` that [`Self::narrow`] may read, judging by the rows before them. The depth of a
+    /// row is the number of rows that precede it in its own AND and in those around it.
+    pub(crate) fn look_ahead<E>(
+        &self,
+        held: &mut [u64],
+        depths: Range<usize>,
+        and_row: &impl Fn(u32, &mut [u64]) -> Result<(), E>,
+        wanted: &mut Vec<u32>,
+    ) -> Result<(), E> {
+        let count = self.rows.len();
+        let (known, rest) = self.rows.split_at(depths.start.min(count));
+        for row in known {
+            and_row(*row, held)?;
+            if held.iter().all(|word| *word == 0) {
+                return Ok(());
+            }
+        }
+        wanted.extend(rest.iter().take(depths.len()));
+        if depths.end > count {
+            let depths = depths.start.saturating_sub(count)..depths.end - count;
+            for branch in self.choices.iter().flatten() {
+                branch.look_ahead(&mut held.to_vec(), depths.clone(), and_row, wanted)?;
+            }
         }
         Ok(())
     }

@@ -4,28 +4,31 @@
 //! complements them, since a trigram expression only ever says "may".
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::OnceLock;
 
 use aeterna_syntax::structure::Unparsed;
 use parking_lot::Mutex;
 
-use super::compile::{Atom, Compiled, Expr};
+use super::compile::{Atom, Compiled, CompiledFilter, Expr};
 use super::definitions::languages_of;
 use super::files_left_out::FilesLeftOut;
 use super::history::ScannedUnits;
 use super::pace::{Pace, Stopped};
 use super::response::{SKIPPED_ITEMS, SearchError, Visible};
 use super::units::{AtomUnits, blocks_of_paths, units_of, units_of_text, visible_units};
+use super::workers::Workers;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{OmitReason, RepositoryId};
 use crate::languages::Language;
 use crate::plan::{Plan, RunSet};
 use crate::query::Field;
-use crate::query::tree::Scope;
+use crate::query::tree::{Filter, Scope};
+use crate::rounds::{self, Pause};
 use crate::segment::View;
 use crate::segment::symbols::folded_name;
-use crate::segment::tables::{Blob, PATH_BLOCK};
+use crate::segment::tables::{Blob, PATH_BLOCK, section};
 use crate::shard::Snapshot;
 use crate::shard::snapshot::Loaded;
 
@@ -86,14 +89,19 @@ impl SegmentCandidates<'_> {
     }
 
     /// Returns the documents whose text may match `plan`, which need not belong to an atom of the query.
-    pub(crate) fn holding(&self, plan: &Plan) -> Result<Bits, IndexError> {
-        let units = units_of_text(self.loaded, &self.view, plan, self.seen.as_ref())?;
-        let documents = self.loaded.segment.unit_documents(&self.view);
-        let mut set = Bits::none(self.view.documents.len());
-        for unit in units.iter() {
-            documents.of(unit).iter().for_each(|document| set.insert(*document));
-        }
-        Ok(set)
+    pub(crate) async fn holding(&self, plan: &Plan) -> Result<Bits, IndexError> {
+        let units = units_of_text(self.loaded, &self.view, plan, self.seen.as_ref()).await?;
+        self.view.fetch_unit_documents(&units).await;
+        Ok(self.view.documents_of_units(&units))
+    }
+
+    /// Returns the documents that define a folded name.
+    pub(crate) async fn defining(&self, name: &str) -> Result<Bits, IndexError> {
+        let blobs = match &self.loaded.symbols {
+            Some(symbols) => symbols.defining(name).await?,
+            None => Vec::new(),
+        };
+        Ok(self.view.documents_of_blobs(&blobs).await)
     }
 
     pub(crate) fn read(&self) -> Option<&Read> {
@@ -101,29 +109,37 @@ impl SegmentCandidates<'_> {
     }
 
     /// Reads the trigram lists on the first call; later calls return the cached result.
-    pub(crate) fn read_lists(&self, query: &Compiled) -> Result<&Read, IndexError> {
+    pub(crate) async fn read_lists(&self, query: &Compiled) -> Result<&Read, IndexError> {
         if let Some(read) = self.read.get() {
             return Ok(read);
         }
         let Self { snapshot, loaded, view, left, paths, filters, .. } = self;
-        let mut finder = Finder { query, snapshot, loaded, view: view.clone(), posting_bytes: 0 };
-        let is_empty = left.is_empty();
-        let mut units = Vec::with_capacity(query.atoms.len());
+        let finder = Finder { query, snapshot, loaded, view: view.clone() };
+        let mut read =
+            Read { may: left.clone(), units: Vec::new(), undefined: Vec::new(), bytes: 0 };
+        if left.is_empty() {
+            read.units.resize_with(query.atoms.len(), || AtomUnits::none(view.units.len()));
+            return Ok(self.read.get_or_init(|| read));
+        }
+        let mut lookups = Vec::with_capacity(query.atoms.len());
         for atom in &query.atoms {
-            units.push(match is_empty {
-                true => AtomUnits::none(view.units.len()),
-                false => finder.units(atom, self.seen.as_ref())?,
-            });
+            lookups
+                .push(rounds::both(finder.texts(atom, self.seen.as_ref()), finder.defining(atom)));
         }
-        let mut may = left.clone();
-        if !is_empty {
-            let defining = query.atoms.iter().map(|atom| finder.defining(atom));
-            let defining = defining.collect::<Result<Vec<_>, _>>()?;
-            may.and(&finder.evaluate(&query.expr, filters, (&units, &defining), paths).may);
+        let mut texts = Vec::with_capacity(query.atoms.len());
+        for (found, defining) in rounds::all(lookups).await {
+            let (units, mut documents, bytes) = found?;
+            if let Some(defining) = defining? {
+                documents.and(&defining);
+            }
+            read.units.push(units);
+            read.bytes += bytes;
+            texts.push(documents);
         }
-        let undefined = finder.undefined(&may);
-        let bytes = finder.posting_bytes;
-        Ok(self.read.get_or_init(|| Read { may, units, undefined, bytes }))
+        read.may.and(&finder.evaluate(&query.expr, filters, &texts, paths).may);
+        read.undefined = finder.undefined(&read.may).await;
+        finder.view.check()?;
+        Ok(self.read.get_or_init(|| read))
     }
 
     pub(crate) fn is_searched(&self) -> bool {
@@ -155,17 +171,27 @@ impl SegmentCandidates<'_> {
     }
 }
 
+/// Reads the lists of several segments in the same rounds. Call it during the search's turn.
+pub(super) fn read_all_lists(
+    query: &Compiled,
+    segments: Vec<&SegmentCandidates>,
+    workers: &Workers,
+) -> Result<(), IndexError> {
+    let works = segments.into_iter().map(|segment| segment.read_lists(query));
+    workers.in_rounds(works.collect()).into_iter().try_for_each(|read| read.map(drop))
+}
+
 /// Applies the filters and paths to a segment, and leaves the lists of its contents unread. When a limit is reached, no
 /// document is left.
-pub(crate) fn candidates<'a>(
+pub(crate) async fn candidates<'a>(
     query: &Compiled,
     snapshot: &'a Snapshot,
     loaded: &'a Loaded,
     visible: &Visible,
-    pace: &Pace,
+    pace: Pace<'_>,
 ) -> Result<SegmentCandidates<'a>, SearchError> {
-    let view = loaded.segment.view()?;
-    let mut finder = Finder { query, snapshot, loaded, view, posting_bytes: 0 };
+    let finder = Finder { query, snapshot, loaded, view: loaded.segment.paged_view()? };
+    finder.fetch_attributes().await;
     let mut allowed = finder.visible(visible);
     let is_visible = |id: &RepositoryId| visible.contains(id);
     let withheld = snapshot.withhold(loaded, &finder.view, is_visible, &mut allowed);
@@ -178,12 +204,20 @@ pub(crate) fn candidates<'a>(
     if let Some(kind) = query.history {
         left.and(finder.view.commits().of_kind(kind));
     }
-    let mut paths = Vec::with_capacity(query.atoms.len());
+    let mut lookups = Vec::with_capacity(query.atoms.len());
     for atom in &query.atoms {
+        lookups.push(finder.path_runs(atom, &allowed, !left.is_empty()));
+    }
+    let runs = rounds::all(lookups).await;
+    let (pace, mut path_bytes) = (&pace, 0);
+    let mut paths = Vec::with_capacity(query.atoms.len());
+    for (atom, runs) in query.atoms.iter().zip(runs) {
+        let (runs, bytes) = runs?;
+        path_bytes += bytes;
         paths.push(match &atom.owner {
             _ if left.is_empty() => Bits::none(finder.documents()),
             Some(owner) => finder.owned_by(owner, &left, pace)?,
-            None => finder.paths(atom, &allowed, pace)?,
+            None => finder.paths(atom, runs, &allowed, pace)?,
         });
         if pace.has_run_out() {
             left = Bits::none(finder.documents());
@@ -210,8 +244,9 @@ pub(crate) fn candidates<'a>(
         omitted.extend((withheld > 0).then(|| (OmitReason::Missing, u64::from(withheld))));
     }
     let left_out = finder.files_left_out((&allowed, &left), &filters, &paths, pace)?;
-    let Finder { view, posting_bytes: path_bytes, .. } = finder;
+    let view = finder.view;
     let seen = if left.is_empty() { None } else { visible_units(snapshot, loaded, &view, visible) };
+    view.check()?;
     let read = OnceLock::new();
     Ok(SegmentCandidates {
         snapshot,
@@ -237,7 +272,6 @@ pub(super) struct Finder<'a, 'q> {
     pub(super) snapshot: &'q Snapshot,
     pub(super) loaded: &'a Loaded,
     pub(super) view: View<'a>,
-    posting_bytes: u64,
 }
 
 impl Finder<'_, '_> {
@@ -272,11 +306,17 @@ impl Finder<'_, '_> {
                 }
             }
         }
-        let language = |document| {
-            let number = self.view.documents.get(document).language;
-            self.loaded.segment.languages.get(usize::from(number)).copied().flatten()
-        };
-        languages_of(left.iter().map(language))
+        languages_of(self.view.languages_in(&left).into_iter())
+    }
+
+    /// Requests the attributes of all documents that the filters and [`Self::languages`] read.
+    fn fetch_attributes(&self) -> Pause {
+        let is_language =
+            |filter: &CompiledFilter| matches!(filter, CompiledFilter::Other(Filter::Language(_)));
+        match self.query.asks_for_definitions() || self.query.filters.iter().any(is_language) {
+            true => self.view.fetch_section(section::LANGUAGES),
+            false => Pause(false),
+        }
     }
 
     /// Returns the documents that might match if their content were indexed.
@@ -333,11 +373,13 @@ impl Finder<'_, '_> {
     }
 
     /// Counts the documents in `may` that lack definitions, if the query asks for definitions.
-    fn undefined(&self, may: &Bits) -> Vec<(OmitReason, u64)> {
+    async fn undefined(&self, may: &Bits) -> Vec<(OmitReason, u64)> {
         let Some(symbols) = &self.loaded.symbols else { return Vec::new() };
         if !self.query.atoms.iter().any(|atom| atom.symbol.is_some()) {
             return Vec::new();
         }
+        let blobs: Vec<u32> = symbols.gaps().iter().map(|(blob, _)| *blob).collect();
+        self.view.fetch_documents_of(&blobs).await;
         let counts = symbols.gaps().iter().map(|(blob, reason)| {
             let documents = self.view.documents_of(*blob);
             (*reason, documents.filter(|document| may.contains(*document)).count() as u64)
@@ -345,33 +387,67 @@ impl Finder<'_, '_> {
         counts.filter(|(_, count)| *count > 0).collect()
     }
 
-    fn units(&mut self, atom: &Atom, seen: Option<&Bits>) -> Result<AtomUnits, IndexError> {
-        let count = self.view.units.len();
-        if !atom.in_content && atom.symbol.is_none() {
-            return Ok(AtomUnits::none(count));
+    /// Returns the units to search for an atom, the documents whose text may match, and the bytes read from lists.
+    async fn texts(
+        &self,
+        atom: &Atom,
+        seen: Option<&Bits>,
+    ) -> Result<(AtomUnits, Bits, u64), IndexError> {
+        let (units, bytes) = match atom.in_content || atom.symbol.is_some() {
+            true => units_of(self.loaded, &self.view, atom.into(), seen).await?,
+            false => (AtomUnits::none(self.view.units.len()), 0),
+        };
+        self.view.fetch_unit_documents(&units.units).await;
+        let mut documents = self.view.documents_of_units(&units.units);
+        if atom.plan.min_len == 0 {
+            documents.or(&self.view.empty_documents());
         }
-        let (units, bytes) = units_of(self.loaded, &self.view, atom.into(), seen)?;
-        self.posting_bytes += bytes;
-        Ok(units)
+        if atom.field == Some(Field::Message) {
+            let commits = self.view.commits();
+            documents.and(&commits.messages);
+            documents = commits.widened(&documents);
+        }
+        Ok((units, documents, bytes))
+    }
+
+    /// Returns the blocks with visible documents whose paths the atom may match, and the bytes read from lists. It
+    /// also fetches these paths.
+    async fn path_runs(
+        &self,
+        atom: &Atom,
+        allowed: &Bits,
+        is_searched: bool,
+    ) -> Result<(Vec<Range<u32>>, u64), IndexError> {
+        let is_of_others = atom.owner.is_some() || atom.field.is_some_and(Field::is_person);
+        if !is_searched || !atom.in_path || is_of_others {
+            return Ok((Vec::new(), 0));
+        }
+        let (blocks, bytes) = blocks_of_paths(self.loaded, self.documents(), &atom.plan).await?;
+        let documents =
+            |block: u32| block * PATH_BLOCK..allowed.len().min((block + 1) * PATH_BLOCK);
+        let runs: Vec<Range<u32>> =
+            blocks.iter().map(documents).filter(|run| allowed.any_in(run.start, run.end)).collect();
+        self.view.fetch_paths(&runs).await;
+        Ok((runs, bytes))
     }
 
     /// Returns the visible documents whose path the atom matches. The set is exact unless a limit is reached.
-    fn paths(&mut self, atom: &Atom, allowed: &Bits, pace: &Pace) -> Result<Bits, IndexError> {
+    fn paths(
+        &self,
+        atom: &Atom,
+        runs: Vec<Range<u32>>,
+        allowed: &Bits,
+        pace: &Pace,
+    ) -> Result<Bits, IndexError> {
         let mut found = Bits::none(self.documents());
         if atom.field.is_some_and(Field::is_person) {
-            return Ok(self.snapshot.by_person(&self.view, atom, pace));
+            return self.snapshot.by_person(&self.view, atom, pace);
         }
         if !atom.in_path {
             return Ok(self.query.commits_by_id(atom, &self.view).unwrap_or(found));
         }
-        let (candidates, bytes) = blocks_of_paths(self.loaded, self.documents(), &atom.plan)?;
-        self.posting_bytes += bytes;
-        for block in candidates.iter() {
-            let first = block * PATH_BLOCK;
-            for document in first..self.documents().min(first + PATH_BLOCK) {
-                if !allowed.contains(document) {
-                    continue;
-                }
+        for run in runs {
+            for document in run.filter(|document| allowed.contains(*document)) {
                 let Some(path) = self.query.path_of(&self.view, document) else { continue };
                 match atom.finds.is_match(path, pace) {
                     Ok(true) => found.insert(document),
@@ -384,64 +460,28 @@ impl Finder<'_, '_> {
         Ok(self.query.of_files(&self.view, found))
     }
 
-    /// Returns the documents of units, and the empty ones if an empty text matches.
-    fn documents_of_units(&self, units: &Bits, empty_text_matches: bool) -> Bits {
-        let mut set = Bits::none(self.documents());
-        let documents = self.loaded.segment.unit_documents(&self.view);
-        for unit in units.iter() {
-            documents.of(unit).iter().for_each(|document| set.insert(*document));
-        }
-        if empty_text_matches {
-            for number in 0..self.view.blobs.len() {
-                let blob = self.view.blobs.get(number);
-                if blob.pieces == 0 && blob.omitted == 0 {
-                    self.view.documents_of(number).for_each(|document| set.insert(document));
-                }
-            }
-        }
-        set
-    }
-
     /// Returns the documents that may define an atom's name, if it has one and the names are indexed. A common name
     /// occurs in a thousand times more documents than define it.
-    fn defining(&self, atom: &Atom) -> Result<Option<Bits>, IndexError> {
+    async fn defining(&self, atom: &Atom) -> Result<Option<Bits>, IndexError> {
         let name =
             atom.symbol.as_ref().and_then(|scope| folded_name(scope.name.as_ref()?.as_bytes()));
         let (Some(name), Some(symbols)) = (name, &self.loaded.symbols) else { return Ok(None) };
         // Documents with missing definitions remain, so that the answer can count them.
-        let incomplete = symbols.gaps().iter().map(|(blob, _)| *blob);
-        let mut set = Bits::none(self.documents());
-        for blob in symbols.defining(&name)?.into_iter().chain(incomplete) {
-            self.view.documents_of(blob).for_each(|document| set.insert(document));
-        }
-        Ok(Some(set))
+        let mut blobs = symbols.defining(&name).await?;
+        blobs.extend(symbols.gaps().iter().map(|(blob, _)| *blob));
+        Ok(Some(self.view.documents_of_blobs(&blobs).await))
     }
 
-    fn evaluate(
-        &self,
-        expr: &Expr,
-        filters: &[Bits],
-        (units, defining): (&[AtomUnits], &[Option<Bits>]),
-        paths: &[Bits],
-    ) -> Sets {
+    /// `texts` has the documents whose text may match, by atom.
+    fn evaluate(&self, expr: &Expr, filters: &[Bits], texts: &[Bits], paths: &[Bits]) -> Sets {
         let count = self.documents();
-        let recurse = |child: &Expr| self.evaluate(child, filters, (units, defining), paths);
+        let recurse = |child: &Expr| self.evaluate(child, filters, texts, paths);
         match expr {
             Expr::All => Sets::exactly(Bits::all(count)),
             Expr::Nothing => Sets::exactly(Bits::none(count)),
             Expr::Filter(number) => Sets::exactly(filters[*number].clone()),
             Expr::Atom(number) => {
-                let atom = &self.query.atoms[*number];
-                let mut may =
-                    self.documents_of_units(&units[*number].units, atom.plan.min_len == 0);
-                if atom.field == Some(Field::Message) {
-                    let commits = self.view.commits();
-                    may.and(&commits.messages);
-                    may = commits.widened(&may);
-                }
-                if let Some(defining) = &defining[*number] {
-                    may.and(defining);
-                }
+                let mut may = texts[*number].clone();
                 may.or(&paths[*number]);
                 Sets { may, sure: paths[*number].clone() }
             }

@@ -8,6 +8,7 @@ use super::budget::Budget;
 use super::candidates::{SegmentCandidates, candidates};
 use super::compile::{Compiled, Expr, compile};
 use super::cursor::Cursor;
+use super::fetches::{Fetches, not_fetched};
 use super::file_order::FileOrder;
 use super::first_window::{Widening, order_and_widen};
 use super::mode::Mode;
@@ -24,7 +25,7 @@ use super::running::Running;
 use super::serializer::Serializer;
 use super::steps::Steps;
 use super::unit_cache::UnitCache;
-use super::units::rarest_first;
+use super::units::{is_visible, rarest_first, request_tables};
 use super::workers::Workers;
 use super::{definitions, files_left_out, unindexed};
 use crate::IndexError;
@@ -50,13 +51,16 @@ pub(super) struct Task<'a> {
     pub(super) is_merged: bool,
     /// Set for a search in file order.
     pub(super) after: Option<FilePosition>,
+    pub(super) fetches: Arc<Fetches>,
+    /// Shards that are left out because their pages did not arrive.
+    pub(super) unfetched: Vec<u32>,
 }
 
 /// A compiled query, and the snapshots that it will search.
 pub(super) struct Planned {
     query: Compiled,
     mode: Mode,
-    budget: Budget,
+    budget: Arc<Budget>,
     pub(super) pinned: Pinned,
     report: Report,
     has_failed_lookups: bool,
@@ -77,7 +81,7 @@ pub(super) struct Report {
 pub(super) struct Context {
     query: Compiled,
     mode: Mode,
-    budget: Budget,
+    budget: Arc<Budget>,
     segments: Segments,
     shortlist: Option<Shortlist>,
     unit_cache: UnitCache,
@@ -112,13 +116,15 @@ impl Planned {
         let mut query = compile(parsed)?;
         query.weights = request.weights;
         let budget = Budget::start(&request.limits, query.options.timeout, request.cancel.clone());
+        let budget = task.fetches.limit_by(budget);
         past.evict();
         let mut pinned = pin(open, count, request, &query, past)?;
         let rewound =
             after.map(|after| rewind(past, (&query, request), after, (&mut pinned, count)));
         let not_rewound = rewound.transpose()?.unwrap_or_default();
         let without_commits = add_commits(past, &query, request, &mut pinned);
-        let has_failed_lookups = !without_commits.is_empty();
+        let unfetched = (!task.unfetched.is_empty()).then(|| not_fetched(&task.unfetched));
+        let has_failed_lookups = !without_commits.is_empty() || unfetched.is_some();
         let file_order = after.cloned().map(FileOrder::new);
         let mode = Mode { file_order, ..Mode::of(&query, request, &pinned) };
         steps.end("plan");
@@ -128,9 +134,10 @@ impl Planned {
             pinned.shards.iter().any(|shard| shard.number() == number)
         };
         let missed = unindexed::missed(&query, request, &pinned.snapshots, is_searched);
+        let skipped = unfetched.into_iter().chain(missed.skipped);
         let report = Report {
             cursor: pinned.cursor.clone(),
-            skipped: missed.skipped.into_iter().chain(without_commits).chain(not_rewound).collect(),
+            skipped: skipped.chain(without_commits).chain(not_rewound).collect(),
             archived: missed.archived,
             // The plan is printed before its grams are sorted, since their order depends on text that the caller may
             // not see.
@@ -151,9 +158,10 @@ impl Planned {
         if !closed.is_empty() && !task.closed_elsewhere {
             report.skipped.insert(0, not_open(&closed));
         }
+        request_tables(&snapshots, &request.visible);
         rarest_first(&mut query, &snapshots, &request.visible)?;
         let segments = Segments::try_new(snapshots, |snapshots| {
-            let (states, limits) = ((&shards[..], &snapshots[..]), (workers, &budget));
+            let (states, limits) = ((&shards[..], &snapshots[..]), (workers, &*budget));
             all_candidates(&query, &mode, states, request, limits, &mut report.skipped)
         })?;
         let found = segments.borrow_dependent();
@@ -226,19 +234,20 @@ fn all_candidates<'a>(
         || query.about != About::Code
         || query.history.is_some()
         || query.atoms.iter().any(|atom| atom.symbol.is_some());
-    let of_segment = |(): &mut (), (number, part): (usize, (usize, &'a Snapshot, &'a Loaded))| {
-        let (shard, snapshot, loaded) = part;
-        let found =
-            candidates(query, snapshot, loaded, &request.visible, &Pace::new(budget, workers));
-        let found = found.and_then(|found| {
-            if wants_all || number < SAMPLE {
-                found.read_lists(query)?;
-            }
-            Ok(found)
-        });
+    let parts = parts.into_iter().enumerate();
+    let parts = parts.filter(|(_, (.., loaded))| is_visible(loaded, &request.visible));
+    let works = parts.map(|(number, (shard, snapshot, loaded))| async move {
+        let pace = Pace::new(budget, workers);
+        let mut found = candidates(query, snapshot, loaded, &request.visible, pace).await;
+        if let Ok(segment) = &found
+            && (wants_all || number < SAMPLE)
+            && let Err(error) = segment.read_lists(query).await
+        {
+            found = Err(error.into());
+        }
         (shard, found)
-    };
-    let found = workers.map(parts.into_iter().enumerate().collect(), 1, || (), of_segment);
+    });
+    let found = workers.in_rounds(works.collect());
     let mut segments = Vec::with_capacity(found.len());
     for (shard, result) in found {
         match result {

@@ -6,7 +6,7 @@ use super::response::Progress;
 /// An item of a [`Search`](super::Search).
 #[derive(Debug)]
 pub enum SearchEvent {
-    /// The search has chosen its snapshots. This comes first, and again if a damaged file makes the search start over.
+    /// The search has chosen its snapshots. This comes first, and again if an unreadable file makes the search start over.
     Pinned {
         /// Cursor at the beginning of the results.
         cursor: String,

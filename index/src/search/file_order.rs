@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::candidates::SegmentCandidates;
+use super::candidates::{SegmentCandidates, read_all_lists};
 use super::compile::Compiled;
 use super::order::Candidate;
 use super::position::{Commits, FilePosition};
+use super::read_ahead::fetch_paths;
 use super::running::Running;
 use super::verify::Verified;
 use super::workers::Workers;
@@ -107,16 +108,22 @@ impl ByFile {
         unread.retain(|number| segments[*number].read().is_none());
         unread.sort_unstable();
         unread.dedup();
-        let read = |(): &mut (), number: usize| segments[number].read_lists(query).map(drop);
-        workers.map(unread, 1, || (), read).into_iter().collect::<Result<(), IndexError>>()?;
+        read_all_lists(query, unread.iter().map(|number| &segments[*number]).collect(), workers)?;
+        let candidates_of = |run: &Run| {
+            let segment = &segments[run.segment as usize];
+            let is_candidate =
+                move |one: &u32| segment.read().is_some_and(|read| read.may.contains(*one));
+            let (documents, segment) = (segment.view.documents_in(run.id), run.segment);
+            documents.filter(is_candidate).map(move |document| Candidate { segment, document })
+        };
+        fetch_paths(segments, next.iter().flat_map(candidates_of));
         for runs in next.chunk_by(|a, b| a.whole == b.whole).rev() {
             let mut files = Vec::new();
             for run in runs {
                 let segment = &segments[run.segment as usize];
-                let may = &segment.read_lists(query)?.may;
-                for document in segment.view.documents_in(run.id).filter(|one| may.contains(*one)) {
+                for candidate in candidates_of(run) {
+                    let document = candidate.document;
                     if run.whole > self.after.repository || self.follows(segment, document) {
-                        let candidate = Candidate { segment: run.segment, document };
                         files.push((segment.view.path(document), candidate));
                     }
                 }

@@ -4,18 +4,24 @@
 //! the shards of one search, or be more than any window holds. The first results would then depend on where and in
 //! which order the documents are stored.
 
-use super::candidates::SegmentCandidates;
+use super::candidates::{SegmentCandidates, read_all_lists};
 use super::compile::Compiled;
 use super::cursor::Cursor;
 use super::mode::Mode;
 use super::order::{Candidate, Order};
 use super::pin::ENLARGED;
+use super::read_ahead::fetch_blobs;
 use super::window_size::MAX_PROMISING_BYTES;
 use super::workers::Workers;
 use crate::IndexError;
 
 /// Bytes that a candidate counts for in a window besides its content.
 const CANDIDATE_COST: u64 = 512;
+/// Number of candidates whose sizes are fetched first. A first window of source files has about as many.
+const FIRST_SIZES: usize = 48;
+/// Each later step fetches this many times more sizes, up to [`MAX_SIZES`].
+const SIZES_GROWTH: usize = 4;
+const MAX_SIZES: usize = 4 << 10;
 
 /// How the size of the first window is decided.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -80,8 +86,7 @@ fn order_of(
         if unread.is_empty() {
             return Ok(plain);
         }
-        let read = |(): &mut (), segment: &SegmentCandidates| segment.read_lists(query).map(drop);
-        workers.map(unread, 1, || (), read).into_iter().collect::<Result<(), IndexError>>()?;
+        read_all_lists(query, unread, workers)?;
     }
 }
 
@@ -94,10 +99,10 @@ fn promising_bytes(
 ) -> Result<Option<u64>, IndexError> {
     let reads = query.reads_content();
     loop {
-        let bytes = order.promising().try_fold(0, |bytes, candidate| {
-            Some(bytes + cost(segments, &candidate, reads))
-                .filter(|bytes| *bytes <= MAX_PROMISING_BYTES)
-        });
+        let bytes = with_costs(segments, order.promising(), reads)
+            .try_fold(0, |bytes, (_, cost)| {
+                Some(bytes + cost).filter(|bytes| *bytes <= MAX_PROMISING_BYTES)
+            });
         if bytes.is_none()
             || !order.may_promise_more()
             || !order.read_more(query, segments, workers)?
@@ -110,18 +115,33 @@ fn promising_bytes(
 fn fit(
     query: &Compiled,
     segments: &[SegmentCandidates],
-    mut candidates: impl Iterator<Item = Candidate>,
+    candidates: impl Iterator<Item = Candidate>,
     mut room: u64,
 ) -> bool {
-    let reads = query.reads_content();
-    candidates.all(|candidate| {
-        room = room.saturating_sub(cost(segments, &candidate, reads));
+    with_costs(segments, candidates, query.reads_content()).all(|(_, cost)| {
+        room = room.saturating_sub(cost);
         room > 0
     })
 }
 
-pub(super) fn cost(segments: &[SegmentCandidates], candidate: &Candidate, reads: bool) -> u64 {
-    let segment = &segments[candidate.segment as usize];
-    let content = if reads { segment.blob_of(candidate.document).length } else { 0 };
-    CANDIDATE_COST + u64::from(content)
+/// Returns each candidate with the bytes that it counts for. Its content counts if the search `reads` it.
+pub(super) fn with_costs(
+    segments: &[SegmentCandidates],
+    mut candidates: impl Iterator<Item = Candidate>,
+    reads: bool,
+) -> impl Iterator<Item = (Candidate, u64)> {
+    let mut count = FIRST_SIZES;
+    let batches = std::iter::from_fn(move || {
+        let batch: Vec<Candidate> = candidates.by_ref().take(count).collect();
+        count = MAX_SIZES.min(count * SIZES_GROWTH);
+        if reads {
+            fetch_blobs(segments, &batch);
+        }
+        (!batch.is_empty()).then_some(batch)
+    });
+    batches.flatten().map(move |candidate| {
+        let segment = &segments[candidate.segment as usize];
+        let content = if reads { segment.blob_of(candidate.document).length } else { 0 };
+        (candidate, CANDIDATE_COST + u64::from(content))
+    })
 }

@@ -9,7 +9,7 @@
 use std::cmp::Reverse;
 
 use super::candidates::SegmentCandidates;
-use super::compile::{Atom, Compiled};
+use super::compile::Compiled;
 use super::file_order::ByFile;
 use super::history::NewestFirst;
 use super::position::FilePosition;
@@ -17,6 +17,7 @@ use super::workers::Workers;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::query::About;
+use crate::rounds;
 use crate::segment::symbols::folded_name;
 
 const MAX_PRIOR: usize = 127;
@@ -115,13 +116,14 @@ impl Order {
         if query.history.is_some() {
             return Ok(Self { by_time: Some(NewestFirst::new(segments)), ..Self::default() });
         }
-        let of_segment = |(): &mut (), (segment, number)| {
-            let documents = priors(query, segment)?;
+        let works = segments.iter().map(|segment| priors(query, segment));
+        let found = workers.in_rounds(works.collect()).into_iter().zip(0..);
+        let unread = found.map(|(documents, segment)| {
+            let documents = documents?;
             let highest = documents.last().map(|(prior, _)| *prior);
-            Ok(highest.map(|highest| UnreadSegment { segment: number, highest, documents }))
-        };
-        let found = workers.map(segments.iter().zip(0..).collect(), 1, || (), of_segment);
-        let waiting = found.into_iter().filter_map(Result::transpose);
+            Ok(highest.map(|highest| UnreadSegment { segment, highest, documents }))
+        });
+        let waiting = unread.filter_map(Result::transpose);
         let mut waiting = waiting.collect::<Result<Vec<_>, IndexError>>()?;
         waiting.sort_by_key(|waiting| (waiting.highest, Reverse(waiting.segment)));
         Ok(Self { waiting, ..Self::default() })
@@ -150,16 +152,8 @@ impl Order {
             return Ok(false);
         }
         self.taken += next.len();
-        let classes =
-            |(): &mut (), UnreadSegment { segment, highest, documents }: UnreadSegment| {
-                let may = &segments[segment as usize].read_lists(query)?.may;
-                let classes = documents.into_iter().map(|(prior, mut documents)| {
-                    documents.and(may);
-                    (prior, highest, Class::new(segment, documents))
-                });
-                Ok(classes.collect::<Vec<Later>>())
-            };
-        for classes in workers.map(next, 1, || (), classes) {
+        let works = next.into_iter().map(|unread| unread.classes(query, segments));
+        for classes in workers.in_rounds(works.collect()) {
             self.later.extend(classes?);
         }
         self.later.sort_by_key(|(prior, highest, class)| {
@@ -214,6 +208,22 @@ impl Order {
     }
 }
 
+impl UnreadSegment {
+    async fn classes(
+        self,
+        query: &Compiled,
+        segments: &[SegmentCandidates<'_>],
+    ) -> Result<Vec<Later>, IndexError> {
+        let Self { segment, highest, documents } = self;
+        let may = &segments[segment as usize].read_lists(query).await?.may;
+        let classes = documents.into_iter().map(|(prior, mut documents)| {
+            documents.and(may);
+            (prior, highest, Class::new(segment, documents))
+        });
+        Ok(classes.collect())
+    }
+}
+
 impl Class {
     fn new(segment: u32, documents: Bits) -> Self {
         let count = documents.count() as usize;
@@ -222,15 +232,15 @@ impl Class {
 }
 
 /// Returns the documents of a segment that may be candidates, by ascending prior.
-fn priors(
+async fn priors(
     query: &Compiled,
-    candidates: &SegmentCandidates,
+    candidates: &SegmentCandidates<'_>,
 ) -> Result<Vec<(usize, Bits)>, IndexError> {
     let left = candidates.read().map_or(&candidates.left, |read| &read.may);
     if left.is_empty() {
         return Ok(Vec::new());
     }
-    let gains = gains(query, candidates)?;
+    let gains = gains(query, candidates).await?;
     // Only documents whose prior the query raises are visited one by one. The rest stay in the segment's cached sets.
     let mut gaining = Bits::none(left.len());
     gains.iter().for_each(|(documents, _)| gaining.or(documents));
@@ -264,52 +274,74 @@ fn priors(
     Ok(by_prior.filter(|(_, documents)| !documents.is_empty()).collect())
 }
 
-fn gains(
+/// Returns sets of documents, each with the gain in prior of its members.
+async fn gains(
     query: &Compiled,
-    candidates: &SegmentCandidates,
+    candidates: &SegmentCandidates<'_>,
 ) -> Result<Vec<(Bits, usize)>, IndexError> {
-    let mut gains = Vec::new();
-    let documents_of = |blobs: Vec<u32>| {
-        let mut documents = Bits::none(candidates.view.documents.len());
-        for blob in blobs {
-            let with_it = candidates.view.documents_of(blob);
-            with_it.for_each(|document| documents.insert(document));
+    let (mut terms, mut texts) = (Vec::new(), Vec::new());
+    for (number, atom) in query.atoms.iter().enumerate() {
+        if atom.positive && !query.wording.is_keyword(number) {
+            terms.push(gains_of_term(query, candidates, number));
         }
-        documents
-    };
+    }
+    for plan in &query.wording.texts {
+        texts.push(candidates.holding(plan));
+    }
+    let others = rounds::both(rounds::all(terms), rounds::all(texts));
+    let (joined, (terms, texts)) = rounds::both(gains_of_joined(query, candidates), others).await;
+    let mut gains = joined?;
+    let mut holding = Bits::none(candidates.view.documents.len());
+    for documents in texts {
+        holding.or(&documents?);
+    }
+    gains.push((holding, JOINED));
+    for of_term in terms {
+        gains.extend(of_term?);
+    }
+    gains.retain(|(documents, _)| !documents.is_empty());
+    Ok(gains)
+}
+
+async fn gains_of_joined(
+    query: &Compiled,
+    candidates: &SegmentCandidates<'_>,
+) -> Result<Vec<(Bits, usize)>, IndexError> {
+    let mut lookups = Vec::new();
+    for joined in &query.wording.joined {
+        let [plain, separated] = &joined.names;
+        lookups.push(rounds::both(candidates.defining(plain), candidates.defining(separated)));
+    }
+    let found = rounds::all(lookups).await;
+    let (mut gains, mut joining) = (Vec::new(), Bits::none(candidates.view.documents.len()));
     // Longer names come last in the list. A document counts only for its longest one.
-    let mut joining = Bits::none(candidates.view.documents.len());
-    for joined in query.wording.joined.iter().rev() {
-        let Some(symbols) = &candidates.loaded.symbols else { break };
-        let mut documents = documents_of(symbols.defining(&joined.names[0])?);
-        documents.or(&documents_of(symbols.defining(&joined.names[1])?));
+    for (joined, (plain, separated)) in query.wording.joined.iter().zip(found).rev() {
+        let mut documents = plain?;
+        documents.or(&separated?);
         documents.and_not(&joining);
         joining.or(&documents);
         // A joined name counts as much as separate definitions of all its words.
         gains.push((documents, DEFINING * joined.atoms.len()));
     }
-    let mut documents = Bits::none(candidates.view.documents.len());
-    for plan in &query.wording.texts {
-        documents.or(&candidates.holding(plan)?);
+    Ok(gains)
+}
+
+async fn gains_of_term(
+    query: &Compiled,
+    candidates: &SegmentCandidates<'_>,
+    number: usize,
+) -> Result<Vec<(Bits, usize)>, IndexError> {
+    let (atom, view, mut gains) = (&query.atoms[number], &candidates.view, Vec::new());
+    if atom.in_path && !candidates.paths[number].is_empty() {
+        gains.push((candidates.paths[number].clone(), PATH));
     }
-    gains.push((documents, JOINED));
-    let is_telling =
-        |(number, atom): &(usize, &Atom)| atom.positive && !query.wording.is_keyword(*number);
-    for (number, atom) in query.atoms.iter().enumerate().filter(is_telling) {
-        if atom.in_path && !candidates.paths[number].is_empty() {
-            gains.push((candidates.paths[number].clone(), PATH));
-        }
-        let Some(symbols) = &candidates.loaded.symbols else { continue };
-        let name = atom.folded.as_deref().and_then(|text| folded_name(text.as_bytes()));
-        let Some(name) = name else { continue };
-        let named = [
-            (symbols.defining(&name)?, DEFINING),
-            (symbols.defining_prefix(&name)?, DEFINING_PREFIX),
-        ];
-        for (blobs, gain) in named {
-            gains.push((documents_of(blobs), gain));
-        }
+    let name = atom.folded.as_deref().and_then(|text| folded_name(text.as_bytes()));
+    if let (Some(symbols), Some(name)) = (&candidates.loaded.symbols, name) {
+        let blobs = symbols.defining_prefix(&name).await?;
+        let (exact, longer) =
+            (view.documents_of_blobs(&blobs.name), view.documents_of_blobs(&blobs.longer));
+        let (exact, longer) = rounds::both(exact, longer).await;
+        gains.extend([(exact, DEFINING), (longer, DEFINING_PREFIX)]);
     }
-    gains.retain(|(documents, _)| !documents.is_empty());
     Ok(gains)
 }

@@ -101,6 +101,7 @@ impl Pager {
                 }
                 Phase::Done => break,
             }
+            running.check_reads()?;
         }
         Ok(self.events.pop_front())
     }

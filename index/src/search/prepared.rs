@@ -11,6 +11,7 @@ use crate::document::{ForgeTexts, RepositoryInfo};
 use crate::plan::GramExpr;
 use crate::query::tree::QueryOptions;
 use crate::query::{About, Field, HistoryKind};
+use crate::rounds::complete;
 use crate::segment::postings::ListReader;
 use crate::shard::Snapshot;
 
@@ -78,15 +79,16 @@ impl PreparedQuery {
     /// Returns false if filters and trigrams rule out every document. It reads no content.
     pub(crate) fn has_candidates(&self, snapshot: &Snapshot) -> Result<bool, SearchError> {
         let budget = Budget::start(&Limits::default(), None, Cancel::default());
-        let pace = Pace::alone(&budget);
         for loaded in &snapshot.segments {
             let (contents, paths) = (loaded.segment.content_lists()?, loaded.segment.path_lists()?);
-            let has_lists = loaded.segment.view()?.unlisted.len() == 0;
+            let has_lists = loaded.segment.paged_view()?.unlisted.len() == 0;
             if has_lists && !self.has_grams(&self.compiled.expr, &contents, &paths) {
                 continue;
             }
-            let found = candidates(&self.compiled, snapshot, loaded, &Visible::All, &pace)?;
-            if pace.has_run_out() || !found.read_lists(&self.compiled)?.may.is_empty() {
+            let pace = Pace::alone(&budget);
+            let found =
+                complete(candidates(&self.compiled, snapshot, loaded, &Visible::All, pace))?;
+            if budget.has_run_out() || !complete(found.read_lists(&self.compiled))?.may.is_empty() {
                 return Ok(true);
             }
         }

@@ -356,7 +356,7 @@ pub struct Facets {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum SkipReason {
-    /// A part of the index was damaged and is being rebuilt.
+    /// A part of the index is being restored, or was damaged and is being rebuilt.
     ShardRestoring,
     /// A part of the index cannot be read.
     ShardUnavailable,
@@ -370,7 +370,7 @@ pub enum SkipReason {
     FileNotIndexed,
     /// The index lags behind: symbols, for example, are still being read.
     IndexStale,
-    /// A repository is not in the index yet.
+    /// A repository is not in the index.
     RepositoryNotIndexed,
 }
 

@@ -37,7 +37,7 @@ pub(super) fn rewind(
         let found = ids.filter_map(|id| snapshot.infos.get(id)).find(|info| info.whole() == whole);
         let Some(info) = found.cloned() else {
             if shard.number() == shard_number(whole, count) {
-                let (reason, message) = (SkipReason::ShardUnavailable, REMOVED.to_owned());
+                let (reason, message) = (SkipReason::RepositoryNotIndexed, REMOVED.to_owned());
                 gaps.0.push(Skipped { reason, message, items: Vec::new() });
             }
             continue;

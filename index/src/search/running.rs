@@ -12,6 +12,7 @@ use super::mode::Mode;
 use super::pace::Pace;
 use super::parts::SearchedPart;
 use super::question::Shortlist;
+use super::read_ahead::fetch_results;
 use super::response::{Chunk, Match, MatchKind, SearchRequest, SymbolHit};
 use super::serializer::Serializer;
 use super::unit_cache::UnitCache;
@@ -48,6 +49,11 @@ pub(crate) struct Running<'a> {
 }
 
 impl<'a> Running<'a> {
+    /// Fails if a record of any segment could not be read. Nothing may reach the caller before this has passed.
+    pub(super) fn check_reads(&self) -> Result<(), IndexError> {
+        self.segments.iter().try_for_each(|segment| segment.view.check())
+    }
+
     pub(super) fn repository_of(&self, verified: &Verified) -> RepositoryId {
         let segment = &self.segments[verified.segment as usize];
         let place = segment.view.documents.get(verified.document).repository;
@@ -134,6 +140,7 @@ impl<'a> Running<'a> {
         found: Vec<Verified>,
         make: impl Fn(&mut Verifier, Verified) -> Result<T, Interrupted> + Sync,
     ) -> Result<Vec<(usize, T)>, IndexError> {
+        fetch_results(*self, &found);
         // One thread takes neighbouring documents, which share units.
         let mut by_place: Vec<(u64, usize, Verified)> = found
             .into_iter()

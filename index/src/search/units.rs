@@ -1,6 +1,7 @@
 //! Finds the units of a segment that contain the trigrams of a pattern.
 
 use std::borrow::Cow;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use super::compile::{Atom, Compiled};
@@ -9,11 +10,13 @@ use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::RepositoryId;
 use crate::plan::{GramExpr, Plan, RowExpr, RunExpr, RunSet, Runs};
+use crate::rounds;
 use crate::segment::View;
-use crate::segment::postings::{ListLocation, ListReader};
-use crate::segment::tables::{Layout, PATH_BLOCK};
+use crate::segment::postings::ListReader;
+use crate::segment::tables::{Layout, PATH_BLOCK, section};
 use crate::shard::Snapshot;
 use crate::shard::snapshot::Loaded;
+use crate::trigram::Gram;
 
 /// With this many units left, reading a further list costs more than it saves.
 const FEW_UNITS: u32 = 4;
@@ -64,7 +67,9 @@ pub(super) fn rarest_first(
         .iter()
         .flat_map(|snapshot| snapshot.segments.iter().map(move |loaded| (&**snapshot, loaded)));
     let Some(largest) = largest_segment(all) else { return Ok(()) };
-    let sort = gram_sorter(largest, visible)?;
+    let of_atoms = query.atoms.iter().flat_map(|atom| Lookup::from(atom).gram_expressions());
+    let of_texts = query.wording.texts.iter().map(|plan| &plan.expr);
+    let sort = gram_sorter(largest, visible, grams_of(of_atoms.chain(of_texts)))?;
     for atom in &mut query.atoms {
         sort(&mut atom.plan.expr)?;
         atom.runs.iter_mut().try_for_each(|runs| runs.rarest_first(&sort))?;
@@ -78,36 +83,67 @@ pub(super) fn largest_segment<'a>(
     segments.max_by_key(|(_, loaded)| loaded.segment.meta.units)
 }
 
-/// Returns a function that applies [`GramExpr::rarest_first`] with the counts of a segment's visible units.
+/// Returns whether a segment has documents of a repository that the caller may see.
+pub(super) fn is_visible(loaded: &Loaded, visible: &Visible) -> bool {
+    loaded.segment.meta.repositories.iter().any(|id| visible.contains(id))
+}
+
+/// Requests what a search reads first in each visible segment, and what is kept in memory afterwards.
+pub(super) fn request_tables(snapshots: &[Arc<Snapshot>], visible: &Visible) {
+    let all = snapshots.iter().flat_map(|snapshot| &snapshot.segments);
+    for loaded in all.filter(|loaded| is_visible(loaded, visible)) {
+        loaded.segment.request_tables();
+        loaded.segment.request_directories();
+    }
+}
+
+pub(super) fn grams_of<'e>(expressions: impl IntoIterator<Item = &'e GramExpr>) -> Vec<u32> {
+    let mut grams = Vec::new();
+    expressions.into_iter().for_each(|expr| expr.list_grams(&mut grams));
+    grams
+}
+
+/// Returns a function that applies [`GramExpr::rarest_first`] with the counts of a segment's visible units, for
+/// expressions of these `grams`.
 pub(super) fn gram_sorter<'a>(
     (snapshot, loaded): (&Snapshot, &'a Loaded),
     visible: &Visible,
+    grams: Vec<u32>,
 ) -> Result<impl Fn(&mut GramExpr) -> Result<u32, IndexError> + use<'a>, IndexError> {
-    let view = loaded.segment.view()?;
-    let seen = visible_units(snapshot, loaded, &view, visible);
-    let (lists, units) = (loaded.segment.content_lists()?, view.units.len());
-    Ok(move |expr: &mut GramExpr| {
-        let count = |place: ListLocation| {
-            let Some(seen) = &seen else { return Ok(place.count()) };
-            let mut units = Bits::none(units);
-            lists.read(place, &mut units)?;
-            units.and(seen);
-            Ok::<_, IndexError>(units.count())
-        };
-        expr.rarest_first(&|gram| lists.find(gram.number())?.map_or(Ok(0), count))
-    })
+    let mut counted = None;
+    if is_visible(loaded, visible) {
+        let view = loaded.segment.paged_view()?;
+        let seen = visible_units(snapshot, loaded, &view, visible);
+        view.check()?;
+        let lists = loaded.segment.content_lists()?;
+        match seen {
+            Some(_) => rounds::complete(lists.fetch_lists(&grams))?,
+            None => rounds::complete(lists.fetch_counts(&grams))?,
+        }
+        counted = Some((lists, seen));
+    }
+    let count = move |gram: Gram| {
+        let Some((lists, seen)) = &counted else { return Ok(0) };
+        let Some(place) = lists.find(gram.number())? else { return Ok(0) };
+        let Some(seen) = seen else { return lists.count(place) };
+        let mut units = Bits::none(seen.len());
+        lists.read(place, &mut units)?;
+        units.and(seen);
+        Ok(units.count())
+    };
+    Ok(move |expr: &mut GramExpr| expr.rarest_first(&count))
 }
 
 /// Returns the visible units that may have a match of a plain text.
-pub(super) fn units_of_text(
+pub(super) async fn units_of_text(
     loaded: &Loaded,
-    view: &View,
+    view: &View<'_>,
     plan: &Plan,
     seen: Option<&Bits>,
 ) -> Result<Bits, IndexError> {
-    let lists = loaded.segment.content_lists()?;
-    let mut reader = UnitReader::of_contents(&lists, view, seen);
-    reader.matching(view, plan, &RowExpr::all_of(plan.rows.clone()))
+    let rows = RowExpr::all_of(plan.rows.clone());
+    let lookup = Lookup { plan, rows: &rows, runs: None };
+    Ok(units_of(loaded, view, lookup, seen).await?.0.units)
 }
 
 /// The conditions by which the units of a pattern are selected.
@@ -124,29 +160,39 @@ impl<'a> From<&'a Atom> for Lookup<'a> {
     }
 }
 
+impl<'a> Lookup<'a> {
+    pub(super) fn gram_expressions(self) -> impl Iterator<Item = &'a GramExpr> {
+        let runs = self.runs.into_iter().flat_map(|runs| &runs.runs);
+        runs.map(|run| &run.expr).chain([&self.plan.expr])
+    }
+}
+
 /// Returns the visible units to search for a pattern, and the number of bytes read from lists.
-pub(super) fn units_of(
+pub(super) async fn units_of(
     loaded: &Loaded,
-    view: &View,
+    view: &View<'_>,
     Lookup { plan, rows, runs }: Lookup<'_>,
     seen: Option<&Bits>,
 ) -> Result<(AtomUnits, u64), IndexError> {
     let lists = loaded.segment.content_lists()?;
     let mut reader = UnitReader::of_contents(&lists, view, seen);
+    if plan.crosses_lines {
+        view.fetch_section(section::WIDE).await;
+    }
     let Some(runs) = runs else {
-        let units = reader.matching(view, plan, rows)?;
+        let units = reader.matching(view, plan, rows).await?;
         return Ok((AtomUnits { units, anchors: 0 }, reader.bytes));
     };
-    let mut found = reader.anchors(view, runs, &runs.needed, reader.visible())?;
+    let mut found = reader.anchors(view, runs, &runs.needed, reader.visible()).await?;
     if found.units.count() > MANY_ANCHORS {
         reader.wide = touched(view.segment.wide(view, true), &found.units).into();
-        found.units.and(&reader.read(&plan.expr, |_| Ok(()))?);
+        found.units.and(&reader.read(&plan.expr, None).await?);
     }
     Ok((found, reader.bytes))
 }
 
 /// Returns the blocks of paths that may have a match, and the number of bytes read from lists.
-pub(super) fn blocks_of_paths(
+pub(super) async fn blocks_of_paths(
     loaded: &Loaded,
     documents: u32,
     plan: &Plan,
@@ -156,9 +202,18 @@ pub(super) fn blocks_of_paths(
     let (always, wide) = (Bits::none(blocks), Cow::default());
     let mut reader =
         UnitReader { lists: &lists, wide, units: blocks, bytes: 0, always, seen: None };
-    let found = reader.read(&plan.expr, |_| Ok(()))?;
+    let found = reader.read(&plan.expr, None).await?;
     Ok((found, reader.bytes))
 }
+
+/// The sieve that follows the lists, and the units to which it is applied.
+struct Sifting<'s> {
+    view: &'s View<'s>,
+    rows: &'s RowExpr,
+    within: Option<&'s Bits>,
+}
+
+type Anchors<'f> = Pin<Box<dyn Future<Output = Result<AtomUnits, IndexError>> + Send + 'f>>;
 
 struct UnitReader<'a> {
     lists: &'a ListReader<'a>,
@@ -187,25 +242,26 @@ impl<'a> UnitReader<'a> {
     }
 
     /// Returns the units of a pattern without runs. If it crosses lines, these are all units of their texts.
-    fn matching(
+    async fn matching(
         &mut self,
         view: &View<'a>,
         plan: &Plan,
         rows: &RowExpr,
     ) -> Result<Bits, IndexError> {
+        let visible = self.visible();
         if !plan.crosses_lines {
-            return self.in_lines(view, &plan.expr, rows, &self.visible());
+            return self.in_lines(view, &plan.expr, rows, &visible).await;
         }
         self.wide = view.segment.wide(view, true).into();
-        let mut units = self.read(&plan.expr, |units| view.sift(rows, units))?;
-        units.and(&self.visible());
+        let mut units = self.read(&plan.expr, Some(Sifting { view, rows, within: None })).await?;
+        units.and(&visible);
         Ok(units)
     }
 
     /// Returns the units of `within` that may have a line with these grams and rows.
-    fn in_lines(
+    async fn in_lines(
         &mut self,
-        view: &View,
+        view: &View<'_>,
         expr: &GramExpr,
         rows: &RowExpr,
         within: &Bits,
@@ -214,66 +270,70 @@ impl<'a> UnitReader<'a> {
         let has_full_sieves = view.has_sieves() && view.segment.meta.layout == Layout::Code;
         let is_sifted = has_full_sieves && rows.least_rows() >= MANY_ROWS;
         let expr = if is_sifted { &rarest_grams(expr) } else { expr };
-        let mut units = self.read(expr, |units| {
-            units.and(within);
-            view.sift(rows, units)
-        })?;
+        let mut units = self.read(expr, Some(Sifting { view, rows, within: Some(within) })).await?;
         units.and(within);
         Ok(units)
     }
 
     /// Returns the units of `within` that may contain the pattern's rarest run, in texts that also have its other
     /// runs. Every match overlaps one of these units.
-    fn anchors(
-        &mut self,
-        view: &View,
-        runs: &Runs,
-        needed: &RunExpr,
+    fn anchors<'f>(
+        &'f mut self,
+        view: &'f View<'f>,
+        runs: &'f Runs,
+        needed: &'f RunExpr,
         mut within: Bits,
-    ) -> Result<AtomUnits, IndexError> {
-        match needed {
-            RunExpr::Run(number) => {
-                let run = &runs.runs[*number];
-                let units = self.in_lines(view, &run.expr, &run.rows, &within)?;
-                Ok(AtomUnits { units, anchors: 1 << number })
-            }
-            RunExpr::Or(branches) => {
-                let mut all = AtomUnits::none(self.units);
-                for branch in branches {
-                    let found = self.anchors(view, runs, branch, within.clone())?;
-                    all.units.or(&found.units);
-                    all.anchors |= found.anchors;
+    ) -> Anchors<'f> {
+        Box::pin(async move {
+            match needed {
+                RunExpr::Run(number) => {
+                    let run = &runs.runs[*number];
+                    let units = self.in_lines(view, &run.expr, &run.rows, &within).await?;
+                    Ok(AtomUnits { units, anchors: 1 << number })
                 }
-                Ok(all)
-            }
-            RunExpr::And(parts) => {
-                let mut rarest: Option<AtomUnits> = None;
-                for part in parts {
-                    let found = self.anchors(view, runs, part, within.clone())?;
-                    within.and(&spread(view.segment.wide(view, true), found.units.clone()));
-                    rarest.iter_mut().for_each(|rarest| rarest.units.and(&within));
-                    rarest = rarest.into_iter().chain([found]).min_by_key(|it| it.units.count());
-                    if rarest.as_ref().is_some_and(|rarest| rarest.units.count() <= FEW_UNITS) {
-                        break;
+                RunExpr::Or(branches) => {
+                    let mut all = AtomUnits::none(self.units);
+                    for branch in branches {
+                        let found = self.anchors(view, runs, branch, within.clone()).await?;
+                        all.units.or(&found.units);
+                        all.anchors |= found.anchors;
                     }
+                    Ok(all)
                 }
-                Ok(rarest.unwrap_or(AtomUnits { units: within, anchors: RunSet::MAX }))
+                RunExpr::And(parts) => {
+                    let mut rarest: Option<AtomUnits> = None;
+                    for part in parts {
+                        let found = self.anchors(view, runs, part, within.clone()).await?;
+                        within.and(&spread(view.segment.wide(view, true), found.units.clone()));
+                        rarest.iter_mut().for_each(|rarest| rarest.units.and(&within));
+                        let both = rarest.into_iter().chain([found]);
+                        rarest = both.min_by_key(|it| it.units.count());
+                        if rarest.as_ref().is_some_and(|it| it.units.count() <= FEW_UNITS) {
+                            break;
+                        }
+                    }
+                    Ok(rarest.unwrap_or(AtomUnits { units: within, anchors: RunSet::MAX }))
+                }
             }
-        }
+        })
     }
 
-    /// Returns the units that remain after the lists and `sift`. The sieve does not apply to texts that span several
+    /// Returns the units that remain after the lists and the sieve. The sieve does not apply to texts that span several
     /// units.
-    fn read(
+    async fn read(
         &mut self,
         expr: &GramExpr,
-        sift: impl Fn(&mut Bits) -> Result<(), IndexError>,
+        sifting: Option<Sifting<'_>>,
     ) -> Result<Bits, IndexError> {
+        self.fetch_lists(expr).await?;
         let mut units = self.evaluate(expr)?;
-        if !units.is_empty() {
+        if let Some(Sifting { view, rows, within }) = sifting
+            && !units.is_empty()
+        {
             let mut wide = touched(&self.wide, &units);
             wide.retain(|(first, _)| units.contains(*first));
-            sift(&mut units)?;
+            within.into_iter().for_each(|within| units.and(within));
+            view.sift(rows, &mut units).await?;
             wide.into_iter().for_each(|(first, end)| units.insert_range(first, end));
         }
         if !matches!(expr, GramExpr::Nothing) {
@@ -281,6 +341,25 @@ impl<'a> UnitReader<'a> {
             units.or(&spread(&self.wide, self.always.clone()));
         }
         Ok(units)
+    }
+
+    /// Fetches the lists of the rarest grams, and all others if those leave more than a few units.
+    async fn fetch_lists(&mut self, expr: &GramExpr) -> Result<(), IndexError> {
+        if !self.lists.may_be_cold() {
+            return Ok(());
+        }
+        let rarest = rarest_grams(expr);
+        let (first, all) = (grams_of([&rarest]), grams_of([expr]));
+        self.lists.fetch_lists(&first).await?;
+        if first.len() < all.len() {
+            let counted = self.bytes;
+            let left = self.evaluate(&rarest)?.count();
+            self.bytes = counted;
+            if left > FEW_UNITS {
+                self.lists.fetch_lists(&all).await?;
+            }
+        }
+        Ok(())
     }
 
     fn evaluate(&mut self, expr: &GramExpr) -> Result<Bits, IndexError> {

@@ -188,6 +188,9 @@ impl<'a> Verifier<'a> {
 
     /// Returns whether a document satisfies the query.
     pub(super) fn satisfies(&mut self, segment: u32, document: u32) -> Result<bool, Interrupted> {
+        if self.query.reads_content() {
+            self.segments[segment as usize].view.check_pieces(document)?;
+        }
         self.found.clear();
         self.found.resize(self.query.atoms.len(), None);
         self.holds(&self.query.expr, segment, document)
@@ -383,6 +386,7 @@ impl<'a> Verifier<'a> {
         self.whole_of = None;
         self.whole.clear();
         let view = &self.segments[segment as usize].view;
+        view.fetch_text(pieces.clone());
         for piece in pieces {
             let piece = view.pieces.get(piece);
             let slot = self.load(segment, piece.unit)?;

@@ -4,9 +4,10 @@ use std::vec;
 
 use super::collect::Collector;
 use super::cursor::Cursor;
-use super::first_window::cost;
+use super::first_window::with_costs;
 use super::held::Held;
 use super::order::{Candidate, Order};
+use super::read_ahead::{fetch_blobs, verify_in_parts};
 use super::response::Progress;
 use super::running::Running;
 use super::verify::{Interrupted, Verified, Verifier};
@@ -187,8 +188,9 @@ impl Windows {
         let mut bytes = 0;
         let mut window = Vec::new();
         loop {
-            for candidate in self.order.from(self.start + window.len()) {
-                bytes += cost(running.segments, &candidate, reads);
+            let candidates = self.order.from(self.start + window.len()).take(most - window.len());
+            for (candidate, cost) in with_costs(running.segments, candidates, reads) {
+                bytes += cost;
                 window.push(candidate);
                 if window.len() == most || bytes >= limit {
                     return Ok(window);
@@ -202,15 +204,25 @@ impl Windows {
 
     /// Verifies candidates in parallel. Documents of one unit are neighbours, so that few threads read the same unit.
     fn verify(&self, running: Running, window: &[Candidate]) -> Result<Vec<Verified>, IndexError> {
-        let mut by_place: Vec<(u32, u32, u32)> = window
-            .iter()
-            .map(|candidate| {
-                let segment = &running.segments[candidate.segment as usize];
-                let first_piece = segment.blob_of(candidate.document).first_piece;
-                (candidate.segment, first_piece, candidate.document)
-            })
-            .collect();
-        by_place.sort_unstable();
+        if running.mode.exhaustive || !running.query.reads_content() {
+            fetch_blobs(running.segments, window);
+        }
+        let mut by_place = window.to_vec();
+        by_place.sort_by_cached_key(|Candidate { segment, document }| {
+            let first_piece = running.segments[*segment as usize].blob_of(*document).first_piece;
+            (*segment, first_piece, *document)
+        });
+        let mut found = Vec::new();
+        verify_in_parts(running, &by_place, |part| self.verify_part(running, part, &mut found))?;
+        Ok(found)
+    }
+
+    fn verify_part(
+        &self,
+        running: Running,
+        by_place: &[Candidate],
+        all: &mut Vec<Verified>,
+    ) -> Result<(), IndexError> {
         // The matches of several patterns may overlap, and are merged to be counted.
         let is_single = running.query.atoms.iter().filter(|atom| atom.positive).count() <= 1;
         let keep = if running.mode.repositories && is_single { 0 } else { RANKED_HITS };
@@ -220,7 +232,7 @@ impl Windows {
             || running.verifier(keep),
             |verifier, batch| {
                 let mut found = Vec::new();
-                for (segment, _, document) in batch {
+                for Candidate { segment, document } in batch {
                     match self.verify_one(running, verifier, *segment, *document) {
                         Ok(verified) => found.extend(verified),
                         Err(Interrupted::Budget) => break,
@@ -230,11 +242,10 @@ impl Windows {
                 Ok(found)
             },
         );
-        let mut all = Vec::new();
         for part in parts {
             all.extend(part?);
         }
-        Ok(all)
+        Ok(())
     }
 
     fn verify_one(

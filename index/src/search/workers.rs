@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::mem;
+use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
@@ -9,6 +10,8 @@ use parking_lot::Mutex;
 use rayon::ThreadPool;
 
 use super::turns::{Turn, Turns};
+use crate::remote::wait;
+use crate::rounds;
 
 /// Time that a search works alone on a step before it wakes other threads. Waking them takes longer than most steps.
 const ALONE: Duration = Duration::from_micros(100);
@@ -92,7 +95,9 @@ impl<'a> Workers<'a> {
             true
         };
         let helpers = AtomicUsize::new(0);
+        let waiter = wait::current();
         let help = |turn: Turn<'_>| {
+            let _waiter = wait::enter(waiter.clone());
             self.begin_turn();
             let mut state = state();
             while !self.turns.is_wanted() && step(&mut state) {}
@@ -126,6 +131,29 @@ impl<'a> Workers<'a> {
         let mut made = mem::take(&mut lock().made);
         made.sort_unstable_by_key(|(first, _)| *first);
         made.into_iter().flat_map(|(_, made)| made).collect()
+    }
+
+    /// Runs works in the same [rounds](crate::rounds), and returns their values in order. Call it during the search's
+    /// turn.
+    pub(crate) fn in_rounds<F: Future<Output: Send> + Send>(
+        &self,
+        works: Vec<F>,
+    ) -> Vec<F::Output> {
+        let mut paused: Vec<_> = works.into_iter().map(Box::pin).enumerate().collect();
+        let mut values = Vec::with_capacity(paused.len());
+        while !paused.is_empty() {
+            let advance = |(): &mut (), (number, mut work): (usize, Pin<Box<F>>)| {
+                (number, rounds::advance(work.as_mut()).ok_or(work))
+            };
+            for (number, outcome) in self.map(mem::take(&mut paused), 1, || (), advance) {
+                match outcome {
+                    Ok(value) => values.push((number, value)),
+                    Err(work) => paused.push((number, work)),
+                }
+            }
+        }
+        values.sort_unstable_by_key(|(number, _)| *number);
+        values.into_iter().map(|(_, value)| value).collect()
     }
 
     /// Gives way to waiting searches if the turn has lasted long enough. Long work on one item must call this

@@ -5,30 +5,45 @@
 //! varint. A dense list, with more than a sixth of the units, is a bitmap. Any other has blocks of 128 units, each with
 //! a bit width and that many bits for each distance (the `bitpacking` crate's strictly sorted form), and then the
 //! remaining units as varint distances.
+//!
+//! A fourth section, the directory, has the first gram of each [`GROUP`] grams, so that a lookup reads only one group
+//! of grams and places. Segments of earlier versions lack it.
 
 use std::fs::File;
 use std::io::Write;
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use bitpacking::{BitPacker, BitPacker4x};
 
+use super::Segment;
 use super::file::{SectionFile, SectionWriter};
 use super::grams::{PARTITIONS, Run, RunCursor, read_varint, write_varint};
+use super::tables::{CONTENT_LISTS, PATH_BLOCK, PATH_LISTS};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::parallel::map_in_order;
+use crate::rounds::fetch;
 
 const INLINE: u32 = 1 << 31;
 /// A list with more than one in this many units is a bitmap.
 const DENSE: u32 = 6;
 const BLOCK: usize = BitPacker4x::BLOCK_LEN;
+/// Number of grams for each entry of the directory.
+const GROUP: usize = 256;
+/// Bytes of a gram or a place.
+const NUMBER: usize = 4;
+/// Most bytes of a list's count.
+const HEAD: usize = 5;
 
 #[derive(Clone, Copy)]
 pub(crate) struct ListSections {
     pub(crate) grams: u32,
     pub(crate) places: u32,
     pub(crate) lists: u32,
+    pub(crate) directory: u32,
 }
 
 /// Runs to merge, in an unnamed file, so that a crash leaves nothing behind.
@@ -166,7 +181,9 @@ impl<'a> ListWriter<'a> {
 
     fn finish(self) -> Result<(), IndexError> {
         self.writer.section(self.sections.grams, &little_endian(&self.grams))?;
-        self.writer.section(self.sections.places, &little_endian(&self.places))
+        self.writer.section(self.sections.places, &little_endian(&self.places))?;
+        let directory: Vec<u32> = self.grams.iter().step_by(GROUP).copied().collect();
+        self.writer.section(self.sections.directory, &little_endian(&directory))
     }
 }
 
@@ -204,11 +221,69 @@ fn encode(list: &[u32], units: u32, bytes: &mut Vec<u8>) {
     }
 }
 
+/// The first gram of each group. It is read by the first lookup, and kept.
+#[derive(Default)]
+pub(crate) struct Directory(OnceLock<Box<[u32]>>);
+
+impl Directory {
+    /// Returns the range from which the directory is read, and the distance between its entries there.
+    fn source(file: &SectionFile, sections: ListSections) -> (Range<usize>, usize) {
+        match file.range(sections.directory) {
+            stored if stored.is_empty() => (file.range(sections.grams), GROUP),
+            stored => (stored, 1),
+        }
+    }
+
+    fn request(&self, file: &SectionFile, sections: ListSections) {
+        if self.0.get().is_none() {
+            file.prefetch([Self::source(file, sections).0]);
+        }
+    }
+
+    fn get(&self, file: &SectionFile, sections: ListSections) -> Result<&[u32], IndexError> {
+        if let Some(firsts) = self.0.get() {
+            return Ok(firsts);
+        }
+        let (range, step) = Self::source(file, sections);
+        let firsts = numbers(file, range)?.iter().step_by(step).copied().map(u32::from_le_bytes);
+        Ok(self.0.get_or_init(|| firsts.collect()))
+    }
+}
+
+fn numbers(file: &SectionFile, range: Range<usize>) -> Result<&[[u8; NUMBER]], IndexError> {
+    Ok(file.bytes(range)?.as_chunks().0)
+}
+
+#[derive(Default)]
+pub(crate) struct Directories {
+    contents: Directory,
+    paths: Directory,
+}
+
+impl Segment {
+    /// Requests what opening the lists reads.
+    pub(crate) fn request_directories(&self) {
+        self.directories.contents.request(&self.file, CONTENT_LISTS);
+        self.directories.paths.request(&self.file, PATH_LISTS);
+    }
+
+    pub(crate) fn content_lists(&self) -> Result<ListReader<'_>, IndexError> {
+        ListReader::open(&self.file, CONTENT_LISTS, &self.directories.contents, self.meta.units)
+    }
+
+    /// Returns the lists for paths. Their units are blocks of [`PATH_BLOCK`] documents.
+    pub(crate) fn path_lists(&self) -> Result<ListReader<'_>, IndexError> {
+        let blocks = self.meta.documents.div_ceil(PATH_BLOCK);
+        ListReader::open(&self.file, PATH_LISTS, &self.directories.paths, blocks)
+    }
+}
+
 pub(crate) struct ListReader<'a> {
     file: &'a SectionFile,
-    grams: &'a [u8],
-    places: &'a [u8],
-    lists: std::ops::Range<usize>,
+    directory: &'a [u32],
+    grams: Range<usize>,
+    places: Range<usize>,
+    lists: Range<usize>,
     units: u32,
 }
 
@@ -216,83 +291,106 @@ pub(crate) struct ListReader<'a> {
 pub(crate) enum ListLocation {
     /// The only unit with the gram, which has no list.
     One(u32),
-    List {
-        count: u32,
-        at: usize,
-    },
-}
-
-impl ListLocation {
-    pub(crate) fn count(&self) -> u32 {
-        match self {
-            Self::One(_) => 1,
-            Self::List { count, .. } => *count,
-        }
-    }
+    /// A range of the file that starts with the list, and may continue after it.
+    List { start: usize, end: usize },
 }
 
 impl<'a> ListReader<'a> {
     pub(crate) fn open(
         file: &'a SectionFile,
         sections: ListSections,
+        directory: &'a Directory,
         units: u32,
     ) -> Result<Self, IndexError> {
-        let reader = Self {
-            file,
-            grams: file.section(sections.grams)?,
-            places: file.section(sections.places)?,
-            lists: file.range(sections.lists),
-            units,
-        };
-        if reader.grams.len() != reader.places.len() {
-            return Err(file.damaged("grams and places differ in number"));
+        let [grams, places, lists] =
+            [sections.grams, sections.places, sections.lists].map(|section| file.range(section));
+        let directory = directory.get(file, sections)?;
+        if grams.len() != places.len() || directory.len() != grams.len().div_ceil(GROUP * NUMBER) {
+            return Err(file.damaged("grams, places and their directory differ in number"));
         }
-        Ok(reader)
+        Ok(Self { file, directory, grams, places, lists, units })
     }
 
-    fn number(bytes: &[u8], index: usize) -> u32 {
-        let at = index * 4;
-        u32::from_le_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]])
+    pub(crate) fn may_be_cold(&self) -> bool {
+        self.file.may_be_cold()
+    }
+
+    /// Returns the ranges of the grams and of the places of the only group that can have a gram.
+    fn group_of(&self, gram: u32) -> Option<[Range<usize>; 2]> {
+        let group = self.directory.partition_point(|first| *first <= gram).checked_sub(1)?;
+        Some([&self.grams, &self.places].map(|section| {
+            let start = section.start + group * GROUP * NUMBER;
+            start..section.end.min(start + GROUP * NUMBER)
+        }))
     }
 
     pub(crate) fn find(&self, gram: u32) -> Result<Option<ListLocation>, IndexError> {
-        let (mut low, mut high) = (0, self.grams.len() / 4);
-        while low < high {
-            let middle = (low + high) / 2;
-            if Self::number(self.grams, middle) < gram {
-                low = middle + 1;
-            } else {
-                high = middle;
-            }
-        }
-        if low * 4 >= self.grams.len() || Self::number(self.grams, low) != gram {
+        let Some([grams, places]) = self.group_of(gram) else { return Ok(None) };
+        let grams = numbers(self.file, grams)?;
+        let Ok(at) = grams.binary_search_by_key(&gram, |raw| u32::from_le_bytes(*raw)) else {
             return Ok(None);
-        }
-        let place = Self::number(self.places, low);
+        };
+        let places = &numbers(self.file, places)?[at..];
+        let place = u32::from_le_bytes(places[0]);
         if place & INLINE != 0 {
             return Ok(Some(ListLocation::One(place & !INLINE)));
         }
-        let at = self.lists.start + place as usize;
-        let head = self.file.bytes(at..self.lists.end.min(at + 5))?;
-        let mut rest = head;
-        Ok(Some(ListLocation::List { count: read_varint(&mut rest) >> 1, at }))
+        let mut later = places[1..].iter().copied().map(u32::from_le_bytes);
+        let length = match later.find(|next| next & INLINE == 0) {
+            Some(next) => next.saturating_sub(place) as usize,
+            // An upper limit: a bitmap, or four bytes for each unit of a list that is not dense.
+            None => HEAD + 1 + (self.units / DENSE) as usize * NUMBER,
+        };
+        let start = self.lists.start + place as usize;
+        Ok(Some(ListLocation::List { start, end: self.lists.end.min(start + length) }))
+    }
+
+    /// Fetches what finding and [reading](Self::read) the lists of grams needs.
+    pub(crate) async fn fetch_lists(&self, grams: &[u32]) -> Result<(), IndexError> {
+        self.fetch_starts(grams, usize::MAX).await
+    }
+
+    /// Fetches what finding and [counting](Self::count) the lists of grams needs.
+    pub(crate) async fn fetch_counts(&self, grams: &[u32]) -> Result<(), IndexError> {
+        self.fetch_starts(grams, HEAD).await
+    }
+
+    async fn fetch_starts(&self, grams: &[u32], bytes: usize) -> Result<(), IndexError> {
+        if !self.may_be_cold() {
+            return Ok(());
+        }
+        let groups: Vec<_> =
+            grams.iter().filter_map(|gram| self.group_of(*gram)).flatten().collect();
+        fetch(self.file, groups).await;
+        let mut lists = Vec::with_capacity(grams.len());
+        for gram in grams {
+            if let Some(ListLocation::List { start, end }) = self.find(*gram)? {
+                lists.push(start..end.min(start.saturating_add(bytes)));
+            }
+        }
+        fetch(self.file, lists).await;
+        Ok(())
+    }
+
+    /// Returns the number of units in a list.
+    pub(crate) fn count(&self, place: ListLocation) -> Result<u32, IndexError> {
+        let ListLocation::List { start, end } = place else { return Ok(1) };
+        Ok(read_varint(&mut self.file.bytes(start..end.min(start + HEAD))?) >> 1)
     }
 
     /// Adds the units of a list to a set, and returns the number of bytes read.
     pub(crate) fn read(&self, place: ListLocation, into: &mut Bits) -> Result<usize, IndexError> {
-        let (count, at) = match place {
+        let bytes = match place {
             ListLocation::One(unit) => {
                 self.check(unit)?;
                 into.insert(unit);
                 return Ok(0);
             }
-            ListLocation::List { count, at } => (count, at),
+            ListLocation::List { start, end } => self.file.bytes(start..end)?,
         };
-        // Upper limit for the list's length: varints of three bytes for each unit, or a bitmap, and a header.
-        let most = (count as usize * 4).max(self.units as usize / 8) + 512;
-        let bytes = self.file.bytes(at..self.lists.end.min(at + most))?;
         let mut rest = bytes;
-        let dense = read_varint(&mut rest) & 1 == 1;
+        let head = read_varint(&mut rest);
+        let (count, dense) = (head >> 1, head & 1 == 1);
         if dense {
             let length = self.units.div_ceil(8) as usize;
             let bitmap =
@@ -353,7 +451,7 @@ mod tests {
 
     use super::*;
 
-    const SECTIONS: ListSections = ListSections { grams: 1, places: 2, lists: 3 };
+    const SECTIONS: ListSections = ListSections { grams: 1, places: 2, lists: 3, directory: 4 };
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(64))]
@@ -373,15 +471,44 @@ mod tests {
             list_writer.finish().unwrap();
             writer.finish().unwrap();
             let file = SectionFile::open(&path).unwrap();
-            let reader = ListReader::open(&file, SECTIONS, 3000).unwrap();
+            let directory = Directory::default();
+            let reader = ListReader::open(&file, SECTIONS, &directory, 3000).unwrap();
             for (gram, units) in &lists {
                 let place = reader.find(*gram).unwrap().unwrap();
-                prop_assert_eq!(place.count() as usize, units.len());
+                prop_assert_eq!(reader.count(place).unwrap() as usize, units.len());
                 let mut found = Bits::none(3000);
                 reader.read(place, &mut found).unwrap();
                 prop_assert_eq!(&found.iter().collect::<BTreeSet<_>>(), units);
             }
             prop_assert!(reader.find(1 << 21).unwrap().is_none());
+        }
+    }
+
+    #[test]
+    fn grams_are_found_in_every_group_with_and_without_a_stored_directory() {
+        let units = |gram: u32| if gram % 1_000 < 600 { vec![gram % 90] } else { vec![1, 99] };
+        let is_stored = |gram: &u32| (5..3_000).contains(gram) && gram % 2 == 1;
+        let mut all = Lists::default();
+        (0..3_000).filter(is_stored).for_each(|gram| all.push(gram, &units(gram), 100));
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("lists");
+        let mut writer = SectionWriter::create(&path).unwrap();
+        let mut list_writer = ListWriter::new(&mut writer, SECTIONS);
+        list_writer.append(all).unwrap();
+        list_writer.finish().unwrap();
+        writer.finish_unsynced().unwrap();
+        let file = SectionFile::open(&path).unwrap();
+        for sections in [SECTIONS, ListSections { directory: 9, ..SECTIONS }] {
+            let directory = Directory::default();
+            let reader = ListReader::open(&file, sections, &directory, 100).unwrap();
+            for gram in 0..3_010 {
+                let found = reader.find(gram).unwrap().map(|place| {
+                    let mut found = Bits::none(100);
+                    reader.read(place, &mut found).unwrap();
+                    Vec::from_iter(found.iter())
+                });
+                assert_eq!(found, is_stored(&gram).then(|| units(gram)), "{gram}");
+            }
         }
     }
 }

@@ -1,36 +1,29 @@
 //! The symbol file of a segment.
 //!
-//! For each blob, it has the positions of its definitions' names, compressed as distances, and a document in a tantivy
-//! index, whose terms are the folded names. So a definition is found without looking at its uses. The tantivy index is
-//! built in memory and stored as sections.
+//! For each blob, it has the positions of its definitions' names, compressed as distances. An index of the folded names
+//! finds a definition without looking at its uses. It is divided into parts, each of which is a bundle of files: a
+//! [table of names](names), and a [tantivy index](tantivy_index) of the same names for earlier versions.
 //!
-//! The version of the extractor and the blobs with missing definitions were added later: files of earlier versions lack
-//! these sections, and earlier versions ignore them.
+//! The tables of names, the version of the extractor and the blobs with missing definitions were added later: files of
+//! earlier versions lack them, and earlier versions ignore them.
+
+mod names;
+mod tantivy_index;
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
-use std::io;
-use std::ops::{Deref, Range};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use stable_deref_trait::StableDeref;
-use tantivy::directory::error::{DeleteError, OpenReadError, OpenWriteError};
-use tantivy::directory::{
-    FileHandle, OwnedBytes, RamDirectory, WatchCallback, WatchHandle, WritePtr,
-};
-use tantivy::indexer::SingleSegmentIndexWriter;
-use tantivy::schema::{Field, IndexRecordOption, Schema, TextFieldIndexing, TextOptions};
-use tantivy::{
-    Directory, DocSet, Index, IndexReader, ReloadPolicy, Searcher, TERMINATED, TantivyDocument,
-    Term,
-};
-
+use self::names::Named;
+use self::tantivy_index::{NameBatch, TantivyNames};
 use super::file::{SectionFile, SectionWriter};
 use super::grams::{read_varint, write_varint};
-use super::tables::{Table, encode};
+use super::tables::{Record, encode};
 use crate::IndexError;
 use crate::document::OmitReason;
+use crate::rounds::{self, fetch};
 use crate::symbols::{Extractor, SymbolKind};
 use crate::trigram::fold_text;
 
@@ -42,12 +35,10 @@ const EXTRACTOR: u32 = 5;
 const GAPS: u32 = 6;
 /// Size of a record for a blob with missing definitions: the blob's number and the reason.
 const GAP_BYTES: usize = 5;
-/// Memory limit for one part of the name index while it is built.
-const PART_MEMORY: usize = 48 << 20;
+/// Name of a part's [table of names](names) among its files.
+const NAME_TABLE: &str = "names";
 /// Longer names are not indexed, since nobody types them. Text searches still find them.
 const MAX_NAME_BYTES: usize = 256;
-/// Largest number of names that a prefix may match.
-const MAX_PREFIX_TERMS: usize = 256;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StoredSymbol {
@@ -82,55 +73,8 @@ pub(crate) struct BlobSymbols {
     pub(crate) gap: Option<OmitReason>,
 }
 
-struct NameBatch {
-    names: SingleSegmentIndexWriter,
-    field: Field,
-    first: u32,
-}
-
 fn failed(error: impl fmt::Display) -> IndexError {
     IndexError::Symbols(error.to_string())
-}
-
-fn schema() -> (Schema, Field) {
-    let mut schema = Schema::builder();
-    let indexing = TextFieldIndexing::default()
-        .set_tokenizer("raw")
-        .set_index_option(IndexRecordOption::Basic)
-        .set_fieldnorms(false);
-    let field =
-        schema.add_text_field("name", TextOptions::default().set_indexing_options(indexing));
-    (schema.build(), field)
-}
-
-impl NameBatch {
-    fn new(first: u32) -> Result<Self, IndexError> {
-        let (schema, field) = schema();
-        let names = Index::builder()
-            .schema(schema)
-            .single_segment_index_writer(RamDirectory::create(), PART_MEMORY)
-            .map_err(failed)?;
-        Ok(Self { names, field, first })
-    }
-
-    fn write(
-        self,
-        writer: &mut SectionWriter,
-        files: &mut Vec<(u32, PathBuf, usize)>,
-    ) -> Result<(), IndexError> {
-        let index = self.names.finalize().map_err(failed)?;
-        let directory = index.directory();
-        for name in directory.list_managed_files() {
-            // The list can have files that do not exist.
-            if !directory.exists(&name).map_err(failed)? {
-                continue;
-            }
-            let bytes = directory.atomic_read(&name).map_err(failed)?;
-            writer.append(&bytes)?;
-            files.push((self.first, name, bytes.len()));
-        }
-        Ok(())
-    }
 }
 
 impl SymbolWriter {
@@ -153,15 +97,11 @@ impl SymbolWriter {
             self.gaps.extend_from_slice(&(self.starts.len() as u32 - 1).to_le_bytes());
             self.gaps.push(reason as u8);
         }
-        if self.part.names.mem_usage() > PART_MEMORY {
+        if self.part.is_full() {
             let next = NameBatch::new(self.starts.len() as u32 - 1)?;
             std::mem::replace(&mut self.part, next).write(&mut self.writer, &mut self.files)?;
         }
-        let mut document = TantivyDocument::new();
-        for name in &blob.names {
-            document.add_text(self.part.field, name);
-        }
-        self.part.names.add_document(document).map_err(failed)?;
+        self.part.add(&blob.names)?;
         self.symbols.extend_from_slice(&blob.encoded);
         let end = u32::try_from(self.symbols.len())
             .map_err(|_| failed("a segment has more than 4 GiB of symbols"))?;
@@ -172,9 +112,10 @@ impl SymbolWriter {
     pub(crate) fn finish(mut self) -> Result<(), IndexError> {
         self.part.write(&mut self.writer, &mut self.files)?;
         let files = serde_json::to_vec(&self.files).map_err(failed)?;
-        self.writer.section(FILE_NAMES, &files)?;
         self.writer.section(STARTS, &encode(&self.starts))?;
         self.writer.section(SYMBOLS, &self.symbols)?;
+        // The sections that opening reads are next to the footer.
+        self.writer.section(FILE_NAMES, &files)?;
         self.writer.section(EXTRACTOR, &self.version.to_le_bytes())?;
         self.writer.section(GAPS, &self.gaps)?;
         self.writer.finish().map(drop)
@@ -246,33 +187,34 @@ pub(crate) fn folded_name(name: &[u8]) -> Option<String> {
 
 pub(crate) struct SymbolFile {
     file: Arc<SectionFile>,
-    parts: Vec<OpenPart>,
-    bytes: u64,
+    /// The parts of the name index, with their first blobs.
+    parts: Vec<(u32, Part)>,
     /// Version of the extractor that found the symbols; 0 if the file does not have it.
     version: u32,
     /// Blobs with missing definitions, in ascending order.
     gaps: Vec<(u32, OmitReason)>,
 }
 
-struct OpenPart {
-    first: u32,
-    searcher: Searcher,
-    field: Field,
+enum Part {
+    Table(Range<usize>),
+    Tantivy(TantivyNames),
 }
 
-impl OpenPart {
-    fn open(first: u32, directory: Bundle) -> tantivy::Result<Self> {
-        let index = Index::open(directory)?;
-        let field = index.schema().get_field("name")?;
-        let reader: IndexReader =
-            index.reader_builder().reload_policy(ReloadPolicy::Manual).try_into()?;
-        Ok(Self { first, searcher: reader.searcher(), field })
-    }
+/// The blobs that define a name, and those that define a longer name that starts with it.
+pub(crate) struct Defining {
+    pub(crate) name: Vec<u32>,
+    /// Empty if too many names match, since such a prefix is useless for ranking.
+    pub(crate) longer: Vec<u32>,
 }
 
 impl SymbolFile {
     pub(crate) fn open(path: &Path) -> Result<Self, IndexError> {
-        let file = Arc::new(SectionFile::open(path)?);
+        Self::from_file(SectionFile::open(path)?)
+    }
+
+    pub(crate) fn from_file(file: SectionFile) -> Result<Self, IndexError> {
+        let file = Arc::new(file);
+        file.prefetch([FILE_NAMES, EXTRACTOR, GAPS].map(|section| file.range(section)));
         let names: Vec<(u32, PathBuf, usize)> = serde_json::from_slice(file.section(FILE_NAMES)?)
             .map_err(|error| file.damaged(error.to_string()))?;
         let mut at = file.range(FILES).start;
@@ -281,12 +223,11 @@ impl SymbolFile {
             bundles.entry(first).or_default().insert(name, at..at + length);
             at += length;
         }
-        let open = |(first, files)| {
-            let directory = Bundle { file: Arc::clone(&file), files: Arc::new(files) };
-            OpenPart::open(first, directory).map_err(|error| file.damaged(error.to_string()))
+        let part = |files: HashMap<PathBuf, Range<usize>>| match files.get(Path::new(NAME_TABLE)) {
+            Some(table) => Part::Table(table.clone()),
+            None => Part::Tantivy(TantivyNames::new(Arc::clone(&file), files)),
         };
-        let parts = bundles.into_iter().map(open).collect::<Result<_, _>>()?;
-        let bytes = std::fs::metadata(path).map_err(IndexError::io("cannot read", path))?.len();
+        let parts = bundles.into_iter().map(|(first, files)| (first, part(files))).collect();
         let version =
             file.section(EXTRACTOR)?.first_chunk().map_or(0, |raw| u32::from_le_bytes(*raw));
         let gaps = file.section(GAPS)?.chunks_exact(GAP_BYTES).filter_map(|gap| {
@@ -295,7 +236,7 @@ impl SymbolFile {
             Some((blob, OmitReason::from_u8(gap[4]).unwrap_or(OmitReason::NoDefinitions)))
         });
         let gaps = gaps.collect();
-        Ok(Self { file, parts, bytes, version, gaps })
+        Ok(Self { file, parts, version, gaps })
     }
 
     /// Whether an older extractor found the symbols, so that this one may find others.
@@ -313,21 +254,38 @@ impl SymbolFile {
         Some(self.gaps[at].1)
     }
 
+    pub(crate) fn file(&self) -> &SectionFile {
+        &self.file
+    }
+
     pub(crate) fn bytes(&self) -> u64 {
-        self.bytes
+        self.file.length()
     }
 
-    fn damaged(&self, error: impl fmt::Display) -> IndexError {
-        self.file.damaged(error.to_string())
+    /// Returns the place of the start and the end of a blob's symbols.
+    fn bounds(&self, blob: u32) -> Range<usize> {
+        let start = self.file.range(STARTS).start + blob as usize * u32::BYTES;
+        start..start + 2 * u32::BYTES
     }
 
-    pub(crate) fn encoded(&self, blob: u32) -> Result<&[u8], IndexError> {
-        let starts: Table<'_, u32> = Table::new(self.file.section(STARTS)?);
-        if blob + 1 >= starts.len() {
+    fn range_of(&self, blob: u32) -> Result<Range<usize>, IndexError> {
+        let bounds = self.bounds(blob);
+        if bounds.end > self.file.range(STARTS).end {
             return Err(self.file.damaged(format!("it has no symbols of blob {blob}")));
         }
+        let (start, end) = self.file.bytes(bounds)?.split_at(u32::BYTES);
         let base = self.file.range(SYMBOLS).start;
-        self.file.bytes(base + starts.get(blob) as usize..base + starts.get(blob + 1) as usize)
+        Ok(base + u32::read(start) as usize..base + u32::read(end) as usize)
+    }
+
+    pub(crate) async fn fetch_symbols(&self, blobs: &[u32]) -> Result<(), IndexError> {
+        if self.file.may_be_cold() {
+            fetch(&self.file, blobs.iter().map(|blob| self.bounds(*blob))).await;
+            let ranges: Vec<_> =
+                blobs.iter().map(|blob| self.range_of(*blob)).collect::<Result<_, _>>()?;
+            fetch(&self.file, ranges).await;
+        }
+        Ok(())
     }
 
     pub(crate) fn symbols(&self, blob: u32) -> Result<Vec<StoredSymbol>, IndexError> {
@@ -341,170 +299,51 @@ impl SymbolFile {
         blob: u32,
         end: u32,
     ) -> Result<Vec<StoredSymbol>, IndexError> {
-        Ok(decode_symbols(self.encoded(blob)?, end))
+        Ok(decode_symbols(self.file.bytes(self.range_of(blob)?)?, end))
     }
 
-    pub(crate) fn defining(&self, name: &str) -> Result<Vec<u32>, IndexError> {
-        let mut blobs = Vec::new();
-        for part in &self.parts {
-            let term = Term::from_field_text(part.field, name);
-            for segment in part.searcher.segment_readers() {
-                let index =
-                    segment.inverted_index(part.field).map_err(|error| self.damaged(error))?;
-                let postings = index
-                    .read_postings(&term, IndexRecordOption::Basic)
-                    .map_err(|error| self.damaged(error))?;
-                collect(postings, part.first, &mut blobs);
-            }
+    /// Returns the blobs that define a folded name.
+    pub(crate) async fn defining(&self, name: &str) -> Result<Vec<u32>, IndexError> {
+        Ok(self.look_up(name, false).await?.name)
+    }
+
+    pub(crate) async fn defining_prefix(&self, prefix: &str) -> Result<Defining, IndexError> {
+        self.look_up(prefix, true).await
+    }
+
+    async fn look_up(&self, name: &str, wants_longer: bool) -> Result<Defining, IndexError> {
+        let mut lookups = Vec::with_capacity(self.parts.len());
+        for (_, part) in &self.parts {
+            lookups.push(self.look_up_in(part, name, wants_longer));
         }
-        Ok(blobs)
-    }
-
-    /// Returns the blobs that define a symbol whose folded name starts with `prefix` and is longer. The result is empty
-    /// if too many names match, since such a prefix is useless for ranking.
-    pub(crate) fn defining_prefix(&self, prefix: &str) -> Result<Vec<u32>, IndexError> {
-        let mut blobs = Vec::new();
-        for part in &self.parts {
-            for segment in part.searcher.segment_readers() {
-                let index =
-                    segment.inverted_index(part.field).map_err(|error| self.damaged(error))?;
-                let mut terms = index
-                    .terms()
-                    .range()
-                    .gt(prefix.as_bytes())
-                    .into_stream()
-                    .map_err(|error| self.damaged(error))?;
-                let mut names = Vec::new();
-                while terms.advance() && terms.key().starts_with(prefix.as_bytes()) {
-                    if names.len() == MAX_PREFIX_TERMS {
-                        return Ok(Vec::new());
-                    }
-                    names.push(terms.value().clone());
-                }
-                for info in names {
-                    let postings = index
-                        .read_postings_from_terminfo(&info, IndexRecordOption::Basic)
-                        .map_err(|error| self.damaged(error))?;
-                    collect(Some(postings), part.first, &mut blobs);
-                }
-            }
+        let found = rounds::all(lookups).await;
+        let (mut all, mut is_common) = (Defining { name: Vec::new(), longer: Vec::new() }, false);
+        for ((first, _), named) in self.parts.iter().zip(found) {
+            let named = named?;
+            all.name.extend(named.exact.iter().map(|blob| first + blob));
+            all.longer.extend(named.longer.iter().map(|blob| first + blob));
+            is_common |= named.is_common;
         }
-        blobs.sort_unstable();
-        blobs.dedup();
-        Ok(blobs)
-    }
-}
-
-fn collect(postings: Option<impl DocSet>, first: u32, blobs: &mut Vec<u32>) {
-    let Some(mut postings) = postings else { return };
-    let mut blob = postings.doc();
-    while blob != TERMINATED {
-        blobs.push(first + blob);
-        blob = postings.advance();
-    }
-}
-
-/// A read-only tantivy directory over the sections of a file.
-#[derive(Clone)]
-struct Bundle {
-    file: Arc<SectionFile>,
-    files: Arc<HashMap<PathBuf, Range<usize>>>,
-}
-
-impl fmt::Debug for Bundle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Bundle").field(&self.file.path()).finish()
-    }
-}
-
-/// Bytes of a memory-mapped file, which stays mapped as long as they are used.
-struct Mapped {
-    file: Arc<SectionFile>,
-    range: Range<usize>,
-}
-
-impl Deref for Mapped {
-    type Target = [u8];
-    fn deref(&self) -> &[u8] {
-        self.file.mapped(self.range.clone())
-    }
-}
-
-// SAFETY: the bytes belong to a memory map, which is neither moved nor unmapped while `file` is held.
-unsafe impl StableDeref for Mapped {}
-
-impl fmt::Debug for Mapped {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Mapped").field("range", &self.range).finish()
-    }
-}
-
-impl FileHandle for Mapped {
-    fn read_bytes(&self, range: Range<usize>) -> io::Result<OwnedBytes> {
-        let range = self.range.start + range.start..self.range.start + range.end;
-        // Checks the pages. Tantivy then reads them through the map.
-        self.file.bytes(range.clone()).map_err(io::Error::other)?;
-        Ok(OwnedBytes::new(Self { file: Arc::clone(&self.file), range }))
-    }
-}
-
-impl Bundle {
-    fn find(&self, path: &Path) -> Result<Mapped, OpenReadError> {
-        match self.files.get(path) {
-            Some(range) => Ok(Mapped { file: Arc::clone(&self.file), range: range.clone() }),
-            None => Err(OpenReadError::FileDoesNotExist(path.to_owned())),
+        if is_common {
+            all.longer.clear();
         }
-    }
-}
-
-fn read_only() -> io::Error {
-    io::Error::new(io::ErrorKind::ReadOnlyFilesystem, "a segment's files never change")
-}
-
-impl Directory for Bundle {
-    fn get_file_handle(&self, path: &Path) -> Result<Arc<dyn FileHandle>, OpenReadError> {
-        Ok(Arc::new(self.find(path)?))
+        all.longer.sort_unstable();
+        all.longer.dedup();
+        Ok(all)
     }
 
-    fn delete(&self, path: &Path) -> Result<(), DeleteError> {
-        Err(DeleteError::IoError { io_error: Arc::new(read_only()), filepath: path.to_owned() })
-    }
-
-    fn exists(&self, path: &Path) -> Result<bool, OpenReadError> {
-        Ok(self.files.contains_key(path))
-    }
-
-    fn open_write(&self, path: &Path) -> Result<WritePtr, OpenWriteError> {
-        Err(OpenWriteError::wrap_io_error(read_only(), path.to_owned()))
-    }
-
-    fn atomic_read(&self, path: &Path) -> Result<Vec<u8>, OpenReadError> {
-        let mapped = self.find(path)?;
-        let bytes = self.file.bytes(mapped.range).map_err(|error| {
-            OpenReadError::wrap_io_error(io::Error::other(error), path.to_owned())
-        })?;
-        Ok(bytes.to_vec())
-    }
-
-    fn atomic_write(&self, path: &Path, _: &[u8]) -> io::Result<()> {
-        // When tantivy opens an index, it writes a list of the files that it manages. A read-only index needs none.
-        if path == Path::new(".managed.json") { Ok(()) } else { Err(read_only()) }
-    }
-
-    fn sync_directory(&self) -> io::Result<()> {
-        Ok(())
-    }
-
-    fn acquire_lock(
+    async fn look_up_in(
         &self,
-        _: &tantivy::directory::Lock,
-    ) -> Result<tantivy::directory::DirectoryLock, tantivy::directory::error::LockError> {
-        // Locks only keep tantivy's writers apart, and there are none.
-        Ok(tantivy::directory::DirectoryLock::from(Box::new(())))
-    }
-
-    fn watch(&self, _: WatchCallback) -> tantivy::Result<WatchHandle> {
-        Ok(WatchHandle::empty())
+        part: &Part,
+        name: &str,
+        wants_longer: bool,
+    ) -> Result<Named, IndexError> {
+        match part {
+            Part::Table(table) => {
+                names::look_up(&self.file, table.clone(), name.as_bytes(), wants_longer).await
+            }
+            Part::Tantivy(index) => index.look_up(name, wants_longer).await,
+        }
     }
 }
 

@@ -87,8 +87,13 @@ impl Commits {
 
 impl Snapshot {
     /// Returns the documents whose author or committer an atom matches. The set is exact unless a limit is reached.
-    pub(crate) fn by_person(&self, view: &View, atom: &Atom, pace: &Pace) -> Bits {
-        let (commits, mailmaps) = (view.commits(), self.mailmaps());
+    pub(crate) fn by_person(
+        &self,
+        view: &View,
+        atom: &Atom,
+        pace: &Pace,
+    ) -> Result<Bits, IndexError> {
+        let (commits, mailmaps) = (view.commits(), self.mailmaps()?);
         let is_author = atom.field == Some(Field::Author);
         let mut found = Bits::none(view.documents.len());
         // Each repository has its own mailmap, so a result is valid only for the repository that is stored with it.
@@ -106,7 +111,7 @@ impl Snapshot {
                 }
             }
         }
-        found
+        Ok(found)
     }
 }
 

@@ -91,7 +91,7 @@ impl Running<'_> {
         let start =
             verifier.text(verified.segment, &message, 0..MESSAGE_BYTES.min(message.length))?;
         let start = String::from_utf8_lossy(&start);
-        let (id, mailmaps) = (self.repository_of(verified), segment.snapshot.mailmaps());
+        let (id, mailmaps) = (self.repository_of(verified), segment.snapshot.mailmaps()?);
         let person =
             |number: u32| mailmaps.apply(id, &view.commits().people[number as usize]).into_owned();
         let mut change = FoundChange {

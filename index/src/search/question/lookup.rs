@@ -2,11 +2,14 @@
 //!
 //! Sieves are not used: their size depends on the texts of other repositories, which must not influence a score.
 
+use std::ops::Range;
+
 use super::paths::name_start;
 use super::scan::{fold_in_place, match_at, singular};
 use super::terms::{Question, Term, TermSet};
 use crate::IndexError;
 use crate::bits::Bits;
+use crate::rounds;
 use crate::search::candidates::SegmentCandidates;
 use crate::segment::postings::ListReader;
 use crate::segment::symbols::folded_name;
@@ -36,17 +39,26 @@ pub(super) struct Lookup<'a> {
 }
 
 impl<'a> Lookup<'a> {
-    pub(super) fn new(
+    pub(super) async fn new(
         question: &Question,
         segment: &'a SegmentCandidates<'a>,
         scope: &'a Bits,
     ) -> Result<Self, IndexError> {
         let view = &segment.view;
-        let documents = segment.loaded.segment.unit_documents(view);
+        let all_units = Bits::all(view.units.len());
+        let (contents, paths) =
+            (segment.loaded.segment.content_lists()?, segment.loaded.segment.path_lists()?);
+        let keys: Vec<u32> = question.terms.iter().flat_map(|term| grams(term.key())).collect();
+        let needles: Vec<u32> =
+            question.terms.iter().flat_map(|term| grams(term.needle.needle())).collect();
+        let lists = rounds::both(contents.fetch_lists(&keys), paths.fetch_lists(&needles));
+        let ((), (of_keys, of_needles)) =
+            rounds::both(view.fetch_unit_documents(&all_units), lists).await;
+        of_keys.and(of_needles)?;
         let is_whole = scope.count() == scope.len();
         let in_scope = |unit| match is_whole {
-            true => documents.of(unit).len(),
-            false => documents.of(unit).iter().filter(|one| scope.contains(**one)).count(),
+            true => view.documents_of_unit(unit).len(),
+            false => view.documents_of_unit(unit).filter(|one| scope.contains(*one)).count(),
         };
         let sets = |count| vec![Bits::none(scope.len()); count];
         let mut lookup = Self {
@@ -58,17 +70,21 @@ impl<'a> Lookup<'a> {
             in_name: sets(question.terms.len()),
             in_folder: sets(question.terms.len()),
             defining: sets(question.terms.len()),
-            named: sets(question.names.len()),
+            named: Vec::new(),
             posting_bytes: 0,
         };
-        lookup.read_contents(question)?;
-        lookup.read_paths(question)?;
-        lookup.read_definitions(question)?;
+        lookup.read_contents(question, &contents)?;
+        let of_terms = lookup.blocks_of_terms(question, &paths)?;
+        let runs: Vec<Range<u32>> = (0..scope.len().div_ceil(PATH_BLOCK))
+            .filter(|block| of_terms.iter().any(|set| set.contains(*block)))
+            .map(|block| block * PATH_BLOCK..scope.len().min((block + 1) * PATH_BLOCK))
+            .collect();
+        rounds::both(view.fetch_paths(&runs), lookup.read_definitions(question)).await.1?;
+        lookup.read_paths(question, runs, &of_terms);
         Ok(lookup)
     }
 
-    fn read_contents(&mut self, question: &Question) -> Result<(), IndexError> {
-        let lists = self.segment.loaded.segment.content_lists()?;
+    fn read_contents(&mut self, question: &Question, lists: &ListReader) -> Result<(), IndexError> {
         let mut units = Bits::none(self.segment.view.units.len());
         (0..)
             .zip(&self.pieces)
@@ -76,7 +92,7 @@ impl<'a> Lookup<'a> {
             .for_each(|(unit, _)| units.insert(unit));
         for (number, term) in question.terms.iter().enumerate() {
             let mut frequency = 0;
-            self.containing(&lists, term.key(), units.clone())?.iter().for_each(|unit| {
+            self.containing(lists, term.key(), units.clone())?.iter().for_each(|unit| {
                 self.units[unit as usize] |= 1 << number;
                 frequency += u64::from(self.pieces[unit as usize]);
             });
@@ -92,9 +108,9 @@ impl<'a> Lookup<'a> {
         text: &[u8],
         mut units: Bits,
     ) -> Result<Bits, IndexError> {
-        for three in text.windows(3) {
+        for gram in grams(text) {
             let mut listed = Bits::none(units.len());
-            if let Some(place) = lists.find(gram(three[0], three[1], three[2]).number())? {
+            if let Some(place) = lists.find(gram)? {
                 self.posting_bytes += lists.read(place, &mut listed)? as u64;
             }
             units.and(&listed);
@@ -105,31 +121,35 @@ impl<'a> Lookup<'a> {
         Ok(units)
     }
 
-    fn read_paths(&mut self, question: &Question) -> Result<(), IndexError> {
-        let (segment, scope) = (self.segment, self.scope);
-        let lists = segment.loaded.segment.path_lists()?;
-        let documents = |block: u32| block * PATH_BLOCK..scope.len().min((block + 1) * PATH_BLOCK);
+    /// Returns for each term the blocks of paths in the scope that may contain it.
+    fn blocks_of_terms(
+        &mut self,
+        question: &Question,
+        lists: &ListReader,
+    ) -> Result<Vec<Bits>, IndexError> {
+        let scope = self.scope;
         let mut blocks = Bits::none(scope.len().div_ceil(PATH_BLOCK));
         for block in 0..blocks.len() {
-            if scope.any_in(documents(block).start, documents(block).end) {
+            if scope.any_in(block * PATH_BLOCK, scope.len().min((block + 1) * PATH_BLOCK)) {
                 blocks.insert(block);
             }
         }
-        let mut of_terms = Vec::new();
-        for term in &question.terms {
-            of_terms.push(self.containing(&lists, term.needle.needle(), blocks.clone())?);
-        }
+        let terms = question.terms.iter();
+        terms.map(|term| self.containing(lists, term.needle.needle(), blocks.clone())).collect()
+    }
+
+    /// `runs` has the documents of each block in `of_terms`.
+    fn read_paths(&mut self, question: &Question, runs: Vec<Range<u32>>, of_terms: &[Bits]) {
         let mut folded = Vec::new();
-        for block in blocks.iter().filter(|block| of_terms.iter().any(|set| set.contains(*block))) {
-            let paths = segment.view.paths(documents(block));
+        for run in runs {
+            let paths = self.segment.view.paths(run.clone());
             fold_in_place(question, paths, &mut folded);
             for (number, term) in question.terms.iter().enumerate() {
-                if of_terms[number].contains(block) {
-                    self.find_in_paths((number, term), documents(block).start, paths, &folded);
+                if of_terms[number].contains(run.start / PATH_BLOCK) {
+                    self.find_in_paths((number, term), run.start, paths, &folded);
                 }
             }
         }
-        Ok(())
     }
 
     /// Searches the paths of adjacent documents, which follow each other without a separator.
@@ -163,31 +183,38 @@ impl<'a> Lookup<'a> {
         }
     }
 
-    fn read_definitions(&mut self, question: &Question) -> Result<(), IndexError> {
-        for (number, name) in question.names.iter().enumerate() {
-            self.named[number] = self.documents_defining(name.written.as_bytes())?;
+    async fn read_definitions(&mut self, question: &Question) -> Result<(), IndexError> {
+        let (mut named, mut pairs) = (Vec::new(), Vec::new());
+        for name in &question.names {
+            named.push(self.documents_defining(name.written.as_bytes().to_vec()));
         }
+        let mut firsts = Vec::new();
         for (first, pair) in question.terms.windows(2).enumerate() {
-            if self.frequencies[first..first + 2].contains(&0) {
-                continue;
+            if !self.frequencies[first..first + 2].contains(&0) {
+                let words = [&pair[0], &pair[1]].map(|term| singular(term.word.as_bytes()));
+                for name in [words.concat(), words.join(&b'_')] {
+                    pairs.push(self.documents_defining(name));
+                    firsts.push(first);
+                }
             }
-            let words = [&pair[0], &pair[1]].map(|term| singular(term.word.as_bytes()));
-            for name in [words.concat(), words.join(&b'_')] {
-                let documents = self.documents_defining(&name)?;
-                self.defining[first..first + 2].iter_mut().for_each(|set| set.or(&documents));
-            }
+        }
+        let (named, pairs) = rounds::both(rounds::all(named), rounds::all(pairs)).await;
+        self.named = named.into_iter().collect::<Result<_, _>>()?;
+        for (first, documents) in firsts.into_iter().zip(pairs) {
+            let documents = documents?;
+            self.defining[first..first + 2].iter_mut().for_each(|set| set.or(&documents));
         }
         Ok(())
     }
 
-    fn documents_defining(&self, name: &[u8]) -> Result<Bits, IndexError> {
-        let mut documents = Bits::none(self.scope.len());
-        if let (Some(symbols), Some(name)) = (&self.segment.loaded.symbols, folded_name(name)) {
-            for blob in symbols.defining(&name)? {
-                self.segment.view.documents_of(blob).for_each(|one| documents.insert(one));
-            }
-        }
+    async fn documents_defining(&self, name: Vec<u8>) -> Result<Bits, IndexError> {
+        let Some(name) = folded_name(&name) else { return Ok(Bits::none(self.scope.len())) };
+        let mut documents = self.segment.defining(&name).await?;
         documents.and(self.scope);
         Ok(documents)
     }
+}
+
+fn grams(text: &[u8]) -> impl Iterator<Item = u32> {
+    text.windows(3).map(|three| gram(three[0], three[1], three[2]).number())
 }

@@ -6,6 +6,7 @@ use super::embedding::{Vector, WordCounts};
 use super::terms::Question;
 use super::weights::PARAMETERS;
 use crate::IndexError;
+use crate::search::read_ahead::{Units, may_be_cold};
 use crate::search::running::Running;
 use crate::search::verify::{Interrupted, Verified, Verifier};
 
@@ -30,6 +31,7 @@ pub(super) fn raise_best(
     best.sort_by(|a, b| b.score.total_cmp(&a.score));
     best.truncate(COMPARED);
     best.sort_by_key(|result| (result.segment, result.document));
+    fetch_beginnings(running, &best);
     let raise = |(verifier, counts): &mut (Verifier, WordCounts), result: &mut Verified| {
         match file_vector(verifier, counts, result) {
             Ok(vector) => {
@@ -42,6 +44,26 @@ pub(super) fn raise_best(
     };
     let state = || (running.verifier(0), WordCounts::new());
     running.workers.map(best, BATCH, state, raise).into_iter().collect()
+}
+
+fn fetch_beginnings(running: Running, results: &[&mut Verified]) {
+    if !may_be_cold(running.segments) {
+        return;
+    }
+    let mut units = Units::default();
+    for result in results {
+        let segment = &running.segments[result.segment as usize];
+        let mut offset = 0;
+        for piece in segment.blob_of(result.document).piece_range() {
+            let piece = segment.view.pieces.get(piece);
+            units.add(result.segment, piece.unit);
+            offset += piece.length;
+            if offset >= BEGINNING {
+                break;
+            }
+        }
+    }
+    units.fetch(running.segments);
 }
 
 /// Combines the term score with the similarity. The quadratic term widens the gaps between high term scores, so that

@@ -10,6 +10,7 @@ use super::weights::PARAMETERS;
 use crate::search::line_feeds::count_line_feeds;
 use crate::search::order::Candidate;
 use crate::search::verify::{Interrupted, Verifier};
+use crate::segment::View;
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::Piece;
 use crate::symbols::SymbolKind;
@@ -114,23 +115,8 @@ impl Reading {
         let view = &verifier.segments[segment as usize].view;
         let blob = view.documents.get(document).blob;
         let symbols = verifier.stored_symbols(segment, blob, u32::MAX)?;
-        let mut offset = 0;
-        let pieces = view.blobs.get(blob).piece_range().map(|number| {
-            let piece = view.pieces.get(number);
-            offset += piece.length;
-            (offset - piece.length, piece)
-        });
-        let mut pieces: Vec<(u32, Piece)> = pieces.collect();
-        if pieces.len() > MAX_PIECES {
-            // Positive numbers are ordered like their bits.
-            pieces.sort_by_cached_key(|(offset, piece)| {
-                let names = may_define(question, within(&symbols, *offset, piece));
-                let promise = weights.of(units[piece.unit as usize]) * (1.0 + f32::from(names));
-                std::cmp::Reverse(promise.abs().to_bits())
-            });
-            pieces.truncate(MAX_PIECES);
-            pieces.sort_unstable_by_key(|(offset, _)| *offset);
-        }
+        view.check_pieces(document)?;
+        let pieces = best_pieces(question, (view, blob), &symbols, (units, weights));
         let mut reading = Self {
             candidate,
             occurrences: Vec::new(),
@@ -220,6 +206,33 @@ impl Reading {
             self.definitions.push(Definition { role, occurrences, share, named });
         }
     }
+}
+
+/// Returns the most promising pieces of a blob in ascending order, with their offsets.
+pub(super) fn best_pieces(
+    question: &Question,
+    (view, blob): (&View, u32),
+    symbols: &[StoredSymbol],
+    (units, weights): (&[TermSet], &SetWeights),
+) -> Vec<(u32, Piece)> {
+    let mut offset = 0;
+    let pieces = view.blobs.get(blob).piece_range().map(|number| {
+        let piece = view.pieces.get(number);
+        offset += piece.length;
+        (offset - piece.length, piece)
+    });
+    let mut pieces: Vec<(u32, Piece)> = pieces.collect();
+    if pieces.len() > MAX_PIECES {
+        // Positive numbers are ordered like their bits.
+        pieces.sort_by_cached_key(|(offset, piece)| {
+            let names = may_define(question, within(symbols, *offset, piece));
+            let promise = weights.of(units[piece.unit as usize]) * (1.0 + f32::from(names));
+            std::cmp::Reverse(promise.abs().to_bits())
+        });
+        pieces.truncate(MAX_PIECES);
+        pieces.sort_unstable_by_key(|(offset, _)| *offset);
+    }
+    pieces
 }
 
 /// Returns the symbols whose names start in a piece.

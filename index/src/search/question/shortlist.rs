@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use super::lookup::Lookup;
 use super::meaning;
-use super::read::{MAX_PIECES, Reading};
+use super::read::{MAX_PIECES, Reading, best_pieces};
 use super::score::{Scorer, kind_signals, saturated, term_weights, terms_of_repository};
 use super::terms::{MAX_TERMS, Question, TermSet, members};
 use super::weights::PARAMETERS;
@@ -13,6 +13,7 @@ use crate::bits::Bits;
 use crate::search::candidates::SegmentCandidates;
 use crate::search::compile::Compiled;
 use crate::search::order::Candidate;
+use crate::search::read_ahead::{Units, fetch_symbols, may_be_cold};
 use crate::search::running::Running;
 use crate::search::verify::{Interrupted, Verified};
 use crate::search::workers::Workers;
@@ -82,13 +83,14 @@ impl Shortlist {
         segments: &[SegmentCandidates],
         workers: &Workers,
     ) -> Result<Self, IndexError> {
-        let look_up = |(): &mut (), number: usize| {
-            let scope = &segments[number].read_lists(query)?.may;
-            let is_searched = !scope.is_empty() && !question.terms.is_empty();
-            let lookup = is_searched.then(|| Lookup::new(question, &segments[number], scope));
-            Ok(lookup.transpose()?.map(|lookup| (number, lookup)))
-        };
-        let lookups = workers.map((0..segments.len()).collect(), 1, || (), look_up);
+        let works = segments.iter().enumerate().map(|(number, segment)| async move {
+            let scope = &segment.read_lists(query).await?.may;
+            if scope.is_empty() || question.terms.is_empty() {
+                return Ok(None);
+            }
+            Ok(Some((number, Lookup::new(question, segment, scope).await?)))
+        });
+        let lookups = workers.in_rounds(works.collect());
         let lookups: Vec<(usize, Lookup)> =
             lookups.into_iter().filter_map(Result::transpose).collect::<Result<_, IndexError>>()?;
         let all = || lookups.iter().map(|(_, lookup)| lookup);
@@ -99,10 +101,10 @@ impl Shortlist {
         let weights = SetWeights::new(&term_weights(question, pieces, listed, PARAMETERS.rarity));
 
         let (level, is_cut) = lowest_level(all(), &weights);
-        let estimate = |(): &mut (), (number, lookup): &(usize, Lookup)| {
+        let works = lookups.iter().map(|(number, lookup)| {
             Estimator { question, lookup, weights: &weights }.best(*number as u32, level)
-        };
-        let mut entries = workers.map(lookups.iter().collect(), 1, || (), estimate).concat();
+        });
+        let mut entries = workers.in_rounds(works.collect()).concat();
         let estimated = entries.len();
         keep_best(&mut entries, segments);
         let posting_bytes = all().map(|lookup| lookup.posting_bytes).sum();
@@ -127,6 +129,7 @@ impl Shortlist {
         places.sort_by_cached_key(|(_, Candidate { segment, document })| {
             (*segment, running.segments[*segment as usize].blob_of(*document).first_piece)
         });
+        self.fetch_texts(question, running)?;
         let mut read = running.workers.map(
             places,
             BATCH,
@@ -153,6 +156,31 @@ impl Shortlist {
         let mut results: Vec<Verified> = scored.into_iter().flatten().collect();
         meaning::raise_best(question, running, &mut results)?;
         Ok(results)
+    }
+
+    /// Fetches what reading the documents needs.
+    fn fetch_texts(&self, question: &Question, running: Running) -> Result<(), IndexError> {
+        let segments = running.segments;
+        if !may_be_cold(segments) {
+            return Ok(());
+        }
+        let candidates: Vec<Candidate> = self.candidates().collect();
+        fetch_symbols(segments, &candidates)?;
+        let mut units = Units::default();
+        for candidate in candidates {
+            let segment = &segments[candidate.segment as usize];
+            let blob = segment.view.documents.get(candidate.document).blob;
+            let file = segment.loaded.symbols.as_ref();
+            let symbols = file.map(|file| file.symbols(blob)).transpose()?.unwrap_or_default();
+            let terms = (&self.units[candidate.segment as usize][..], &self.weights);
+            segment.view.check_pieces(candidate.document)?;
+            for (_, piece) in best_pieces(question, (&segment.view, blob), &symbols, terms) {
+                units.add(candidate.segment, piece.unit);
+            }
+            units.add_searched(running, candidate);
+        }
+        units.fetch(segments);
+        Ok(())
     }
 
     /// Estimates the number of pieces that contain each term. Trigram lists give false positives, so their rate in the
@@ -233,12 +261,13 @@ struct Estimator<'a> {
 
 impl Estimator<'_> {
     /// Returns the best documents, and one more if there are more. Only units from `level` on contribute documents.
-    fn best(&self, segment: u32, level: usize) -> Vec<Entry> {
-        let documents = self.documents(level);
+    async fn best(self, segment: u32, level: usize) -> Vec<Entry> {
+        let documents: Vec<u32> = self.documents(level).iter().collect();
         let candidates = self.lookup.segment;
+        candidates.view.fetch_pieces(&documents).await;
         // The previous document's repository, and the weight of the terms in its name.
         let mut known = (u32::MAX, 0.0);
-        let entries = documents.iter().map(|document| {
+        let entries = documents.into_iter().map(|document| {
             let repository = candidates.view.documents.get(document).repository;
             if known.0 != repository {
                 known = (
@@ -258,9 +287,9 @@ impl Estimator<'_> {
 
     fn documents(&self, level: usize) -> Bits {
         let Lookup { segment, scope, units, in_name, defining, named, .. } = self.lookup;
-        let of_units = segment.loaded.segment.unit_documents(&segment.view);
         let mut documents = Bits::none(scope.len());
-        let mut add = |unit| of_units.of(unit).iter().for_each(|one| documents.insert(*one));
+        let mut add =
+            |unit| segment.view.documents_of_unit(unit).for_each(|one| documents.insert(one));
         for (unit, terms) in (0..).zip(units) {
             if *terms != 0 && self.weights.level(*terms) >= level {
                 add(unit);

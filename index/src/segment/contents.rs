@@ -1,0 +1,177 @@
+//! Reads the sieves and the compressed units of a segment.
+
+use std::ops::Range;
+
+use super::View;
+use super::compression::decompress;
+use super::sieve::Sieve;
+use super::tables::{Layout, Unit};
+use super::zstd_units::ZstdDecompressor;
+use crate::IndexError;
+use crate::bits::Bits;
+use crate::plan::RowExpr;
+use crate::rounds::fetch;
+
+/// Size limit of a unit in all versions, before compression.
+const LARGEST_UNIT: usize = 64 << 10;
+/// The depths of the sieves' rows that each round fetches. Each row of each sieve is a page to read, and the first few
+/// rows leave no unit in most sieves.
+const ROW_ROUNDS: [Range<usize>; 4] = [0..2, 2..5, 5..10, 10..usize::MAX];
+
+/// The unit that a reader of blobs decompressed last.
+#[derive(Default)]
+pub(crate) struct LastUnit {
+    /// Numbers of the segment and of the unit.
+    key: Option<(u64, u32)>,
+    text: Vec<u8>,
+}
+
+impl View<'_> {
+    /// Whether there are sieves. Segments of earlier versions and small segments have none.
+    pub(crate) fn has_sieves(&self) -> bool {
+        self.sieves.iter().any(|sieves| sieves.len() > 0)
+    }
+
+    /// Removes the units whose sieve bits do not satisfy `rows`.
+    pub(crate) async fn sift(&self, rows: &RowExpr, units: &mut Bits) -> Result<(), IndexError> {
+        if rows.is_always() || units.is_empty() {
+            return Ok(());
+        }
+        if self.may_be_cold() {
+            for depths in ROW_ROUNDS {
+                let places = self.next_rows(rows, depths, units)?;
+                fetch(&self.segment.file, places).await;
+            }
+        }
+        let mut held = Vec::new();
+        for (narrowing, sieve) in self.all_sieves() {
+            if units.any_in(sieve.first, sieve.first + sieve.units) {
+                units.copy_from(sieve.first, sieve.units, &mut held);
+                rows.narrow(&mut held, &|row, held| self.and_row(&sieve, narrowing, row, held))?;
+                units.keep_from(sieve.first, sieve.units, &held);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the places of the rows at some depths, in the sieves whose units have passed the rows before them.
+    fn next_rows(
+        &self,
+        rows: &RowExpr,
+        depths: Range<usize>,
+        units: &Bits,
+    ) -> Result<Vec<Range<usize>>, IndexError> {
+        let (mut held, mut wanted, mut places) = (Vec::new(), Vec::new(), Vec::new());
+        for (narrowing, sieve) in self.all_sieves() {
+            if units.any_in(sieve.first, sieve.first + sieve.units) {
+                units.copy_from(sieve.first, sieve.units, &mut held);
+                let and_row = |row, held: &mut [u64]| self.and_row(&sieve, narrowing, row, held);
+                rows.look_ahead(&mut held, depths.clone(), &and_row, &mut wanted)?;
+                places
+                    .extend(wanted.drain(..).map(|row| self.place_of_row(&sieve, narrowing, row)));
+            }
+        }
+        Ok(places)
+    }
+
+    /// Returns each sieve with how many times its rows were halved.
+    fn all_sieves(&self) -> impl Iterator<Item = (usize, Sieve)> {
+        self.sieves.iter().enumerate().flat_map(|(narrowing, sieves)| {
+            (0..sieves.len()).map(move |number| (narrowing, sieves.get(number)))
+        })
+    }
+
+    fn place_of_row(&self, sieve: &Sieve, narrowing: usize, row: u32) -> Range<usize> {
+        let start = self.content.start + sieve.offset as usize;
+        let at = start + (row as usize >> narrowing) * sieve.stride();
+        at..at + sieve.stride()
+    }
+
+    fn and_row(
+        &self,
+        sieve: &Sieve,
+        narrowing: usize,
+        row: u32,
+        held: &mut [u64],
+    ) -> Result<(), IndexError> {
+        let bytes = self.segment.file.bytes(self.place_of_row(sieve, narrowing, row))?;
+        for (held, word) in held.iter_mut().zip(bytes.as_chunks().0) {
+            *held &= u64::from_le_bytes(*word);
+        }
+        Ok(())
+    }
+
+    pub(super) fn place_of_text(&self, unit: &Unit) -> Range<usize> {
+        let start = self.content.start + unit.offset as usize;
+        start..start + unit.stored as usize
+    }
+
+    pub(crate) fn read_unit(&self, unit: u32, into: &mut Vec<u8>) -> Result<(), IndexError> {
+        let record = self.units.get(unit);
+        self.check()?;
+        let stored = self.segment.file.bytes(self.place_of_text(&record))?;
+        let dictionary = self.segment.file.bytes(self.dictionary_range.clone())?;
+        let length = record.length as usize;
+        if length > LARGEST_UNIT {
+            return Err(self.segment.file.damaged(format!("unit {unit} is larger than a unit")));
+        }
+        let is_valid = match self.segment.meta.layout {
+            Layout::Code | Layout::Temporary => {
+                decompress(stored, length, self.segment.number, dictionary, into)
+            }
+            Layout::History => {
+                let zstd = self.segment.zstd.get_or_init(|| ZstdDecompressor::new(dictionary));
+                zstd.decompress(stored, length, into)
+            }
+        };
+        match is_valid {
+            true => Ok(()),
+            false => Err(self.segment.file.damaged(format!("unit {unit} does not decompress"))),
+        }
+    }
+
+    /// Releases the mapped pages of adjacent blobs, for callers that read a segment only once.
+    pub(crate) fn release_blobs(&self, blobs: Range<u32>) {
+        let mut units = blobs
+            .map(|blob| self.blobs.get(blob))
+            .filter(|blob| blob.pieces > 0)
+            .map(|blob| self.units.get(self.pieces.get(blob.first_piece).unit));
+        let Some(first) = units.next() else { return };
+        let last = units.next_back().unwrap_or(first);
+        let at = |offset: u64| self.content.start + offset as usize;
+        self.segment.file.release(at(first.offset)..at(last.offset + u64::from(last.stored)));
+    }
+
+    pub(crate) fn read_blob(&self, blob: u32, into: &mut Vec<u8>) -> Result<(), IndexError> {
+        self.read_next_blob(blob, &mut LastUnit::default(), into)
+    }
+
+    /// Like [`View::read_blob`], for callers that read blobs in order. Small blobs share a unit, which is then
+    /// decompressed only once.
+    pub(crate) fn read_next_blob(
+        &self,
+        blob: u32,
+        last: &mut LastUnit,
+        into: &mut Vec<u8>,
+    ) -> Result<(), IndexError> {
+        let pieces = self.blobs.get(blob).piece_range();
+        self.check()?;
+        self.fetch_text(pieces.clone());
+        for number in pieces {
+            let piece = self.pieces.get(number);
+            self.check()?;
+            let key = Some((self.segment.number, piece.unit));
+            if last.key != key {
+                last.key = None;
+                self.read_unit(piece.unit, &mut last.text)?;
+                last.key = key;
+            }
+            let range = piece.start as usize..(piece.start + piece.length) as usize;
+            let text = last.text.get(range).ok_or_else(|| {
+                self.segment.file.damaged(format!("piece {number} reaches out of its unit"))
+            })?;
+            into.extend_from_slice(text);
+        }
+        Ok(())
+    }
+}
