@@ -60,7 +60,7 @@ impl Collector {
             *self.languages.entry(language).or_default() += 1;
         }
         let segment = &running.segments[verified.segment as usize];
-        let mailmaps = segment.snapshot.mailmaps();
+        let mailmaps = segment.snapshot.mailmaps()?;
         if running.query.history.is_some() {
             let commits = segment.view.commits();
             if let Some(commit) = commits.of(verified.document) {
@@ -69,8 +69,12 @@ impl Collector {
             }
             return Ok(());
         }
-        let changes = segment.snapshot.changes(segment.loaded, &segment.view)?;
-        if let Some(change) = changes[verified.document as usize] {
+        let (snapshot, loaded, view) = (segment.snapshot, segment.loaded, &segment.view);
+        let change = match running.mode.exhaustive {
+            true => snapshot.changes(loaded, view)?.get(verified.document),
+            false => snapshot.change_of(loaded, view, verified.document)?,
+        };
+        if let Some(change) = change {
             let history = segment.snapshot.histories.get(&repository);
             let author = history.and_then(|history| history.authors().get(change.author as usize));
             let author = author.map(|author| mailmaps.apply(repository, author));

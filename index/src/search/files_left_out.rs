@@ -116,7 +116,7 @@ impl Finder<'_, '_> {
         for id in self.loaded.segment.meta.repositories.iter().filter(has_gaps) {
             let changes = self.snapshot.changes(self.loaded, &self.view)?;
             let documents = self.view.documents_in(*id);
-            let documents = documents.filter(|one| changes[*one as usize].is_none());
+            let documents = documents.filter(|one| changes.get(*one).is_none());
             documents.for_each(|one| unknown.insert(one));
         }
         unknown.and(allowed);

@@ -12,7 +12,7 @@ use crate::bits::Bits;
 use crate::document::RepositoryId;
 use crate::languages::Language;
 use crate::query::tree::Filter;
-use crate::segment::tables::{Document, flag};
+use crate::segment::tables::flag;
 use crate::shard::manifest::RepositoryState;
 use crate::shard::{Changed, History, Snapshot};
 use crate::trigram::fold;
@@ -87,21 +87,11 @@ impl Finder<'_, '_> {
             }),
             Filter::Language(name) => {
                 let wanted = Language::from_name(name);
-                let is_wanted = |language: &Option<Language>| {
-                    wanted
-                        .zip(*language)
-                        .is_some_and(|(wanted, language)| wanted.includes(language))
-                };
-                let wanted: Vec<bool> =
-                    self.loaded.segment.languages.iter().map(is_wanted).collect();
-                self.of_documents(|document| {
-                    wanted.get(usize::from(document.language)).is_some_and(|wanted| *wanted)
-                })
+                let is_wanted = |language| wanted.is_some_and(|wanted| wanted.includes(language));
+                self.query.of_files(&self.view, self.view.documents_in_languages(is_wanted))
             }
-            Filter::Vendored => self.of_documents(|document| document.flags & flag::VENDORED != 0),
-            Filter::Generated => {
-                self.of_documents(|document| document.flags & flag::GENERATED != 0)
-            }
+            Filter::Vendored => self.with_flag(flag::VENDORED),
+            Filter::Generated => self.with_flag(flag::GENERATED),
             Filter::Author(part) => return self.by_author(part),
             Filter::Updated(range) if self.query.history.is_some() => {
                 self.view.commits().documents(|commit| range.contains(i64::from(commit.seconds)))
@@ -116,7 +106,7 @@ impl Finder<'_, '_> {
 
     /// Returns the documents whose last author's name or address contains `part`, ignoring case.
     fn by_author(&self, part: &str) -> Result<Bits, IndexError> {
-        let (part, mailmaps) = (fold(part), self.snapshot.mailmaps());
+        let (part, mailmaps) = (fold(part), self.snapshot.mailmaps()?);
         let is_wanted = |id: &RepositoryId| {
             let history: &Arc<History> = self.snapshot.histories.get(id)?;
             let authors = history.authors().iter().map(|author| mailmaps.apply(*id, author));
@@ -139,7 +129,7 @@ impl Finder<'_, '_> {
         let mut set = Bits::none(self.documents());
         for id in &self.loaded.segment.meta.repositories {
             for document in self.view.documents_in(*id) {
-                if changes[document as usize].is_some_and(|change| keep(*id, &change)) {
+                if changes.get(document).is_some_and(|change| keep(*id, &change)) {
                     set.insert(document);
                 }
             }
@@ -147,14 +137,8 @@ impl Finder<'_, '_> {
         Ok(set)
     }
 
-    fn of_documents(&self, keep: impl Fn(&Document) -> bool) -> Bits {
-        let mut set = Bits::none(self.documents());
-        for number in 0..self.documents() {
-            if keep(&self.view.documents.get(number)) {
-                set.insert(number);
-            }
-        }
-        self.query.of_files(&self.view, set)
+    fn with_flag(&self, flag: u8) -> Bits {
+        self.query.of_files(&self.view, self.view.documents_with_flag(flag))
     }
 
     fn of_revisions(&self, keep: impl Fn(Option<&str>, &str) -> bool) -> Bits {

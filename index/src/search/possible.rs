@@ -4,12 +4,12 @@ use regex_syntax::ParserBuilder;
 use regex_syntax::hir::Hir;
 
 use super::response::Visible;
-use super::units::{Lookup, gram_sorter, largest_segment, units_of};
+use super::units::{Lookup, gram_sorter, grams_of, largest_segment, units_of};
 use crate::IndexError;
-use crate::bits::Bits;
 use crate::document::RepositoryId;
 use crate::plan::{GramExpr, Runs, plan_syntax};
 use crate::query::regex::NEST_LIMIT;
+use crate::rounds;
 use crate::shard::snapshot::Loaded;
 use crate::shard::{Shard, Snapshot};
 
@@ -71,19 +71,18 @@ fn possible_files(
     let live = |loaded| live_set(loaded, (id, revision));
     let segments = || snapshot.segments.iter().filter_map(|loaded| Some((loaded, live(loaded)?)));
     if let Some(largest) = largest_segment(segments().map(|(loaded, _)| (snapshot, loaded))) {
-        let sort = gram_sorter(largest, &Visible::All)?;
+        let lookup = Lookup { plan: &plan, rows: &rows, runs: runs.as_ref() };
+        let sort = gram_sorter(largest, &Visible::All, grams_of(lookup.gram_expressions()))?;
         sort(&mut plan.expr)?;
         runs.iter_mut().try_for_each(|runs| runs.rarest_first(&sort))?;
     }
     let lookup = Lookup { plan: &plan, rows: &rows, runs: runs.as_ref() };
     let mut found = PossibleFiles { commit: indexed.commit.clone(), total: 0, paths: Vec::new() };
     for (loaded, live) in segments() {
-        let view = loaded.segment.view()?;
-        let mut may = Bits::none(view.documents.len());
-        let documents = loaded.segment.unit_documents(&view);
-        for unit in units_of(loaded, &view, lookup, None)?.0.units.iter() {
-            documents.of(unit).iter().for_each(|document| may.insert(*document));
-        }
+        let view = loaded.segment.paged_view()?;
+        let (found_units, _) = rounds::complete(units_of(loaded, &view, lookup, None))?;
+        loaded.segment.file().prefetch(view.places_of_unit_documents(&found_units.units));
+        let mut may = view.documents_of_units(&found_units.units);
         loaded.segment.omitted(&view).iter().for_each(|(_, omitted)| may.or(omitted));
         view.encoded_blobs()
             .flat_map(|blob| view.documents_of(blob))
@@ -91,6 +90,7 @@ fn possible_files(
         found.total += live.len();
         let held = may.iter().filter(|document| live.contains(*document));
         found.paths.extend(held.map(|document| view.path(document).to_vec()));
+        view.check()?;
     }
     Ok(Some(found))
 }

@@ -1,14 +1,18 @@
-//! The table of the commits in a segment of the history, read from the paths once.
+//! The table of the commits in a segment of the history, which is derived from the paths.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::ops::Range;
 
+use super::codec::{Decoder, Encoder};
+use super::derived::Tables;
+use super::tables::section;
 use super::{LastUnit, View};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::commit::{CURRENT, CommitKey, FileStatus, People, StoredDiff};
 use crate::document::ContentId;
+use crate::rounds::complete;
 
 pub(crate) struct Commit {
     /// The document of the message, followed by those of the changed files.
@@ -46,11 +50,22 @@ impl<'a> View<'a> {
         if let Some(known) = self.segment.former_paths.get() {
             return Ok(known);
         }
+        self.prefetch_tables(&[
+            section::DOCUMENTS,
+            section::BLOBS,
+            section::PIECES,
+            section::UNITS,
+        ]);
         let files = self.commits().files.iter().map(|number| (number, self.documents.get(number)));
         let renamed = files.filter(|(_, one)| one.attributes == FileStatus::Renamed as u8);
         let mut renamed: Vec<(u32, u32)> =
             renamed.map(|(number, one)| (one.blob, number)).collect();
         renamed.sort_unstable();
+        if self.may_be_cold() {
+            let pieces = renamed.iter().flat_map(|(blob, _)| self.blobs.get(*blob).piece_range());
+            let units: Vec<u32> = pieces.map(|piece| self.pieces.get(piece).unit).collect();
+            complete(self.fetch_units(&units));
+        }
         let (mut paths, mut unit, mut content) = (Vec::new(), LastUnit::default(), Vec::new());
         for (blob, document) in renamed {
             content.clear();
@@ -58,6 +73,7 @@ impl<'a> View<'a> {
             // An omitted change has no content.
             paths.extend(StoredDiff::read(&content).map(|diff| (document, diff.old_path.into())));
         }
+        self.check()?;
         Ok(self.segment.former_paths.get_or_init(|| paths))
     }
 }
@@ -74,32 +90,56 @@ pub(crate) struct Commits {
     pub(crate) files: Bits,
 }
 
+pub(super) fn encode(tables: &Tables) -> Vec<u8> {
+    let (mut rows, mut people) = (Vec::<[u32; 4]>::new(), Vec::<&str>::new());
+    let mut numbers: HashMap<&str, u32> = HashMap::new();
+    for document in 0..tables.documents.len() {
+        let path = tables.path(document);
+        if let Some((key, named)) = CommitKey::of_path(path).zip(People::of_path(path)) {
+            let [author, committer] = [named.author, named.committer].map(|person| {
+                *numbers.entry(person).or_insert_with(|| {
+                    people.push(person);
+                    people.len() as u32 - 1
+                })
+            });
+            rows.push([document, key.seconds(), author, committer]);
+        }
+    }
+    let mut encoder = Encoder::default();
+    encoder.list(&people, |encoder, person| encoder.bytes(person.as_bytes()));
+    encoder.list(&rows, |encoder, row| row.iter().for_each(|number| encoder.number(*number)));
+    encoder.0
+}
+
 impl Commits {
-    pub(super) fn new(view: &View) -> Self {
-        let count = view.documents.len();
-        let (mut rows, mut people) = (Vec::<Commit>::new(), Vec::new());
+    /// `count` is the number of the segment's documents.
+    pub(super) fn decode(decoder: &mut Decoder, count: u32) -> Option<Self> {
+        let people: Vec<Box<str>> =
+            decoder.list(|decoder| Some(std::str::from_utf8(decoder.bytes()?).ok()?.into()))?;
+        let is_person = |number: &u32| (*number as usize) < people.len();
+        let mut rows = decoder.list(|decoder| {
+            Some(Commit {
+                documents: decoder.number().filter(|first| *first < count)?..count,
+                seconds: decoder.number()?,
+                author: decoder.number().filter(is_person)?,
+                committer: decoder.number().filter(is_person)?,
+            })
+        })?;
         let (mut messages, mut files) = (Bits::none(count), Bits::none(count));
-        let mut numbers: HashMap<&str, u32> = HashMap::new();
-        for document in 0..count {
-            let path = view.path(document);
-            if let Some((key, named)) = CommitKey::of_path(path).zip(People::of_path(path)) {
-                let [author, committer] = [named.author, named.committer].map(|person| {
-                    *numbers.entry(person).or_insert_with(|| {
-                        people.push(person.into());
-                        people.len() as u32 - 1
-                    })
-                });
-                let documents = document..document + 1;
-                rows.push(Commit { documents, seconds: key.seconds(), author, committer });
-                messages.insert(document);
-            } else if let Some(commit) = rows.last_mut() {
-                commit.documents.end = document + 1;
-                files.insert(document);
-            }
+        let mut end = count;
+        for Commit { documents, .. } in rows.iter_mut().rev() {
+            documents.end = std::mem::replace(&mut end, documents.start);
+            messages.insert(documents.start);
+            files.insert_range(documents.start + 1, documents.end);
         }
         let mut newest_first: Vec<u32> = (0..rows.len() as u32).collect();
         newest_first.sort_by_key(|row| Reverse(rows[*row as usize].seconds));
-        Self { rows, newest_first, people, messages, files }
+        Some(Self { rows, newest_first, people, messages, files })
+    }
+
+    pub(super) fn none() -> Self {
+        let (rows, newest_first, people) = Default::default();
+        Self { rows, newest_first, people, messages: Bits::none(0), files: Bits::none(0) }
     }
 
     /// Returns the index of the commit that a document belongs to.

@@ -5,6 +5,7 @@ use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
 use super::Segment;
+use super::tables::Document;
 use crate::{IndexError, Mailmap, RepositoryId};
 
 /// A repository, the document of its `.mailmap` in some revision, and the file's entries.
@@ -15,22 +16,24 @@ impl Segment {
         if let Some(known) = self.mailmaps.get() {
             return Ok(known);
         }
-        let (view, mut all, mut parsed) = (self.view()?, Vec::new(), HashMap::new());
-        for id in &self.meta.repositories {
-            for document in view.documents_at(view.documents_in(*id), Mailmap::PATH.as_bytes()) {
-                let blob = view.documents.get(document).blob;
-                if u64::from(view.blobs.get(blob).length) > Mailmap::MAX_BYTES {
-                    continue;
-                }
-                // Forks share the content.
-                if let Entry::Vacant(entry) = parsed.entry(blob) {
-                    let mut text = Vec::new();
-                    view.read_blob(blob, &mut text)?;
-                    entry.insert(Arc::new(Mailmap::parse(&text)));
-                }
-                all.push((*id, document, Arc::clone(&parsed[&blob])));
+        let (view, mut all, mut parsed) = (self.paged_view()?, Vec::new(), HashMap::new());
+        let documents = view.summary.mailmaps.iter();
+        self.file.prefetch(documents.map(|one| view.documents.place(*one..one + 1)));
+        for &document in &view.summary.mailmaps {
+            let Document { blob, repository, .. } = view.documents.get(document);
+            if u64::from(view.blobs.get(blob).length) > Mailmap::MAX_BYTES {
+                continue;
             }
+            // Forks share the content.
+            if let Entry::Vacant(entry) = parsed.entry(blob) {
+                let mut text = Vec::new();
+                view.read_blob(blob, &mut text)?;
+                entry.insert(Arc::new(Mailmap::parse(&text)));
+            }
+            let id = self.meta.repositories[repository as usize];
+            all.push((id, document, Arc::clone(&parsed[&blob])));
         }
+        view.check()?;
         Ok(self.mailmaps.get_or_init(|| all))
     }
 }

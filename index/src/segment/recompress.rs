@@ -36,16 +36,19 @@ pub(crate) fn recompress(
     let units = write_units(view, &dictionary, &mut writer, options, cancelled)?;
     let sieves = write_sieves(view, &mut writer)?;
     writer.section(section::UNITS, &encode(&units))?;
-    for (number, sieves) in (section::SIEVES..).zip(&sieves) {
-        writer.section(number, &encode(sieves))?;
-    }
     let meta = Meta { is_quick: false, ..view.segment.meta.clone() };
-    writer.section(section::META, &meta.encode(path)?)?;
+    let mut last = vec![(section::META, meta.encode(path)?)];
+    last.extend((section::SIEVES..).zip(sieves.iter().map(|sieves| encode(sieves))));
     for number in file.numbers() {
-        if !writer.has(number) {
+        if !writer.has(number) && last.iter().all(|(other, _)| *other != number) {
             writer.begin(number);
             copy(view, file.range(number), &mut writer)?;
         }
+    }
+    view.segment.tables()?.write_derived(&mut writer)?;
+    // Opening a segment reads these together with the end of the file.
+    for (number, bytes) in &last {
+        writer.section(*number, bytes)?;
     }
     writer.finish()
 }

@@ -6,7 +6,9 @@
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::View;
+use super::codec::{Decoder, Encoder};
+use super::derived::Tables;
+use super::tables::unpadded;
 
 /// Number of contents in a sample. Estimates are within about a tenth of the larger segment.
 const SAMPLED: usize = 128;
@@ -24,21 +26,37 @@ struct SampledContent {
     blob: u32,
 }
 
+/// Encodes the sample and the content after it, whose rank is the threshold.
+pub(super) fn encode(tables: &Tables) -> Vec<u8> {
+    let id_bytes = usize::from(tables.meta.id_bytes);
+    let sample = |blob: u32| {
+        let record = tables.blobs.get(blob);
+        let id = unpadded(&tables.ids[blob as usize * id_bytes..][..id_bytes]);
+        let (random, length) = (xxh3_64(id) as f64 / u64::MAX as f64, record.length);
+        let rank = random / f64::from(length);
+        (record.pieces > 0).then_some(SampledContent { rank, length, blob })
+    };
+    let mut contents: Vec<_> = (0..tables.blobs.len()).filter_map(sample).collect();
+    contents.sort_unstable_by(|a, b| a.rank.total_cmp(&b.rank));
+    contents.truncate(SAMPLED + 1);
+    let mut encoder = Encoder::default();
+    encoder.list(&contents, |encoder, content| {
+        encoder.bytes(&content.rank.to_le_bytes());
+        encoder.number(content.length);
+        encoder.number(content.blob);
+    });
+    encoder.0
+}
+
 impl Sketch {
-    pub(super) fn new(view: &View) -> Self {
-        let sample = |blob: u32| {
-            let record = view.blobs.get(blob);
-            let id = view.content_id(blob).ok().filter(|_| record.pieces > 0)?;
-            let random = xxh3_64(id.as_bytes()) as f64 / u64::MAX as f64;
-            let length = record.length;
-            Some(SampledContent { rank: random / f64::from(length), length, blob })
-        };
-        let mut contents: Vec<_> = (0..view.blobs.len()).filter_map(sample).collect();
-        contents.sort_unstable_by(|a, b| a.rank.total_cmp(&b.rank));
+    pub(super) fn decode(decoder: &mut Decoder) -> Option<Self> {
+        let mut contents = decoder.list(|decoder| {
+            let rank = f64::from_le_bytes(decoder.bytes()?.try_into().ok()?);
+            Some(SampledContent { rank, length: decoder.number()?, blob: decoder.number()? })
+        })?;
         let threshold = contents.get(SAMPLED).map_or(f64::INFINITY, |content| content.rank);
         contents.truncate(SAMPLED);
-        contents.shrink_to_fit();
-        Self { contents, threshold }
+        Some(Self { contents, threshold })
     }
 
     /// Estimates the bytes that both segments have. `may_share` gets a content's blob in each, and says if it counts.

@@ -41,10 +41,25 @@ pub(crate) mod section {
     /// compressed units. Sieves with half as many rows are in the next section, and so on up to
     /// [`NARROWEST`](crate::segment::sieve::NARROWEST).
     pub(crate) const SIEVES: u32 = 14;
+    /// What every search needs. This section and the next ones are [derived](crate::segment::derived), and may be
+    /// missing.
+    pub(crate) const SUMMARY: u32 = 30;
+    /// The documents of each unit.
+    pub(crate) const UNIT_DOCUMENTS: u32 = 31;
+    /// The range of units of each blob with several pieces.
+    pub(crate) const WIDE: u32 = 32;
+    /// The documents of each language.
+    pub(crate) const LANGUAGES: u32 = 33;
+    /// A sample of the contents.
+    pub(crate) const SKETCH: u32 = 34;
+    /// The commits and people of a segment of the history.
+    pub(crate) const COMMITS: u32 = 35;
 }
 
-pub(crate) const CONTENT_LISTS: ListSections = ListSections { grams: 20, places: 21, lists: 22 };
-pub(crate) const PATH_LISTS: ListSections = ListSections { grams: 23, places: 24, lists: 25 };
+pub(crate) const CONTENT_LISTS: ListSections =
+    ListSections { grams: 20, places: 21, lists: 22, directory: 26 };
+pub(crate) const PATH_LISTS: ListSections =
+    ListSections { grams: 23, places: 24, lists: 25, directory: 27 };
 /// Number of documents whose paths form one unit of the path lists.
 pub(crate) const PATH_BLOCK: u32 = 64;
 
@@ -141,11 +156,23 @@ fn u32_at(bytes: &[u8], at: usize) -> u32 {
     u32::from_le_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]])
 }
 
+impl Record for u8 {
+    const BYTES: usize = 1;
+    fn write(&self, bytes: &mut Vec<u8>) {
+        bytes.push(*self);
+    }
+    #[inline]
+    fn read(bytes: &[u8]) -> Self {
+        bytes[0]
+    }
+}
+
 impl Record for u32 {
     const BYTES: usize = 4;
     fn write(&self, bytes: &mut Vec<u8>) {
         bytes.extend_from_slice(&self.to_le_bytes());
     }
+    #[inline]
     fn read(bytes: &[u8]) -> Self {
         u32_at(bytes, 0)
     }
@@ -169,6 +196,7 @@ impl Record for Unit {
         bytes.extend_from_slice(&self.offset.to_le_bytes());
         [self.stored, self.length, self.first_piece].iter().for_each(|number| number.write(bytes));
     }
+    #[inline]
     fn read(bytes: &[u8]) -> Self {
         Self {
             offset: u64::from(u32_at(bytes, 0)) | u64::from(u32_at(bytes, 4)) << 32,
@@ -198,6 +226,7 @@ impl Record for Piece {
             .iter()
             .for_each(|number| number.write(bytes));
     }
+    #[inline]
     fn read(bytes: &[u8]) -> Self {
         Self {
             blob: u32_at(bytes, 0),
@@ -231,6 +260,7 @@ impl Record for Blob {
         bytes.push(u8::from(self.cut_line));
         bytes.extend_from_slice(&self.language.to_le_bytes());
     }
+    #[inline]
     fn read(bytes: &[u8]) -> Self {
         Self {
             first_piece: u32_at(bytes, 0),
@@ -266,6 +296,7 @@ impl Record for Encoded {
         self.blob.write(bytes);
         bytes.extend_from_slice(&[self.encoding, self.named]);
     }
+    #[inline]
     fn read(bytes: &[u8]) -> Self {
         Self { blob: u32_at(bytes, 0), encoding: bytes[4], named: bytes[5] }
     }
@@ -322,6 +353,7 @@ impl Record for Document {
         bytes.push(self.flags);
         bytes.push(self.attributes);
     }
+    #[inline]
     fn read(bytes: &[u8]) -> Self {
         Self {
             repository: u32_at(bytes, 0),
@@ -331,6 +363,18 @@ impl Record for Document {
             flags: bytes[14],
             attributes: bytes[15],
         }
+    }
+}
+
+/// Bytes of a SHA-1.
+const SHORT_ID: usize = 20;
+
+/// Returns the bytes of a stored content id. A segment that has both SHA-1 and longer ids pads the SHA-1 ids with
+/// zeros. A long id is assumed never to end in twelve zero bytes.
+pub(super) fn unpadded(id: &[u8]) -> &[u8] {
+    match id.split_at_checked(SHORT_ID) {
+        Some((short, rest)) if rest.iter().all(|byte| *byte == 0) => short,
+        _ => id,
     }
 }
 
@@ -369,5 +413,15 @@ impl<'a, R: Record> Table<'a, R> {
     pub(crate) fn get(&self, at: u32) -> R {
         let start = at as usize * R::BYTES;
         R::read(&self.bytes[start..start + R::BYTES])
+    }
+
+    /// Returns adjacent records, or none if the table lacks one of them.
+    pub(super) fn slice(self, records: Range<u32>) -> Self {
+        let bytes = records.start as usize * R::BYTES..records.end as usize * R::BYTES;
+        Self::new(self.bytes.get(bytes).unwrap_or_default())
+    }
+
+    pub(crate) fn iter(self) -> impl ExactSizeIterator<Item = R> + use<'a, R> {
+        self.bytes.chunks_exact(R::BYTES).map(R::read)
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use uuid::Uuid;
 
-use super::View;
+use super::derived::Tables;
 use crate::bits::Bits;
 use crate::document::RepositoryId;
 use crate::ticket::{Attribute, SHOWN_WITH, Test, attributes};
@@ -18,6 +18,7 @@ const PERIODS: u32 = 64;
 
 /// Attributes of a segment's tickets, read from the paths once. Comparing each path with a condition would take as long
 /// as reading the remaining texts.
+#[derive(Default)]
 pub(crate) struct Tickets {
     /// Documents by attribute, as written in paths, with case folded.
     by_attribute: HashMap<Box<str>, Vec<u32>>,
@@ -31,11 +32,11 @@ pub(crate) struct Tickets {
 }
 
 impl Tickets {
-    pub(super) fn new(view: &View) -> Self {
+    pub(super) fn new(tables: &Tables) -> Self {
         let mut by_attribute: HashMap<Box<str>, Vec<u32>> = HashMap::new();
         let (mut created, mut updated, mut accounts) = (Vec::new(), Vec::new(), Vec::new());
-        for document in 0..view.documents.len() {
-            for attribute in attributes(view.path(document)) {
+        for document in 0..tables.documents.len() {
+            for attribute in attributes(tables.path(document)) {
                 match attribute.split_once(':') {
                     Some(("created", time)) => created.push((seconds(time), document)),
                     Some(("updated", time)) => updated.push((seconds(time), document)),
@@ -57,7 +58,7 @@ impl Tickets {
         let mut periods: BTreeMap<u8, Bits> = BTreeMap::new();
         for (time, document) in &updated {
             let period = (time / PERIOD).saturating_sub(FIRST_PERIOD).min(PERIODS - 1) as u8;
-            let documents = || Bits::none(view.documents.len());
+            let documents = || Bits::none(tables.documents.len());
             periods.entry(period).or_insert_with(documents).insert(*document);
         }
         let mut folded: HashMap<Box<str>, Vec<u32>> = HashMap::with_capacity(by_attribute.len());

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::block::BlockOutput;
 use super::build::{Built, NewDocument, Stored};
+use super::derived::Tables;
 use super::file::SectionWriter;
 use super::grams::{Collector, RUN_UNITS};
 use super::postings::{RunFile, little_endian};
@@ -205,16 +206,20 @@ impl OpenSegment {
             layout,
             is_quick,
         };
-        self.write_documents(input, &mut meta)?;
-        self.writer.section(section::UNITS, &encode(&self.units))?;
-        self.writer.section(section::PIECES, &encode(&self.pieces))?;
-        self.writer.section(section::BLOBS, &encode(&self.blobs))?;
+        let mut tables = self.document_tables(input, &mut meta)?;
+        tables.insert(section::UNITS, encode(&self.units));
+        tables.insert(section::PIECES, encode(&self.pieces));
+        tables.insert(section::BLOBS, encode(&self.blobs));
         let mut ids = Vec::with_capacity(self.ids.len() * usize::from(meta.id_bytes));
         for id in &self.ids {
             ids.extend_from_slice(id.as_bytes());
             ids.resize(ids.len() + usize::from(meta.id_bytes) - id.as_bytes().len(), 0);
         }
-        self.writer.section(section::BLOB_IDS, &ids)?;
+        tables.insert(section::BLOB_IDS, ids);
+        for (number, bytes) in &tables {
+            self.writer.section(*number, bytes)?;
+        }
+        Tables::new(&meta, |number| tables[&number].as_slice()).write_derived(&mut self.writer)?;
         self.writer.section(section::UNLISTED, &little_endian(&self.unlisted))?;
         self.writer.section(section::ENCODED, &encode(&self.encoded))?;
         for (number, sieves) in (section::SIEVES..).zip(&self.sieves) {
@@ -259,12 +264,13 @@ impl OpenSegment {
         all
     }
 
-    /// Writes the documents with their paths, the lists of the paths' grams, and the documents of each blob.
-    fn write_documents(
+    /// Writes the lists of the paths' grams. Returns the sections of the documents, their paths, and the documents of
+    /// each blob.
+    fn document_tables(
         &mut self,
         input: &[NewDocument],
         meta: &mut Meta,
-    ) -> Result<(), IndexError> {
+    ) -> Result<BTreeMap<u32, Vec<u8>>, IndexError> {
         let mut paths = Vec::new();
         let mut records = Vec::with_capacity(self.documents.len());
         let mut collector = Collector::new();
@@ -296,8 +302,6 @@ impl OpenSegment {
             }
         }
         runs.merge(blocks, 1, &mut self.writer, PATH_LISTS)?;
-        self.writer.section(section::DOCUMENTS, &encode(&records))?;
-        self.writer.section(section::PATHS, &paths)?;
         let mut by_blob: Vec<u32> = (0..records.len() as u32).collect();
         by_blob.sort_by_key(|document| (records[*document as usize].blob, *document));
         let mut starts = vec![0u32; self.blobs.len() + 1];
@@ -307,7 +311,11 @@ impl OpenSegment {
         for blob in 0..self.blobs.len() {
             starts[blob + 1] += starts[blob];
         }
-        self.writer.section(section::BLOB_STARTS, &little_endian(&starts))?;
-        self.writer.section(section::BLOB_DOCUMENTS, &little_endian(&by_blob))
+        Ok(BTreeMap::from([
+            (section::DOCUMENTS, encode(&records)),
+            (section::PATHS, paths),
+            (section::BLOB_STARTS, little_endian(&starts)),
+            (section::BLOB_DOCUMENTS, little_endian(&by_blob)),
+        ]))
     }
 }

@@ -73,7 +73,7 @@ impl CommitViews {
         from_commit.any(|one| one == tip)
     }
 
-    fn view(&self, code: &Snapshot, commits: &Snapshot) -> Snapshot {
+    fn view(&self, code: &Arc<Snapshot>, commits: &Snapshot) -> Snapshot {
         let mut segments = commits.segments.clone();
         for (id, stored) in &commits.manifest.repositories {
             let Some(state) = code.manifest.repositories.get(id) else { continue };
@@ -98,8 +98,10 @@ impl CommitViews {
         };
         let outdated = code.manifest.repositories.keys().filter(|id| is_outdated(commits, id));
         let outdated = outdated.map(|id| (*id, Gap::Outdated));
+        let mailmaps = code.mailmaps.clone();
         Snapshot {
-            mailmaps: code.mailmaps().clone().into(),
+            code: mailmaps.get().is_none().then(|| Arc::clone(code)),
+            mailmaps,
             past: Default::default(),
             manifest: Manifest { stamp: self.stamp(code, commits), ..code.manifest.clone() },
             segments,
@@ -193,7 +195,9 @@ impl Shard {
     pub(crate) fn commit_view(&self) -> Arc<Snapshot> {
         let Some(index) = &self.commits else { return self.snapshot() };
         // Reporting a damaged `.mailmap` marks its repository as damaged in the next snapshot, which searches show.
-        self.snapshot().read_mailmaps(|error| self.report(error));
+        if let Err(error) = self.snapshot().read_mailmaps(|error| self.report(error)) {
+            tracing::debug!(%error, "each search that needs a .mailmap reads it again");
+        }
         let mut recent = index.views.recent.lock();
         let (code, commits) = (self.snapshot(), index.shard.snapshot());
         let stamp = index.views.stamp(&code, &commits);

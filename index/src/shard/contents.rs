@@ -155,9 +155,9 @@ impl Shard {
         let mut found = BTreeSet::new();
         for loaded in &snapshot.segments {
             let Some(revisions) = loaded.live.of(id) else { continue };
-            let view = loaded.segment.view()?;
+            let view = loaded.segment.paged_view()?;
             let documents = view.documents_in(id);
-            for number in loaded.segment.outdated(&view) {
+            for number in loaded.segment.outdated()? {
                 let holding = revisions.iter().filter(|(_, set)| set.contains(*number));
                 found.extend(holding.map(|(name, _)| name.clone()));
             }
@@ -173,14 +173,15 @@ impl Shard {
                     let holding: Vec<&RevisionName> =
                         revisions.iter().filter(holds).map(|(name, _)| name).collect();
                     let Some(revision) = holding.first() else { continue };
-                    let content = view.content_id(blob)?;
                     let (path, reason) = (view.path(number), *reason);
+                    let content = view.content_id(blob)?;
                     let omitted = OmittedContent { path, content, reason, revision };
                     if reason == OmitReason::TooLarge || is_readable(&omitted) {
                         found.extend(holding.into_iter().cloned());
                     }
                 }
             }
+            view.check()?;
         }
         Ok(found)
     }
@@ -193,9 +194,8 @@ impl Shard {
     pub fn is_outdated(&self, id: RepositoryId) -> Result<bool, IndexError> {
         for loaded in &self.snapshot().segments {
             let Some(revisions) = loaded.live.of(id) else { continue };
-            let view = loaded.segment.view()?;
             let is_held = |number: &u32| revisions.values().any(|set| set.contains(*number));
-            if loaded.segment.outdated(&view).iter().any(is_held) {
+            if loaded.segment.outdated()?.iter().any(is_held) {
                 return Ok(true);
             }
         }

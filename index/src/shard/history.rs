@@ -12,15 +12,13 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::Shard;
+use super::history_records::{Records, encode};
 use crate::IndexError;
 use crate::document::{ContentId, RepositoryId, RevisionName};
-use crate::segment::View;
 use crate::segment::file::{SectionFile, SectionWriter, discard};
 
 const AUTHORS: u32 = 1;
 const CHANGES: u32 = 2;
-/// Bytes of a record: key, seconds and author.
-const RECORD_BYTES: usize = 16 + 8 + 4;
 /// Limit on outdated changes. With more, the last changes of all documents are looked up again.
 const MAX_OUTDATED: usize = 1_000;
 
@@ -101,8 +99,7 @@ pub struct Changed {
 pub struct History {
     entry: HistoryEntry,
     authors: Vec<String>,
-    /// Sorted by key.
-    changes: Vec<(u128, Changed)>,
+    changes: Records,
     misread: bool,
 }
 
@@ -122,10 +119,10 @@ impl History {
         self.entry.gaps.as_ref()
     }
 
-    /// Whether names are garbled because an earlier version took all commits for UTF-8. The history must then be read
-    /// again.
+    /// Whether the file has turned out to be damaged, or names are garbled because an earlier version took all commits
+    /// for UTF-8. The history must then be read again.
     pub fn is_misread(&self) -> bool {
-        self.misread
+        self.misread || self.changes.is_damaged()
     }
 
     /// Number of files with a known last change.
@@ -135,7 +132,7 @@ impl History {
 
     /// Whether no last change is known.
     pub fn is_empty(&self) -> bool {
-        self.changes.is_empty()
+        self.len() == 0
     }
 
     /// Names and addresses of the authors, indexed by [`Changed::author`].
@@ -143,34 +140,49 @@ impl History {
         &self.authors
     }
 
-    /// The last change of a file, if known.
+    /// The last change of a file, if it is known and can be read.
     pub fn of(&self, path: &[u8], content: &ContentId) -> Option<Changed> {
-        let wanted = key(path, content);
-        let at = self.changes.binary_search_by_key(&wanted, |(key, _)| *key).ok()?;
-        Some(self.changes[at].1)
+        self.find(path, content).unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot read the last change of a file");
+            None
+        })
+    }
+
+    pub(super) fn find(
+        &self,
+        path: &[u8],
+        content: &ContentId,
+    ) -> Result<Option<Changed>, IndexError> {
+        self.changes.find(key(path, content))
+    }
+
+    /// Asks for all records, before most of them are looked up.
+    pub(super) fn prefetch(&self) {
+        self.changes.prefetch();
     }
 
     /// Returns the changes of an earlier history that are outdated in this one. An element `None` stands for files that
-    /// the earlier history lacked. Returns `None` if there are too many, or if the authors were renumbered.
-    fn outdated(&self, before: &Self) -> Option<HashSet<Option<Changed>>> {
-        if !self.authors.starts_with(&before.authors) {
+    /// the earlier history lacked. Returns `None` if there are too many, if the authors were renumbered, or if a file
+    /// cannot be read.
+    pub(super) fn outdated(&self, before: &Self) -> Option<HashSet<Option<Changed>>> {
+        if !self.authors.starts_with(&before.authors) || before.changes.is_damaged() {
             return None;
         }
         let mut outdated = HashSet::new();
-        let mut known = before.changes.iter().peekable();
-        for (key, changed) in &self.changes {
-            while let Some((_, gone)) = known.next_if(|(other, _)| other < key) {
-                outdated.insert(Some(*gone));
+        let mut known = before.changes.all().ok()?.peekable();
+        for (key, changed) in self.changes.all().ok()? {
+            while let Some((_, gone)) = known.next_if(|(other, _)| *other < key) {
+                outdated.insert(Some(gone));
             }
-            let was = known.next_if(|(other, _)| other == key).map(|(_, was)| *was);
-            if was != Some(*changed) {
+            let was = known.next_if(|(other, _)| *other == key).map(|(_, was)| was);
+            if was != Some(changed) {
                 outdated.insert(was);
             }
             if outdated.len() > MAX_OUTDATED {
                 return None;
             }
         }
-        outdated.extend(known.map(|(_, gone)| Some(*gone)));
+        outdated.extend(known.map(|(_, gone)| Some(gone)));
         (outdated.len() <= MAX_OUTDATED).then_some(outdated)
     }
 
@@ -178,17 +190,10 @@ impl History {
         self.entry == *entry
     }
 
-    pub(super) fn read(folder: &Path, entry: &HistoryEntry) -> Result<Self, IndexError> {
-        let file = SectionFile::open(&folder.join(entry.file()))?;
+    pub(super) fn from_file(file: SectionFile, entry: &HistoryEntry) -> Result<Self, IndexError> {
         let authors: Vec<String> = serde_json::from_slice(file.section(AUTHORS)?)
             .map_err(|error| file.damaged(error.to_string()))?;
-        let (records, rest) = file.section(CHANGES)?.as_chunks::<RECORD_BYTES>();
-        let changes: Vec<(u128, Changed)> = records.iter().map(decode).collect();
-        let is_author = |(_, changed): &(u128, Changed)| (changed.author as usize) < authors.len();
-        if !rest.is_empty() || !changes.iter().all(is_author) || !changes.is_sorted_by_key(|c| c.0)
-        {
-            return Err(file.damaged("its changes are not what it says of them"));
-        }
+        let changes = Records::open(file, CHANGES, authors.len())?;
         // U+FFFD replaced bytes that were not UTF-8. The escape character starts Japanese text in ISO-2022-JP.
         let is_broken = |author: &String| author.contains(['\u{fffd}', '\u{1b}']);
         let misread = !entry.decoded && authors.iter().any(is_broken);
@@ -211,7 +216,7 @@ fn write(path: &Path, update: &HistoryUpdate, before: Option<&History>) -> Resul
         let author = places[change.author as usize];
         (key(&change.path, &change.content), Changed { seconds: change.seconds, author })
     });
-    let kept = before.into_iter().flat_map(|before| before.changes.iter().copied());
+    let kept = before.map(|before| before.changes.all()).transpose()?.into_iter().flatten();
     let mut changes: Vec<(u128, Changed)> = said.chain(kept).collect();
     // The sort is stable, so new changes stay before earlier ones with the same key.
     changes.sort_by_key(|(key, _)| *key);
@@ -234,26 +239,6 @@ fn key(path: &[u8], content: &ContentId) -> u128 {
     hasher.update(path);
     hasher.update(content.as_bytes());
     hasher.digest128()
-}
-
-fn encode(key: u128, changed: Changed) -> [u8; RECORD_BYTES] {
-    let mut record = [0; RECORD_BYTES];
-    record[..16].copy_from_slice(&key.to_le_bytes());
-    record[16..24].copy_from_slice(&changed.seconds.to_le_bytes());
-    record[24..].copy_from_slice(&changed.author.to_le_bytes());
-    record
-}
-
-fn decode(record: &[u8; RECORD_BYTES]) -> (u128, Changed) {
-    let mut key = [0; 16];
-    let mut seconds = [0; 8];
-    let mut author = [0; 4];
-    key.copy_from_slice(&record[..16]);
-    seconds.copy_from_slice(&record[16..24]);
-    author.copy_from_slice(&record[24..]);
-    let changed =
-        Changed { seconds: i64::from_le_bytes(seconds), author: u32::from_le_bytes(author) };
-    (u128::from_le_bytes(key), changed)
 }
 
 impl Shard {
@@ -347,56 +332,53 @@ impl Shard {
 
 pub(super) type Histories = BTreeMap<RepositoryId, Arc<History>>;
 
-pub(super) fn of_documents(
-    view: &View,
-    repositories: &[RepositoryId],
-    histories: &Histories,
-) -> Result<Vec<Option<Changed>>, IndexError> {
-    let mut changes = vec![None; view.documents.len() as usize];
-    for id in repositories {
-        let Some(history) = histories.get(id) else { continue };
-        for number in view.documents_in(*id) {
-            let content = view.content_id(view.documents.get(number).blob)?;
-            changes[number as usize] = history.of(view.path(number), &content);
-        }
-    }
-    Ok(changes)
-}
-
-/// Updates the last changes of a segment's documents from earlier histories. Only outdated ones are looked up, since
-/// looking up every document of a large segment takes long.
-pub(super) fn of_documents_since(
-    mut changes: Vec<Option<Changed>>,
-    view: &View,
-    repositories: &[RepositoryId],
-    (before, now): (&Histories, &Histories),
-) -> Option<Vec<Option<Changed>>> {
-    for id in repositories {
-        let (before, now) = match (before.get(id), now.get(id)) {
-            (None, None) => continue,
-            (before, now) => (before?, now?),
-        };
-        if Arc::ptr_eq(before, now) {
-            continue;
-        }
-        let outdated = now.outdated(before)?;
-        for number in view.documents_in(*id) {
-            let change = &mut changes[number as usize];
-            if outdated.contains(change) {
-                let content = view.content_id(view.documents.get(number).blob).ok()?;
-                *change = now.of(view.path(number), &content);
-            }
-        }
-    }
-    Some(changes)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn content(byte: u8) -> ContentId {
         ContentId::from_bytes(&[byte; 20]).unwrap()
+    }
+
+    fn read(folder: &Path, entry: &HistoryEntry) -> History {
+        History::from_file(SectionFile::open(&folder.join(entry.file())).unwrap(), entry).unwrap()
+    }
+
+    #[test]
+    fn a_large_history_is_read_from_its_file_and_notices_damage() {
+        let folder = tempfile::tempdir().unwrap();
+        let entry: HistoryEntry =
+            serde_json::from_str(r#"{"number":7,"commits":{},"complete":true}"#).unwrap();
+        let change = |number: i64| LastChange {
+            path: number.to_string().into_bytes(),
+            content: content(1),
+            seconds: number,
+            author: 0,
+        };
+        let update = HistoryUpdate {
+            authors: vec!["Ada <a@x>".to_owned()],
+            changes: (0..20_000).map(change).collect(),
+            ..HistoryUpdate::default()
+        };
+        let path = folder.path().join(entry.file());
+        write(&path, &update, None).unwrap();
+        let history = read(folder.path(), &entry);
+        for wanted in &update.changes {
+            assert_eq!(history.of(&wanted.path, &wanted.content).unwrap().seconds, wanted.seconds);
+            assert_eq!(history.of(&wanted.path, &content(2)), None);
+        }
+        drop(history);
+
+        let mut bytes = std::fs::read(&path).unwrap();
+        bytes[300_000] ^= 1;
+        std::fs::write(&path, bytes).unwrap();
+        let history = read(folder.path(), &entry);
+        assert!(!history.is_misread());
+        let errors =
+            update.changes.iter().filter_map(|one| history.find(&one.path, &one.content).err());
+        let errors: Vec<IndexError> = errors.collect();
+        assert!(matches!(errors[..], [IndexError::Damaged { .. }]), "{errors:?}");
+        assert!(history.is_misread());
     }
 
     #[test]
@@ -425,7 +407,7 @@ mod tests {
             ..HistoryUpdate::default()
         };
         write(&folder.path().join(entry.file()), &update, None).unwrap();
-        let history = History::read(folder.path(), &entry).unwrap();
+        let history = read(folder.path(), &entry);
         assert_eq!(history.authors(), update.authors);
         assert_eq!((history.len(), history.is_empty()), (3, false));
         for wanted in &update.changes {
@@ -444,7 +426,7 @@ mod tests {
         };
         let entry = HistoryEntry { number: 8, ..entry };
         write(&folder.path().join(entry.file()), &later, Some(&history)).unwrap();
-        let history = History::read(folder.path(), &entry).unwrap();
+        let history = read(folder.path(), &entry);
         let known = |path: &[u8], byte| {
             let found = history.of(path, &content(byte)).unwrap();
             (found.seconds, history.authors()[found.author as usize].as_str())
@@ -464,10 +446,10 @@ mod tests {
             let update = HistoryUpdate { authors: vec![author.to_owned()], ..Default::default() };
             let path = folder.path().join(entry.file());
             write(&path, &update, None).unwrap();
-            assert_eq!(History::read(folder.path(), &entry).unwrap().is_misread(), broken);
+            assert_eq!(read(folder.path(), &entry).is_misread(), broken);
             // Names that are garbled in the commit itself do not trigger another read.
             let entry = HistoryEntry { decoded: true, ..entry };
-            assert!(!History::read(folder.path(), &entry).unwrap().is_misread());
+            assert!(!read(folder.path(), &entry).is_misread());
             std::fs::remove_file(path).unwrap();
         }
     }

@@ -98,7 +98,10 @@ impl Live {
     }
 
     pub(crate) fn read(path: &Path) -> Result<Self, IndexError> {
-        let file = SectionFile::open(path)?;
+        Self::from_file(&SectionFile::open(path)?)
+    }
+
+    pub(crate) fn from_file(file: &SectionFile) -> Result<Self, IndexError> {
         let names: Vec<(RepositoryId, RevisionName, usize)> =
             serde_json::from_slice(file.section(NAMES)?)
                 .map_err(|error| file.damaged(error.to_string()))?;

@@ -34,8 +34,9 @@ impl Snapshot {
                 let Some(live) = loaded.live.of(id).and_then(|all| all.get(revision)) else {
                     continue;
                 };
-                let view = loaded.segment.view()?;
+                let view = loaded.segment.paged_view()?;
                 let mut documents = view.documents_at(view.documents_in(id), path.as_bytes());
+                view.check()?;
                 let Some(document) = documents.find(|one| live.contains(*one)) else { continue };
                 let mut parsed = loaded.segment.code_owners.lock();
                 let owners = match parsed.get(&document) {
@@ -43,10 +44,12 @@ impl Snapshot {
                     None => {
                         let (number, mut text) = (view.documents.get(document).blob, Vec::new());
                         let blob = view.blobs.get(number);
+                        view.check()?;
                         if blob.omitted != 0 || blob.length > CodeOwners::MAX_BYTES {
                             return Ok(Owners::Unknown);
                         }
                         view.read_blob(number, &mut text)?;
+                        view.check()?;
                         let owners = CodeOwners::parse(path, &String::from_utf8_lossy(&text));
                         parsed.entry(document).or_insert(owners.map(Arc::new)).clone()
                     }

@@ -100,9 +100,12 @@ fn overlap(groups: &Groups, a: &Loaded, b: &Loaded) -> Result<u64, IndexError> {
         };
         live.filter_map(group).collect()
     };
-    let (view_a, view_b) = (a.segment.view()?, b.segment.view()?);
-    Ok(a.segment.sketch(&view_a).overlap(b.segment.sketch(&view_b), |blob_a, blob_b| {
+    let (view_a, view_b) = (a.segment.paged_view()?, b.segment.paged_view()?);
+    let bytes = a.segment.sketch()?.overlap(b.segment.sketch()?, |blob_a, blob_b| {
         let others = groups_of(b, &view_b, blob_b);
         groups_of(a, &view_a, blob_a).iter().any(|group| others.contains(group))
-    }))
+    });
+    view_a.check()?;
+    view_b.check()?;
+    Ok(bytes)
 }

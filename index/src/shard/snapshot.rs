@@ -1,13 +1,14 @@
 //! A shard's state at one commit. A search reads it unaffected by later changes.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::changes::{Changes, look_up};
 use super::commit_views::Gap;
-use super::history::{self, Changed, Histories, History};
+use super::folder::Folder;
+use super::history::{Changed, Histories, History};
 use super::live::Live;
 use super::manifest::{Manifest, SegmentEntry};
 use super::own_contents;
@@ -29,8 +30,8 @@ pub(crate) struct Loaded {
     pub(crate) symbols: Option<Arc<SymbolFile>>,
     /// Whether live documents may have contents of other repositories.
     pub(super) is_unchecked: bool,
-    /// Last changes of the documents in this snapshot, set by the first search that needs them.
-    changes: Arc<OnceLock<Vec<Option<Changed>>>>,
+    /// Last changes of the documents in this snapshot, set by the first search that needs all of them.
+    changes: Arc<OnceLock<Changes>>,
 }
 
 /// A consistent state of a shard.
@@ -49,6 +50,8 @@ pub struct Snapshot {
     /// Revisions that were added for a search, and are not indexed.
     pub(super) past: BTreeMap<RepositoryId, Vec<RevisionName>>,
     pub(super) mailmaps: OnceLock<Mailmaps>,
+    /// For a search of the history, the snapshot of the code, if its mailmaps could not be read yet.
+    pub(super) code: Option<Arc<Snapshot>>,
 }
 
 pub(crate) struct Broken {
@@ -60,14 +63,15 @@ impl Snapshot {
     /// Opens the files that the manifest names, reusing those that are open in `before`. Damaged segments are omitted
     /// and returned separately.
     pub(crate) fn open(
-        folder: &Path,
+        folder: Folder<'_>,
         manifest: Manifest,
         before: Option<&Self>,
     ) -> Result<(Self, Vec<Broken>), IndexError> {
         let mut segments = Vec::with_capacity(manifest.segments.len());
         let mut broken = Vec::new();
-        for entry in &manifest.segments {
-            match Loaded::open(folder, entry, before) {
+        let opened = folder.map(&manifest.segments, |entry| Loaded::open(folder, entry, before));
+        for (entry, opened) in manifest.segments.iter().zip(opened) {
+            match opened {
                 Ok(loaded) => segments.push(loaded),
                 Err(error) if is_damage(&error) => {
                     broken.push(Broken { entry: entry.clone(), error });
@@ -78,7 +82,7 @@ impl Snapshot {
         for loaded in &mut segments {
             loaded.is_unchecked = own_contents::is_unchecked(&manifest, loaded);
         }
-        let histories = histories(folder, &manifest, before);
+        let histories = histories(folder, &manifest, before)?;
         if let Some(before) = before {
             for loaded in &mut segments {
                 loaded.take_changes(before, &histories);
@@ -99,9 +103,20 @@ impl Snapshot {
         let is_part = |(_, info): &(&RepositoryId, &Arc<RepositoryInfo>)| info.part.is_some();
         let parts = infos.iter().filter(is_part).map(|(id, _)| *id).collect();
         let has_folders = infos.values().any(|info| info.is_on_disk());
-        let (gaps, past, mailmaps) = Default::default();
+        let (gaps, past, mailmaps, code) = Default::default();
         Ok((
-            Self { manifest, segments, infos, parts, has_folders, histories, gaps, past, mailmaps },
+            Self {
+                manifest,
+                segments,
+                infos,
+                parts,
+                has_folders,
+                histories,
+                gaps,
+                past,
+                mailmaps,
+                code,
+            },
             broken,
         ))
     }
@@ -139,37 +154,67 @@ impl Snapshot {
         &self,
         loaded: &'a Loaded,
         view: &View,
-    ) -> Result<&'a [Option<Changed>], IndexError> {
+    ) -> Result<&'a Changes, IndexError> {
         if let Some(changes) = loaded.changes.get() {
             return Ok(changes);
         }
-        let repositories = &loaded.segment.meta.repositories;
-        let changes = history::of_documents(view, repositories, &self.histories)?;
+        let changes = Changes::new(view, &self.histories)?;
         Ok(loaded.changes.get_or_init(|| changes))
+    }
+
+    /// Returns the last change of one document, without looking up those of all others.
+    pub(crate) fn change_of(
+        &self,
+        loaded: &Loaded,
+        view: &View,
+        document: u32,
+    ) -> Result<Option<Changed>, IndexError> {
+        if let Some(changes) = loaded.changes.get() {
+            return Ok(changes.get(document));
+        }
+        let id = loaded.segment.meta.repositories[view.documents.get(document).repository as usize];
+        self.histories.get(&id).map_or(Ok(None), |history| look_up(history, view, document))
     }
 
     /// Returns the `.mailmap` of each repository's default branch. Names are stored as commits have them, and mapped
     /// during a search, so a changed file applies as soon as it is indexed.
-    pub(crate) fn mailmaps(&self) -> &Mailmaps {
+    pub(crate) fn mailmaps(&self) -> Result<&Mailmaps, IndexError> {
         self.read_mailmaps(|error| tracing::error!(%error, "cannot read a .mailmap"))
     }
 
     /// Like [`Self::mailmaps`]. A damaged segment must not fail the searches of other segments, so it is only reported.
-    pub(super) fn read_mailmaps(&self, report: impl Fn(&IndexError)) -> &Mailmaps {
-        self.mailmaps.get_or_init(|| {
-            let mut all = Mailmaps::default();
-            for loaded in self.segments.iter().filter(|loaded| !loaded.is_unchecked) {
-                let files = loaded.segment.mailmaps().inspect_err(&report);
-                for (id, document, mailmap) in files.unwrap_or_default() {
-                    let live =
-                        self.main_revision(*id).and_then(|name| loaded.live.of(*id)?.get(name));
-                    if live.is_some_and(|live| live.contains(*document)) {
-                        all.0.insert(*id, Arc::clone(mailmap));
-                    }
+    pub(super) fn read_mailmaps(
+        &self,
+        report: impl Fn(&IndexError),
+    ) -> Result<&Mailmaps, IndexError> {
+        if let Some(known) = self.mailmaps.get() {
+            return Ok(known);
+        }
+        if let Some(code) = &self.code {
+            return code.mailmaps();
+        }
+        let mut all = Mailmaps::default();
+        let segments = || self.segments.iter().filter(|loaded| !loaded.is_unchecked);
+        for loaded in segments() {
+            loaded.segment.request_tables();
+        }
+        for loaded in segments() {
+            let files = match loaded.segment.mailmaps() {
+                Ok(files) => files,
+                Err(error) if is_damage(&error) => {
+                    report(&error);
+                    continue;
+                }
+                Err(error) => return Err(error),
+            };
+            for (id, document, mailmap) in files {
+                let live = self.main_revision(*id).and_then(|name| loaded.live.of(*id)?.get(name));
+                if live.is_some_and(|live| live.contains(*document)) {
+                    all.0.insert(*id, Arc::clone(mailmap));
                 }
             }
-            all
-        })
+        }
+        Ok(self.mailmaps.get_or_init(|| all))
     }
 
     /// Returns the default branch, or the first indexed revision if that branch is not indexed.
@@ -190,26 +235,35 @@ impl Snapshot {
 }
 
 /// Opens the histories that a manifest names. A damaged one is omitted, and rebuilt later.
-fn histories(folder: &Path, manifest: &Manifest, before: Option<&Snapshot>) -> Histories {
-    let mut histories = BTreeMap::new();
+fn histories(
+    folder: Folder<'_>,
+    manifest: &Manifest,
+    before: Option<&Snapshot>,
+) -> Result<Histories, IndexError> {
+    let (mut histories, mut unread) = (BTreeMap::new(), Vec::new());
     for (id, state) in &manifest.repositories {
         let Some(entry) = &state.history else { continue };
-        let known = before.and_then(|before| before.histories.get(id));
-        match known {
+        match before.and_then(|before| before.histories.get(id)) {
             Some(known) if known.is(entry) => {
                 histories.insert(*id, Arc::clone(known));
             }
-            _ => match History::read(folder, entry) {
-                Ok(history) => {
-                    histories.insert(*id, Arc::new(history));
-                }
-                Err(error) => {
-                    tracing::error!(repository = %id, %error, "reading the last changes again");
-                }
-            },
+            _ => unread.push((*id, entry)),
         }
     }
-    histories
+    let read =
+        folder.map(&unread, |(_, entry)| History::from_file(folder.open(&entry.file())?, entry));
+    for ((id, _), history) in unread.iter().zip(read) {
+        match history {
+            Ok(history) => {
+                histories.insert(*id, Arc::new(history));
+            }
+            Err(error) if error.is_unfetched() => return Err(error),
+            Err(error) => {
+                tracing::error!(repository = %id, %error, "reading the last changes again");
+            }
+        }
+    }
+    Ok(histories)
 }
 
 /// Whether the file must be quarantined instead of tried again.
@@ -262,38 +316,37 @@ impl Loaded {
         };
         if repositories.iter().all(is_same) {
             self.changes = Arc::clone(&known.changes);
-        } else if let (Some(changes), Ok(view)) = (known.changes.get(), self.segment.view()) {
-            let histories = (&before.histories, histories);
-            let changes =
-                history::of_documents_since(changes.clone(), &view, repositories, histories);
+        } else if let Some(changes) = known.changes.get()
+            && let Ok(view) = self.segment.paged_view()
+        {
+            let changes = changes.updated(&view, &before.histories, histories);
             self.changes = Arc::new(changes.map_or_else(OnceLock::new, OnceLock::from));
         }
     }
 
     fn open(
-        folder: &Path,
+        folder: Folder<'_>,
         entry: &SegmentEntry,
         before: Option<&Snapshot>,
     ) -> Result<Self, IndexError> {
-        let path = |name: String| -> PathBuf { folder.join(name) };
         let known = before.and_then(|before| before.segment(entry.id));
         let segment = match known {
             Some(known) => Arc::clone(&known.segment),
-            None => Arc::new(Segment::open(&path(entry.segment_file()))?),
+            None => Arc::new(Segment::from_file(folder.open(&entry.segment_file())?)?),
         };
         let (live, alive) = match known {
             Some(known) if known.entry.live == entry.live => {
                 (Arc::clone(&known.live), Arc::clone(&known.alive))
             }
             _ => {
-                let live = Live::read(&path(entry.live_file()))?;
+                let live = Live::from_file(&folder.open(&entry.live_file())?)?;
                 let alive = live.union(segment.meta.documents);
                 (Arc::new(live), Arc::new(alive))
             }
         };
         let symbols = match (known, entry.symbols_file()) {
             (Some(known), _) if known.entry.symbols == entry.symbols => known.symbols.clone(),
-            (_, Some(name)) => Some(Arc::new(SymbolFile::open(&path(name))?)),
+            (_, Some(name)) => Some(Arc::new(SymbolFile::from_file(folder.open(&name)?)?)),
             (_, None) => None,
         };
         let changes = Arc::default();
