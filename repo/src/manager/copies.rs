@@ -110,7 +110,7 @@ pub(crate) async fn run(inner: Arc<Inner>) {
     let Some(cluster) = inner.cluster.clone() else { return };
     let (mut is_logged, mut factor, mut known) = (false, 1, BTreeMap::new());
     while !inner.stopping() {
-        if cluster.all_held().iter().any(|held| held.is_replica()) {
+        if cluster.all_held().iter().any(|held| is_unreconciled(held)) {
             let looked = compare_with_catalog(&inner, &cluster).await;
             if let (Err(error), false) = (&looked, is_logged) {
                 tracing::warn!(%error, "cannot compare replicas with the catalog");
@@ -148,7 +148,7 @@ pub(crate) async fn compare_with_catalog(
             compare_shard(inner, cluster, held.shard, since).await?;
             // If the takeover of the shard began meanwhile, the comparison is incomplete. It must
             // be repeated if the shard stays a copy.
-            if is_replica(cluster, held.shard) {
+            if follows_catalog(cluster, held.shard) {
                 compared.shards.insert(held.shard, now);
             }
         }
@@ -167,8 +167,13 @@ async fn changes(inner: &Inner, cluster: &Shards) -> Result<BTreeMap<u32, Change
     cluster.ask_catalog(changes()).await?.ok_or(ManagerError::CatalogAway)
 }
 
-fn is_replica(cluster: &Shards, shard: u32) -> bool {
-    cluster.held(shard).is_some_and(|held| held.is_replica())
+/// Whether a shard is a replica or is searched during its download, so that no takeover is reconciling it.
+fn is_unreconciled(held: &ShardHandle) -> bool {
+    held.is_replica() || held.restore().is_some()
+}
+
+fn follows_catalog(cluster: &Shards, shard: u32) -> bool {
+    cluster.held(shard).is_some_and(|held| is_unreconciled(&held))
 }
 
 /// Whether a shard is searched as a copy. This includes the time in which this node takes it over.
@@ -199,7 +204,7 @@ async fn compare_shard(
         }
         Ok::<_, ManagerError>(())
     };
-    let still = || is_replica(cluster, shard);
+    let still = || follows_catalog(cluster, shard);
     if let Some(since) = since {
         let records = inner.catalog.changed_since(shard, since.changes).await?;
         compare(&records)?;

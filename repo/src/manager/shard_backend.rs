@@ -1,8 +1,9 @@
 //! Implements [`ShardBackend`] with the manager's index and catalog.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
-use aeterna_index::IndexError;
+use aeterna_index::{IndexError, RemoteFiles};
 
 use super::inner::Inner;
 use super::{blocking, commit_index, content_check, copies, mirrors, reconcile};
@@ -26,7 +27,9 @@ impl Inner {
                     .upload_lag()
                     .map(|waits| u64::try_from(waits.as_millis()).unwrap_or(u64::MAX)),
                 upload_error: held.upload_error(),
-                following: held.copy_state().map(|copied| copied.following()),
+                following: held
+                    .with_copy_state(|copy| copy.is_whole().then(|| copy.following()))
+                    .flatten(),
             }
         })
         .collect()
@@ -66,6 +69,21 @@ impl ShardBackend for Inner {
     async fn open(&self, shard: u32) -> Result<(), ManagerError> {
         let index = self.index.clone();
         blocking::run("open-shard", move || Ok(index.open_shard(shard).map(drop)?)).await
+    }
+
+    fn opens_restoring(&self) -> bool {
+        true
+    }
+
+    async fn open_restoring(
+        &self,
+        shard: u32,
+        folder: PathBuf,
+        files: Arc<dyn RemoteFiles>,
+    ) -> Result<(), ManagerError> {
+        let index = self.index.clone();
+        let open = move || Ok(index.open_restoring(shard, &folder, files).map(drop)?);
+        blocking::run("open-restoring", open).await
     }
 
     async fn replace(&self, shard: u32, exchange: Exchange) -> Result<(), ManagerError> {

@@ -23,6 +23,8 @@ impl RepoManager {
     /// restores the index if necessary, opens it, reconciles it with the catalog, and starts
     /// pending work. Does nothing if the shard is already held under this epoch.
     ///
+    /// The shard is [searched](Self::searched_restores) from the start of its download.
+    ///
     /// If the catalog is unavailable, nothing is claimed. The shard is then a copy, as after
     /// [`RepoManager::replicate_shard`], and the call must be repeated
     /// ([`Activated::awaits_catalog`]).
@@ -76,6 +78,18 @@ impl RepoManager {
     /// Returns the copy of a shard that searches may use, even while this node takes the shard over.
     pub fn searched_copy(&self, shard: u32) -> Option<SearchedCopy> {
         self.inner.cluster.as_ref()?.searched_copy(shard)
+    }
+
+    /// Lists the shards that are searched while [`Self::activate_shard`] downloads them, or after that has failed.
+    pub fn searched_restores(&self) -> Vec<u32> {
+        self.inner.cluster.iter().flat_map(|cluster| cluster.searched_restores()).collect()
+    }
+
+    /// Sets how many takeovers download their shards at once; 4 by default. Has no effect after the first download.
+    pub fn limit_restores(&self, count: usize) {
+        if let Some(cluster) = &self.inner.cluster {
+            cluster.turns.limit_downloads(count);
+        }
     }
 
     /// Returns whether this node owns a shard whose index of commits has changed since its last upload.

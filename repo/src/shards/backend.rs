@@ -1,6 +1,9 @@
 //! The interface between the lifecycle of shards and their indexes.
 
 use std::path::PathBuf;
+use std::sync::Arc;
+
+use aeterna_index::{IndexError, RemoteFiles};
 
 use super::{ShardHandle, ShardPaths};
 use crate::ManagerError;
@@ -46,6 +49,21 @@ pub trait ShardBackend: Send + Sync + 'static {
 
     /// Opens a shard from its folder, unless it is open.
     fn open(&self, shard: u32) -> impl Future<Output = Result<(), ManagerError>> + Send;
+
+    /// Returns whether [`Self::open_restoring`] is supported. If not, a shard is searched only when it is whole.
+    fn opens_restoring(&self) -> bool {
+        false
+    }
+
+    /// Opens a closed shard read-only from a folder whose missing bytes come from `files`.
+    fn open_restoring(
+        &self,
+        shard: u32,
+        _folder: PathBuf,
+        _files: Arc<dyn RemoteFiles>,
+    ) -> impl Future<Output = Result<(), ManagerError>> + Send {
+        async move { Err(IndexError::NotHeld { shard }.into()) }
+    }
 
     /// Exchanges the content of a shard's folder and opens it. Running searches continue with the
     /// old content.

@@ -18,9 +18,10 @@ use tracing::field::Empty;
 
 use super::backend::{ShardBackend, ShardEvent};
 use super::copy_state::{CopyState, Polled};
-use super::folder::{PreparedFolder, ShardPaths, is_manifest};
+use super::folder::{self, PreparedFolder, ShardPaths, is_manifest};
 use super::mistakes::{Mistake, is_made};
 use super::registry::{ShardHandle, ShardSource, ShardState, Shards};
+use super::restoring;
 use crate::cold_storage::{ColdError, ColdFile, ColdManifest, ColdProgress, empty_folder};
 use crate::{ManagerError, blocking, spans};
 
@@ -59,6 +60,7 @@ pub async fn follow<W: ShardBackend>(backend: Arc<W>, shards: Arc<Shards>) {
             () = tokio::time::sleep(CHECK_INTERVAL.min(shards.config.follow_every / 4)) => {}
         }
     }
+    shards.stop_restores();
     polls.shutdown().await;
 }
 
@@ -84,7 +86,10 @@ pub(crate) async fn catch_up(shards: &Shards, shard: u32) -> bool {
         let followed = shards.followed.notified();
         let Some(held) = shards.held(shard) else { return false };
         // In this order, a copy that becomes an owned shard passes one of the checks.
-        let copy = held.with_copy_state(|copy| copy.is_current_since(asked));
+        let copy = held.with_copy_state(|copy| match copy.is_whole() {
+            true => copy.is_current_since(asked),
+            false => Some(false),
+        });
         if held.is_searched() {
             return true;
         }
@@ -99,14 +104,15 @@ pub(crate) async fn catch_up(shards: &Shards, shard: u32) -> bool {
 
 /// Makes a copy of a shard, and returns how many bytes were fetched. The caller must hold the
 /// shard's lock. If this node `is_owner`, a folder with changes since the newest upload is kept, as
-/// no other node has them.
+/// no other node has them, and the shard is searched while it is fetched. Returns `None` if the catalog
+/// has recorded this node's ownership meanwhile.
 pub(crate) async fn copy(
     backend: &impl ShardBackend,
     shards: &Shards,
     held: &Arc<ShardHandle>,
     is_owner: bool,
     progress: ColdProgress,
-) -> Result<u64, ManagerError> {
+) -> Result<Option<u64>, ManagerError> {
     shards.check_claim().await?;
     let asked = Instant::now();
     backend.notice(held, ShardEvent::Asks { due: u64::MAX });
@@ -117,34 +123,29 @@ pub(crate) async fn copy(
         progress(done, total);
     });
     let may_be_ahead =
-        is_owner && is_folder_current(backend, shards, held.shard, content.as_ref()).await?;
-    let bytes = match may_be_ahead {
-        true => {
-            backend.open(held.shard).await?;
-            0
+        is_owner && folder::is_current(backend, shards, held.shard, content.as_ref()).await?;
+    let polled = Polled { content, seen, listed_at: asked, may_be_ahead };
+    let restore = match is_owner && !may_be_ahead {
+        true => restoring::begin(backend, shards, held, polled.clone(), false).await?,
+        false => None,
+    };
+    let bytes = if let Some(restore) = restore {
+        if !restoring::as_copy(backend, shards, held, &restore, progress).await? {
+            return Ok(None);
         }
-        false => copy_content(backend, shards, held, content.as_ref(), progress).await?,
+        restore.manifest().bytes()
+    } else if may_be_ahead {
+        restoring::abandon(backend, held).await?;
+        backend.open(held.shard).await?;
+        0
+    } else {
+        restoring::abandon(backend, held).await?;
+        copy_content(backend, shards, held, polled.content.as_ref(), progress).await?
     };
     backend.show_copy(held).await?;
     backend.notice(held, ShardEvent::IsCurrent);
-    held.set_copy_state(Some(CopyState::new(Polled {
-        content,
-        seen,
-        listed_at: asked,
-        may_be_ahead,
-    })));
-    Ok(bytes)
-}
-
-/// Returns whether a shard's folder holds the content in cold storage, possibly with later changes.
-async fn is_folder_current(
-    backend: &impl ShardBackend,
-    shards: &Shards,
-    shard: u32,
-    content: Option<&ColdManifest>,
-) -> Result<bool, ManagerError> {
-    let (places, id, content) = (backend.places(shard), shards.config.cluster, content.cloned());
-    blocking::run("look-at-shard", move || Ok(places.is_current(id, content.as_ref()))).await
+    held.set_copy_state(Some(CopyState::new(polled)));
+    Ok(Some(bytes))
 }
 
 /// Installs `content` in a closed shard's folder and opens the shard. Returns the number of fetched bytes.
@@ -266,7 +267,7 @@ pub(crate) async fn promote(
 ) -> Result<PreparedFolder, ManagerError> {
     let copied = held.copy_state().map(|copy| copy.polled);
     if copied.as_ref().is_some_and(|copied| copied.may_be_ahead)
-        && is_folder_current(backend, shards, held.shard, content.as_ref()).await?
+        && folder::is_current(backend, shards, held.shard, content.as_ref()).await?
     {
         return Ok(PreparedFolder::local(content));
     }

@@ -3,12 +3,13 @@
 //! The node regularly asks the owner for its newest upload, and the copy polls only if it lacks that upload. While the
 //! owner does not answer, or is of a release that cannot, the copy polls at intervals instead.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
 use tokio::time::Instant;
 
-use crate::cold_storage::{ColdManifest, Position};
+use crate::cold_storage::{ColdManifest, Position, SparseRestore};
 use crate::config::ClusterShards;
 
 /// An idle shard's polling interval grows to at most this multiple of `follow_every`.
@@ -51,14 +52,30 @@ pub(crate) struct Polled {
 }
 
 impl Polled {
+    /// Returns the result of a listing at `listed_at` in which `content` was the last manifest.
+    pub(super) fn of(content: &ColdManifest, listed_at: Instant) -> Self {
+        let (content, seen) = (Some(content.clone()), Some(content.position));
+        Self { content, seen, listed_at, may_be_ahead: false }
+    }
+
     /// Returns the manifest that the folder matches, or `None` if the folder may have later commits.
     pub(super) fn equals(&self) -> Option<&ColdManifest> {
         self.content.as_ref().filter(|_| !self.may_be_ahead)
     }
 }
 
+/// The unfinished restore of a shard that is searched already.
+#[derive(Clone, Debug)]
+pub(super) struct SearchedRestore {
+    pub(super) files: Arc<SparseRestore>,
+    /// Whether this node has fenced the shard, so that no later upload can exist.
+    pub(super) is_fenced: bool,
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct CopyState {
+    /// Set while the copy lacks bytes. Such a copy follows no uploads.
+    pub(super) restore: Option<SearchedRestore>,
     pub(super) polled: Polled,
     /// Time at which the copy was last known to be up to date.
     current_at: Instant,
@@ -75,8 +92,24 @@ pub(crate) struct CopyState {
 impl CopyState {
     pub(super) fn new(polled: Polled) -> Self {
         let at = polled.listed_at;
-        let (reported, is_wanted, failing) = (None, false, false);
-        Self { polled, current_at: at, polled_at: at, changed_at: at, reported, is_wanted, failing }
+        Self {
+            restore: None,
+            polled,
+            current_at: at,
+            polled_at: at,
+            changed_at: at,
+            reported: None,
+            is_wanted: false,
+            failing: false,
+        }
+    }
+
+    pub(super) fn restoring(polled: Polled, restore: SearchedRestore) -> Self {
+        Self { restore: Some(restore), ..Self::new(polled) }
+    }
+
+    pub(crate) fn is_whole(&self) -> bool {
+        self.restore.is_none()
     }
 
     /// Returns whether it is time to poll. The interval grows with the time since the last upload.
@@ -138,7 +171,10 @@ impl CopyState {
     }
 
     pub(crate) fn behind(&self) -> Duration {
-        self.current_at.elapsed()
+        match self.restore.as_ref().is_some_and(|restore| restore.is_fenced) {
+            true => Duration::ZERO,
+            false => self.current_at.elapsed(),
+        }
     }
 
     pub(crate) fn following(&self) -> CopyStatus {

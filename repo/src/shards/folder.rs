@@ -10,12 +10,13 @@ use uuid::Uuid;
 
 use super::backend::ShardBackend;
 use super::mistakes::{Mistake, is_made};
-use super::registry::ShardSource;
+use super::registry::{ShardHandle, ShardSource, Shards};
+use super::restoring;
 use crate::ManagerError;
 use crate::blocking;
 use crate::cold_storage::{
-    ColdError, ColdManifest, ColdProgress, ColdStorage, Position, empty_folder, sync_files,
-    sync_folder,
+    ColdError, ColdManifest, ColdProgress, ColdStorage, Position, ShardFence, empty_folder,
+    sync_files, sync_folder,
 };
 use crate::git::write_durably;
 
@@ -184,7 +185,7 @@ impl ShardPaths {
 
     /// Replaces the folder with the restored one. If the node crashes before the origin is written, the shard is
     /// restored again.
-    fn install(&self) -> Result<(), ColdError> {
+    pub(super) fn install(&self) -> Result<(), ColdError> {
         self.clear()?;
         fs::remove_dir(&self.folder).map_err(ColdError::io("cannot remove", &self.folder))?;
         fs::rename(&self.restoring, &self.folder)
@@ -193,26 +194,42 @@ impl ShardPaths {
     }
 }
 
-/// Prepares the folder of a closed shard: keeps it if it is current, and otherwise restores or
-/// empties it.
-pub(crate) async fn prepare(
+/// Returns whether a shard's folder holds the content in cold storage, possibly with later changes.
+pub(super) async fn is_current(
     backend: &impl ShardBackend,
-    cold: &ColdStorage,
-    cluster: Uuid,
-    (shard, content): (u32, Option<ColdManifest>),
+    shards: &Shards,
+    shard: u32,
+    content: Option<&ColdManifest>,
+) -> Result<bool, ManagerError> {
+    let (places, id, content) = (backend.places(shard), shards.config.cluster, content.cloned());
+    blocking::run("look-at-shard", move || Ok(places.is_current(id, content.as_ref()))).await
+}
+
+/// Prepares the folder of a shard without a whole copy: keeps it if it has the content of the fence, and otherwise
+/// restores or empties it.
+pub(super) async fn prepare(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    held: &ShardHandle,
+    fence: &ShardFence,
     progress: ColdProgress,
 ) -> Result<PreparedFolder, ManagerError> {
+    let (shard, cluster, content) = (held.shard, shards.config.cluster, fence.content.clone());
+    let is_current = is_current(backend, shards, shard, content.as_ref()).await?;
+    if !is_current
+        && let Some(prepared) =
+            restoring::as_owner(backend, shards, held, fence, progress.clone()).await?
+    {
+        return Ok(prepared);
+    }
+    restoring::abandon(backend, held).await?;
     let places = backend.places(shard);
-    let known = content.clone();
-    let (places, is_current) = blocking::run("look-at-shard", move || {
-        let is_current = places.is_current(cluster, known.as_ref());
-        Ok((places, is_current))
-    })
-    .await?;
     let prepared = if is_current {
         PreparedFolder::local(content)
     } else {
-        fetch(cold, &places, (shard, content), progress).await?
+        let bytes = content.as_ref().map_or(0, ColdManifest::bytes);
+        let _turn = shards.turns.download(held, bytes).await;
+        fetch(&shards.config.cold, &places, (shard, content), progress).await?
     };
     blocking::run("install-shard", move || {
         match prepared.source {

@@ -18,6 +18,9 @@ use crate::{ManagerError, spans};
 /// this epoch. If the catalog is unavailable, the shard is a copy until it is activated again
 /// ([`Activated::awaits_catalog`]).
 ///
+/// The shard is [searched during its download](Shards::searched_restores), which [`release`] and an activation under a
+/// later epoch interrupt. Concurrent calls take turns, so callers need not limit them.
+///
 /// # Errors
 /// [`ManagerError::is_fenced`] is true if a later epoch is known. After any other error, activation
 /// may be tried again.
@@ -28,8 +31,7 @@ pub async fn activate(
     progress: ColdProgress,
 ) -> Result<Activated, ManagerError> {
     let started = Instant::now();
-    let lock = shards.shard_lock(shard);
-    let _guard = lock.lock().await;
+    let _guard = shards.lock_before(shard, epoch).await;
     let before = shards.held(shard);
     if let Some(held) = &before {
         if held.epoch > epoch {
@@ -41,12 +43,12 @@ pub async fn activate(
             }
             return Ok(Activated::unchanged());
         }
-        if !held.is_replica() {
+        if !held.is_replica() && held.restore().is_none() {
             release_locked(backend, shards, shard, false).await?;
         }
     }
     // A copy is searched until this node serves the shard as its owner.
-    let copy = before.filter(|held| held.is_replica());
+    let copy = before.filter(|held| held.is_replica() || held.restore().is_some());
     let restoring = ShardState::Restoring { done: 0, total: 0 };
     let held = Arc::new(match &copy {
         Some(copy) => copy.under(epoch, restoring),
@@ -54,11 +56,12 @@ pub async fn activate(
     });
     shards.hold(held.clone());
     let copied_under = copy.map_or(epoch, |copy| copy.epoch);
+    held.set_opening(shards.turns.opening().await);
     let taken_over = take_over(backend, shards, &held, progress).await;
+    held.set_opening(None);
     let is_done = taken_over.as_ref().is_ok_and(|activated| !activated.awaits_catalog);
-    if !is_done && held.copy_state().is_some() {
-        *held.fence.lock().await = None;
-        shards.hold(Arc::new(held.under(copied_under, ShardState::Replica)));
+    if !is_done {
+        keep_copy(backend, shards, &held, copied_under, taken_over.as_ref().err()).await;
     }
     match taken_over {
         Ok(activated) => {
@@ -91,6 +94,34 @@ pub async fn activate(
     }
 }
 
+/// Keeps a shard searched after a takeover that failed or waits for the catalog: a whole copy as a replica under
+/// `epoch`, and an unfinished restore unless it cannot be continued.
+async fn keep_copy(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    held: &ShardHandle,
+    epoch: u64,
+    error: Option<&ManagerError>,
+) {
+    if held.has_whole_copy() {
+        *held.fence.lock().await = None;
+        // A replica's folder counts as durable.
+        if let Some(content) = held.unsynced()
+            && let Err(error) =
+                folder::make_durable(backend, shards.config.cluster, (held.shard, &content)).await
+        {
+            tracing::warn!(shard = held.shard, %error, "cannot sync a restored shard");
+            return held.drop_copy();
+        }
+        shards.hold(Arc::new(held.under(epoch, ShardState::Replica)));
+    } else if let Some(error) = error {
+        match error.is_fenced() || backend.is_stopping() {
+            true => held.drop_copy(),
+            false => held.set_state(ShardState::Failed { error: error.to_string() }),
+        }
+    }
+}
+
 async fn take_over(
     backend: &impl ShardBackend,
     shards: &Shards,
@@ -99,8 +130,10 @@ async fn take_over(
 ) -> Result<Activated, ManagerError> {
     let (shard, epoch) = (held.shard, held.epoch);
     let fence = Fence { shard, epoch };
-    if shards.ask_catalog(backend.raise_epoch(fence)).await?.is_none() {
-        return serve_as_copy(backend, shards, held, progress).await;
+    if shards.ask_catalog(backend.raise_epoch(fence)).await?.is_none()
+        && let Some(activated) = serve_as_copy(backend, shards, held, progress.clone()).await?
+    {
+        return Ok(activated);
     }
     shards.check_claim().await?;
     let config = &shards.config;
@@ -115,13 +148,9 @@ async fn take_over(
         });
         progress(done, total);
     });
-    let content = cold_fence.content.take();
-    let prepared = match held.copy_state() {
-        Some(_) => copies::promote(backend, shards, held, content, progress).await?,
-        None => {
-            let content = (shard, content);
-            folder::prepare(backend, &config.cold, config.cluster, content, progress).await?
-        }
+    let prepared = match held.has_whole_copy() {
+        true => copies::promote(backend, shards, held, cold_fence.content.take(), progress).await?,
+        false => folder::prepare(backend, shards, held, &cold_fence, progress).await?,
     };
     crate::failpoint!("shard-restored");
     backend.open(shard).await?;
@@ -144,19 +173,22 @@ async fn take_over(
     Ok(Activated { source, bytes, lost, ..Activated::unchanged() })
 }
 
-/// Serves a shard as a copy of cold storage while the catalog does not answer.
+/// Serves a shard as a copy of cold storage while the catalog does not answer. Returns `None` if it answered during
+/// the download.
 async fn serve_as_copy(
     backend: &impl ShardBackend,
     shards: &Shards,
     held: &Arc<ShardHandle>,
     progress: ColdProgress,
-) -> Result<Activated, ManagerError> {
-    let bytes = match held.copy_state() {
-        Some(_) => 0,
-        None => copies::copy(backend, shards, held, true, progress).await?,
+) -> Result<Option<Activated>, ManagerError> {
+    let bytes = match held.has_whole_copy() {
+        true => Some(0),
+        false => copies::copy(backend, shards, held, true, progress).await?,
     };
-    let source = if bytes > 0 { ShardSource::ColdStorage } else { ShardSource::Local };
-    Ok(Activated { source, bytes, awaits_catalog: true, ..Activated::unchanged() })
+    Ok(bytes.map(|bytes| {
+        let source = if bytes > 0 { ShardSource::ColdStorage } else { ShardSource::Local };
+        Activated { source, bytes, awaits_catalog: true, ..Activated::unchanged() }
+    }))
 }
 
 /// Makes a copy of a shard that another node owns under an epoch, from cold storage. The copy is
@@ -170,8 +202,7 @@ pub async fn replicate(
     (shard, epoch): (u32, u64),
     progress: ColdProgress,
 ) -> Result<(), ManagerError> {
-    let lock = shards.shard_lock(shard);
-    let _guard = lock.lock().await;
+    let _guard = shards.lock_before(shard, epoch).await;
     if let Some(held) = shards.held(shard) {
         if held.epoch > epoch {
             return Err(ManagerError::StaleEpoch { shard, asked: epoch, held: held.epoch });
@@ -244,8 +275,7 @@ pub async fn release(
     if let Some(held) = shards.held(shard) {
         held.stop.notify_one();
     }
-    let lock = shards.shard_lock(shard);
-    let _guard = lock.lock().await;
+    let _guard = shards.lock_before(shard, u64::MAX).await;
     release_locked(backend, shards, shard, upload).await
 }
 
@@ -267,6 +297,7 @@ async fn release_locked(
         }
     }
     held.end();
+    held.drop_copy();
     backend.close(shard).await?;
     // Waits for an upload that is being cancelled, as it holds the fence.
     *held.fence.lock().await = None;

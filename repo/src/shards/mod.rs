@@ -13,6 +13,8 @@ mod lifecycle;
 pub mod mistakes;
 mod registry;
 mod report;
+mod restoring;
+mod turns;
 mod uploads;
 
 pub use self::backend::{Exchange, ShardBackend, ShardEvent};

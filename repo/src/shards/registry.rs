@@ -1,20 +1,22 @@
 //! Shards that a node of a cluster holds, and their states.
 
 use std::collections::{BTreeMap, HashMap};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::Serialize;
-use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
+use tokio::sync::{Mutex as AsyncMutex, Notify, OwnedMutexGuard, OwnedSemaphorePermit, watch};
 // Tokio's clock, which the simulation controls.
 use tokio::time::Instant;
 
 use super::copy_state::{CopyState, CopyStatus, NewestUpload};
+use super::turns::Turns;
 use crate::ManagerError;
 use crate::catalog::CatalogError;
-use crate::cold_storage::{ColdError, ColdManifest, Position, ShardFence};
+use crate::cold_storage::{ColdError, ColdManifest, Position, ShardFence, SparseRestore};
 use crate::config::ClusterShards;
 
 const NEVER_UPLOADED: u64 = u64::MAX;
@@ -22,13 +24,16 @@ const NEVER_UPLOADED: u64 = u64::MAX;
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(4);
 /// Equals [`CATALOG_TIMEOUT`], so that only one caller at a time waits for an unavailable catalog.
 const CATALOG_RETRY_DELAY: Duration = CATALOG_TIMEOUT;
+/// A caller that waits for a shard's lock repeats its interruption, since a takeover may begin after the first.
+const INTERRUPT_INTERVAL: Duration = Duration::from_millis(250);
 /// A copy that has been behind for this long no longer counts as a copy of its shard.
 pub(crate) const MAX_BEHIND: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "state", rename_all = "lowercase")]
 pub enum ShardState {
-    /// The shard is being taken over: fenced, fetched from cold storage if necessary, and opened.
+    /// The shard is being taken over: fenced, fetched from cold storage if necessary, and opened. It may be searched
+    /// meanwhile: see [`Shards::searched_restores`].
     Restoring {
         done: u64,
         /// Bytes to fetch; 0 until the number is known.
@@ -127,7 +132,9 @@ pub struct ShardHandle {
     has_garbage: AtomicBool,
     /// State of a copy, kept while this node becomes the owner.
     copied: Mutex<Option<CopyState>>,
-    /// Cancels a running poll.
+    /// Held from the start of a takeover until its download or its end.
+    opening: Mutex<Option<OwnedSemaphorePermit>>,
+    /// Cancels a running poll, or the download of a takeover.
     pub(crate) stop: Notify,
 }
 
@@ -164,6 +171,7 @@ impl ShardHandle {
             has_garbage: AtomicBool::new(false),
             collected: Mutex::new(Instant::now()),
             copied: Mutex::default(),
+            opening: Mutex::default(),
             stop: Notify::new(),
         }
     }
@@ -201,9 +209,34 @@ impl ShardHandle {
 
     /// Returns the lag of a copy, or `None` if it cannot be searched.
     pub(crate) fn behind(&self) -> Option<Duration> {
-        let is_open =
-            matches!(*self.state.lock(), ShardState::Replica | ShardState::Restoring { .. });
-        self.copied.lock().as_ref().filter(|_| is_open).map(CopyState::behind)
+        let (is_open, has_failed) = match *self.state.lock() {
+            ShardState::Replica | ShardState::Restoring { .. } => (true, false),
+            ShardState::Failed { .. } => (false, true),
+            ShardState::Serving | ShardState::HandedOver | ShardState::Releasing => return None,
+        };
+        let is_searched = |copy: &&CopyState| is_open || has_failed && !copy.is_whole();
+        self.copied.lock().as_ref().filter(is_searched).map(CopyState::behind)
+    }
+
+    pub(super) fn has_whole_copy(&self) -> bool {
+        self.with_copy_state(CopyState::is_whole) == Some(true)
+    }
+
+    /// Returns the unfinished restore of a shard that is searched already.
+    pub(crate) fn restore(&self) -> Option<Arc<SparseRestore>> {
+        self.with_copy_state(|copy| Some(Arc::clone(&copy.restore.as_ref()?.files)))?
+    }
+
+    /// Stops searching the shard as a copy, and ends the fetches of its restore.
+    pub(super) fn drop_copy(&self) {
+        let copy = self.copied.lock().take();
+        if let Some(restore) = copy.and_then(|copy| copy.restore) {
+            restore.files.end();
+        }
+    }
+
+    pub(super) fn set_opening(&self, turn: Option<OwnedSemaphorePermit>) {
+        *self.opening.lock() = turn;
     }
 
     pub fn is_serving(&self) -> bool {
@@ -320,6 +353,7 @@ pub struct Shards {
     is_claim_checked: AtomicBool,
     /// Held while a shard is activated, copied, handed over, released or deleted.
     shard_locks: Mutex<HashMap<u32, Arc<AsyncMutex<()>>>>,
+    pub(crate) turns: Turns,
     pub upload: Notify,
     are_uploads_stopped: watch::Sender<bool>,
     pub(crate) follow: Notify,
@@ -339,6 +373,7 @@ impl Shards {
             times_held: Mutex::default(),
             is_claim_checked,
             shard_locks,
+            turns: Turns::new(),
             upload,
             are_uploads_stopped: watch::Sender::new(false),
             follow,
@@ -376,12 +411,46 @@ impl Shards {
         Some(SearchedCopy { epoch: held.epoch, behind, is_stale: behind > self.config.stale_after })
     }
 
+    /// Lists the shards that are searched although they are not downloaded yet, sorted. After a failed download, such
+    /// a shard is [`ShardState::Failed`], and its next activation continues the download.
+    pub fn searched_restores(&self) -> Vec<u32> {
+        let shards = self.all_held().into_iter().map(|held| held.shard);
+        shards.filter(|shard| self.is_searched_while_restoring(*shard)).collect()
+    }
+
+    pub(crate) fn is_searched_while_restoring(&self, shard: u32) -> bool {
+        self.held(shard).is_some_and(|held| held.restore().is_some() && held.behind().is_some())
+    }
+
+    /// Ends the downloads of takeovers and the fetches of their searches, because the node stops.
+    pub(super) fn stop_restores(&self) {
+        self.turns.stop();
+        self.all_held().iter().filter_map(|held| held.restore()).for_each(|restore| restore.end());
+    }
+
+    /// Takes a shard's lock. Interrupts a takeover that holds it for a download under an epoch before `epoch`.
+    pub(super) async fn lock_before(&self, shard: u32, epoch: u64) -> OwnedMutexGuard<()> {
+        let mut locking = pin!(self.shard_lock(shard).lock_owned());
+        loop {
+            if let Some(held) = self.held(shard)
+                && held.epoch < epoch
+                && matches!(held.state(), ShardState::Restoring { .. })
+            {
+                held.stop.notify_one();
+            }
+            if let Ok(guard) = tokio::time::timeout(INTERRUPT_INTERVAL, &mut locking).await {
+                return guard;
+            }
+        }
+    }
+
     /// Lists the shards, owned or not, whose index is complete and has not been behind for long.
     pub fn current_copies(&self) -> Vec<u32> {
         let limit = MAX_BEHIND.max(self.config.stale_after);
         // In this order, a copy that becomes an owned shard passes one of the checks.
         let is_current = |held: &Arc<ShardHandle>| {
-            held.behind().is_some_and(|behind| behind <= limit) || held.is_searched()
+            held.has_whole_copy() && held.behind().is_some_and(|behind| behind <= limit)
+                || held.is_searched()
         };
         self.all_held().into_iter().filter(is_current).map(|held| held.shard).collect()
     }

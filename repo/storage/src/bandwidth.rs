@@ -26,6 +26,11 @@ impl Bandwidth {
         }
     }
 
+    /// Counts bytes that are transferred without waiting. Later callers of [`Self::take`] wait longer instead.
+    pub(crate) fn charge(&self, bytes: u64) {
+        self.reserve(bytes, Instant::now());
+    }
+
     fn reserve(&self, bytes: u64, now: Instant) -> Duration {
         let Some(rate) = self.rate else { return Duration::ZERO };
         let mut free_at = self.free_at.lock();

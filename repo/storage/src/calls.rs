@@ -1,5 +1,7 @@
 //! Calls to the object store, with a deadline, a limited number of attempts, and a limit for concurrent calls.
 
+mod download;
+
 use std::future::Future;
 use std::ops::Range;
 use std::path::PathBuf;
@@ -11,16 +13,15 @@ use bytes::Bytes;
 use futures_util::TryStreamExt;
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
-use object_store::{
-    GetOptions, GetResultPayload, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutOptions,
-};
+use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutOptions};
 use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
-use tokio::task::JoinHandle;
 use tracing::Instrument;
 
+pub(crate) use self::download::FetchedPart;
 use super::bandwidth::Bandwidth;
-use super::buffers::{Buffer, Buffers};
+use super::buffers::Buffers;
 use super::counters::{ColdAction, ColdOutcome, Counters};
+use super::priority::Priority;
 use super::{ColdError, ColdLimits};
 
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(10);
@@ -56,10 +57,14 @@ pub(crate) struct Calls {
     pub(super) conditions: OnceCell<()>,
     pub(crate) limits: ColdLimits,
     slots: Arc<Semaphore>,
+    /// Slots of the parts of downloads, so that a takeover's calls never wait behind them.
+    part_slots: Arc<Semaphore>,
+    pub(crate) priority: Arc<Priority>,
     pub(crate) counters: Counters,
     pub(crate) upload: Bandwidth,
     download: Bandwidth,
     buffers: Buffers,
+    urgent_buffers: Buffers,
 }
 
 pub(crate) enum Fault {
@@ -68,19 +73,6 @@ pub(crate) enum Fault {
     Denied(String),
     /// A later attempt may succeed.
     Transient(String),
-}
-
-/// Holds a slot of the concurrency limit until it is dropped.
-pub(crate) struct FetchedPart {
-    // Dropped first, so that there are never more buffers than slots.
-    buffer: Buffer,
-    _slot: Option<OwnedSemaphorePermit>,
-}
-
-impl FetchedPart {
-    pub(crate) fn bytes(&self) -> &[u8] {
-        &self.buffer.bytes
-    }
 }
 
 impl Calls {
@@ -103,9 +95,12 @@ impl Calls {
             conditions: OnceCell::new(),
             counters: Counters::default(),
             slots: Arc::new(Semaphore::new(limits.calls.max(1))),
+            part_slots: Arc::new(Semaphore::new(limits.calls.max(1))),
+            priority: Arc::new(Priority::new()),
             upload: Bandwidth::new(limits.upload_rate),
             download: Bandwidth::new(limits.download_rate),
             buffers: Buffers::default(),
+            urgent_buffers: Buffers::default(),
             limits,
         })
     }
@@ -208,7 +203,7 @@ impl Calls {
         match found {
             Ok(Ok(bytes)) => {
                 self.counters.fetched(bytes.len() as u64);
-                self.download.take(bytes.len() as u64).await;
+                self.download.charge(bytes.len() as u64);
                 Ok(Some(bytes))
             }
             Ok(Err(size)) => Err(ColdError::Damaged {
@@ -218,63 +213,6 @@ impl Calls {
             Err(Fault::Missing) => Ok(None),
             Err(other) => Err(unexpected_answer(ColdAction::Read, key, &other)),
         }
-    }
-
-    /// Fetches a byte range of an object that must exist. Callers get concurrency slots in order. The fetch runs in a
-    /// separate task, so that it continues while the caller's future is not polled.
-    pub(crate) async fn part(
-        self: &Arc<Self>,
-        key: &str,
-        range: Range<u64>,
-    ) -> Result<FetchedPart, ColdError> {
-        let slot = self.slot().await;
-        let (calls, name) = (Arc::clone(self), key.to_owned());
-        let fetching = tokio::spawn(async move { calls.part_in(slot, &name, range).await });
-        let mut fetching = AbortOnDrop(fetching);
-        let fetched = (&mut fetching.0).await;
-        fetched.unwrap_or_else(|error| {
-            let (action, key) = (ColdAction::Read.verb(), key.to_owned());
-            Err(ColdError::Unavailable { action, key, reason: error.to_string() })
-        })
-    }
-
-    async fn part_in(
-        &self,
-        slot: Option<OwnedSemaphorePermit>,
-        key: &str,
-        range: Range<u64>,
-    ) -> Result<FetchedPart, ColdError> {
-        let path = self.path(key)?;
-        self.download.take(range.end - range.start).await;
-        let found =
-            self.attempts(ColdAction::Read, key, || self.read_range(&path, range.clone())).await?;
-        match found {
-            Ok(buffer) => {
-                self.counters.fetched(buffer.bytes.len() as u64);
-                Ok(FetchedPart { buffer, _slot: slot })
-            }
-            Err(Fault::Missing) => Err(ColdError::Missing { key: key.to_owned() }),
-            Err(other) => Err(unexpected_answer(ColdAction::Read, key, &other)),
-        }
-    }
-
-    async fn read_range(&self, path: &Path, range: Range<u64>) -> object_store::Result<Buffer> {
-        let mut buffer = self.buffers.take();
-        let length = usize::try_from(range.end - range.start).unwrap_or_default();
-        let found = self.store.get_opts(path, GetOptions::new().with_range(Some(range))).await?;
-        if matches!(found.payload, GetResultPayload::File(..)) {
-            // A local file is read whole: a stream would switch threads for each small chunk. That read allocates its
-            // own memory, so the reused memory is freed first.
-            buffer.bytes = Vec::new();
-            buffer.bytes = found.bytes().await?.into();
-            return Ok(buffer);
-        }
-        buffer.bytes.reserve_exact(length);
-        let mut chunks = found.into_stream();
-        while let Some(chunk) = chunks.try_next().await? {
-            buffer.bytes.extend_from_slice(&chunk);
-        }
-        Ok(buffer)
     }
 
     pub(crate) async fn size(&self, key: &str) -> Result<Option<u64>, ColdError> {
@@ -419,14 +357,6 @@ fn remove_staged(folder: &std::path::Path, grace: Duration) {
         {
             tracing::warn!(%error, path = %entry.path().display(), "cannot remove an unfinished upload");
         }
-    }
-}
-
-struct AbortOnDrop<T>(JoinHandle<T>);
-
-impl<T> Drop for AbortOnDrop<T> {
-    fn drop(&mut self) {
-        self.0.abort();
     }
 }
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use aws_lc_rs::digest::{Context, SHA256};
 use xxhash_rust::xxh3::Xxh3Default;
 
-use super::{ColdError, hex};
+use super::{ColdError, ColdFile, hex};
 
 const READ_BYTES: usize = 1 << 20;
 
@@ -29,6 +29,23 @@ impl Hasher {
 
     pub(crate) fn xxh3() -> Self {
         Self::Xxh3(Box::new(Xxh3Default::new()))
+    }
+
+    /// Returns the hasher that verifies a file, and the checksum to expect: its XXH3 if that is known, and else its
+    /// SHA-256.
+    pub(crate) fn of<'a>(file: &'a ColdFile, xxh3: Option<&'a str>) -> (Self, &'a str) {
+        match xxh3 {
+            Some(xxh3) => (Self::xxh3(), xxh3),
+            None => (Self::sha256(), file.sha256.as_str()),
+        }
+    }
+
+    pub(crate) fn check(self, file: &ColdFile, checksum: &str) -> Result<(), ColdError> {
+        if self.finish() == checksum {
+            return Ok(());
+        }
+        let detail = "its checksum does not fit".to_owned();
+        Err(ColdError::Damaged { key: file.key.clone(), detail })
     }
 
     pub(crate) fn update(&mut self, bytes: &[u8]) {

@@ -85,8 +85,8 @@ pub struct ColdLimits {
     pub attempts: u32,
     /// Delay after the first failed attempt, doubled after each further one.
     pub first_wait: Duration,
-    /// Maximum number of concurrent calls. Together with [`ColdLimits::part_bytes`], it limits the
-    /// memory for transfers.
+    /// Maximum number of concurrent parts of downloads, and that of other calls. Together with
+    /// [`ColdLimits::part_bytes`], it limits the memory for transfers. Ranges for searches have their own limit.
     pub calls: usize,
     /// Size of the parts in which files are transferred. S3 requires at least 5 MiB.
     pub part_bytes: u64,

@@ -96,6 +96,7 @@ pub(crate) struct Counters {
     calls: [[AtomicU64; ColdOutcome::ALL.len()]; ColdAction::ALL.len()],
     sent: AtomicU64,
     fetched: AtomicU64,
+    for_searches: AtomicU64,
 }
 
 impl Counters {
@@ -140,6 +141,14 @@ impl Counters {
 
     pub(crate) fn fetched(&self, bytes: u64) {
         self.fetched.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    pub(crate) fn fetched_for_search(&self, bytes: u64) {
+        self.for_searches.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    pub(crate) fn for_searches(&self) -> u64 {
+        self.for_searches.load(Ordering::Relaxed)
     }
 
     pub(crate) fn read(&self) -> ColdCounts {

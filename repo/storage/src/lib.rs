@@ -65,8 +65,12 @@ mod mirror;
 mod mistakes;
 mod multipart;
 mod open;
+mod priority;
+mod range_set;
 mod recovery;
 mod restore;
+mod sparse_file;
+mod sparse_restore;
 mod upload;
 mod verify;
 
@@ -97,6 +101,7 @@ use self::calls::{Calls, Store};
 pub use self::{
     archive::{ArchiveManifest, BUNDLE},
     restore::{empty_folder, sync_files, sync_folder},
+    sparse_restore::SparseRestore,
     upload::LocalFile,
 };
 
@@ -150,6 +155,11 @@ impl ColdStorage {
 
     pub fn counts(&self) -> ColdCounts {
         self.calls.counters.read()
+    }
+
+    /// Returns the bytes that were fetched ahead of downloads, for searches of shards that were being restored.
+    pub fn fetched_for_searches(&self) -> u64 {
+        self.calls.counters.for_searches()
     }
 
     pub fn ongoing_failure(&self) -> Option<ColdFailure> {

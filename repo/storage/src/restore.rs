@@ -10,14 +10,14 @@ use aeterna_repo_boxed::boxed;
 use futures_util::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 
-use super::calls::{FetchedPart, ranges};
+use super::calls::FetchedPart;
 use super::checksums::Hasher;
 use super::layout::commits_name;
 use super::manifest::{ColdFile, ColdManifest};
 use super::upload::blocking;
 use super::{ColdError, ColdProgress, ColdStorage};
 
-const CONCURRENT_PARTS: usize = 4;
+pub(crate) const CONCURRENT_PARTS: usize = 4;
 
 struct HashingWriter {
     file: File,
@@ -94,8 +94,7 @@ impl ColdStorage {
             .await
     }
 
-    /// Fetches and verifies a file, but does not sync it. It is verified by its XXH3 if that is known, and else by its
-    /// SHA-256.
+    /// Fetches and verifies a file, but does not sync it.
     pub(crate) async fn restore_file(
         &self,
         (file, xxh3): (&ColdFile, Option<&str>),
@@ -103,10 +102,7 @@ impl ColdStorage {
         report: &impl Fn(u64),
     ) -> Result<(), ColdError> {
         let damaged = |detail: String| ColdError::Damaged { key: file.key.clone(), detail };
-        let (hasher, checksum) = match xxh3 {
-            Some(xxh3) => (Hasher::xxh3(), xxh3),
-            None => (Hasher::sha256(), file.sha256.as_str()),
-        };
+        let (hasher, checksum) = Hasher::of(file, xxh3);
         let created = path.to_owned();
         let mut writing = blocking(move || {
             let file =
@@ -114,7 +110,7 @@ impl ColdStorage {
             Ok(HashingWriter { file, hasher })
         })
         .await?;
-        let fetching = ranges(file.bytes, self.calls.limits.part_bytes).map(|range| async move {
+        let fetching = self.calls.parts(file.bytes).map(|range| async move {
             let wanted = range.end - range.start;
             let part = self.calls.part(&file.key, range).await;
             part.map(|part| (part, wanted))
@@ -124,9 +120,8 @@ impl ColdStorage {
             let (part, wanted) = match fetched {
                 Ok(fetched) => fetched,
                 Err(error) => {
-                    // Fetched parts hold slots of the concurrency limit, and could block the next call.
                     drop(parts);
-                    return Err(self.cause(file, error).await);
+                    return Err(self.calls.cause(file, error).await);
                 }
             };
             if part.bytes().len() as u64 != wanted {
@@ -136,20 +131,7 @@ impl ColdStorage {
             report(wanted);
         }
         drop(parts);
-        let fits = writing.hasher.finish() == checksum;
-        if fits { Ok(()) } else { Err(damaged("its checksum does not fit".to_owned())) }
-    }
-
-    /// Refines the error of a failed read by checking whether the object is truncated.
-    async fn cause(&self, file: &ColdFile, error: ColdError) -> ColdError {
-        let ColdError::Unavailable { .. } = error else { return error };
-        match self.calls.size(&file.key).await {
-            Ok(Some(size)) if size != file.bytes => ColdError::Damaged {
-                key: file.key.clone(),
-                detail: format!("it has {size} bytes, not {}", file.bytes),
-            },
-            _ => error,
-        }
+        writing.hasher.check(file, checksum)
     }
 }
 

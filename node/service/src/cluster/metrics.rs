@@ -92,6 +92,7 @@ pub struct ClusterMetrics {
     cold_operations: Family<OperationLabels, Counter>,
     cold_bytes: Family<DirectionLabels, Counter>,
     cold_retries: Counter,
+    search_fetches: Counter,
     backups: Family<KindLabels, Gauge<f64, std::sync::atomic::AtomicU64>>,
     drill: Gauge<f64, std::sync::atomic::AtomicU64>,
     missing_copies: Gauge,
@@ -146,6 +147,7 @@ impl Default for ClusterMetrics {
             cold_operations: Family::default(),
             cold_bytes: Family::default(),
             cold_retries: Counter::default(),
+            search_fetches: Counter::default(),
             backups: Family::default(),
             drill: Gauge::default(),
             missing_copies: Gauge::default(),
@@ -389,6 +391,12 @@ impl ClusterMetrics {
             Unit::Bytes,
             self.cold_bytes.clone(),
         );
+        to.register_with_unit(
+            "code_search_cold_storage_search",
+            "Bytes that were fetched from cold storage for searches of shards that were being restored",
+            Unit::Bytes,
+            self.search_fetches.clone(),
+        );
         to.register(
             "code_search_cold_storage_retries",
             "Retries of failed cold storage operations",
@@ -483,6 +491,10 @@ impl ClusterMetrics {
 
     pub fn elected(&self) {
         self.elections.inc();
+    }
+
+    pub(super) fn set_search_fetches(&self, bytes: u64) {
+        self.search_fetches.inner().store(bytes, Ordering::Relaxed);
     }
 
     pub(super) fn set_missing_copies(&self, count: usize) {

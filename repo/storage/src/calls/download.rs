@@ -1,0 +1,155 @@
+//! Calls that fetch a range of an object: the parts of downloads, and the urgent ranges that go ahead of them.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use futures_util::TryStreamExt;
+use object_store::path::Path;
+use object_store::{GetOptions, GetResultPayload};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+use super::{Calls, Fault, unexpected_answer};
+use crate::buffers::{Buffer, Buffers};
+use crate::counters::ColdAction;
+use crate::{ColdError, ColdFile};
+
+/// Holds a slot of the concurrency limit until it is dropped.
+pub(crate) struct FetchedPart {
+    // Dropped first, so that there are never more buffers than slots.
+    buffer: Buffer,
+    _slot: Option<OwnedSemaphorePermit>,
+}
+
+impl FetchedPart {
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.buffer.bytes
+    }
+}
+
+impl Calls {
+    /// Divides a download into parts. The size of each is chosen when it is taken.
+    pub(crate) fn parts(&self, size: u64) -> impl Iterator<Item = Range<u64>> + Send {
+        let mut end = 0;
+        std::iter::from_fn(move || {
+            let (start, bytes) = (end, self.priority.part_bytes(self.limits.part_bytes).max(1));
+            end = size.min(bytes.saturating_add(start));
+            (start < end).then_some(start..end)
+        })
+    }
+
+    /// Fetches a byte range of an object that must exist. Callers get concurrency slots in order. The fetch runs in a
+    /// separate task, so that it continues while the caller's future is not polled.
+    pub(crate) async fn part(
+        self: &Arc<Self>,
+        key: &str,
+        range: Range<u64>,
+    ) -> Result<FetchedPart, ColdError> {
+        // The semaphore is never closed.
+        let slot = Arc::clone(&self.part_slots).acquire_owned().await.ok();
+        let (calls, name) = (Arc::clone(self), key.to_owned());
+        let fetching = tokio::spawn(async move { calls.part_in(slot, &name, range).await });
+        let mut fetching = AbortOnDrop(fetching);
+        let fetched = (&mut fetching.0).await;
+        fetched.unwrap_or_else(|error| {
+            let (action, key) = (ColdAction::Read.verb(), key.to_owned());
+            Err(ColdError::Unavailable { action, key, reason: error.to_string() })
+        })
+    }
+
+    async fn part_in(
+        &self,
+        slot: Option<OwnedSemaphorePermit>,
+        key: &str,
+        range: Range<u64>,
+    ) -> Result<FetchedPart, ColdError> {
+        let bytes = range.end - range.start;
+        self.download.take(bytes).await;
+        self.priority.yield_to_searches().await;
+        let began = Instant::now();
+        let buffer = self.fetch_range(&self.buffers, key, range).await?;
+        self.priority.note_part(bytes, began.elapsed());
+        Ok(FetchedPart { buffer, _slot: slot })
+    }
+
+    /// Fetches a range without waiting for the rate limit, which delays downloads by as much instead. The caller must
+    /// hold the slot of a [`Ticket`](crate::priority::Ticket).
+    pub(crate) async fn urgent_part(
+        &self,
+        file: &ColdFile,
+        range: Range<u64>,
+    ) -> Result<FetchedPart, ColdError> {
+        match self.fetch_range(&self.urgent_buffers, &file.key, range).await {
+            Ok(buffer) => {
+                self.download.charge(buffer.bytes.len() as u64);
+                Ok(FetchedPart { buffer, _slot: None })
+            }
+            Err(error) => Err(self.cause(file, error).await),
+        }
+    }
+
+    async fn fetch_range(
+        &self,
+        buffers: &Buffers,
+        key: &str,
+        range: Range<u64>,
+    ) -> Result<Buffer, ColdError> {
+        let path = self.path(key)?;
+        let read = || self.read_range(buffers, &path, range.clone());
+        let found = self.attempts(ColdAction::Read, key, read).await?;
+        self.priority.note_answer();
+        match found {
+            Ok(buffer) => {
+                self.counters.fetched(buffer.bytes.len() as u64);
+                Ok(buffer)
+            }
+            Err(Fault::Missing) => Err(ColdError::Missing { key: key.to_owned() }),
+            Err(other) => Err(unexpected_answer(ColdAction::Read, key, &other)),
+        }
+    }
+
+    async fn read_range(
+        &self,
+        buffers: &Buffers,
+        path: &Path,
+        range: Range<u64>,
+    ) -> object_store::Result<Buffer> {
+        let mut buffer = buffers.take();
+        let length = usize::try_from(range.end - range.start).unwrap_or_default();
+        let found = self.store.get_opts(path, GetOptions::new().with_range(Some(range))).await?;
+        if matches!(found.payload, GetResultPayload::File(..)) {
+            // A local file is read whole: a stream would switch threads for each small chunk. That read allocates its
+            // own memory, so the reused memory is freed first.
+            buffer.bytes = Vec::new();
+            buffer.bytes = found.bytes().await?.into();
+            return Ok(buffer);
+        }
+        buffer.bytes.reserve_exact(length);
+        let mut chunks = found.into_stream();
+        while let Some(chunk) = chunks.try_next().await? {
+            buffer.bytes.extend_from_slice(&chunk);
+        }
+        Ok(buffer)
+    }
+
+    /// Refines the error of a failed read by checking whether the object is truncated.
+    pub(crate) async fn cause(&self, file: &ColdFile, error: ColdError) -> ColdError {
+        let ColdError::Unavailable { .. } = error else { return error };
+        match self.size(&file.key).await {
+            Ok(Some(size)) if size != file.bytes => ColdError::Damaged {
+                key: file.key.clone(),
+                detail: format!("it has {size} bytes, not {}", file.bytes),
+            },
+            _ => error,
+        }
+    }
+}
+
+struct AbortOnDrop<T>(JoinHandle<T>);
+
+impl<T> Drop for AbortOnDrop<T> {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
