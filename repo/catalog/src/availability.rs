@@ -126,6 +126,14 @@ impl Catalog {
         }
     }
 
+    /// Returns whether PostgreSQL has refused a connection for lack of slots within the last minute.
+    pub fn lacks_connections(&self) -> bool {
+        match &self.pool {
+            Pool::Sqlite(_) => false,
+            Pool::Postgres(connections) => connections.lacks_slots(),
+        }
+    }
+
     /// Probes PostgreSQL, and keeps its repositories in memory for [`without_waiting`], until the catalog is closed.
     /// `shard_of` returns a repository's shard. Returns at once for SQLite.
     pub fn monitor(

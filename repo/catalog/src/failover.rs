@@ -16,10 +16,15 @@ pub(super) const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// PostgreSQL's `read_only_sql_transaction`; the statement changed nothing.
 const READ_ONLY: &str = "25006";
 
-/// Marks a connection that must not return to the pool.
+/// Decides whether a connection returns to the pool, and what it needs before.
 #[derive(Debug, Default)]
 pub(super) struct ConnectionHealth {
     is_broken: AtomicBool,
+    /// A statement or a transaction may be unfinished.
+    is_busy: AtomicBool,
+    /// sqlx does not roll back a transaction whose `BEGIN` was interrupted. Later statements would run in it, keep their
+    /// locks, and be lost.
+    is_beginning: AtomicBool,
 }
 
 impl ConnectionHealth {
@@ -41,6 +46,31 @@ impl ConnectionHealth {
 
     pub(super) fn is_broken(&self) -> bool {
         self.is_broken.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn start(&self) {
+        self.is_busy.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn finish(&self) {
+        self.is_busy.store(false, Ordering::Relaxed);
+    }
+
+    /// Like [`Self::note`], for the last answer of a statement or transaction.
+    pub(super) fn note_last<T>(&self, answer: Result<T, Error>) -> Result<T, Error> {
+        self.note(answer).inspect(|_| self.finish())
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        self.is_busy.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_beginning(&self, is_beginning: bool) {
+        self.is_beginning.store(is_beginning, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_beginning(&self) -> bool {
+        self.is_beginning.load(Ordering::Relaxed)
     }
 }
 

@@ -1,48 +1,38 @@
 //! Connections to PostgreSQL with a deadline for each answer.
 //!
 //! A stopped server, a proxy or a network may stop answering without closing the connection. sqlx
-//! would then wait forever, and its pool would never get the connection back. Here each answer has
-//! a deadline, and so has the return of a connection to the pool. [`super::failover`] handles
-//! failovers.
+//! would then wait forever, and [`super::pool`] would never get the connection back. Here each answer
+//! has a deadline. [`super::failover`] handles failovers.
 
 use std::future::Future;
 use std::io;
 use std::pin::pin;
 use std::str::FromStr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use aeterna_repo_model::DatabaseUrl;
-use futures_util::future::{BoxFuture, Either as First, select};
+use futures_util::future::{BoxFuture, select};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 use sqlx::error::BoxDynError;
-use sqlx::pool::PoolConnection;
 use sqlx::postgres::{
-    PgArguments, PgConnectOptions, PgConnection, PgPool, PgPoolOptions, PgQueryResult, PgRow,
-    PgStatement, PgTypeInfo, Postgres,
+    PgArguments, PgConnectOptions, PgConnection, PgQueryResult, PgRow, PgStatement, PgTypeInfo,
+    Postgres,
 };
 use sqlx::query::QueryAs;
 use sqlx::{
     ConnectOptions, Connection, Either, Error, Execute, Executor, FromRow, SqlStr, Transaction,
 };
-use tokio::runtime::Handle;
 use tokio::time::{sleep, timeout};
 
 use super::availability::Availability;
-use super::connect_error::{self, ConnectErrorProbe};
 use super::failover::{self, ConnectionHealth};
 use super::memory::{Change, HoldsChanges};
+use super::pool::{ConnectionPool, PING_TIMEOUT, Pooled, Role};
 use super::{CatalogError, migrations};
 
-/// Shorter than the deadline of a forwarded request, so that the caller learns that the database is unavailable.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Short, because the primary can answer instead.
-const REPLICA_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// A pooled connection that does not answer a ping within this time is replaced.
-const PING_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for each part of an answer. It exceeds the time for which a paused node's transaction can hold locks,
 /// because a statement may have to wait for those locks.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
@@ -65,22 +55,11 @@ const STATEMENTS: &str = "statement-cache-capacity";
 
 #[derive(Clone, Debug)]
 pub(super) struct Connections {
-    pool: PgPool,
-    address: DatabaseUrl,
-    role: Role,
+    pool: Arc<ConnectionPool>,
     session: Session,
-    refusal: Arc<ConnectErrorProbe>,
-    /// Whether the server was read-only at the last check.
-    is_read_only: Arc<AtomicBool>,
     /// Time at which a connection was last acquired, which proves that the server was reachable.
     taken: Arc<Mutex<Option<Instant>>>,
     pub(super) availability: Arc<Availability>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Role {
-    Primary,
-    Replica,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,9 +71,8 @@ enum Session {
 }
 
 pub(super) struct Lease {
-    connection: PoolConnection<Postgres>,
+    pooled: Pooled,
     session: Session,
-    health: ConnectionHealth,
 }
 
 /// Rolls back on drop unless it was committed.
@@ -123,97 +101,21 @@ async fn with_timeout<T>(answer: impl Future<Output = Result<T, Error>>) -> Resu
 impl Connections {
     pub(super) async fn open(address: &DatabaseUrl, most: u32) -> Result<Self, Error> {
         let connections = Self::to(address, most, Role::Primary)?;
-        connections.acquire().await?;
+        connections.pool.acquire().await?;
         Ok(connections)
     }
 
     /// Creates a pool that connects on demand.
     pub(super) fn to(address: &DatabaseUrl, most: u32, role: Role) -> Result<Self, Error> {
-        let options = options(address)?;
+        let options = PgConnectOptions::from_str(address.expose())?;
         let is_off = |(name, value): (_, _)| name == STATEMENTS && value == "0";
         let session = match options.to_url_lossy().query_pairs().any(is_off) {
             true => Session::Transaction,
             false => Session::Connection,
         };
-        let connect_timeout = match role {
-            Role::Primary => CONNECT_TIMEOUT,
-            Role::Replica => REPLICA_CONNECT_TIMEOUT,
-        };
-        let is_read_only = Arc::<AtomicBool>::default();
-        let (made, taken) = (Arc::clone(&is_read_only), Arc::clone(&is_read_only));
-        let pool = PgPoolOptions::new()
-            .max_connections(most)
-            .acquire_timeout(connect_timeout)
-            // sqlx's own ping has no timeout, so `before_acquire` pings instead.
-            .test_before_acquire(false)
-            .after_connect(move |connection, _| {
-                let made = Arc::clone(&made);
-                Box::pin(async move {
-                    if role == Role::Primary {
-                        let accepts_writes = failover::accepts_writes(connection).await?;
-                        made.store(!accepts_writes, Ordering::Relaxed);
-                    }
-                    Ok(())
-                })
-            })
-            .before_acquire(move |connection, known| {
-                let taken = Arc::clone(&taken);
-                Box::pin(async move {
-                    if role == Role::Replica {
-                        let ping = timeout(PING_TIMEOUT, connection.ping());
-                        return Ok(matches!(ping.await, Ok(Ok(()))));
-                    }
-                    let asked = timeout(PING_TIMEOUT, failover::accepts_writes(connection));
-                    let Ok(Ok(accepts_writes)) = asked.await else { return Ok(false) };
-                    taken.store(!accepts_writes, Ordering::Relaxed);
-                    Ok(accepts_writes || known.age < failover::READ_ONLY_LIFETIME)
-                })
-            })
-            .connect_lazy_with(options);
-        let (address, refusal, taken) = (address.clone(), Arc::default(), Arc::default());
+        let pool = ConnectionPool::new(address, most, role)?;
         let availability = Arc::new(Availability::new());
-        Ok(Self { pool, address, role, session, refusal, is_read_only, taken, availability })
-    }
-
-    /// Takes a connection. If none is available in time, the error contains the server's reason.
-    async fn acquire(&self) -> Result<PoolConnection<Postgres>, Error> {
-        if self.role == Role::Replica {
-            return self.pool.acquire().await;
-        }
-        let known = self.pool.connect_options();
-        match self.acquire_in_time().await {
-            Err(Error::Database(error)) if is_wrong_password(error.code().as_deref()) => {
-                // The file with the password may have changed since it was read.
-                let options = options(&self.address)?;
-                if options.to_url_lossy() == known.to_url_lossy() {
-                    return Err(Error::Database(error));
-                }
-                self.pool.set_connect_options(options);
-                self.acquire_in_time().await
-            }
-            acquired => acquired,
-        }
-    }
-
-    async fn acquire_in_time(&self) -> Result<PoolConnection<Postgres>, Error> {
-        let mut acquired = pin!(self.pool.acquire());
-        let most = CONNECT_TIMEOUT.saturating_sub(connect_error::TIMEOUT);
-        if let Ok(acquired) = timeout(most, &mut acquired).await {
-            return acquired;
-        }
-        let options = self.pool.connect_options();
-        let reason = pin!(self.refusal.ask(&options));
-        let (acquired, reason) = match select(acquired, reason).await {
-            First::Left((acquired, _)) => (acquired, "it does not answer".to_owned()),
-            First::Right((reason, acquired)) => (acquired.await, reason),
-        };
-        acquired.map_err(|error| match error {
-            Error::PoolTimedOut => Error::Io(io::Error::new(
-                io::ErrorKind::TimedOut,
-                format!("no connection within {CONNECT_TIMEOUT:?}: {reason}"),
-            )),
-            error => error,
-        })
+        Ok(Self { pool, session, taken: Arc::default(), availability })
     }
 
     pub(super) async fn migrate(&self) -> Result<(), CatalogError> {
@@ -222,7 +124,8 @@ impl Connections {
         let mut lease = self.lease().await.map_err(failed())?;
         for (ledger, migrator) in migrations::postgres() {
             // One transaction uses one session, with or without a pooler.
-            let mut work = with_timeout(lease.connection.begin()).await.map_err(failed())?;
+            let (connection, _) = lease.pooled.start().map_err(failed())?;
+            let mut work = with_timeout(connection.begin()).await.map_err(failed())?;
             if self.session == Session::Transaction {
                 with_timeout(work.execute(FORGET_STATEMENTS)).await.map_err(failed())?;
             }
@@ -250,7 +153,7 @@ impl Connections {
     /// Runs schema changes, on one node at a time.
     pub(super) async fn change_tables(&self, statements: &'static str) -> Result<(), Error> {
         let mut lease = self.lease().await?;
-        let mut work = with_timeout(lease.connection.begin()).await?;
+        let mut work = with_timeout(lease.pooled.start()?.0.begin()).await?;
         let changed = async {
             work.execute(LOCK_TABLES).await?;
             work.execute(statements).await?;
@@ -260,10 +163,10 @@ impl Connections {
     }
 
     pub(super) async fn lease(&self) -> Result<Lease, Error> {
-        let (connection, session) = (self.availability.guard(self.acquire()).await?, self.session);
+        let pooled = self.availability.guard(self.pool.acquire()).await?;
         *self.taken.lock() = Some(Instant::now());
         self.availability.note_answer();
-        Ok(Lease { connection, session, health: ConnectionHealth::default() })
+        Ok(Lease { pooled, session: self.session })
     }
 
     /// Checks that the server answers. The caller limits the wait.
@@ -271,18 +174,13 @@ impl Connections {
         let pooled = pin!(async { self.lease().await.map(drop) });
         let direct = pin!(async {
             sleep(PROBE_POOL_PATIENCE).await;
-            let options = options(&self.address)?;
-            let mut connection = match options.connect().await {
-                Err(Error::Database(error)) if is_overloaded(error.code().as_deref()) => {
-                    return Ok(());
-                }
-                connected => connected?,
-            };
-            // A pooler accepts connections without its server.
-            failover::accepts_writes(&mut connection).await?;
-            connection.close().await
+            self.pool.probe().await
         });
         select(pooled, direct).await.factor_first().0
+    }
+
+    pub(super) fn lacks_slots(&self) -> bool {
+        self.pool.lacks_slots()
     }
 
     pub(super) fn is_closed(&self) -> bool {
@@ -291,21 +189,22 @@ impl Connections {
 
     /// Takes an idle connection that keeps its session, without a check that it works and accepts changes.
     pub(super) fn lease_unchecked(&self) -> Option<Lease> {
-        let connection =
-            (self.session == Session::Connection).then(|| self.pool.try_acquire())??;
-        Some(Lease { connection, session: self.session, health: ConnectionHealth::default() })
+        let pooled = (self.session == Session::Connection).then(|| self.pool.try_acquire())??;
+        Some(Lease { pooled, session: self.session })
     }
 
     /// Acquires a writable connection. Tries twice, because during a failover the address may still lead to the former
     /// primary.
     pub(super) async fn lease_for_changes(&self) -> Result<Lease, Error> {
         let mut lease = self.lease().await?;
-        if !self.is_read_only.load(Ordering::Relaxed)
-            || with_timeout(failover::accepts_writes(&mut lease.connection)).await?
-        {
+        if !self.pool.is_read_only() {
             return Ok(lease);
         }
-        lease.health.end();
+        let (connection, health) = lease.pooled.start()?;
+        if with_timeout(failover::accepts_writes(connection)).await? {
+            return Ok(lease);
+        }
+        health.end();
         drop(lease);
         sleep(failover::RETRY_AFTER).await;
         self.lease().await
@@ -330,39 +229,29 @@ impl Lease {
     where
         T: for<'r> FromRow<'r, PgRow> + Send + Unpin,
     {
-        let answer = timeout(PING_TIMEOUT, query.fetch_optional(&mut *self.connection)).await;
+        let (connection, health) = self.pooled.start().ok()?;
+        let answer = timeout(PING_TIMEOUT, query.fetch_optional(connection)).await;
         let row = answer.ok().and_then(Result::ok).flatten();
-        if row.is_none() {
-            self.health.end();
+        match row {
+            Some(_) => health.finish(),
+            None => health.end(),
         }
         row
     }
 
     pub(super) async fn begin(&mut self) -> Result<LeasedTransaction<'_>, Error> {
-        let begun = with_timeout(Connection::begin_with(&mut *self.connection, BEGIN)).await;
-        let transaction = self.health.note(begun)?;
-        let (session, health) = (self.session, &self.health);
-        Ok(LeasedTransaction { transaction, session, health, changes: Vec::new() })
-    }
-}
-
-impl Drop for Lease {
-    fn drop(&mut self) {
-        // The pool waits for the server to finish pending statements, which may take forever.
-        let returned = self.connection.return_to_pool();
-        if self.health.is_broken() {
-            // Dropping `returned` closes the connection.
-            return;
-        }
-        if let Ok(runtime) = Handle::try_current() {
-            runtime.spawn(timeout(PING_TIMEOUT, returned));
-        }
+        let (connection, health) = self.pooled.start()?;
+        health.set_beginning(true);
+        let transaction =
+            health.note(with_timeout(Connection::begin_with(connection, BEGIN)).await)?;
+        health.set_beginning(false);
+        Ok(LeasedTransaction { transaction, session: self.session, health, changes: Vec::new() })
     }
 }
 
 impl LeasedTransaction<'_> {
     pub(super) async fn commit(self) -> Result<(), Error> {
-        self.health.note(with_timeout(self.transaction.commit()).await)
+        self.health.note_last(with_timeout(self.transaction.commit()).await)
     }
 }
 
@@ -500,7 +389,8 @@ impl Connections {
 async fn fetch_steps(mut lease: Lease, query: RepeatableQuery) -> Result<Vec<Step>, Error> {
     match lease.session {
         Session::Connection => {
-            steps(&mut lease.connection, &lease.health, query).try_collect().await
+            let (connection, health) = lease.pooled.start()?;
+            health.note_last(steps(connection, health, query).try_collect().await)
         }
         Session::Transaction => {
             let mut work = lease.begin().await?;
@@ -514,8 +404,8 @@ async fn fetch_steps(mut lease: Lease, query: RepeatableQuery) -> Result<Vec<Ste
 async fn fetch_first(mut lease: Lease, query: RepeatableQuery) -> Result<Option<PgRow>, Error> {
     match lease.session {
         Session::Connection => {
-            let answer = with_timeout(lease.connection.fetch_optional(query)).await;
-            lease.health.note(answer)
+            let (connection, health) = lease.pooled.start()?;
+            health.note_last(with_timeout(connection.fetch_optional(query)).await)
         }
         Session::Transaction => {
             let mut work = lease.begin().await?;
@@ -560,29 +450,8 @@ impl<'c> Executor<'c> for &'c Connections {
         'c: 'e,
     {
         Box::pin(async move {
-            with_timeout(self.lease().await?.connection.prepare_with(sql, parameters)).await
+            let mut lease = self.lease().await?;
+            with_timeout(lease.pooled.start()?.0.prepare_with(sql, parameters)).await
         })
     }
-}
-
-/// Returns the connection options. The password may be in a file, which is read each time.
-fn options(address: &DatabaseUrl) -> Result<PgConnectOptions, Error> {
-    let options = PgConnectOptions::from_str(address.expose())?;
-    let options = match address.password().map_err(Error::Io)? {
-        Some(password) => options.password(&password),
-        None => options,
-    };
-    // PgBouncer refuses connections with this setting, and the catalog has no floating-point
-    // numbers.
-    Ok(options.extra_float_digits(None))
-}
-
-/// Matches PostgreSQL's `too_many_connections`.
-fn is_overloaded(code: Option<&str>) -> bool {
-    code == Some("53300")
-}
-
-/// Matches PostgreSQL's `invalid_password` and `invalid_authorization_specification`.
-fn is_wrong_password(code: Option<&str>) -> bool {
-    matches!(code, Some("28P01" | "28000"))
 }

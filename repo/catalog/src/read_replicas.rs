@@ -15,7 +15,8 @@ use sqlx::postgres::PgConnectOptions;
 use tokio::time::{sleep, timeout};
 
 use super::CatalogError;
-use super::postgres::{Connections, Role, timeout_error};
+use super::pool::Role;
+use super::postgres::{Connections, timeout_error};
 
 const POSITION_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time for which a server is skipped after a failure.

@@ -1,11 +1,13 @@
 //! Tests of PostgreSQL as a managed service: failovers, refused connections, and users with few
 //! rights.
 
+use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use aeterna_repo::catalog::{Catalog, CatalogError};
+use aeterna_repo::catalog::{Catalog, CatalogError, Fence};
 use aeterna_repo::{DatabaseUrl, ListFilter};
 use sqlx::{AssertSqlSafe, Connection, Executor, PgConnection};
+use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use crate::catalog::{Databases, connect, inserted, new, postgres};
@@ -164,4 +166,96 @@ async fn names_are_indexed_once_the_extension_is_allowed() {
         let found: bool = sqlx::query_scalar(found).fetch_one(&mut server).await.unwrap();
         assert_eq!(found, is_indexed, "{before}");
     }
+}
+
+/// Returns the process ids of the [`counted`] sessions in the connection's database.
+async fn sessions(server: &mut PgConnection) -> Vec<i32> {
+    let sql = "SELECT pid FROM pg_stat_activity WHERE datname = current_database() \
+         AND application_name = 'counted' ORDER BY pid";
+    sqlx::query_scalar(sql).fetch_all(server).await.unwrap()
+}
+
+fn counted(url: &DatabaseUrl) -> DatabaseUrl {
+    let mut url = url::Url::parse(url.expose()).unwrap();
+    url.query_pairs_mut().append_pair("application_name", "counted");
+    DatabaseUrl::new(url.as_str())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn requests_share_the_connections_that_the_server_allows_and_idle_ones_close() {
+    let url = postgres().await;
+    let (user, mut server) = (for_user(&url).await, connect(&url).await);
+    let name = url::Url::parse(user.expose()).unwrap().username().to_owned();
+    run(&mut server, format!("ALTER ROLE {name} CONNECTION LIMIT 3")).await;
+    let catalog = Catalog::open(&counted(&user), 8, 5).await.unwrap();
+    assert!(!catalog.lacks_connections());
+
+    let mut locking = connect(&url).await;
+    run(&mut locking, "BEGIN; LOCK TABLE codesearch_repositories".to_owned()).await;
+    let mut additions = JoinSet::new();
+    for number in 0..12 {
+        let (catalog, name) = (catalog.clone(), format!("a/{number}"));
+        additions.spawn(async move { catalog.insert(&new(&name, &name)).await.map(drop) });
+    }
+    let deadline = Instant::now() + TIMEOUT;
+    while !catalog.lacks_connections() || sessions(&mut server).await.len() < 3 {
+        assert!(Instant::now() < deadline, "the limit is not reached");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    drop(locking);
+    additions.join_all().await.into_iter().for_each(Result::unwrap);
+
+    while sessions(&mut server).await.len() > 1 {
+        assert!(Instant::now() < deadline, "unused connections stay open");
+        catalog.count_jobs().await.unwrap();
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+}
+
+#[tokio::test]
+async fn a_cancelled_change_leaves_its_connection_open_and_outside_of_a_transaction() {
+    let url = postgres().await;
+    let catalog = Catalog::open(&counted(&url), 1, 5).await.unwrap();
+    let mut server = connect(&url).await;
+    let before = sessions(&mut server).await;
+    for polls in 1.. {
+        let (mut change, mut left) = (Box::pin(catalog.count_credential_change()), polls);
+        let is_done = std::future::poll_fn(|context| {
+            left -= 1;
+            match change.as_mut().poll(context) {
+                Poll::Pending if left > 0 => Poll::Pending,
+                polled => Poll::Ready(polled.map(Result::unwrap).is_ready()),
+            }
+        })
+        .await;
+        drop(change);
+        // This statement has no transaction of its own.
+        catalog.raise_epoch(Fence { shard: 0, epoch: polls }).await.unwrap();
+        let stored = sqlx::query_scalar("SELECT epoch FROM codesearch_shard_epochs");
+        let stored: Option<i64> = stored.fetch_optional(&mut server).await.unwrap();
+        assert_eq!(stored.map(i64::unsigned_abs), Some(polls));
+        if is_done {
+            break;
+        }
+    }
+    assert_eq!(sessions(&mut server).await, before);
+}
+
+#[tokio::test]
+async fn a_busy_node_can_log_in() {
+    let url = postgres().await;
+    let catalog = Catalog::open(&counted(&for_user(&url).await), 1, 5).await.unwrap();
+    let mut server = connect(&url).await;
+    for session in sessions(&mut server).await {
+        run(&mut server, format!("SELECT pg_terminate_backend({session}, 10000)")).await;
+    }
+    // A login that waited for this task in each step of SCRAM would time out.
+    let busy = tokio::spawn(async {
+        loop {
+            std::thread::sleep(Duration::from_millis(20));
+            tokio::task::yield_now().await;
+        }
+    });
+    assert_eq!(catalog.count_jobs().await.unwrap(), 0);
+    busy.abort();
 }

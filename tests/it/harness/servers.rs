@@ -128,6 +128,10 @@ impl Database {
         Self { url: url(&new), runtime }
     }
 
+    pub fn url(&self) -> &str {
+        &self.url
+    }
+
     /// Returns the database's URL through a proxy.
     pub fn behind(&self, proxy: &TcpProxy) -> String {
         let [.., server, _] = server(POSTGRES);
