@@ -94,7 +94,7 @@ fn job(row: JobRow) -> Result<Job, CatalogError> {
 
 /// Returns the SQL that restricts the repositories `r` to shards, or `None` if it would match nothing. It is safe to
 /// insert, as it contains only numbers.
-fn shard_condition(shards: Option<&[u32]>) -> Option<String> {
+pub(super) fn shard_condition(shards: Option<&[u32]>) -> Option<String> {
     let Some(shards) = shards else { return Some(String::new()) };
     let numbers: Vec<String> = shards.iter().map(u32::to_string).collect();
     (!numbers.is_empty()).then(|| format!("AND r.shard IN ({})", numbers.join(", ")))

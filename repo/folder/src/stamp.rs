@@ -34,7 +34,7 @@ impl Stamp {
 
     /// Returns whether any change after `read_at` gives the file another stamp. A second change within the same tick of
     /// the clock may not, as git's documentation explains under "racy git".
-    pub(crate) fn is_settled(&self, read_at: SystemTime) -> bool {
+    pub fn is_settled(&self, read_at: SystemTime) -> bool {
         let now = read_at.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let tick = if self.changed % NANOSECONDS == 0 { COARSE_TICK } else { FINE_TICK };
         i64::try_from(now.as_nanos()).is_ok_and(|now| now.saturating_sub(self.changed) > tick)

@@ -102,9 +102,11 @@ pub(super) async fn fetch(
         let remote = inner.remotes.remote(&url, login.as_ref());
         let own = &inner.remotes.own_files;
         let receive = || git::fetch_except(own, &remote, place, &globs, from_scratch, &context);
+        let stamp = inner.stamp_of(&url);
         let fetched = inner.remotes.observer.of("fetch", receive);
-        if fetched.is_err() {
-            git::remove_folder(&temporary)?;
+        match fetched {
+            Ok(_) => inner.note_unchanged(id, stamp, &globs),
+            Err(_) => git::remove_folder(&temporary)?,
         }
         Ok(fetched?)
     };

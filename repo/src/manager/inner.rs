@@ -18,6 +18,7 @@ use super::folders::Folders;
 use super::mirrors::MirrorQueue;
 use super::namesakes::Lineages;
 use super::pauses::Pauses;
+use super::polling::Polls;
 use super::query_cache::QueryCache;
 use super::remote_access::RemoteAccess;
 use super::revisions::Ancestries;
@@ -50,6 +51,7 @@ pub(crate) struct Inner {
     pub(crate) watchers: Watchers<Repository>,
     pub(crate) folders: Folders,
     pub(crate) pauses: Pauses,
+    pub(crate) polls: Polls,
     pub(crate) shutdown: Shutdown,
 
     pub(crate) scheduler: Notify,
@@ -94,6 +96,7 @@ impl Inner {
             watchers: Watchers::default(),
             folders: Folders::new(remotes.allow_folders),
             pauses: Pauses::new(config.disk_full_pause),
+            polls: Polls::default(),
             shutdown: Shutdown::default(),
             scheduler: Notify::new(),
             pushed: Notify::new(),
@@ -140,6 +143,7 @@ impl Inner {
 
     pub(crate) fn end_job(&self, id: RepositoryId) {
         self.running.end(id);
+        self.reset_polls(id);
         self.scheduler.notify_one();
         if let Some(cluster) = &self.cluster {
             cluster.upload.notify_one();

@@ -1,5 +1,6 @@
 //! Calls to git remotes other than fetches, and operations on the repositories of a credential.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -35,16 +36,26 @@ fn layouts_of(url: &RemoteUrl, connections: &[Connection]) -> Vec<ForgeLayout> {
     on_host.filter_map(|one| ForgeLayout::of(&one.kind, &one.server_path)).collect()
 }
 
+/// The connections of each tenant, read once for many calls.
+#[derive(Default)]
+pub(super) struct KnownForges(tokio::sync::Mutex<HashMap<String, Vec<Connection>>>);
+
 impl Inner {
     async fn layouts(
         &self,
         tenant: &str,
         url: &RemoteUrl,
+        forges: &KnownForges,
     ) -> Result<Vec<ForgeLayout>, ManagerError> {
         if !matches!(url, RemoteUrl::Http(url) if ForgeLayout::may_apply(url.path())) {
             return Ok(Vec::new());
         }
-        Ok(layouts_of(url, &self.catalog.connections(Some(tenant)).await?))
+        let mut known = forges.0.lock().await;
+        if let Some(connections) = known.get(tenant) {
+            return Ok(layouts_of(url, connections));
+        }
+        let connections = self.catalog.connections(Some(tenant)).await?;
+        Ok(layouts_of(url, known.entry(tenant.to_owned()).or_insert(connections)))
     }
 
     pub(super) async fn login(
@@ -52,10 +63,19 @@ impl Inner {
         tenant: &str,
         url: &RemoteUrl,
     ) -> Result<Option<Login>, ManagerError> {
+        self.login_among(tenant, url, &KnownForges::default()).await
+    }
+
+    async fn login_among(
+        &self,
+        tenant: &str,
+        url: &RemoteUrl,
+        forges: &KnownForges,
+    ) -> Result<Option<Login>, ManagerError> {
         let Some(identities) = &self.remotes.identities else { return Ok(None) };
         let Some(address) = url.address() else { return Ok(None) };
         let tenant = tenant_of(tenant);
-        let layouts = self.layouts(tenant, url).await?;
+        let layouts = self.layouts(tenant, url, forges).await?;
         Ok(identities.login_on(tenant, address.remote(), &layouts).await?)
     }
 
@@ -63,14 +83,25 @@ impl Inner {
     pub(super) fn call_remote<T>(
         &self,
         runtime: &Handle,
+        place: (&str, &RemoteUrl),
+        stop: &(dyn Fn() -> bool + Sync),
+        ask: impl FnOnce(&Remote<'_>, &FetchContext<'_>) -> Result<T, GitError>,
+    ) -> Result<T, ManagerError> {
+        self.call_remote_among(runtime, place, &KnownForges::default(), stop, ask)
+    }
+
+    pub(super) fn call_remote_among<T>(
+        &self,
+        runtime: &Handle,
         (tenant, url): (&str, &RemoteUrl),
+        forges: &KnownForges,
         stop: &(dyn Fn() -> bool + Sync),
         ask: impl FnOnce(&Remote<'_>, &FetchContext<'_>) -> Result<T, GitError>,
     ) -> Result<T, ManagerError> {
         if let RemoteUrl::Local(path) = url {
             self.remotes.own_files.check_repository(path)?;
         }
-        let login = runtime.block_on(self.login(tenant, url))?;
+        let login = runtime.block_on(self.login_among(tenant, url, forges))?;
         let context = FetchContext {
             config: &self.config.git,
             stop,
@@ -103,7 +134,8 @@ impl Operations<'_> {
         let url = self.parse_url(url).await?;
         let Some(identities) = &self.manager.inner.remotes.identities else { return Ok(None) };
         let Some(address) = url.address() else { return Ok(None) };
-        let layouts = self.manager.inner.layouts(self.tenant, &url).await?;
+        let layouts =
+            self.manager.inner.layouts(self.tenant, &url, &KnownForges::default()).await?;
         Ok(identities.prefix_on(self.tenant, address.remote(), &layouts).await?)
     }
 

@@ -1,0 +1,118 @@
+//! The repositories whose remotes are polled, read many at a time.
+
+use std::time::Duration;
+
+use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
+use sqlx::AssertSqlSafe;
+use uuid::Uuid;
+
+use super::jobs::shard_condition;
+use super::rows::{from_row, unreadable};
+use super::text::MAX_IDS_PER_STATEMENT;
+use super::{Catalog, CatalogError, now, on};
+
+/// A repository that is ready or has failed.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct PollTarget {
+    pub id: RepositoryId,
+    pub tenant: String,
+    pub url: String,
+    pub branches: Vec<String>,
+    pub has_failed: bool,
+    /// Code of the error with which it has failed.
+    pub error_code: Option<String>,
+    /// Time since its last sync or other change.
+    pub quiet_for: Duration,
+    /// False while a job is planned, and for a ready repository whose forge reports pushes.
+    pub needs_polls: bool,
+}
+
+struct TargetRow {
+    id: Uuid,
+    tenant: String,
+    url: String,
+    branches: String,
+    updated_at: i64,
+    has_failed: bool,
+    last_error_code: Option<String>,
+    needs_polls: bool,
+}
+
+from_row!(TargetRow {
+    id,
+    tenant,
+    url,
+    branches,
+    updated_at,
+    has_failed,
+    last_error_code,
+    needs_polls
+});
+
+const TARGETS: &str = "SELECT r.id, r.tenant, r.url, r.branches, r.updated_at, (r.state = 'error') AS has_failed, \
+     j.last_error_code, (j.next_attempt_at IS NULL AND (r.state = 'error' OR NOT EXISTS \
+       (SELECT 1 FROM codesearch_connected c WHERE c.repository_id = r.id AND c.wanted AND c.pushed <> ''))) \
+       AS needs_polls \
+     FROM codesearch_repositories r LEFT JOIN codesearch_jobs j ON j.repository_id = r.id \
+     WHERE r.removed_at IS NULL AND r.part = 0 AND r.state IN ('ready', 'error')";
+
+fn targets(rows: Result<Vec<TargetRow>, sqlx::Error>) -> Result<Vec<PollTarget>, CatalogError> {
+    let now = now();
+    let target = |row: TargetRow| {
+        let branches = serde_json::from_str(&row.branches);
+        Ok(PollTarget {
+            id: RepositoryId(row.id),
+            branches: branches.map_err(|_| unreadable("the branches", &row.branches))?,
+            tenant: row.tenant,
+            url: row.url,
+            has_failed: row.has_failed,
+            error_code: row.last_error_code.filter(|_| row.has_failed),
+            // A time in the future comes from a wrong clock.
+            quiet_for: Duration::from_millis(u64::try_from(now - row.updated_at).unwrap_or(0)),
+            needs_polls: row.needs_polls,
+        })
+    };
+    let rows = rows.map_err(CatalogError::database("listing the repositories to poll"))?;
+    rows.into_iter().map(target).collect()
+}
+
+#[boxed]
+impl Catalog {
+    /// Returns the targets in the given shards, or in all shards.
+    #[doc(hidden)]
+    pub async fn poll_targets_in(
+        &self,
+        shards: Option<&[u32]>,
+    ) -> Result<Vec<PollTarget>, CatalogError> {
+        let Some(of_shards) = shard_condition(shards) else { return Ok(Vec::new()) };
+        let sql = format!("{TARGETS} {of_shards}");
+        let rows: Result<Vec<TargetRow>, _> =
+            on!(self, pool => sqlx::query_as(AssertSqlSafe(sql)).fetch_all(pool).await);
+        targets(rows)
+    }
+
+    /// Returns the targets among these repositories.
+    #[doc(hidden)]
+    pub async fn poll_targets(
+        &self,
+        ids: &[RepositoryId],
+    ) -> Result<Vec<PollTarget>, CatalogError> {
+        let mut all = Vec::new();
+        for part in ids.chunks(MAX_IDS_PER_STATEMENT) {
+            let places: Vec<String> = (1..=part.len()).map(|place| format!("${place}")).collect();
+            let sql = format!("{TARGETS} AND r.id IN ({})", places.join(", "));
+            let rows: Result<Vec<TargetRow>, _> = on!(self, pool => {
+                // The text differs with the number of ids, and would push other statements out of the cache.
+                let mut query = sqlx::query_as(AssertSqlSafe(sql)).persistent(false);
+                for id in part {
+                    query = query.bind(id.0);
+                }
+                query.fetch_all(pool).await
+            });
+            all.extend(targets(rows)?);
+        }
+        Ok(all)
+    }
+}
