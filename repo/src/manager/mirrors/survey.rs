@@ -40,7 +40,7 @@ pub(super) fn run(inner: &Arc<Inner>, cluster: &Shards, runtime: &Handle) {
                 let lack = find_lack(inner, cluster, &shard, &mut copy.found);
                 copy.note(lack, Instant::now());
                 let mirrors = inventory.mirrors_of(number);
-                strays.add(mirrors.filter(|id| shard.repository(*id).is_none()));
+                strays.add(mirrors.filter(|id| !copy.found.is_indexed(*id)));
             }
             copies.insert(number, copy);
         }
@@ -64,11 +64,19 @@ enum Lack {
     },
 }
 
-/// The mirrors that were found to have the commits of one generation of the index.
+/// The repositories of one state of the index, and the mirrors that were found to have their commits.
 #[derive(Default)]
 struct FoundMirrors {
-    generation: u64,
+    state: Option<u64>,
+    /// Sorted.
+    indexed: Vec<RepositoryId>,
     ids: HashSet<RepositoryId>,
+}
+
+impl FoundMirrors {
+    fn is_indexed(&self, id: RepositoryId) -> bool {
+        self.indexed.binary_search(&id).is_ok()
+    }
 }
 
 fn find_lack(
@@ -77,19 +85,21 @@ fn find_lack(
     shard: &Shard,
     found: &mut FoundMirrors,
 ) -> Option<Lack> {
-    let generation = shard.generation();
-    if found.generation != generation {
-        *found = FoundMirrors { generation, ids: HashSet::new() };
+    let snapshot = shard.snapshot();
+    let (generation, state) = (snapshot.generation(), Some(snapshot.state()));
+    if found.state != state {
+        let mut indexed: Vec<_> = snapshot.described().map(|(info, _)| info.id).collect();
+        indexed.sort_unstable();
+        *found = FoundMirrors { state, indexed, ids: HashSet::new() };
     }
     let is_owner = cluster.searches(shard.number()).is_some();
-    let ids: Vec<RepositoryId> = shard.repositories().iter().map(|info| info.id).collect();
     let has_mirror = |id: RepositoryId| {
         let revisions = shard.revisions(id).unwrap_or_default();
         let commits = revisions.values().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok());
         matches!(inner.open_complete(id, &commits.collect::<Vec<_>>()), Ok(Some(_)))
     };
-    for id in ids {
-        if inner.mirrors.is_settled(id, is_owner) || found.ids.contains(&id) {
+    for &id in &found.indexed {
+        if found.ids.contains(&id) || inner.mirrors.is_settled(id, is_owner) {
             continue;
         }
         if !has_mirror(id) {
