@@ -45,7 +45,6 @@ mod audit;
 mod availability;
 mod clone_urls;
 mod compat;
-mod connect_error;
 mod connected_status;
 mod connections;
 pub mod deliveries;
@@ -70,6 +69,8 @@ mod parts;
 mod people;
 mod policies;
 mod poll_pauses;
+mod polls;
+mod pool;
 mod positions;
 mod postgres;
 mod postgres_checks;
@@ -126,7 +127,7 @@ pub use parts::PartLayout;
 pub use people::{Person, SignedOut};
 pub use policies::{PolicySet, PolicyVersion};
 pub use positions::PositionPage;
-pub use readers::{Readers, ReadersVersion};
+pub use readers::{ReaderTables, Readers, ReadersUpdate, ReadersVersion};
 pub use repositories::{FetchedFacts, IndexedFacts, InsertOutcome, ListFilter, NewRepository};
 pub use requests::{
     Decision, MAX_PENDING_REQUESTS, NewRequest, RepositoryRequest, RequestFilter, RequestOutcome,
@@ -152,6 +153,7 @@ pub use self::{
     fair_order::{FairOrder, JobSource},
     jobs::host_in,
     paging::PageFilter,
+    polls::PollTarget,
     shards::Changes,
     usage::today,
 };

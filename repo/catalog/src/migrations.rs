@@ -56,6 +56,13 @@ migrations! {
     "20261229000006_attempts",
     "20261229000020_positions",
     "20261229000021_lower_names",
+    "20261230000001_reader_changes",
+    "20261230000002_changes_of_repositories",
+    "20261230000003_changes_of_restrictions",
+    "20261230000004_changes_of_connected",
+    "20261230000005_changes_of_issues",
+    "20261230000006_changes_of_issue_readers",
+    "20261230000007_changes_of_accounts",
 }
 
 const FIRST_RELEASE: i64 = 20_261_122_000_012;

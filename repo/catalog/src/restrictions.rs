@@ -22,41 +22,18 @@ use super::clone_urls::other_places;
 use super::connections::Connection;
 use super::forge_repositories::ForgeRepository;
 use super::rows::from_row;
-use super::{Catalog, CatalogError, in_transaction, now, on};
+use super::{Catalog, CatalogError, in_transaction, on};
 
-pub(super) struct RestrictedRow {
+struct RestrictedRow {
     connection_id: Uuid,
-    pub(super) tenant: String,
+    tenant: String,
     forge_id: String,
     name: String,
-    pub(super) url: String,
-    pub(super) repository_id: Option<Uuid>,
-    pub(super) issues_id: Option<Uuid>,
-    pub(super) readers: String,
-    pub(super) issue_readers: Option<String>,
-    pub(super) is_outdated: bool,
-    pub(super) forge_url: String,
+    url: String,
+    forge_url: String,
 }
 
-from_row!(RestrictedRow {
-    connection_id,
-    forge_url,
-    tenant,
-    forge_id,
-    name,
-    url,
-    repository_id,
-    issues_id,
-    readers,
-    issue_readers,
-    is_outdated,
-});
-
-impl RestrictedRow {
-    pub(super) fn place_and_identity(&self) -> Option<(String, String)> {
-        place_and_identity(&self.url, &self.name, &self.forge_id)
-    }
-}
+from_row!(RestrictedRow { connection_id, forge_url, tenant, forge_id, name, url });
 
 pub(super) fn place_and_identity(
     url: &str,
@@ -73,7 +50,7 @@ pub(super) struct Restriction {
     pub(super) identity: String,
     /// [`authority`] of the forge that restricted the place; empty if an earlier version did not
     /// store it.
-    forge: String,
+    pub(super) forge: String,
 }
 
 impl Restriction {
@@ -85,6 +62,17 @@ impl Restriction {
     /// Whether the forge that restricted `place` under another host name is no longer connected.
     fn is_left(&self, place: &str, is_connected: impl Fn(&str) -> bool) -> bool {
         !serves(&self.forge, place) && !is_connected(&self.forge)
+    }
+
+    /// Whether the restriction of `place` moves to `forge`, which reports it. The forge may have been reconnected under
+    /// another host name.
+    pub(super) fn moves_to(
+        &self,
+        forge: &str,
+        place: &str,
+        is_connected: impl Fn(&str) -> bool,
+    ) -> bool {
+        self.forge != forge && (self.is_left(place, is_connected) || serves(forge, place))
     }
 }
 
@@ -286,14 +274,6 @@ impl Catalog {
 
     /// Imports restrictions from the connections' rows, because nodes of the previous release store them only there.
     pub(super) async fn adopt_legacy_restrictions(&self) -> Result<(), CatalogError> {
-        self.restricted().await.map(drop)
-    }
-
-    /// Returns the repositories that forges show only to some people, and the restrictions of all
-    /// tenants.
-    pub(super) async fn restricted(
-        &self,
-    ) -> Result<(Vec<RestrictedRow>, RestrictionsByTenant), CatalogError> {
         let differ: Result<(i64,), _> = on!(self, pool => sqlx::query_as(
             "SELECT COUNT(*) FROM codesearch_connections WHERE by_forge <> restricts",
         )
@@ -309,15 +289,11 @@ impl Catalog {
             .map(drop));
             joined.map_err(failed())?;
         }
-        let rows: Result<Vec<RestrictedRow>, _> = on!(self, pool => sqlx::query_as(concat!(
-            "SELECT c.connection_id, o.tenant, c.forge_id, c.name, c.url, c.repository_id, i.repository_id AS issues_id, \
-             c.readers, r.readers AS issue_readers, ", is_outdated!(), " AS is_outdated, o.url AS forge_url \
+        let rows: Result<Vec<RestrictedRow>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT c.connection_id, o.tenant, c.forge_id, c.name, c.url, o.url AS forge_url \
              FROM codesearch_connected c JOIN codesearch_connections o ON o.id = c.connection_id \
-             LEFT JOIN codesearch_issues i ON i.connection_id = c.connection_id AND i.forge_id = c.forge_id \
-             LEFT JOIN codesearch_issue_readers r ON r.connection_id = c.connection_id AND r.forge_id = c.forge_id \
-             WHERE c.readers IS NOT NULL AND o.restricts"
-        ))
-        .bind(now())
+             WHERE c.readers IS NOT NULL AND o.restricts ORDER BY c.connection_id",
+        )
         .fetch_all(pool)
         .await);
         let rows = rows.map_err(failed())?;
@@ -326,15 +302,15 @@ impl Catalog {
         let connected: HashSet<(&str, String)> =
             connections.iter().map(|one| (&*one.tenant, forge_at(&one.url))).collect();
         for row in &rows {
-            let Some((place, identity)) = row.place_and_identity() else { continue };
+            let Some((place, identity)) = place_and_identity(&row.url, &row.name, &row.forge_id)
+            else {
+                continue;
+            };
             let forge = forge_at(&row.forge_url);
             let of_tenant = marks.entry(row.tenant.clone()).or_default();
             if let Some(mark) = of_tenant.get_mut(&place) {
-                // The forge may have been reconnected under another host name, in which case the restriction moves to
-                // the new name.
-                let is_left =
-                    mark.is_left(&place, |of| connected.contains(&(&*row.tenant, of.to_owned())));
-                if mark.forge != forge && (is_left || serves(&forge, &place)) {
+                let is_connected = |of: &str| connected.contains(&(&*row.tenant, of.to_owned()));
+                if mark.moves_to(&forge, &place, is_connected) {
                     self.transfer_restriction(&row.tenant, &place, (&mark.forge, &forge)).await?;
                     mark.forge = forge;
                 }
@@ -359,7 +335,7 @@ impl Catalog {
             });
             of_tenant.insert(place, Restriction { identity, forge });
         }
-        Ok((rows, marks))
+        Ok(())
     }
 
     async fn transfer_restriction(

@@ -14,12 +14,12 @@ use crate::restrictions::{failed, prefix_of};
 use crate::{Catalog, CatalogError, millis, on};
 
 /// Returns whether a place is below a prefix, at its port or over ssh.
-fn is_below(place: &str, prefix: &str) -> bool {
+pub(super) fn is_below(place: &str, prefix: &str) -> bool {
     let is_ssh = place.split_once('/').is_some_and(|(authority, _)| authority.ends_with(":ssh"));
     place.starts_with(prefix) || is_ssh && without_port(place).starts_with(&without_port(prefix))
 }
 
-fn folder_of(place: &str) -> &str {
+pub(super) fn folder_of(place: &str) -> &str {
     place.rsplit_once('/').map_or(place, |(folder, _)| folder)
 }
 

@@ -1,0 +1,275 @@
+//! Computes the readers of repositories from rows.
+//!
+//! Rows may only be joined by their [links](super::tables), because the input lacks all rows that are not linked.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+
+use aeterna_index::RepositoryId;
+use aeterna_repo_model::collection::account;
+use aeterna_repo_model::git::place;
+use uuid::Uuid;
+
+use super::Readers;
+use super::rows::RepositoryRow;
+use super::tables::{Connected, Forge, Names, ReaderTables};
+use super::unlisted::{folder_of, is_below};
+use crate::accounts::{AccountSource, owners};
+use crate::descriptions::topics;
+use crate::restrictions::places::{RestrictedPlaces, family, is_wiki};
+use crate::restrictions::{Restriction, RestrictionsByTenant, serves};
+
+/// Rows with all rows that they are linked to.
+#[derive(Default)]
+pub(super) struct Related<'a> {
+    pub(super) repositories: BTreeMap<RepositoryId, &'a RepositoryRow>,
+    /// Each with its connection.
+    pub(super) connected: Vec<(Uuid, &'a Forge, &'a Connected)>,
+    pub(super) restrictions: RestrictionsByTenant,
+}
+
+impl Related<'_> {
+    /// Returns the repositories for which these rows decide.
+    pub(super) fn ids(&self) -> impl Iterator<Item = RepositoryId> {
+        let connected = self.connected.iter();
+        let named = connected.flat_map(|(.., one)| one.repository.into_iter().chain(one.issues));
+        self.repositories.keys().copied().chain(named)
+    }
+
+    /// Returns the repositories that are not removed.
+    fn present(&self) -> impl Iterator<Item = (RepositoryId, &RepositoryRow)> {
+        self.repositories.iter().filter(|(_, row)| !row.is_removed).map(|(id, row)| (*id, *row))
+    }
+
+    fn get(&self, id: RepositoryId) -> Option<&RepositoryRow> {
+        self.repositories.get(&id).copied().filter(|row| !row.is_removed)
+    }
+
+    /// Returns the repositories that forges show only to some people, with the readers of their code.
+    fn restricted(&self) -> impl Iterator<Item = (&Forge, &Connected, &Names)> {
+        let restricting = self.connected.iter().filter(|(_, forge, _)| forge.restricts);
+        restricting.filter_map(|(_, forge, one)| Some((*forge, *one, one.readers.as_ref()?)))
+    }
+
+    /// Returns the repositories that the forge at their host and port shows to everyone.
+    fn public(&self) -> HashSet<RepositoryId> {
+        let public = self.connected.iter().filter(|(_, forge, one)| {
+            let place = one.place_and_identity.as_ref().map(|(place, _)| place);
+            one.public && one.wanted && place.is_some_and(|place| serves(&forge.authority, place))
+        });
+        public.filter_map(|(.., one)| one.repository).collect()
+    }
+}
+
+pub(super) struct Derived {
+    pub(super) readers: Readers,
+    /// Each with the connection whose poll it waits for.
+    pub(super) unlisted: Vec<(RepositoryId, Uuid)>,
+    pub(super) has_legacy_restrictions: bool,
+}
+
+pub(super) fn derive(tables: &ReaderTables, rows: &Related<'_>) -> Derived {
+    let (places, has_legacy_restrictions) = restricted_places(tables, rows);
+    let mut trusted = TrustedReaders::new(rows, &places);
+    trusted.add_by_place(rows, &places);
+    let TrustedReaders { mut of, of_issues, .. } = trusted;
+    let unlisted = unlisted(tables, rows);
+    of.extend(unlisted.iter().map(|(id, _)| (*id, Names::default())));
+    for (id, row) in rows.present() {
+        if let Some(readers) = row.part_of.and_then(|whole| of.get(&RepositoryId(whole)).cloned()) {
+            of.insert(id, readers);
+        }
+    }
+    let by_forge = tables.is_by_forge();
+    let known = rows.present().filter(|_| by_forge).map(|(id, _)| id).collect();
+    let mut readers = Readers { by_forge, known, of, ..Readers::default() };
+    for (connection, _, one) in &rows.connected {
+        let Some((issues, code)) = one.issues.zip(one.repository) else { continue };
+        readers.issues.insert(issues, code);
+        let branch = rows.repositories.get(&code).and_then(|row| row.default_branch.clone());
+        readers.default_branches.extend(branch.map(|name| (code, name)));
+        let row = rows.get(code).filter(|_| one.wanted);
+        readers.accounts.extend(row.map(|row| account_source(*connection, one, row, issues)));
+    }
+    // A connection without the forge's permissions may have added the same issues.
+    for (id, code) in &readers.issues {
+        if let Some(names) = of_issues.get(code) {
+            readers.of.entry(*id).or_insert_with(|| Arc::clone(names));
+        }
+    }
+    Derived { readers, unlisted, has_legacy_restrictions }
+}
+
+/// Returns the restrictions of each tenant as they are after
+/// [`adopt_legacy_restrictions`](crate::Catalog::adopt_legacy_restrictions), and whether that changes any.
+fn restricted_places(
+    tables: &ReaderTables,
+    rows: &Related<'_>,
+) -> (HashMap<String, RestrictedPlaces>, bool) {
+    let (mut marks, mut differs) = (rows.restrictions.clone(), false);
+    for (forge, one, _) in rows.restricted() {
+        let Some((place, identity)) = &one.place_and_identity else { continue };
+        let is_connected = |authority: &str| {
+            let mut all = tables.forges.values();
+            all.any(|other| other.tenant == forge.tenant && other.authority == authority)
+        };
+        let of_tenant = marks.entry(forge.tenant.clone()).or_default();
+        let identity = match of_tenant.get(place) {
+            None => identity.clone(),
+            Some(mark) if mark.moves_to(&forge.authority, place, is_connected) => {
+                mark.identity.clone()
+            }
+            Some(_) => continue,
+        };
+        of_tenant.insert(place.clone(), Restriction { identity, forge: forge.authority.clone() });
+        differs = true;
+    }
+    let places = marks.into_iter().map(|(tenant, marks)| (tenant, RestrictedPlaces::new(marks)));
+    (places.collect(), differs)
+}
+
+/// Merges `names` into the set of a repository, because several connections may report it.
+fn add(all: &mut HashMap<RepositoryId, Names>, id: RepositoryId, names: &Names) {
+    let known = all.entry(id).or_insert_with(|| Arc::clone(names));
+    if known != names {
+        Arc::make_mut(known).extend(names.iter().cloned());
+    }
+}
+
+/// The readers that one connection reports for a repository.
+struct Report<'a> {
+    forge: &'a str,
+    code: Names,
+    issues: Names,
+}
+
+/// The readers of restricted repositories, as far as their forges are trusted.
+#[derive(Default)]
+struct TrustedReaders<'a> {
+    of: HashMap<RepositoryId, Names>,
+    /// The readers of issues, by the id of their code repository.
+    of_issues: HashMap<RepositoryId, Names>,
+    /// By tenant and identity.
+    reports: HashMap<(String, String), Vec<Report<'a>>>,
+}
+
+impl<'a> TrustedReaders<'a> {
+    fn new(rows: &'a Related<'_>, places: &HashMap<String, RestrictedPlaces>) -> Self {
+        let (mut all, nobody) = (Self::default(), Names::default());
+        for (forge, one, readers) in rows.restricted() {
+            let valid = |names: &Names| Arc::clone(if forge.is_outdated { &nobody } else { names });
+            let code = valid(readers);
+            let issues = valid(one.issue_readers.as_ref().unwrap_or(readers));
+            // A forge always controls access to its own issues.
+            if let Some(id) = one.issues {
+                add(&mut all.of, id, &issues);
+            }
+            let places = places.get(&forge.tenant);
+            let is_foreign =
+                |place: &str| places.is_some_and(|all| all.is_foreign(&forge.authority, place));
+            // This row's forge only has a copy, or reports a URL that it does not serve.
+            if one.place_and_identity.as_ref().is_some_and(|(place, _)| is_foreign(place)) {
+                continue;
+            }
+            // The repository may have been fetched from a URL that the forge reported earlier.
+            if let Some(id) = one.repository
+                && !rows.get(id).and_then(|row| place(&row.url)).is_some_and(|at| is_foreign(&at))
+            {
+                add(&mut all.of, id, &code);
+                add(&mut all.of_issues, id, &issues);
+            }
+            if let Some((_, identity)) = &one.place_and_identity {
+                let reports = all.reports.entry((forge.tenant.clone(), identity.clone()));
+                reports.or_default().push(Report { forge: &forge.authority, code, issues });
+            }
+        }
+        all
+    }
+
+    /// Adds the repositories at restricted places that no connection has added.
+    fn add_by_place(&mut self, rows: &Related<'_>, places: &HashMap<String, RestrictedPlaces>) {
+        let (public, nobody) = (rows.public(), Names::default());
+        for (id, row) in rows.present() {
+            let places = places.get(&row.tenant).filter(|_| !self.of.contains_key(&id));
+            let Some(places) = places else { continue };
+            let Some(place) = place(&row.url) else { continue };
+            let marks: &[(String, Restriction)] = match places.exact(&place) {
+                Some(exact) => std::slice::from_ref(exact),
+                // The restriction may belong to a repository of the same name on another port of this host.
+                None if public.contains(&id) => continue,
+                None => places.of_family(&place),
+            };
+            if marks.is_empty() {
+                continue;
+            }
+            // With restrictions on several other ports, it is unknown which applies.
+            if let [(restricted, mark)] = marks {
+                let reports = self.reports.get(&(row.tenant.clone(), mark.identity.clone()));
+                // A forge may list a URL of another forge's repository as a further clone URL.
+                let trusted = reports.into_iter().flatten().filter(|report| {
+                    mark.is_of(report.forge, restricted)
+                        && !places.is_foreign(report.forge, restricted)
+                });
+                for Report { code, issues, .. } in trusted {
+                    add(&mut self.of, id, if is_wiki(&place) { issues } else { code });
+                    add(&mut self.of_issues, id, issues);
+                }
+            }
+            self.of.entry(id).or_insert_with(|| Arc::clone(&nobody));
+        }
+    }
+}
+
+/// Finds the same repositories as [`crate::Catalog::request_polls_for_unlisted`].
+fn unlisted(tables: &ReaderTables, rows: &Related<'_>) -> Vec<(RepositoryId, Uuid)> {
+    let mut listed = HashSet::new();
+    for (connection, _, one) in &rows.connected {
+        listed.extend(one.families().map(|family| (*connection, family)));
+    }
+    let mut unlisted = Vec::new();
+    for (&connection, forge) in &tables.forges {
+        let Some((poll, prefix)) = tables.polls.get(&connection).zip(forge.prefix.as_ref()) else {
+            continue;
+        };
+        let is_unlisted = |place: String| {
+            (is_below(&place, prefix)
+                || tables.folders.contains_key(&(connection, folder_of(&place).to_owned())))
+                && !listed.contains(&(connection, family(&place)))
+        };
+        for (id, row) in rows.present() {
+            if row.created_at >= poll.unlisted_since
+                && row.part == 0
+                && row.tenant == forge.tenant
+                && place(&row.url).is_some_and(is_unlisted)
+            {
+                unlisted.push((id, connection));
+            }
+        }
+    }
+    unlisted
+}
+
+fn account_source(
+    connection: Uuid,
+    one: &Connected,
+    row: &RepositoryRow,
+    issues: RepositoryId,
+) -> AccountSource {
+    let mut readers: Vec<&String> = one.readers.iter().flat_map(|names| names.iter()).collect();
+    readers.sort_unstable();
+    let owners = owners(&one.name);
+    AccountSource {
+        repository: RepositoryId(row.id),
+        tenant: row.tenant.clone(),
+        name: row.name.clone(),
+        public: row.public,
+        fork: row.fork,
+        archived: row.archived,
+        topics: topics(&row.topics),
+        description: row.description.clone(),
+        default_branch: row.default_branch.clone().unwrap_or_default(),
+        issues,
+        of_code: owners.iter().chain(readers).map(|login| account(connection, login)).collect(),
+        of_issues: one.participants.clone(),
+    }
+}
