@@ -14,8 +14,9 @@ use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 use crate::consensus::RaftNode;
+use crate::gossip::HoldingsView;
 use crate::name::{Epoch, NodeName, ShardId};
-use crate::shard_map::ShardMap;
+use crate::shard_map::{Shard, ShardMap};
 use crate::supervisor::view::PeersView;
 use crate::supervisor::{MembershipApi, PeerApi, PeerFailure};
 
@@ -58,7 +59,7 @@ pub enum Unavailable {
 pub struct SearchPlan {
     pub map_version: u64,
     /// Each node with the shards to search there, sorted by name. A replica is searched in place of an owner that is
-    /// down or suspected.
+    /// down or suspected, or that is still restoring the shard.
     pub by_node: Vec<(Target, Vec<(ShardId, Epoch)>)>,
     pub unavailable: Vec<(ShardId, Unavailable)>,
 }
@@ -168,14 +169,17 @@ impl Router {
     }
 
     /// Returns the nodes that can search a shard, with its epoch: the owner, its replicas, and the next owner once it
-    /// has a copy. Suspected nodes come last.
+    /// has a copy. Suspected nodes come last, and a complete copy comes before an owner that is restoring the shard.
     pub fn holders(&self, shard: ShardId) -> (Vec<Target>, Epoch) {
         let (map, view) = (self.map(), self.membership.peers());
         let Some(entry) = map.shard(shard) else { return Default::default() };
+        let holdings = self.membership.holdings();
         let copied = entry.moving_to.iter().filter(|_| entry.copied);
         let names = entry.owner.iter().chain(&entry.replicas).chain(copied);
         let mut targets: Vec<_> = names.filter_map(|name| self.target(name, &view).ok()).collect();
-        targets.sort_by_key(|target| target.suspected);
+        targets.sort_by_key(|target| {
+            (target.suspected, !is_preferred(&target.name, (shard, entry), &holdings))
+        });
         (targets, entry.epoch)
     }
 
@@ -220,6 +224,7 @@ impl Router {
 
     fn plan(&self, map: &ShardMap, view: &PeersView) -> SearchPlan {
         let mut plan = SearchPlan { map_version: map.version(), ..SearchPlan::default() };
+        let holdings = self.membership.holdings();
         let mut targets: BTreeMap<&NodeName, Result<Target, Unavailable>> = BTreeMap::new();
         let mut by_node: BTreeMap<&NodeName, Vec<(ShardId, Epoch)>> = BTreeMap::new();
         for (number, shard) in (0u32..).map(ShardId).zip(map.shards()) {
@@ -231,7 +236,8 @@ impl Router {
             let best = [owner].into_iter().chain(&shard.replicas).filter_map(|name| {
                 let target = targets.entry(name).or_insert_with(|| self.target(name, view));
                 let target = target.as_ref().ok()?;
-                Some((target.suspected, name != owner, name))
+                let is_preferred = is_preferred(name, (number, shard), &holdings);
+                Some(((target.suspected, !is_preferred), name != owner, name))
             });
             let best = best.min();
             match best {
@@ -316,5 +322,15 @@ impl Router {
             address: peer.grpc.clone(),
         };
         others.into_iter().take(MAX_NODES_ASKED).map(node).collect()
+    }
+}
+
+/// Returns whether a holder is the first choice for reads: the owner, or a node with a complete copy while the owner
+/// would have to fetch pages from cold storage.
+fn is_preferred(node: &NodeName, (id, shard): (ShardId, &Shard), holdings: &HoldingsView) -> bool {
+    let of_owner = shard.owner.as_ref().and_then(|owner| holdings.get(owner));
+    match of_owner.is_some_and(|held| held.searched_while_restoring.contains(&id)) {
+        true => holdings.get(node).is_some_and(|held| held.has_copy(id)),
+        false => shard.owner.as_ref() == Some(node),
     }
 }

@@ -21,6 +21,9 @@ pub struct Holdings {
     /// The shards, owned or not, of which the node has a complete and current copy. A copy that is still being
     /// downloaded, lacks its mirrors or has been behind for long is missing here; one that is a moment behind is not.
     pub copies: BTreeSet<ShardId>,
+    /// The owned shards that are searched while they are restored, with missing pages fetched from cold storage. They
+    /// are not among `copies`.
+    pub searched_while_restoring: BTreeSet<ShardId>,
     /// All bytes of each shard on the disk: index, history and mirrors. This includes shards that are incomplete, or
     /// that wait to be deleted. Gossip rounds the sizes by up to 2.2%.
     pub disk_bytes: BTreeMap<ShardId, u64>,
@@ -28,6 +31,8 @@ pub struct Holdings {
     /// some room to spare.
     pub can_write: bool,
     pub reaches_database: bool,
+    /// Whether the database has recently refused a further connection.
+    pub lacks_connections: bool,
 }
 
 /// The reports of all nodes that gossip shows, this one included. A dead node keeps its last report. A node without one
@@ -36,8 +41,14 @@ pub type HoldingsView = BTreeMap<NodeName, Arc<Holdings>>;
 
 impl Default for Holdings {
     fn default() -> Self {
-        let (copies, disk_bytes) = Default::default();
-        Self { copies, disk_bytes, can_write: true, reaches_database: true }
+        Self {
+            copies: BTreeSet::new(),
+            searched_while_restoring: BTreeSet::new(),
+            disk_bytes: BTreeMap::new(),
+            can_write: true,
+            reaches_database: true,
+            lacks_connections: false,
+        }
     }
 }
 
@@ -52,15 +63,18 @@ impl Holdings {
         &self,
         before: impl Iterator<Item = &'a str>,
     ) -> BTreeMap<String, String> {
-        let blocks =
-            before.filter(|key| key.starts_with(keys::COPIES) || key.starts_with(keys::DISK_BYTES));
+        let kinds = [keys::COPIES, keys::SEARCHED, keys::DISK_BYTES];
+        let blocks = before.filter(|key| kinds.iter().any(|kind| key.starts_with(kind)));
         let mut entries: BTreeMap<_, _> =
             blocks.map(|key| (key.to_owned(), String::new())).collect();
-        entries.extend(write_copies(&self.copies));
+        entries.extend(write_shards(keys::COPIES, &self.copies));
+        entries.extend(write_shards(keys::SEARCHED, &self.searched_while_restoring));
         entries.extend(blocks_of(keys::DISK_BYTES, &self.disk_bytes));
-        for (key, is) in
-            [(keys::CAN_WRITE, self.can_write), (keys::DATABASE, self.reaches_database)]
-        {
+        for (key, is) in [
+            (keys::CAN_WRITE, self.can_write),
+            (keys::DATABASE, self.reaches_database),
+            (keys::LACKS_CONNECTIONS, self.lacks_connections),
+        ] {
             entries.insert(key.to_owned(), u8::from(is).to_string());
         }
         entries
@@ -79,11 +93,12 @@ impl Holdings {
             self.can_write = flag(value)?;
         } else if key == keys::DATABASE {
             self.reaches_database = flag(value)?;
+        } else if key == keys::LACKS_CONNECTIONS {
+            self.lacks_connections = flag(value)?;
         } else if let Some(block) = key.strip_prefix(keys::COPIES) {
-            let block = number(block, sizes::MAX_BLOCKS - 1)?;
-            let read = read_copies(block, value)?;
-            self.copies.retain(|shard| !sizes::block(block).contains(shard));
-            self.copies.extend(read);
+            read_shards(block, value, &mut self.copies)?;
+        } else if let Some(block) = key.strip_prefix(keys::SEARCHED) {
+            read_shards(block, value, &mut self.searched_while_restoring)?;
         } else if let Some(block) = key.strip_prefix(keys::DISK_BYTES) {
             let block = number(block, sizes::MAX_BLOCKS - 1)?;
             let read = sizes::read(block, value)?;
@@ -94,32 +109,39 @@ impl Holdings {
     }
 }
 
-/// Returns an entry for each block with copies: a bit for each shard, without the zeros at the end.
-fn write_copies(copies: &BTreeSet<ShardId>) -> impl Iterator<Item = (String, String)> + use<> {
+/// Returns an entry for each block with shards: a bit for each shard, without the zeros at the end.
+fn write_shards(
+    kind: &'static str,
+    shards: &BTreeSet<ShardId>,
+) -> impl Iterator<Item = (String, String)> + use<> {
     let mut blocks: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
-    for shard in copies.iter().filter(|shard| shard.0 / sizes::BLOCK < sizes::MAX_BLOCKS) {
+    for shard in shards.iter().filter(|shard| shard.0 / sizes::BLOCK < sizes::MAX_BLOCKS) {
         let digits = blocks.entry(shard.0 / sizes::BLOCK).or_default();
         let digit = (shard.0 % sizes::BLOCK / PER_DIGIT) as usize;
         digits.resize(digits.len().max(digit + 1), 0);
         digits[digit] |= 1 << (shard.0 % PER_DIGIT);
     }
-    blocks.into_iter().map(|(block, digits)| {
+    blocks.into_iter().map(move |(block, digits)| {
         let text = digits.into_iter().filter_map(|digit| char::from_digit(digit, 16)).collect();
-        (format!("{}{block}", keys::COPIES), text)
+        (format!("{kind}{block}"), text)
     })
 }
 
-fn read_copies(block: u32, text: &str) -> Option<Vec<ShardId>> {
+/// Replaces the shards of a block. An invalid value changes nothing.
+fn read_shards(block: &str, text: &str, shards: &mut BTreeSet<ShardId>) -> Option<()> {
+    let block = number(block, sizes::MAX_BLOCKS - 1)?;
     if text.len() > DIGITS_PER_BLOCK {
         return None;
     }
-    let mut copies = Vec::new();
+    let mut read = Vec::new();
     for (place, digit) in (0u32..).zip(text.chars()) {
         let (first, digit) = (block * sizes::BLOCK + place * PER_DIGIT, digit.to_digit(16)?);
         let bits = (0..PER_DIGIT).filter(|bit| digit & (1 << bit) != 0);
-        copies.extend(bits.map(|bit| ShardId(first + bit)));
+        read.extend(bits.map(|bit| ShardId(first + bit)));
     }
-    Some(copies)
+    shards.retain(|shard| !sizes::block(block).contains(shard));
+    shards.extend(read);
+    Some(())
 }
 
 #[cfg(test)]
@@ -130,6 +152,8 @@ mod tests {
     fn holdings() -> Holdings {
         Holdings {
             copies: [0, 3, 4, 255, 256, 4_095, 65_535].map(ShardId).into(),
+            searched_while_restoring: [1, 300].map(ShardId).into(),
+            lacks_connections: true,
             disk_bytes: [(ShardId(3), 1 << 30), (ShardId(900), 0)].into(),
             can_write: false,
             reaches_database: false,
@@ -175,6 +199,7 @@ mod tests {
             ("holdings.copies.0", "\u{e4}"),
             ("holdings.copies.0", long.as_str()),
             ("holdings.copies.256", "1"),
+            ("holdings.searched.0", "1g"),
             ("holdings.bytes.0", "00"),
             ("holdings.bytes.x", "0000"),
         ] {

@@ -39,9 +39,13 @@ pub const RESTORES: &str = "restores";
 pub const HOLDINGS: &str = "holdings.";
 /// Prefix of the keys with the node's complete and current copies. The number of a block of 256 shards follows it.
 pub const COPIES: &str = "holdings.copies.";
+/// Like [`COPIES`], for the shards that the node searches while it restores them.
+pub const SEARCHED: &str = "holdings.searched.";
 /// Like [`SHARD_SIZES`], for all bytes of every shard on the node's disk.
 pub const DISK_BYTES: &str = "holdings.bytes.";
 /// `1` if the node's disk has the space and inodes for indexing.
 pub const CAN_WRITE: &str = "holdings.writes";
 /// `1` if the node reaches the database.
 pub const DATABASE: &str = "holdings.database";
+/// `1` if the database has recently refused a further connection of the node.
+pub const LACKS_CONNECTIONS: &str = "holdings.lacks-connections";

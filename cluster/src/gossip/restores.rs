@@ -19,6 +19,9 @@ pub struct RestoreProgress {
 }
 
 impl RestoreProgress {
+    /// Maximum number of shards whose progress a node gossips.
+    pub const MAX_GOSSIPED: usize = MAX_GOSSIPED;
+
     /// Estimates the remaining milliseconds from the speed so far; `None` before the first byte.
     pub fn remaining_ms(&self) -> Option<u64> {
         let left = u128::from(self.total.saturating_sub(self.done)) * u128::from(self.elapsed_ms);

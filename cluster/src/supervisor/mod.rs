@@ -61,7 +61,7 @@ pub use run::{Supervisor, SupervisorConfig, SupervisorParts};
 #[doc(hidden)]
 pub use crate::compat::supervisor::*;
 
-/// The shards on this node's disk. Calls for the same shard never overlap.
+/// The shards on this node's disk. Calls for the same shard overlap only where a method says so.
 #[async_trait]
 pub trait ShardHost: Send + Sync + 'static {
     /// Makes this node the writer of a shard under an epoch: fences off earlier epochs in cold storage, restores the
@@ -102,6 +102,13 @@ pub trait ShardHost: Send + Sync + 'static {
     /// # Errors
     /// The call is retried.
     async fn release(&self, shard: ShardId, upload: bool) -> Result<(), HostError>;
+
+    /// Returns whether the host searches shards while it restores them, and so limits its downloads itself. All
+    /// activations then start at once, and [`ShardHost::release`] is called during one that is no longer wanted. It
+    /// must interrupt the download, or wait for the activation.
+    fn searches_while_restoring(&self) -> bool {
+        false
+    }
 
     /// Lists the shards that are open, or being opened or closed, without blocking.
     fn held(&self) -> Vec<HostedShard>;

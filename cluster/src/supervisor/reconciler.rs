@@ -10,13 +10,14 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::{Instant, sleep_until};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::activity::Activity;
 use super::proposals::Proposals;
 use super::sizes::Sizes;
 use super::steps::{LocalShards, Step, closing_steps, next_steps};
 use super::view::PeersView;
-use super::{HostError, HostedShard, MembershipApi, ShardHost};
+use super::{HostError, HostedShard, HostedState, MembershipApi, ShardHost};
 use crate::name::{Epoch, ShardId};
 use crate::router::Router;
 use crate::shard_map::{Command, Refusal, ShardMap};
@@ -42,6 +43,7 @@ pub(super) enum Mode {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
     pub activations: usize,
+    pub copies: usize,
     pub hand_overs: usize,
     pub tick: Duration,
 }
@@ -75,6 +77,8 @@ struct ReconcilerState {
     copied: BTreeMap<ShardId, Epoch>,
     busy: BTreeMap<ShardId, Step>,
     running: BTreeMap<Id, ShardId>,
+    /// Releases that interrupt an activation. Their shards get no other step until both have ended.
+    interruptions: BTreeMap<ShardId, AbortOnDropHandle<()>>,
     retries: BTreeMap<ShardId, Retry>,
     sizes: Sizes,
     /// The view from which sizes were last read.
@@ -117,9 +121,13 @@ impl Reconciler {
         memory: &mut ReconcilerState,
         tasks: &mut JoinSet<Finished>,
     ) {
+        // Before the shards are listed, so that the list shows what these releases have done.
+        let ReconcilerState { interruptions, busy, .. } = &mut *memory;
+        interruptions.retain(|shard, release| !release.is_finished() || busy.contains_key(shard));
         let held: BTreeMap<ShardId, HostedShard> =
             self.host.held().into_iter().map(|held| (held.shard, held)).collect();
         memory.learn(map, &held, self.membership.peers());
+        self.interrupt_activations(map, &held, memory);
         let me = self.router.me();
         memory.handed_over.retain(|shard, epoch| {
             let entry = map.shard(*shard);
@@ -155,6 +163,36 @@ impl Reconciler {
             self.activity.begin(shard, step);
             let task = tasks.spawn(self.step(map, shard, step));
             memory.running.insert(task.id(), shard);
+        }
+    }
+
+    /// Releases the shards that are being restored although they have another owner or epoch now, or this node stops.
+    fn interrupt_activations(
+        &self,
+        map: &ShardMap,
+        held: &BTreeMap<ShardId, HostedShard>,
+        memory: &mut ReconcilerState,
+    ) {
+        if !self.host.searches_while_restoring() {
+            return;
+        }
+        let is_closing = *self.mode.borrow() == Mode::Close;
+        for (&shard, step) in &memory.busy {
+            let Step::Activate(epoch) = *step else { continue };
+            let is_mine = map.shard(shard).is_some_and(|entry| {
+                entry.owner.as_ref() == Some(self.router.me()) && entry.epoch == epoch
+            });
+            let is_opening = held.get(&shard).is_some_and(|one| one.state == HostedState::Opening);
+            if is_opening && (is_closing || !is_mine) {
+                let host = Arc::clone(&self.host);
+                let release = async move {
+                    if let Err(error) = host.release(shard, is_mine).await {
+                        tracing::warn!(%shard, %error, "cannot interrupt the restore of a shard");
+                    }
+                };
+                let start = || AbortOnDropHandle::new(tokio::spawn(release));
+                memory.interruptions.entry(shard).or_insert_with(start);
+            }
         }
     }
 
@@ -228,6 +266,10 @@ impl Reconciler {
                 memory.retries.insert(shard, Retry { step, failures: 0, at });
                 tracing::debug!(%shard, ?step, what, "a step for a shard waits");
             }
+            Err(error) if memory.interruptions.contains_key(&shard) => {
+                tracing::info!(%shard, %error, "the restore of a shard was interrupted");
+                self.activity.end(shard);
+            }
             Err(error) => {
                 let delay = memory.failed(shard, step);
                 tracing::warn!(%shard, ?step, %error, ?delay, "a step for a shard failed");
@@ -249,7 +291,8 @@ async fn propose_progress(proposals: &Proposals, command: Command) -> Result<(),
 impl Limits {
     fn at_once(&self, step: Step) -> usize {
         match step {
-            Step::Activate(_) | Step::Replicate(_) => self.activations,
+            Step::Activate(_) => self.activations,
+            Step::Replicate(_) => self.copies,
             Step::HandOver(_) | Step::Close => self.hand_overs,
             Step::TellCopied(_) | Step::EndMove(_) | Step::Release => CHEAP_AT_ONCE,
         }
@@ -287,6 +330,7 @@ impl ReconcilerState {
         let mut due: Vec<(ShardId, Step)> = steps
             .into_iter()
             .filter(|(shard, step)| !self.busy.contains_key(shard) && !waits(shard, step))
+            .filter(|(shard, _)| !self.interruptions.contains_key(shard))
             .collect();
         due.sort_by_key(|(shard, _)| (self.sizes.of(*shard), *shard));
         due

@@ -33,7 +33,8 @@ pub struct SupervisorConfig {
     pub rules: Rules,
     /// Interval of the periodic checks, which run in addition to those after each change of the map.
     pub tick: Duration,
-    /// Maximum number of shards that are restored concurrently.
+    /// Maximum number of shards that are restored concurrently, and of those that are copied. For restores, see
+    /// [`ShardHost::searches_while_restoring`].
     pub activations_at_once: usize,
     /// Maximum number of shards that are uploaded concurrently for other owners.
     pub hand_overs_at_once: usize,
@@ -91,6 +92,8 @@ impl Supervisor {
             mode: mode.subscribe(),
             copies: config.rules.copies,
         };
+        let copies = config.activations_at_once.max(1);
+        let activations = if host.searches_while_restoring() { usize::MAX } else { copies };
         let follower = Reconciler {
             host,
             router: Arc::clone(&router),
@@ -98,7 +101,8 @@ impl Supervisor {
             proposals: Arc::clone(&proposals),
             activity: Arc::clone(&activity),
             limits: Limits {
-                activations: config.activations_at_once.max(1),
+                activations,
+                copies,
                 hand_overs: config.hand_overs_at_once.max(1),
                 tick: config.tick,
             },

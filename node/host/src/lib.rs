@@ -61,6 +61,11 @@ pub trait LocalShards: Send + Sync + 'static {
     /// The adapter reads only the number, epoch, state and size of each shard.
     fn states(&self) -> Vec<ShardStatus>;
 
+    /// See [`ShardHost::searches_while_restoring`].
+    fn searches_while_restoring(&self) -> bool {
+        false
+    }
+
     /// Lists the shards that are not held but have files on the disk.
     fn left_behind(&self) -> Vec<u32> {
         Vec::new()
@@ -116,6 +121,10 @@ impl ShardHost for Adapter {
 
     async fn release(&self, shard: ShardId, upload: bool) -> Result<(), HostError> {
         self.0.release(shard.0, upload).await.map_err(failed)
+    }
+
+    fn searches_while_restoring(&self) -> bool {
+        self.0.searches_while_restoring()
     }
 
     fn left_behind(&self) -> Vec<ShardId> {

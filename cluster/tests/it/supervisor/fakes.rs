@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use aeterna_cluster::consensus::{RaftId, RaftNode};
-use aeterna_cluster::gossip::Liveness;
+use aeterna_cluster::gossip::{HoldingsView, Liveness};
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::router::Router;
 use aeterna_cluster::shard_map::{Assignment, Command, Outcome, ShardMap};
@@ -49,6 +49,7 @@ pub fn peer(number: u64) -> PeerView {
 pub struct Fake {
     pub map: watch::Sender<Arc<ShardMap>>,
     pub peers: Mutex<Arc<PeersView>>,
+    pub holdings: Mutex<HoldingsView>,
     pub raft: Mutex<RaftView>,
     pub commands: Mutex<Vec<Command>>,
     /// How many times node 0 has proposed to rejoin, which it does after each start.
@@ -82,6 +83,7 @@ impl Fake {
         Arc::new(Self {
             map: watch::Sender::new(Arc::new(map)),
             peers: Mutex::new(Arc::new((0..nodes).map(|n| (name(n), peer(n))).collect())),
+            holdings: Mutex::default(),
             raft: Mutex::new(raft),
             commands: Mutex::default(),
             returns: AtomicUsize::default(),
@@ -206,6 +208,10 @@ impl ConsensusApi for Fake {
 impl MembershipApi for Fake {
     fn peers(&self) -> Arc<PeersView> {
         Arc::clone(&self.peers.lock().unwrap())
+    }
+
+    fn holdings(&self) -> Arc<HoldingsView> {
+        Arc::new(self.holdings.lock().unwrap().clone())
     }
 }
 

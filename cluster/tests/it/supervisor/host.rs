@@ -54,6 +54,7 @@ pub struct Host {
     failures: Mutex<u32>,
     at_once: Mutex<(usize, usize)>,
     has_replicas: bool,
+    searches_while_restoring: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -73,12 +74,19 @@ impl Host {
             failures: Mutex::default(),
             at_once: Mutex::default(),
             has_replicas: false,
+            searches_while_restoring: false,
         }
     }
 
     /// Makes the host keep replicas, and serve a handed-over shard until it is released.
     pub fn with_replicas(mut self) -> Self {
         self.has_replicas = true;
+        self
+    }
+
+    /// Makes the host hold a shard from the start of its activation, which a release interrupts.
+    pub fn searching_while_restoring(mut self) -> Self {
+        self.searches_while_restoring = true;
         self
     }
 
@@ -162,8 +170,17 @@ impl ShardHost for Host {
             at_once.0 += 1;
             at_once.1 = at_once.1.max(at_once.0);
         }
-        let _ = self.gate.subscribe().wait_for(|is_open| *is_open).await;
+        if self.searches_while_restoring {
+            let opening = Open { epoch, state: HostedState::Opening, writes: 0 };
+            self.held.lock().unwrap().insert(shard, opening);
+        }
+        let is_released =
+            || self.searches_while_restoring && !self.held.lock().unwrap().contains_key(&shard);
+        let _ = self.gate.subscribe().wait_for(|is_open| *is_open || is_released()).await;
         self.at_once.lock().unwrap().0 -= 1;
+        if is_released() {
+            return Err(HostError::Failed("interrupted".to_owned()));
+        }
         self.may_fail()?;
         let stored = {
             let mut shards = self.cold.shards.lock().unwrap();
@@ -218,7 +235,13 @@ impl ShardHost for Host {
         if self.held.lock().unwrap().remove(&shard).is_some() {
             self.note(Event::Released(shard, upload));
         }
+        // Wakes an activation of the shard.
+        self.gate.send_modify(|_| {});
         Ok(())
+    }
+
+    fn searches_while_restoring(&self) -> bool {
+        self.searches_while_restoring
     }
 
     fn held(&self) -> Vec<HostedShard> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_cluster::gossip::Liveness;
+use aeterna_cluster::gossip::{Holdings, Liveness};
 use aeterna_cluster::name::{Epoch, ShardId};
 use aeterna_cluster::router::{Router, Unavailable};
 use aeterna_cluster::shard_map::{Assignment, Command, ShardMap};
@@ -85,6 +85,22 @@ fn a_copy_is_asked_when_the_owner_is_gone() {
     assign(0, &[2]);
     assert_eq!((asked().as_str(), holders().0.as_str()), ("node-1", "node-1 node-2 "));
     assert_eq!(holders().1, Epoch(1));
+    // Only a complete copy is better than an owner that is restoring the shard.
+    let report = |node, is_restoring: bool| {
+        let mut held = Holdings::default();
+        match is_restoring {
+            true => held.searched_while_restoring.insert(ShardId(0)),
+            false => held.copies.insert(ShardId(0)),
+        };
+        fake.holdings.lock().unwrap().insert(name(node), Arc::new(held));
+        fake.see(node, |peer| peer.map_version += 1);
+    };
+    report(1, true);
+    assert_eq!((asked().as_str(), holders().0.as_str()), ("node-1", "node-1 node-2 "));
+    report(2, false);
+    assert_eq!((asked().as_str(), holders().0.as_str()), ("node-2", "node-2 node-1 "));
+    report(1, false);
+    assert_eq!((asked().as_str(), holders().0.as_str()), ("node-1", "node-1 node-2 "));
     fake.see(1, |peer| peer.suspected = true);
     assert_eq!((asked().as_str(), holders().0.as_str()), ("node-2", "node-2 node-1 "));
     fake.see(2, |peer| peer.suspected = true);

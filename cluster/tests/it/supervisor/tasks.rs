@@ -70,6 +70,24 @@ async fn a_node_serves_the_shards_it_owns() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn restores_that_are_searched_begin_at_once_and_end_when_they_are_not_wanted() {
+    let fake = Fake::with_other_leader(2, 4);
+    (0..4).for_each(|shard| fake.assign(shard, 0));
+    let node = start(fake, Host::searching_while_restoring);
+    node.host.set_gate(false);
+    node.until("all are begun", |node| node.host.most_at_once() == 4).await;
+    node.fake.assign(0, 1);
+    node.fake.assign(1, 1);
+    node.fake.assign(1, 0);
+    let epochs = |node: &Node| Vec::from_iter(node.host.held().iter().map(|held| held.epoch.0));
+    node.until("one is given up, and one begun again", |node| epochs(node) == [3, 1, 1]).await;
+    assert_eq!(node.events(), [0, 1].map(|shard| Event::Released(ShardId(shard), false)));
+    node.host.set_gate(true);
+    node.until("served", |node| node.serves(&[(1, 3), (2, 1), (3, 1)])).await;
+    assert_eq!(node.supervisor.status().failures, []);
+}
+
+#[tokio::test(start_paused = true)]
 async fn restores_are_limited_and_begin_with_the_smallest_shard() {
     let fake = Fake::with_other_leader(2, 5);
     (0..5).for_each(|shard| fake.assign(shard, 0));
