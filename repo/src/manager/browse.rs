@@ -1,24 +1,25 @@
-//! Reads files, folders and their history from the mirror.
+//! Reads files, folders and their history from the mirror, and files from the index while the mirror is missing.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_index::ReadError;
+use aeterna_index::{ReadError, Snapshot};
 use gix::hash::ObjectId;
+use gix::objs::Kind;
 use gix::objs::tree::EntryKind;
 
 use super::inner::Inner;
 use super::mirrors::MirrorQueue;
-use super::revisions::{Ancestries, Resolved, Revisions, unknown};
+use super::revisions::{Ancestries, Resolved, Revisions, indexed, unknown};
 use super::types::{FileContent, TreeEntry, TreeKind};
 use super::validation::{check_path, shortened};
-use crate::ManagerError;
 use crate::config::GitConfig;
 use crate::git::{
     GitError, LineOrigins, MAX_BLAMED_BYTES, Mirror, PathLog, Trees, ignored_commits, line_origins,
     parse_cursor, path_log,
 };
 use crate::repository::{Repository, State};
+use crate::{ManagerError, blocking};
 
 const HISTORY_DEADLINE: Duration = Duration::from_secs(5);
 pub(super) const HISTORY_CACHE_BYTES: usize = 64 << 20;
@@ -108,11 +109,15 @@ impl ReadRequest {
     ) -> Result<(TreeKind, ObjectId), ManagerError> {
         let root = trees.tree_of(&at.commit)?;
         let found = trees.lookup(&root, &self.path)?.map(|(kind, id)| (tree_kind(kind), id));
-        found.ok_or_else(|| ManagerError::PathNotFound {
+        found.ok_or_else(|| self.not_found(&at.name))
+    }
+
+    fn not_found(&self, revision: &str) -> ManagerError {
+        ManagerError::PathNotFound {
             repository: self.repository.name.clone(),
-            revision: at.name.clone(),
+            revision: revision.to_owned(),
             path: self.display_path(),
-        })
+        }
     }
 
     fn file_entry(
@@ -152,6 +157,39 @@ impl ReadRequest {
                 content,
             })
         })
+    }
+
+    /// Reads a file of an indexed revision from the index. Returns `None` if only the mirror can answer. The index does
+    /// not know which files are executable.
+    fn indexed_file(&self, index: &Snapshot) -> Result<Option<FileContent>, ManagerError> {
+        let (repository, path) = (self.repository.id, self.path.as_slice());
+        let wanted = self.revision.as_deref().filter(|wanted| !wanted.is_empty());
+        let Some(revision) = indexed((&self.repository).into(), wanted.unwrap_or("HEAD")) else {
+            return Ok(None);
+        };
+        let Some((id, content)) = index.file(repository, &revision.commit, path)? else {
+            return match index.lacks_path(repository, &revision.commit, path)? {
+                true => Err(self.not_found(&revision.name)),
+                false => Ok(None),
+            };
+        };
+        let is_exact = |id: &ObjectId| {
+            gix::objs::compute_hash(id.kind(), Kind::Blob, &content).is_ok_and(|hash| hash == *id)
+        };
+        let Some(id) = ObjectId::try_from(id.as_bytes()).ok().filter(is_exact) else {
+            return Ok(None);
+        };
+        if content.len() as u64 > self.git.max_file_bytes {
+            return Err(self.too_large(content.len() as u64, self.git.max_file_bytes));
+        }
+        Ok(Some(FileContent {
+            path: self.path.clone(),
+            revision: revision.name.clone(),
+            commit: revision.commit.clone(),
+            object: id.to_string(),
+            kind: TreeKind::File,
+            content,
+        }))
     }
 
     /// Lists at most `limit` commits that changed the path, starting at the cursor, or else at the revision's commit.
@@ -221,6 +259,34 @@ impl ReadRequest {
             Ok(entries.collect())
         })
     }
+}
+
+/// Reads a file from the mirror, or from the index if the mirror has not arrived.
+pub(super) async fn read_file(
+    inner: &Arc<Inner>,
+    reading: ReadRequest,
+) -> Result<FileContent, ManagerError> {
+    let reading = Arc::new(reading);
+    if inner.may_lack_mirror(&reading.repository) {
+        let (inner, reading) = (Arc::clone(inner), Arc::clone(&reading));
+        let indexed = blocking::run("indexed-file", move || {
+            if inner.has_mirror_soon(&reading.repository)? {
+                return Ok(None);
+            }
+            reading.indexed_file(&inner.index.shard_of(reading.repository.id)?.snapshot())
+        });
+        match indexed.await {
+            Ok(Some(file)) => return Ok(file),
+            Ok(None) => {}
+            // The mirror may still arrive.
+            Err(ManagerError::Index(error)) => {
+                tracing::warn!(%error, "cannot read a file from the index");
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    inner.wait_for_mirror(&reading.repository).await?;
+    blocking::run("file", move || reading.file()).await
 }
 
 pub(super) fn tree_entry(

@@ -7,7 +7,7 @@ use aeterna_repo_boxed::boxed;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use super::browse::ReadRequest;
+use super::browse::{ReadRequest, read_file};
 use super::folder_requests::Source;
 use super::namesakes::Relatives;
 use super::validation::{check_globs, check_name, shortened};
@@ -284,10 +284,21 @@ impl<'a> Operations<'a> {
         record.filter(exists).ok_or_else(|| ManagerError::NotFound { what: id.to_string() })
     }
 
-    /// Prepares reading `path` at a revision. Waits for the mirror if it is being restored. The revisions come from
-    /// the catalog, so a copy that is behind allows the same commits as the owner. A running job's commit can be read by
-    /// its id as soon as searches return it.
+    /// Like [`Self::read_request`], and waits for the mirror if it is being restored.
     pub(super) async fn prepare_read(
+        &self,
+        id: RepositoryId,
+        revision: Option<&str>,
+        path: &[u8],
+    ) -> Result<ReadRequest, ManagerError> {
+        let reading = self.read_request(id, revision, path).await?;
+        self.manager.inner.wait_for_mirror(reading.repository()).await?;
+        Ok(reading)
+    }
+
+    /// Prepares reading `path` at a revision. The revisions come from the catalog, so a copy that is behind allows the
+    /// same commits as the owner. A running job's commit can be read by its id as soon as searches return it.
+    async fn read_request(
         &self,
         id: RepositoryId,
         revision: Option<&str>,
@@ -303,9 +314,7 @@ impl<'a> Operations<'a> {
         {
             repository.revisions.push(Revision { name, commit });
         }
-        let reading = ReadRequest::new(inner, repository, revision, path)?;
-        inner.wait_for_mirror(reading.repository()).await?;
-        Ok(reading)
+        ReadRequest::new(inner, repository, revision, path)
     }
 
     pub(super) fn event_text(&self, what: &str) -> String {
@@ -447,15 +456,16 @@ impl<'a> Operations<'a> {
 
     /// Reads a file. `revision` is an indexed branch or tag, or a tag or commit in the history of
     /// one, and may end in steps such as `~3` and `^2`. Seven digits of a commit id are enough.
-    /// `None` means the default branch.
+    /// `None` means the default branch. While the mirror is being restored, an indexed text is read
+    /// from the index, and an executable one has the kind of a plain file.
     pub async fn file(
         &self,
         id: RepositoryId,
         revision: Option<&str>,
         path: &[u8],
     ) -> Result<FileContent, ManagerError> {
-        let reading = self.prepare_read(id, revision, path).await?;
-        let file = blocking::run("file", move || reading.file()).await?;
+        let reading = self.read_request(id, revision, path).await?;
+        let file = read_file(&self.manager.inner, reading).await?;
         self.manager.inner.usage.read(self.tenant, id);
         Ok(file)
     }

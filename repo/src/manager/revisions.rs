@@ -221,7 +221,7 @@ pub(super) fn main_commit(repository: Indexed<'_>) -> Option<ObjectId> {
 }
 
 /// Finds an indexed revision by its name or commit id.
-fn indexed<'r>(repository: Indexed<'r>, name: &str) -> Option<&'r Revision> {
+pub(super) fn indexed<'r>(repository: Indexed<'r>, name: &str) -> Option<&'r Revision> {
     let revisions = repository.revisions;
     let named = |name: &str| revisions.iter().find(|revision| revision.name == name);
     if name == "HEAD" {

@@ -33,7 +33,12 @@ async fn read(
 ) -> Vec<u8> {
     let deadline = Instant::now() + TIMEOUT;
     loop {
-        match manager.file(id, revision, path.as_bytes()).await {
+        // Unlike a file, a folder is never read from the index.
+        let read = async {
+            manager.tree(id, revision, b"").await?;
+            manager.file(id, revision, path.as_bytes()).await
+        };
+        match read.await {
             Ok(file) => return file.content,
             Err(error) => assert!(Instant::now() < deadline, "{error}"),
         }
@@ -190,7 +195,8 @@ async fn a_mirror_that_lacks_the_last_pushes_serves_the_commits_that_they_build_
         let commit = b.for_tenant(DEFAULT_TENANT).commit(*id, Some(second)).await;
         assert_eq!(commit.is_err(), is_forced, "a forced push has removed the commit");
         assert!(has_commit(&home(&shared, "b", *id), second));
-        assert_eq!(b.file(*id, None, b"a").await.unwrap_err().code(), "mirror-pending");
+        assert_eq!(b.tree(*id, None, b"").await.unwrap_err().code(), "mirror-pending");
+        assert_eq!(b.file(*id, None, b"d").await.unwrap().content, b"newword", "from the index");
     }
     b.shutdown().await;
 }

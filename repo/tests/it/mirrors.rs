@@ -44,8 +44,9 @@ fn bundle(shared: &SharedStorage, files: &BTreeMap<String, ColdFile>, name: &str
 async fn content(manager: &RepoManager, id: RepositoryId, path: &str) -> Vec<u8> {
     let deadline = Instant::now() + TIMEOUT;
     loop {
-        match manager.file(id, None, path.as_bytes()).await {
-            Ok(file) => return file.content,
+        // Unlike a file, a folder is never read from the index.
+        match manager.tree(id, None, b"").await {
+            Ok(_) => return manager.file(id, None, path.as_bytes()).await.unwrap().content,
             Err(error) => assert_eq!(error.code(), "mirror-pending"),
         }
         assert!(Instant::now() < deadline, "{:?}", manager.events(id, 20).await);

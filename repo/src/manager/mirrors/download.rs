@@ -14,6 +14,9 @@ use crate::git::{self, GitError, Mirror, RefSnapshot, remove_folder, write_durab
 use crate::manager::importer::cursor_path;
 use crate::repository::{EventKind, Repository};
 
+/// Reads wait only briefly for a download of more bytes.
+const LARGE_DOWNLOAD: u64 = 4 << 20;
+
 impl MirrorBackup<'_> {
     /// Downloads a mirror that is missing, damaged or lacks indexed commits, so that a job fetches only the rest and can
     /// do without the remote. The caller must hold the mirror's lock.
@@ -50,6 +53,7 @@ impl MirrorBackup<'_> {
         let remove = || [&folder, &new].into_iter().try_for_each(|path| remove_folder(path));
         remove()?;
         let downloaded = self.download_files((&files, stored.as_ref()), &folder, &new);
+        self.inner.mirrors.large_downloads.lock().remove(&self.id);
         remove()?;
         let reason = match downloaded {
             Err(ManagerError::Cold(error)) if error.is_lost() => error.to_string(),
@@ -150,6 +154,9 @@ impl MirrorBackup<'_> {
         (files, present): (&Files, usize),
         folder: &Path,
     ) -> Result<(), ManagerError> {
+        if bundles(files).skip(present).map(|(_, file)| file.bytes).sum::<u64>() > LARGE_DOWNLOAD {
+            self.inner.mirrors.large_downloads.lock().entry(self.id).or_insert_with(Instant::now);
+        }
         for (name, file) in bundles(files).skip(present) {
             let bundle = folder.join(name);
             self.wait(self.cold.restore_mirror_file(file, &bundle))?;

@@ -151,6 +151,8 @@ impl Entries {
 pub(crate) struct MirrorQueue {
     entries: Mutex<Entries>,
     changed: Condvar,
+    /// The start of each running download of large bundles.
+    pub(super) large_downloads: Mutex<HashMap<RepositoryId, Instant>>,
     pub(super) has_git: OnceLock<bool>,
     pub(crate) survey: Mutex<Survey>,
 }

@@ -15,6 +15,11 @@ use crate::repository::Repository;
 use crate::{ManagerError, blocking, shards};
 
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// Replaces [`READ_TIMEOUT`] while the shard's index is being downloaded. For a large mirror, it counts from the start
+/// of the download.
+const BRIEF_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a read of a file waits for the mirror before it asks the index.
+const FILE_TIMEOUT: Duration = Duration::from_millis(250);
 /// How long a replica that has all indexed commits waits for newer refs, such as tags.
 const REFS_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a job waits for cold storage. After that, a new owner fetches what cold storage lacks.
@@ -35,12 +40,12 @@ impl Inner {
     ) -> Result<(Mirror, ObjectDb), ManagerError> {
         let began = Instant::now();
         if !self.owns_repository(id) && self.mirrors.status(id) == (true, false) {
-            self.wait_for_pass(id, began + REFS_TIMEOUT);
+            self.wait_for_pass(id, began, REFS_TIMEOUT);
         }
         if let Some(opened) = self.open_complete(id, commits)? {
             return Ok(opened);
         }
-        self.wait_for_pass(id, began + READ_TIMEOUT);
+        self.wait_for_pass(id, began, READ_TIMEOUT);
         let opened = self.open_complete(id, commits)?;
         opened.ok_or_else(|| ManagerError::MirrorPending { name: name.to_owned() })
     }
@@ -59,28 +64,59 @@ impl Inner {
         }
     }
 
-    fn wait_for_pass(&self, id: RepositoryId, until: Instant) {
+    fn wait_for_pass(&self, id: RepositoryId, began: Instant, timeout: Duration) {
         if let Some(asked) = self.mirrors.request_for_read(id) {
-            self.mirrors.wait((id, asked), || Instant::now() >= until);
+            let stop = || began.elapsed() >= timeout || self.is_mirror_far_off(id, began);
+            self.mirrors.wait((id, asked), stop);
         }
+    }
+
+    /// Returns whether a read that began at `began` should give up, because the mirror will take long.
+    fn is_mirror_far_off(&self, id: RepositoryId, began: Instant) -> bool {
+        let large = self.mirrors.large_downloads.lock().get(&id).copied();
+        large.is_some_and(|since| since.elapsed() >= BRIEF_TIMEOUT)
+            || began.elapsed() >= BRIEF_TIMEOUT && self.is_index_downloading(id)
+    }
+
+    fn is_index_downloading(&self, id: RepositoryId) -> bool {
+        let shard = self.index.number_of(id);
+        self.cluster.as_ref().is_some_and(|cluster| cluster.is_searched_while_restoring(shard))
+    }
+
+    /// Returns false if the mirror is known to have the revisions that the catalog names, and outside of a cluster.
+    pub(crate) fn may_lack_mirror(&self, repository: &Repository) -> bool {
+        let (id, indexed_at) = (repository.id, repository.indexed_at);
+        self.cluster.is_some()
+            && indexed_at.is_some()
+            && (self.mirrors.notes(id).complete_at < indexed_at || !self.mirror_path(id).exists())
+    }
+
+    /// Returns whether the mirror has the revisions that the catalog names, after at most [`FILE_TIMEOUT`]. Starts no
+    /// download that would compete with that of the index. Blocks.
+    pub(crate) fn has_mirror_soon(&self, repository: &Repository) -> Result<bool, GitError> {
+        let (id, commits) = (repository.id, recorded_commits(repository));
+        if self.open_complete(id, &commits)?.is_some() {
+            return Ok(true);
+        }
+        if self.is_index_downloading(id) {
+            return Ok(false);
+        }
+        self.wait_for_pass(id, Instant::now(), FILE_TIMEOUT);
+        Ok(self.open_complete(id, &commits)?.is_some())
     }
 
     /// In a cluster, waits until the mirror has the revisions that the catalog names, by a download or by a fetch.
     /// After a failed fetch, it waits only for the download.
     ///
     /// # Errors
-    /// Fails with [`ManagerError::MirrorPending`] if there is no mirror after [`READ_TIMEOUT`]. One that lacks commits
-    /// still serves the others.
+    /// Fails with [`ManagerError::MirrorPending`] if there is no mirror after [`READ_TIMEOUT`], or earlier if it will
+    /// take long. One that lacks commits still serves the others.
     pub(crate) async fn wait_for_mirror(
         self: &Arc<Self>,
         repository: &Repository,
     ) -> Result<(), ManagerError> {
         let (id, indexed_at) = (repository.id, repository.indexed_at);
-        let exists = || self.mirror_path(id).exists();
-        if self.cluster.is_none()
-            || indexed_at.is_none()
-            || self.mirrors.notes(id).complete_at >= indexed_at && exists()
-        {
+        if !self.may_lack_mirror(repository) {
             return Ok(());
         }
         let (inner, commits) = (self.clone(), recorded_commits(repository));
@@ -88,13 +124,16 @@ impl Inner {
         blocking::run("wait-for-mirror", move || {
             let began = Instant::now();
             if !inner.owns_repository(id) && !inner.mirrors.status(id).1 {
-                inner.wait_for_pass(id, began + REFS_TIMEOUT);
+                inner.wait_for_pass(id, began, REFS_TIMEOUT);
             }
             while inner.open_complete(id, &commits)?.is_none() {
-                if began.elapsed() >= READ_TIMEOUT || inner.stopping() {
+                if began.elapsed() >= READ_TIMEOUT
+                    || inner.is_mirror_far_off(id, began)
+                    || inner.stopping()
+                {
                     return Ok(());
                 }
-                inner.wait_for_pass(id, began + READ_TIMEOUT);
+                inner.wait_for_pass(id, began, READ_TIMEOUT);
                 if has_failed {
                     return Ok(());
                 }
@@ -108,7 +147,7 @@ impl Inner {
             Ok(())
         })
         .await?;
-        match exists() {
+        match self.mirror_path(id).exists() {
             true => Ok(()),
             false => Err(ManagerError::MirrorPending { name: repository.name.clone() }),
         }
