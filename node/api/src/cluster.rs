@@ -87,6 +87,10 @@ impl ClusterReport {
     pub fn holdings_of(&self, node: &str) -> Option<&NodeHoldings> {
         self.holdings.iter().find(|held| held.node == node)
     }
+
+    pub fn is_searched_while_restoring(&self, node: &str, shard: u32) -> bool {
+        self.holdings_of(node).is_some_and(|held| held.searched_while_restoring.contains(&shard))
+    }
 }
 
 /// What a node has on its disk.
@@ -98,6 +102,9 @@ pub struct NodeHoldings {
     pub node: String,
     /// The shards, owned or not, of which the node has a complete and current copy.
     pub copies: Vec<u32>,
+    /// The shards that the node is restoring and already searches, by fetching missing pages from cold storage.
+    #[serde(default)]
+    pub searched_while_restoring: Vec<u32>,
     /// The sum of `shardBytes`.
     pub bytes: u64,
     /// Bytes of index, history and mirrors by shard, also of shards that are incomplete or wait to be deleted.
@@ -113,7 +120,15 @@ impl NodeHoldings {
     /// Returns the holdings of a node that can write and reaches the database.
     pub fn new(node: String, copies: Vec<u32>, shard_bytes: BTreeMap<u32, u64>) -> Self {
         let bytes = shard_bytes.values().fold(0, |sum: u64, bytes| sum.saturating_add(*bytes));
-        Self { node, copies, bytes, shard_bytes, can_write: true, reaches_database: true }
+        Self {
+            node,
+            copies,
+            searched_while_restoring: Vec::new(),
+            bytes,
+            shard_bytes,
+            can_write: true,
+            reaches_database: true,
+        }
     }
 }
 

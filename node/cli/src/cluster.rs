@@ -4,7 +4,9 @@ use std::fmt::Write as _;
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
-use aeterna_node_api::cluster::{ClusterReport, ClusterStatus, Health, Node, Shard, ShardList};
+use aeterna_node_api::cluster::{
+    ClusterReport, ClusterStatus, Health, Node, Restore, Shard, ShardList,
+};
 use aeterna_node_api::cluster_events::ClusterFacts;
 use indicatif::HumanBytes;
 use reqwest::Method;
@@ -84,7 +86,7 @@ pub fn redraw(before: &str, now: &str) -> io::Result<()> {
 }
 
 pub fn table(status: &ClusterStatus) -> String {
-    table_with(status, &columns(NODE_HEADING, node_rows(&status.nodes)))
+    table_with(status, &columns(NODE_HEADING, node_rows(&status.nodes)), |_| false)
 }
 
 /// Like [`table`], with further columns for what each node has on its disk.
@@ -98,14 +100,19 @@ fn report_table(report: &ClusterReport) -> String {
         joined(row, held.unwrap_or_else(|| ["-"; 3].map(str::to_owned)))
     });
     let heading = joined(NODE_HEADING, ["COPIES", "SIZE", "WRITABLE"]);
-    table_with(&report.status, &columns(heading, rows.collect()))
+    let is_searched = |one: &Restore| report.is_searched_while_restoring(&one.node, one.shard);
+    table_with(&report.status, &columns(heading, rows.collect()), is_searched)
 }
 
 fn joined<T>([a, b, c, d, e, f, g, h]: [T; 8], [i, j, k]: [T; 3]) -> [T; 11] {
     [a, b, c, d, e, f, g, h, i, j, k]
 }
 
-fn table_with(status: &ClusterStatus, nodes: &str) -> String {
+fn table_with(
+    status: &ClusterStatus,
+    nodes: &str,
+    is_searched: impl Fn(&Restore) -> bool,
+) -> String {
     let mut text = String::new();
     let raft = &status.raft;
     let leader = raft.leader.as_deref().unwrap_or("none");
@@ -131,12 +138,13 @@ fn table_with(status: &ClusterStatus, nodes: &str) -> String {
     for restore in &status.restores {
         let _ = writeln!(
             text,
-            "shard {} is being restored on {}: {} of {}{}",
+            "shard {} is being restored on {}: {} of {}{}{}",
             restore.shard,
             printable(restore.node.as_bytes()),
             HumanBytes(restore.bytes_done),
             HumanBytes(restore.bytes_total),
-            left(restore.remaining_ms)
+            left(restore.remaining_ms),
+            if is_searched(restore) { "; meanwhile it is searched" } else { "" }
         );
     }
     for moved in &status.moves {

@@ -1,6 +1,6 @@
 //! The cluster page: each node with its shards, and recent events.
 
-use aeterna_node_api::cluster::{ClusterReport, ClusterStatus, Node, Shard, ShardList};
+use aeterna_node_api::cluster::{ClusterReport, ClusterStatus, Node, Restore, Shard, ShardList};
 use aeterna_node_api::cluster_events::{ClusterEvent, ClusterEventList};
 use aeterna_node_search::request::problem::Problem;
 use askama::Template;
@@ -13,7 +13,7 @@ use super::visitor::Visitor;
 /// A shard on a node.
 struct Tile {
     number: u32,
-    /// The shard's state on its owner; otherwise `copy`, `missing` or `arriving`.
+    /// The shard's state on its owner, or `searched` during a restore; otherwise `copy`, `missing` or `arriving`.
     kind: String,
     title: String,
     /// Bytes that are downloaded, and all bytes.
@@ -27,6 +27,8 @@ struct NodeView {
     /// What the node reports about its disk; empty without a report.
     holdings: String,
     tiles: Vec<Tile>,
+    /// The progress of each download, in words.
+    restores: Vec<String>,
 }
 
 #[derive(Template)]
@@ -43,7 +45,9 @@ struct ClusterPage {
 fn tile(report: &ClusterReport, shard: &Shard, about: &Node) -> Option<Tile> {
     let node = about.name.as_str();
     let is_here = |name: &Option<String>| name.as_deref() == Some(node);
-    let (kind, role) = if is_here(&shard.owner) {
+    let (kind, role) = if report.is_searched_while_restoring(node, shard.shard) {
+        ("searched", "restoring, and searched meanwhile".to_owned())
+    } else if is_here(&shard.owner) {
         let moves = shard.moving_to.as_ref().map(|to| format!(", moves to {to}"));
         (shard.state.as_str(), format!("{}{}", shard.state, moves.unwrap_or_default()))
     } else if is_here(&shard.moving_to) {
@@ -71,6 +75,12 @@ fn tile(report: &ClusterReport, shard: &Shard, about: &Node) -> Option<Tile> {
     })
 }
 
+fn progress(restore: &Restore) -> String {
+    let (done, total) = (text::size(restore.bytes_done), text::size(restore.bytes_total));
+    let left = restore.remaining_ms.map(|left| format!(", {} s left", left.div_ceil(1_000)));
+    format!("Shard {}: {done} of {total}{}", restore.shard, left.unwrap_or_default())
+}
+
 impl NodeView {
     fn new(mut about: Node, report: &ClusterReport, shards: &[Shard], is_silent: bool) -> Self {
         if is_silent && about.state == "alive" {
@@ -91,7 +101,11 @@ impl NodeView {
         let mut tiles = Vec::from_iter(shards.iter().filter_map(|one| tile(report, one, &about)));
         tiles.sort_by_key(|tile| matches!(&*tile.kind, "copy" | "missing"));
         let is_leader = report.status.raft.leader.as_ref() == Some(&about.name);
-        Self { about, is_leader, facts: facts.join(" · "), holdings: holdings.join(" · "), tiles }
+        let restores = report.status.restores.iter();
+        let restores = restores.filter(|one| one.node == about.name && one.bytes_total > 0);
+        let restores = restores.map(progress).collect();
+        let (facts, holdings) = (facts.join(" · "), holdings.join(" · "));
+        Self { about, is_leader, facts, holdings, tiles, restores }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests of clusters on this machine: every node answers every request, and a killed node causes no loss.
 
 mod database;
+mod database_slots;
 mod departures;
 mod disks;
 mod forges;
@@ -16,6 +17,7 @@ mod recovery;
 mod replicas;
 mod restarts;
 mod restored;
+mod restoring;
 mod returns;
 mod secured;
 mod starts;

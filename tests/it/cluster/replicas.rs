@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::database::database;
 use crate::harness::{Cluster, Git, Reply, Request, escape, wait_until_whole};
 
-const SHOP: &str = "/api/v1/repos/owner%2Fshop";
+pub(super) const SHOP: &str = "/api/v1/repos/owner%2Fshop";
 /// Owners do not change during the test, and no node is replaced because a call to it times out.
 const SETTINGS: [&str; 4] = [
     "cluster.replicas=2",
@@ -29,22 +29,18 @@ pub(super) fn shop() -> (Git, String) {
     (git, first)
 }
 
-fn get(target: &str) -> Request {
+pub(super) fn get(target: &str) -> Request {
     Request::new("GET", target)
 }
 
-fn search(query: &str) -> Request {
+pub(super) fn search(query: &str) -> Request {
     get(&format!("/api/v1/search?q={}", escape(query)))
 }
 
 /// Returns a request of each kind, with a text that its response must contain.
 pub(super) fn reads(first: &str) -> Vec<(Request, &'static str)> {
-    let position = "repo=owner%2Fshop&path=src%2Fmain.rs&line=3&name=total_price";
-    let read = json!({"name": "read", "arguments": {"file": "owner/shop:src/cart.rs"}});
-    let tool = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": read});
-    let tool = Request::new("POST", "/mcp").json(&tool);
-    vec![
-        (get(&format!("{SHOP}/file?path=src/cart.rs")), "seasonal_rebate"),
+    let mut reads = reads_of_the_index();
+    reads.extend([
         (get(&format!("{SHOP}/file?path=src/cart.rs&rev=v1")), "legacy_discount"),
         (get(&format!("{SHOP}/tree?path=src")), "main.rs"),
         (get(&format!("{SHOP}/blame?path=src/cart.rs")), "add the cart"),
@@ -52,19 +48,31 @@ pub(super) fn reads(first: &str) -> Vec<(Request, &'static str)> {
         (get(&format!("{SHOP}/commit?rev={first}")), "add the cart"),
         (get(&format!("{SHOP}/commits")), "replace the discount"),
         (get(&format!("{SHOP}/diff?base=v1")), "legacy_discount"),
+        (search("legacy_discount repo:owner/shop rev:v1"), "src/cart.rs"),
+        (search(&format!("legacy_discount rev:{first}")), "src/cart.rs"),
+        (get("/r/owner/shop/-/blame/src/cart.rs"), "add the cart"),
+    ]);
+    reads
+}
+
+/// Returns those of [`reads`] that need no mirror.
+pub(super) fn reads_of_the_index() -> Vec<(Request, &'static str)> {
+    let position = "repo=owner%2Fshop&path=src%2Fmain.rs&line=3&name=total_price";
+    let read = json!({"name": "read", "arguments": {"file": "owner/shop:src/cart.rs"}});
+    let tool = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": read});
+    let tool = Request::new("POST", "/mcp").json(&tool);
+    vec![
+        (get(&format!("{SHOP}/file?path=src/cart.rs")), "seasonal_rebate"),
         (get(&format!("{SHOP}/not-indexed")), "logo.bin"),
         (get(SHOP), "\"state\":\"ready\""),
         (search("seasonal_rebate"), "src/cart.rs"),
         (search("sym:total_price"), "src/cart.rs"),
-        (search("legacy_discount repo:owner/shop rev:v1"), "src/cart.rs"),
-        (search(&format!("legacy_discount rev:{first}")), "src/cart.rs"),
         (search("type:commit discount"), "replace the discount"),
         (search("type:diff legacy_discount"), "add the cart"),
         (search("how is the total price computed patterntype:question"), "src/cart.rs"),
         (get(&format!("/api/v1/definitions?{position}")), "src/cart.rs"),
         (get(&format!("/api/v1/references?{position}")), "src/main.rs"),
         (get("/r/owner/shop/-/file/src/cart.rs"), "seasonal_rebate"),
-        (get("/r/owner/shop/-/blame/src/cart.rs"), "add the cart"),
         (get("/print?r=owner%2Fshop&f=src/cart.rs"), "seasonal_rebate"),
         (get("/.api/search/stream?q=seasonal_rebate"), "src/cart.rs"),
         (tool.header("Accept", "application/json, text/event-stream"), "seasonal_rebate"),
@@ -79,7 +87,7 @@ fn is_whole(reply: &Reply, wanted: &str) -> bool {
 }
 
 #[track_caller]
-fn assert_whole(cluster: &Cluster, via: usize, (request, wanted): &(Request, &str)) {
+pub(super) fn assert_whole(cluster: &Cluster, via: usize, (request, wanted): &(Request, &str)) {
     cluster.wait_until("answered with the catalog", || {
         let reply = request.send(cluster.nodes[via].http);
         let (text, log) = (reply.text(), || cluster.log(via));

@@ -147,6 +147,11 @@ pub fn start(
                 traces::searched(response.steps.iter().map(|step| (step.step, step.elapsed)));
                 Message::End(outbox.ending(response))
             }
+            Err(SearchError::Index(error)) if error.is_unfetched() => {
+                tracing::warn!(%error, "cannot search a shard that is being restored");
+                let why = "it is restoring a shard, and cold storage fails";
+                Message::Failed(PartFailure::Broken(why.to_owned()))
+            }
             Err(SearchError::Index(error)) => {
                 tracing::error!(%error, "a search failed");
                 Message::Failed(PartFailure::Broken(

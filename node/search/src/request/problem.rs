@@ -2,6 +2,7 @@
 
 use aeterna_access::audit::BrokenLog;
 use aeterna_access::policy::PolicyError;
+use aeterna_index::IndexError;
 use aeterna_index::search::SearchError;
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody, Refusal};
 use aeterna_node_api::search::{Skipped, Span};
@@ -235,6 +236,7 @@ impl From<SearchError> for Problem {
             SearchError::Cancelled => {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "cancelled", message)
             }
+            SearchError::Index(error) if error.is_unfetched() => unfetched(&error),
             SearchError::Index(error) => {
                 tracing::error!(%error, "a search failed");
                 Self::internal()
@@ -281,8 +283,20 @@ impl From<OperationError> for Problem {
     }
 }
 
+/// The error's own message names a local file, so it is only logged.
+fn unfetched(error: &IndexError) -> Problem {
+    tracing::warn!(%error, "cannot read a shard that is being restored");
+    let detail = "the shard is being restored, and cold storage does not answer; try again later";
+    Problem::unavailable("shard-unavailable", detail)
+}
+
 impl From<ManagerError> for Problem {
     fn from(error: ManagerError) -> Self {
+        if let ManagerError::Index(error) = &error
+            && error.is_unfetched()
+        {
+            return unfetched(error);
+        }
         let status = status_of(error.code());
         if status == StatusCode::INTERNAL_SERVER_ERROR {
             tracing::error!(%error, code = error.code(), "an operation on repositories failed");

@@ -1,5 +1,6 @@
 //! The state that this node gossips to the others, and measurements of its machine.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
@@ -41,7 +42,11 @@ pub fn leads(status: &consensus::Status) -> bool {
 }
 
 pub(super) fn holdings(manager: &RepoManager) -> Holdings {
-    aeterna_host::holdings(&manager.disk_report(), manager.catalog().is_available())
+    let catalog = manager.catalog();
+    let mut holdings = aeterna_host::holdings(&manager.disk_report(), catalog.is_available());
+    holdings.lacks_connections = catalog.lacks_connections();
+    holdings.searched_while_restoring.extend(manager.searched_restores().into_iter().map(ShardId));
+    holdings
 }
 
 impl Cluster {
@@ -53,7 +58,7 @@ impl Cluster {
         let map = self.map();
         let is_mine =
             |shard| map.shard(shard).is_some_and(|shard| shard.owner.as_ref() == Some(&self.name));
-        let copies = held.iter().filter(|held| held.following.is_some());
+        let copies = self.whole_copies(&held).into_iter();
         let sizes = copies.map(|held| (ShardId(held.shard), held.bytes));
         let disk = disk(&self.data);
         Facts {
@@ -75,6 +80,12 @@ impl Cluster {
         }
     }
 
+    pub(super) fn whole_copies<'a>(&self, held: &'a [ShardStatus]) -> Vec<&'a ShardStatus> {
+        let partial = self.manager.searched_restores();
+        let copies = held.iter().filter(|held| held.following.is_some());
+        copies.filter(|held| !partial.contains(&held.shard)).collect()
+    }
+
     fn known_voters(&self) -> Option<KnownVoters> {
         let electorate =
             Some(self.consensus.status().electorate).filter(|known| known.is_settled)?;
@@ -92,7 +103,8 @@ impl Cluster {
         }
     }
 
-    /// Returns the progress of shards that are being restored to this disk.
+    /// Returns the progress of shards that are being restored to this disk: of those that are furthest, as most may
+    /// wait for their turn.
     fn restoring(&self, held: &[ShardStatus]) -> BTreeMap<ShardId, RestoreProgress> {
         let active = self.supervisor.status().doing;
         let restoring = held.iter().filter_map(|held| {
@@ -104,6 +116,8 @@ impl Cluster {
             let elapsed_ms = u64::try_from(elapsed_ms).unwrap_or(u64::MAX);
             Some((shard, RestoreProgress { done, total, elapsed_ms }))
         });
-        restoring.collect()
+        let mut restoring: Vec<_> = restoring.collect();
+        restoring.sort_by_key(|(_, progress)| Reverse(progress.done));
+        restoring.into_iter().take(RestoreProgress::MAX_GOSSIPED).collect()
     }
 }

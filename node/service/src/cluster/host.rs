@@ -59,6 +59,10 @@ impl LocalShards for Host {
         self.manager.shard_states()
     }
 
+    fn searches_while_restoring(&self) -> bool {
+        true
+    }
+
     fn left_behind(&self) -> Vec<u32> {
         self.manager.shards_left_behind()
     }

@@ -1,5 +1,6 @@
 //! Starts the cluster components of this node, keeps them running, and shuts them down.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -132,6 +133,7 @@ impl Opening {
             };
         let host = Host::new(Arc::clone(&manager), Arc::clone(&metrics));
         let restores = usize::try_from(config.concurrent_restores).unwrap_or(usize::MAX);
+        manager.limit_restores(restores);
         let copies = usize::try_from(config.cluster_replicas).unwrap_or(1);
         let rebalance = config.rebalance_auto;
         let rules = Rules { heartbeat_timeout, copies, rebalance, ..Rules::default() };
@@ -307,8 +309,14 @@ impl Cluster {
     }
 
     async fn publish_facts(&self) {
+        let mut searched = BTreeSet::new();
         loop {
-            self.membership.update_holdings(&holdings(&self.manager)).await;
+            let mut holdings = holdings(&self.manager);
+            // A restored shard stays listed until the facts say that it is served, so that no peer sees it as neither.
+            let before =
+                std::mem::replace(&mut searched, holdings.searched_while_restoring.clone());
+            holdings.searched_while_restoring.extend(before);
+            self.membership.update_holdings(&holdings).await;
             self.membership.update(self.facts()).await;
             tokio::time::sleep(PUBLISH_INTERVAL).await;
         }

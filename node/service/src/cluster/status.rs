@@ -63,6 +63,7 @@ impl Cluster {
     /// Sets the metrics of the cluster's state.
     pub fn measure(&self) {
         self.metrics.set(&self.gauges());
+        self.metrics.set_search_fetches(self.cold.fetched_for_searches());
         self.metrics.set_missing_copies(self.view().missing_copies().len());
     }
 
@@ -158,7 +159,8 @@ impl Cluster {
         let raft = self.consensus.status();
         let alive = view.peers.values().filter(|peer| peer.alive());
         let held = self.manager.shard_states();
-        let copies = || held.iter().filter_map(|held| held.following);
+        let whole = self.whole_copies(&held);
+        let copies = || whole.iter().filter_map(|held| held.following);
         let is_ahead = |held: &&ShardStatus| {
             held.following.is_none() && held.uploaded_generation.unwrap_or(0) != held.generation
                 || self.manager.has_commits_to_upload(held.shard)
@@ -331,6 +333,9 @@ impl StatusInputs {
             (Some(owner), None, _) => {
                 ("unavailable", Some(format!("{owner} is dead; another node is to take over")))
             }
+            (Some(owner), Some(_), None) if self.is_searched_while_restoring(owner, id) => {
+                ("restoring", Some(format!("{owner} to download it; meanwhile it is searched")))
+            }
             (Some(owner), Some(_), None) => ("restoring", Some(format!("{owner} to open it"))),
             (Some(owner), Some(peer), Some(_)) if peer.suspected && *owner != self.me => {
                 ("suspected", Some(format!("{owner}, which is slow to answer or gone")))
@@ -407,7 +412,13 @@ impl Cluster {
             .iter()
             .filter(|shard| matches!(&*shard.state, "restoring" | "unavailable" | "unassigned"))
             .partition(|shard| !view.copies_of(shard.shard).holders.is_empty());
-        let not_served = not_served.len();
+        let is_searched = |shard: &&&Shard| {
+            let id = ShardId(shard.shard);
+            let owner = view.map.shard(id).and_then(|entry| entry.owner.as_ref());
+            owner.is_some_and(|owner| view.is_searched_while_restoring(owner, id))
+        };
+        let from_cold_storage = not_served.iter().filter(is_searched).count();
+        let not_served = not_served.len() - from_cold_storage;
         if not_served > 0 {
             health = Health::Red;
             reasons.push(format!("{not_served} of {shards} shards are not served"));
@@ -418,7 +429,9 @@ impl Cluster {
             reasons.push(reason);
         };
         self.database_warning(view).into_iter().for_each(&mut yellow);
+        self.connections_warning(view).into_iter().for_each(&mut yellow);
         for (count, what) in [
+            (from_cold_storage, "are searched from cold storage while they are restored"),
             (with_replica.len(), "are searched in replicas until an owner has opened them"),
             (of("suspected"), "are owned by nodes that are slow to answer or gone"),
             (of("read-only"), "are read-only until their owners can reach the database"),
@@ -486,6 +499,22 @@ impl Cluster {
             format!(
                 "{} cannot reach the database: searches and reads go on, but changes are refused and pushes are not \
                  indexed",
+                Vec::from_iter(names).join(", ")
+            )
+        })
+    }
+
+    fn connections_warning(&self, view: &StatusInputs) -> Option<String> {
+        let refused = view.reports().filter(|(_, held)| held.lacks_connections);
+        let mut names: BTreeSet<&str> = refused.map(|(name, _)| name.as_str()).collect();
+        if self.manager.catalog().lacks_connections() {
+            names.insert(self.name.as_str());
+        }
+        (!names.is_empty()).then(|| {
+            format!(
+                "the database refuses further connections of {}, so requests wait or fail: raise its \
+                 `max_connections` (or the role's or pooler's limit) to `database_connections` for each node, or \
+                 lower that setting",
                 Vec::from_iter(names).join(", ")
             )
         })

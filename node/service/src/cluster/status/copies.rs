@@ -1,9 +1,10 @@
 //! The part of the status that comes from what the nodes report about their disks.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use aeterna_cluster::copies::{Cause, Copies, MissingCopy};
-use aeterna_cluster::gossip::Holdings;
+use aeterna_cluster::gossip::{Holdings, Peer};
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_node_api::cluster::{self as api, NodeHoldings};
 
@@ -49,6 +50,14 @@ impl StatusInputs {
         self.peers.get(node).is_some_and(|peer| !peer.gone())
     }
 
+    pub(super) fn is_searched_while_restoring(&self, node: &NodeName, shard: ShardId) -> bool {
+        let is_reported = |held: &Arc<Holdings>| held.searched_while_restoring.contains(&shard);
+        let is_restoring =
+            |peer: &Peer| !peer.gone() && !peer.facts.shard_bytes.contains_key(&shard);
+        self.holdings.get(node).is_some_and(is_reported)
+            && self.peers.get(node).is_some_and(is_restoring)
+    }
+
     pub(super) fn copies_of(&self, shard: u32) -> Copies {
         let is_running = |node: &NodeName| self.is_running(node);
         Copies::of(ShardId(shard), self.copies, &self.map, &self.holdings, is_running)
@@ -70,6 +79,9 @@ impl StatusInputs {
             let bytes = held.disk_bytes.iter().map(|(shard, bytes)| (shard.0, *bytes)).collect();
             let mut shown = NodeHoldings::new(node.to_string(), copies, bytes);
             (shown.can_write, shown.reaches_database) = (held.can_write, held.reaches_database);
+            let searched = held.searched_while_restoring.iter();
+            let searched = searched.filter(|shard| self.is_searched_while_restoring(node, **shard));
+            shown.searched_while_restoring.extend(searched.map(|shard| shard.0));
             shown
         };
         self.reports().map(shown).collect()
