@@ -38,7 +38,10 @@ fn hides_results(skipped: &Skipped) -> bool {
         // A lookup of references has this reason if one of its searches has failed.
         "requestFailed",
     ];
-    reasons.contains(&skipped.reason.as_str())
+    // Repositories that wait for their indexing are named; one that disappears during a pipe cannot be.
+    let is_gone =
+        skipped.reason == SkipReason::RepositoryNotIndexed.as_str() && skipped.items.is_empty();
+    is_gone || reasons.contains(&skipped.reason.as_str())
 }
 
 /// The gaps in the pages of one search.
