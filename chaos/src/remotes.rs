@@ -7,12 +7,14 @@ use anyhow::Result;
 use crate::history::{Entry, Push, Span};
 use crate::testbed::Testbed;
 
-/// Lines of random text that give a repository a realistic size.
+/// Lines in a file of random text, which gives a repository a realistic size. Such a file has 51 KB.
 const BALLAST_LINES: u64 = 1500;
-/// One repository in this many has twice the text.
+/// One repository in this many is indexed in two parts.
 const LARGE_ONE_IN: u64 = 12;
-/// Size above which repositories are indexed in parts. It is between the sizes of a normal and a large repository.
-pub(crate) const PART_BYTES: u64 = 75_000;
+/// The most files of random text that fit into one part.
+const FILES_IN_A_PART: usize = 11;
+/// Size above which repositories are indexed in parts.
+pub(crate) const PART_BYTES: u64 = 600_000;
 /// Text in files that every repository has and no commit changes, so that an answer's lines do not depend on its time.
 pub(crate) const STEADY_MARK: &str = "steadyline";
 const STEADY_FILES: u32 = 5;
@@ -27,9 +29,18 @@ pub(crate) struct Remote {
 /// Returns the further files of a normal or a large repository.
 pub(crate) fn ballast(random: &mut Random) -> Vec<(String, String)> {
     let is_large = random.below(LARGE_ONE_IN) == 0;
+    random_files(random, if is_large { FILES_IN_A_PART + 1 } else { 1 })
+}
+
+/// Returns the further files of a repository that fills one part.
+pub(crate) fn ballast_of_a_part(random: &mut Random) -> Vec<(String, String)> {
+    random_files(random, FILES_IN_A_PART)
+}
+
+fn random_files(random: &mut Random, count: usize) -> Vec<(String, String)> {
     let mut line = || format!("{:016x} {:016x}\n", random.next_u64(), random.next_u64());
-    let names = ["ballast.txt", "more.txt"].into_iter().take(1 + usize::from(is_large));
-    names.map(|name| (name.to_owned(), (0..BALLAST_LINES).map(|_| line()).collect())).collect()
+    let mut text = || (0..BALLAST_LINES).map(|_| line()).collect();
+    (1..=count).map(|number| (format!("ballast-{number}.txt"), text())).collect()
 }
 
 /// Returns the lines of a repository that have [`STEADY_MARK`], as `PATH:NUMBER:TEXT`.

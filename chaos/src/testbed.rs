@@ -25,6 +25,8 @@ const GOSSIP_PORT: u16 = 8082;
 pub(crate) const SHARDS: u32 = 24;
 /// Seconds without a heartbeat after which a node is dead.
 pub(crate) const HEARTBEAT_TIMEOUT: u64 = 3;
+/// Limit of each node's downloads, so that the restore of a large shard takes seconds.
+const DOWNLOAD_KIB_PER_SECOND: u64 = 256;
 
 pub(crate) struct Plan {
     pub(crate) program: PathBuf,
@@ -211,6 +213,7 @@ fn environment(
         ("AETERNA_CLUSTER_REPLICAS", plan.replicas.to_string()),
         ("AETERNA_CLUSTER_HEARTBEAT_TIMEOUT_SECONDS", HEARTBEAT_TIMEOUT.to_string()),
         ("AETERNA_CLUSTER_PART_BYTES", PART_BYTES.to_string()),
+        ("AETERNA_COLD_STORAGE_DOWNLOAD_KIB_PER_SECOND", DOWNLOAD_KIB_PER_SECOND.to_string()),
         ("AETERNA_GIT_ALLOW_HTTP", "true".to_owned()),
         ("AETERNA_ALERTS_PRIVATE_HOSTS", SERVERS.to_string()),
         // A long outage must not make a node give up on a repository.

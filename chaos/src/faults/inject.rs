@@ -9,7 +9,8 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use super::forge::without_forge;
-use super::{Kind, Step};
+use super::subject::Placement;
+use super::{Kind, Step, restore};
 use crate::history::{FaultRecord, Micros, Outage, Span};
 use crate::http::Request;
 use crate::network::SERVERS;
@@ -87,7 +88,8 @@ impl Fault<'_> {
                 self.kill(&[victim])
             }
             Kind::KillDuringMove => self.kill_during_move(),
-            Kind::KillDuringRestore => self.kill_during_restore(),
+            Kind::KillDuringRestore => self.during_restore(Self::kill_heir),
+            Kind::BreakStoreDuringRestore => self.during_restore(Self::break_store),
             Kind::KillDuringUpload => self.kill_during_upload(),
             Kind::KillDuringDrain => self.kill_during_drain(),
             Kind::LoseDisk => {
@@ -226,33 +228,56 @@ impl Fault<'_> {
         Ok(Injected { detail: format!("{detail}; {}", done.detail), ..done })
     }
 
-    fn kill_during_restore(&mut self) -> Result<Injected> {
-        let first = self.any();
-        self.testbed.nodes[first].kill()?;
-        let via = self.other(&[first]);
-        let second = self.wait_for_state(|fault| {
-            let status = fault.get(via, "/api/v1/cluster")?;
-            let unhealthy = status["unhealthyShards"].as_array()?.clone();
-            let restoring = unhealthy.iter().filter(|shard| shard["state"] == "restoring");
-            let owners =
-                restoring.filter_map(|shard| fault.testbed.index_of(shard["owner"].as_str()?));
-            owners.filter(|owner| *owner != first).last()
-        });
-        let victims: Vec<usize> = [Some(first), second].into_iter().flatten().collect();
-        if let Some(second) = second {
-            self.testbed.nodes[second].kill()?;
+    /// Kills all holders of a large shard, and calls `disturb` with the node that then searches it from the object store.
+    /// `disturb` returns what it did, and the nodes that it killed.
+    fn during_restore(
+        &mut self,
+        disturb: impl FnOnce(&mut Self, usize) -> Result<Injected>,
+    ) -> Result<Injected> {
+        let testbed = self.testbed;
+        let Placement { shard, owner, replicas } = restore::large_shard(testbed, &mut self.random)?;
+        let mut victims: Vec<usize> = [owner].into_iter().chain(replicas).collect();
+        let (via, names) = (self.other(&victims), self.names(&victims));
+        self.strike();
+        for victim in &victims {
+            testbed.nodes[*victim].kill()?;
         }
+        let heir = self.wait_for_state(|fault| {
+            let status = fault.get(via, "/api/v1/cluster")?;
+            testbed.index_of(restore::heir(&status, shard)?).filter(|heir| !victims.contains(heir))
+        });
+        let done = match heir {
+            Some(heir) => disturb(self, heir)?,
+            None => Injected::new("no restore was seen", &[]),
+        };
+        victims.extend(done.nodes);
         self.wait();
         for victim in &victims {
-            self.testbed.nodes[*victim].start()?;
+            testbed.nodes[*victim].start()?;
         }
-        let detail = match second {
-            Some(second) => {
-                format!("{} killed, then {}, which restored", self.name(first), self.name(second))
-            }
-            None => format!("{} killed; no restore was seen", self.name(first)),
+        Ok(Injected::new(format!("{names} killed with shard {shard}; {}", done.detail), &victims))
+    }
+
+    fn kill_heir(&mut self, heir: usize) -> Result<Injected> {
+        self.testbed.nodes[heir].kill()?;
+        Ok(Injected::new(format!("{} killed while it restored", self.name(heir)), &[heir]))
+    }
+
+    fn break_store(&mut self, heir: usize) -> Result<Injected> {
+        let testbed = self.testbed;
+        let how = if self.random.percent(50) {
+            testbed.store.signal(Signal::SIGSTOP)?;
+            restore::expect_answer(testbed, heir);
+            testbed.store.signal(Signal::SIGCONT)?;
+            "paused"
+        } else {
+            std::thread::scope(|scope| {
+                scope.spawn(|| restore::expect_answer(testbed, heir));
+                testbed.store.restart(Signal::SIGKILL)
+            })?;
+            "was killed"
         };
-        Ok(Injected::new(detail, &victims))
+        Ok(Injected::new(format!("the object store {how} while {} restored", self.name(heir)), &[]))
     }
 
     fn kill_during_upload(&mut self) -> Result<Injected> {

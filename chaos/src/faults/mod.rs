@@ -2,6 +2,8 @@
 
 mod forge;
 mod inject;
+mod restore;
+mod subject;
 
 use aeterna_testkit::Random;
 use clap::ValueEnum;
@@ -18,7 +20,7 @@ pub(crate) enum Kind {
     KillLeader,
     /// SIGKILL during a shard move: of the owner, the next owner or the leader
     KillDuringMove,
-    /// SIGKILL of a node, then of one that restores its shards
+    /// SIGKILL of all holders of a large shard, then of the node that searches it while restoring it
     KillDuringRestore,
     /// SIGKILL of a node with pending uploads
     KillDuringUpload,
@@ -52,6 +54,8 @@ pub(crate) enum Kind {
     RollingRestart,
     /// The forge goes away after a push, and the repository's owner is killed and loses its disk
     LoseForge,
+    /// SIGKILL of all holders of a large shard; the object store is paused or killed while the shard is searched from it
+    BreakStoreDuringRestore,
 }
 
 impl Kind {
