@@ -4,15 +4,17 @@
 //! unindexed repositories, and then the index. In this order, each visible repository is either listed as unindexed or
 //! already in the index.
 //!
-//! `visible` is always locked before `unindexed` or `outdated`; those two are never locked together.
+//! `visible` is always locked before `unindexed` or `outdated`; those two are never locked together. `changes` is
+//! locked last, and written before the lock of the change is released.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use aeterna_index::search::{NotInIndex, UnindexedRepository, Visible};
-use aeterna_index::{RepositoryId, ShardSet};
+use aeterna_index::{ChangeLog, RepositoryId, ShardSet};
 use parking_lot::{Mutex, RwLock};
 
+use super::RepoManager;
 use crate::catalog::Record;
 use crate::repository::{Repository, State};
 
@@ -31,12 +33,49 @@ pub(crate) struct Visibility {
     /// Names of repositories whose index is behind the catalog: in a copy that lacks an upload, or because the shard's
     /// previous owner died before its last upload.
     outdated: Mutex<HashMap<RepositoryId, String>>,
+    /// Repositories whose entry in `visible` or `unindexed` has changed.
+    changes: Mutex<ChangeLog>,
+}
+
+impl RepoManager {
+    /// Like [`Self::visible`], with the log of the changes that have led to exactly this set. The log also has the changes
+    /// of [`Self::unindexed`].
+    pub fn visible_with_changes(&self, tenant: &str) -> (Arc<HashSet<RepositoryId>>, ChangeLog) {
+        self.inner.visibility.with_changes(tenant)
+    }
 }
 
 impl Visibility {
     pub(crate) fn new(index: Arc<ShardSet>, is_cluster: bool) -> Self {
-        let (visible, unindexed, outdated) = Default::default();
-        Self { index, is_cluster, visible, unindexed, outdated }
+        let (visible, unindexed, outdated, changes) = Default::default();
+        Self { index, is_cluster, visible, unindexed, outdated, changes }
+    }
+
+    fn with_changes(&self, tenant: &str) -> (Arc<HashSet<RepositoryId>>, ChangeLog) {
+        let visible = self.visible.read();
+        (visible.get(tenant).cloned().unwrap_or_default(), self.changes.lock().clone())
+    }
+
+    fn log(&self, id: RepositoryId) {
+        self.changes.lock().push(id);
+    }
+
+    /// Shows or hides a repository in searches. Returns whether that changed anything.
+    fn change_visible(
+        &self,
+        visible: &mut ByTenant,
+        tenant: &str,
+        (id, is_visible): (RepositoryId, bool),
+    ) -> bool {
+        let ids = visible.entry(tenant.to_owned()).or_default();
+        // Running searches share the set, so `make_mut` copies it. Avoid that if nothing changes.
+        let changes = ids.contains(&id) != is_visible;
+        if changes {
+            let ids = Arc::make_mut(ids);
+            _ = if is_visible { ids.insert(id) } else { ids.remove(&id) };
+            self.log(id);
+        }
+        changes
     }
 
     pub(crate) fn of_tenant(&self, tenant: &str) -> Visible {
@@ -47,12 +86,12 @@ impl Visibility {
     /// Shows a repository in searches. Returns whether it was hidden.
     pub(crate) fn show(&self, tenant: &str, id: RepositoryId) -> bool {
         let mut visible = self.visible.write();
-        change_visible(&mut visible, tenant, (id, true))
+        self.change_visible(&mut visible, tenant, (id, true))
     }
 
     pub(crate) fn hide(&self, tenant: &str, id: RepositoryId) {
         let mut visible = self.visible.write();
-        change_visible(&mut visible, tenant, (id, false));
+        self.change_visible(&mut visible, tenant, (id, false));
         self.forget_unindexed(id);
     }
 
@@ -80,13 +119,12 @@ impl Visibility {
         let in_shard = |id: &RepositoryId| self.index.number_of(*id) == shard;
         for (tenant, ids) in visible.iter_mut() {
             let wanted = wanted.remove(tenant.as_str()).unwrap_or_default();
-            let known = ids.iter().filter(|id| in_shard(id));
-            // Running searches share the set, so `make_mut` copies it. Avoid that if nothing changes.
-            if known.clone().count() != wanted.len() || !known.clone().all(|id| wanted.contains(id))
-            {
+            let gone = ids.iter().filter(|id| in_shard(id) && !wanted.contains(id));
+            let changed: Vec<RepositoryId> = gone.chain(wanted.difference(ids)).copied().collect();
+            for id in changed {
                 let ids = Arc::make_mut(ids);
-                ids.retain(|id| !in_shard(id));
-                ids.extend(wanted);
+                _ = if wanted.contains(&id) { ids.insert(id) } else { ids.remove(&id) };
+                self.log(id);
             }
         }
         self.retain_in_shard(shard, &present, &present);
@@ -98,7 +136,7 @@ impl Visibility {
         let mut visible = self.visible.write();
         if is_current() {
             for Record { repository, removed, .. } in records {
-                change_visible(&mut visible, &repository.tenant, (repository.id, !removed));
+                self.change_visible(&mut visible, &repository.tenant, (repository.id, !removed));
             }
         }
     }
@@ -108,7 +146,7 @@ impl Visibility {
     pub(crate) fn show_new(&self, record: &Record) -> bool {
         let mut visible = self.visible.write();
         let repository = &record.repository;
-        let is_new = change_visible(&mut visible, &repository.tenant, (repository.id, true));
+        let is_new = self.change_visible(&mut visible, &repository.tenant, (repository.id, true));
         if is_new {
             self.note_unindexed(record);
         }
@@ -145,6 +183,7 @@ impl Visibility {
         if !is_full || why != NotInIndex::Archived {
             // This copies the map if a running search uses it.
             Arc::make_mut(&mut *unindexed).insert(id, one);
+            self.log(id);
         }
     }
 
@@ -158,6 +197,7 @@ impl Visibility {
         if unindexed.get(&info.id).is_some_and(|one| (&one.info, &one.texts) != (&info, &texts))
             && let Some(one) = Arc::make_mut(&mut *unindexed).get_mut(&info.id)
         {
+            self.log(info.id);
             (one.info, one.texts) = (info, texts);
         }
     }
@@ -169,6 +209,7 @@ impl Visibility {
             && let Some(one) = Arc::make_mut(&mut *unindexed).get_mut(&id)
         {
             one.why = NotInIndex::Failed;
+            self.log(id);
         }
     }
 
@@ -176,13 +217,16 @@ impl Visibility {
         let mut unindexed = self.unindexed.lock();
         if unindexed.contains_key(&id) {
             Arc::make_mut(&mut *unindexed).remove(&id);
+            self.log(id);
         }
     }
 
     fn retain_unindexed(&self, keep: impl Fn(&RepositoryId) -> bool) {
         let mut unindexed = self.unindexed.lock();
-        if !unindexed.keys().all(&keep) {
-            Arc::make_mut(&mut *unindexed).retain(|id, _| keep(id));
+        let gone: Vec<RepositoryId> = unindexed.keys().copied().filter(|id| !keep(id)).collect();
+        for id in gone {
+            Arc::make_mut(&mut *unindexed).remove(&id);
+            self.log(id);
         }
     }
 
@@ -242,25 +286,9 @@ impl Visibility {
     }
 
     pub(crate) fn forget_shard(&self, shard: u32) {
-        for ids in self.visible.write().values_mut() {
-            Arc::make_mut(ids).retain(|id| self.index.number_of(*id) != shard);
-        }
-        self.retain_in_shard(shard, &HashSet::new(), &HashSet::new());
+        self.show_only(shard, || true, std::iter::empty());
     }
 }
 
-/// Shows or hides a repository in searches. Returns whether that changed anything.
-fn change_visible(
-    visible: &mut ByTenant,
-    tenant: &str,
-    (id, is_visible): (RepositoryId, bool),
-) -> bool {
-    let ids = visible.entry(tenant.to_owned()).or_default();
-    // Running searches share the set, so `make_mut` copies it. Avoid that if nothing changes.
-    let changes = ids.contains(&id) != is_visible;
-    if changes {
-        let ids = Arc::make_mut(ids);
-        _ = if is_visible { ids.insert(id) } else { ids.remove(&id) };
-    }
-    changes
-}
+#[cfg(test)]
+mod tests;

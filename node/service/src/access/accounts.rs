@@ -2,7 +2,7 @@
 //! linked to a repository that the caller may find.
 
 use std::collections::HashSet;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use aeterna_access::policy::{PerCaller, PolicyEvaluator, RepositoryAttributes};
 use aeterna_access::{Action, Caller};
@@ -20,15 +20,16 @@ pub struct VisibleAccounts(PerCaller<CacheInputs, Arc<HashSet<RepositoryId>>>);
 /// Everything besides the caller that the result depends on.
 struct CacheInputs {
     policies: Arc<PolicyEvaluator>,
-    readers: Option<Arc<Readers>>,
+    /// Changed readers get a new address while this exists. An `Arc` would make each change copy them.
+    readers: Option<Weak<Readers>>,
     /// The repositories that contain the tenant's account documents.
     of_tenant: Arc<HashSet<RepositoryId>>,
 }
 
 impl PartialEq for CacheInputs {
     fn eq(&self, other: &Self) -> bool {
-        let readers = |basis: &Self| basis.readers.as_ref().map(Arc::as_ptr);
-        Arc::ptr_eq(&self.policies, &other.policies)
+        let readers = |basis: &Self| basis.readers.as_ref().map(Weak::as_ptr);
+        self.policies.fingerprint() == other.policies.fingerprint()
             && readers(self) == readers(other)
             && Arc::ptr_eq(&self.of_tenant, &other.of_tenant)
     }
@@ -42,9 +43,10 @@ impl VisibleAccounts {
         of_tenant: Visible,
     ) -> Visible {
         let Visible::Only(of_tenant) = of_tenant else { return Visible::Only(Arc::default()) };
-        let basis = CacheInputs { policies, readers, of_tenant };
+        let basis =
+            CacheInputs { policies, readers: readers.as_ref().map(Arc::downgrade), of_tenant };
         Visible::Only(self.0.get(caller, basis, |caller, basis| {
-            let mut visible = find(basis, caller);
+            let mut visible = find(&basis.policies, readers.as_deref(), caller);
             if !visible.is_empty() {
                 visible.extend(basis.of_tenant.iter().copied());
             }
@@ -54,10 +56,11 @@ impl VisibleAccounts {
 }
 
 fn find(
-    CacheInputs { policies, readers, .. }: &CacheInputs,
+    policies: &PolicyEvaluator,
+    readers: Option<&Readers>,
     caller: &Caller,
 ) -> HashSet<RepositoryId> {
-    let Some(readers) = readers.as_deref() else { return HashSet::new() };
+    let Some(readers) = readers else { return HashSet::new() };
     let is_allowed = |id| forges_allow(Some(readers), caller, id);
     let sources = readers.accounts.iter().filter(|source| source.tenant == caller.tenant);
     let shown: Vec<&AccountSource> =

@@ -51,8 +51,8 @@ pub use self::replay::Preview;
 pub use self::settings::AccessError;
 use self::sign_in::SignInMethods;
 pub use self::sign_in::{SignInFailure, encode_caller};
-use self::visible::VisibleSets;
 pub use self::visible::attributes_of;
+use self::visible::{Inputs, VisibleSets};
 use crate::config::suggestion;
 
 const EXPIRE_EVERY: Duration = Duration::from_secs(3600);
@@ -187,20 +187,18 @@ impl Access {
             About::Code | About::Any => caller.tenant.clone(),
             About::Tickets(_) => collection(&caller.tenant, ISSUES),
         };
+        if let Some(control) = self.control_of(caller) {
+            let known_as = Caller { tenant: collection, ..caller.clone() };
+            let read = || Inputs::now(&self.manager, control, &known_as.tenant);
+            let unindexed = || self.manager.unindexed();
+            return Visible::Only(control.visible.of((caller, &known_as), read, unindexed));
+        }
         let of_tenant = self.manager.visible(&collection);
-        match self.control_of(caller) {
-            Some(control) => {
-                let (policies, readers) = (control.policies.now(), control.readers.now());
-                let known_as = Caller { tenant: collection, ..caller.clone() };
-                let callers = (caller, &known_as);
-                control.visible.of(&self.manager, (policies, readers), callers, of_tenant)
-            }
-            None => match self.confinement(caller) {
-                Some(ids) => Visible::Only(Arc::new(
-                    ids.iter().copied().filter(|id| of_tenant.contains(id)).collect(),
-                )),
-                None => of_tenant,
-            },
+        match self.confinement(caller) {
+            Some(ids) => Visible::Only(Arc::new(
+                ids.iter().copied().filter(|id| of_tenant.contains(id)).collect(),
+            )),
+            None => of_tenant,
         }
     }
 

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use aeterna_access::{Caller, SignIn};
-use aeterna_index::RepositoryId;
+use aeterna_index::{ChangeLog, RepositoryId};
 use aeterna_repo::ManagerError;
-use aeterna_repo::catalog::{Catalog, CatalogError, Readers, ReadersVersion};
+use aeterna_repo::catalog::{
+    Catalog, CatalogError, ReaderTables, Readers, ReadersUpdate, ReadersVersion,
+};
 use parking_lot::RwLock;
 use tokio::sync::Mutex;
 
@@ -14,27 +16,34 @@ use super::Access;
 pub struct ForgeReaders {
     loaded: RwLock<VersionedReaders>,
     /// Held during a reload, so that older permissions never replace newer ones.
-    loading: Mutex<()>,
+    loading: Mutex<ReaderTables>,
 }
 
+#[derive(Default)]
 struct VersionedReaders {
     version: Option<ReadersVersion>,
+    /// Whether a reload has changed the readers and has not ended.
+    is_unfinished: bool,
+    changes: ChangeLog,
     /// `None` if no forge restricts access.
     now: Option<Arc<Readers>>,
 }
 
 impl ForgeReaders {
     pub async fn load(catalog: &Catalog) -> Result<Self, CatalogError> {
-        let loaded = Self {
-            loaded: RwLock::new(VersionedReaders { version: None, now: None }),
-            loading: Mutex::new(()),
-        };
+        let loaded = Self { loaded: RwLock::default(), loading: Mutex::default() };
         loaded.refresh(catalog).await?;
         Ok(loaded)
     }
 
     pub fn now(&self) -> Option<Arc<Readers>> {
         self.loaded.read().now.clone()
+    }
+
+    /// Like [`Self::now`], with the log of their changes.
+    pub fn with_changes(&self) -> (Option<Arc<Readers>>, ChangeLog) {
+        let loaded = self.loaded.read();
+        (loaded.now.clone(), loaded.changes.clone())
     }
 
     /// Returns whether a repository may be hidden because of outdated permissions: it has no
@@ -47,8 +56,7 @@ impl ForgeReaders {
             && (has_none(&id) || readers.issues.get(&id).is_some_and(has_none))
     }
 
-    /// Reloads the permissions if their version has changed. After an error, the old permissions
-    /// remain.
+    /// Loads the changes of the permissions if their version has changed. After an error, the old permissions remain.
     pub async fn refresh(&self, catalog: &Catalog) -> Result<(), CatalogError> {
         self.refresh_to(catalog, catalog.readers_version().await?).await
     }
@@ -59,7 +67,11 @@ impl ForgeReaders {
         catalog: &Catalog,
         version: Option<ReadersVersion>,
     ) -> Result<(), CatalogError> {
-        self.reload_unless(catalog, || self.loaded.read().version == version).await
+        let is_current = || {
+            let loaded = self.loaded.read();
+            loaded.version == version && !loaded.is_unfinished
+        };
+        self.reload_unless(catalog, is_current).await
     }
 
     /// Returns whether none of these repositories is hidden only because it is newer than the loaded permissions.
@@ -76,7 +88,7 @@ impl ForgeReaders {
         if is_current() {
             return Ok(());
         }
-        let _loading = self.loading.lock().await;
+        let mut tables = self.loading.lock().await;
         // Concurrent callers share one reload.
         if is_current() {
             return Ok(());
@@ -91,11 +103,21 @@ impl ForgeReaders {
                  `aeterna connect list` shows why"
             );
         }
-        let now = match version {
-            Some(_) => Some(Arc::new(catalog.readers().await?)),
-            None => None,
+        if version.is_none() {
+            *tables = ReaderTables::default();
+            *self.loaded.write() = VersionedReaders::default();
+            return Ok(());
+        }
+        let mut apply = |update: ReadersUpdate| {
+            let mut loaded = self.loaded.write();
+            let VersionedReaders { is_unfinished, changes, now, .. } = &mut *loaded;
+            update.apply(now.get_or_insert_default(), changes);
+            *is_unfinished = true;
         };
-        *self.loaded.write() = VersionedReaders { version, now };
+        let rows = catalog.follow_readers(&mut tables, &mut apply).await?;
+        tracing::debug!(rows, "read the permissions of forges");
+        let mut loaded = self.loaded.write();
+        (loaded.version, loaded.is_unfinished) = (version, false);
         Ok(())
     }
 }

@@ -1,67 +1,135 @@
-//! Computes which repositories a caller may find, by the policies and the forges' permissions, and
-//! caches the result until one of its inputs changes.
+//! Computes which repositories a caller may find, by the policies and the forges' permissions.
+//!
+//! The result is kept for each caller. Each input that describes single repositories has a [`ChangeLog`], and only the
+//! logged repositories are decided again. A push logs nothing. All are decided again if the policies or the open shards
+//! change, or if a log no longer reaches back to the caller's last request.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::policy::{PerCaller, PolicyEvaluator, RepositoryAttributes};
 use aeterna_access::{Action, Caller};
-use aeterna_index::search::{UnindexedRepository, Visible};
-use aeterna_index::{ForgeTexts, RepositoryId, RepositoryInfo, Snapshot};
+use aeterna_index::search::UnindexedRepository;
+use aeterna_index::{
+    ChangeLog, ForgeTexts, LogPosition, RepositoryId, RepositoryInfo, Shard, Snapshot,
+};
 use aeterna_node_api::json;
 use aeterna_repo::catalog::Readers;
 use aeterna_repo::collection::{is_of_issues, tenant_of};
 use aeterna_repo::{RepoManager, Repository};
+use parking_lot::Mutex;
 use uuid::Uuid;
 
+use super::Control;
 use super::readers::forges_allow;
 use crate::cache::{Cache, Digester, Key, Kind, Lookup};
 
 /// How long to wait for another thread that computes the same set.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Visible repositories by caller. Memory caches them for recent callers, and Redis, if configured,
+type Ids = Arc<HashSet<RepositoryId>>;
+type Unindexed = Arc<BTreeMap<RepositoryId, UnindexedRepository>>;
+type Description<'a> = (&'a RepositoryInfo, &'a ForgeTexts);
+
+/// Visible repositories by caller. Memory keeps them for recent callers, and Redis, if configured,
 /// for all callers.
 pub struct VisibleSets {
-    last: PerCaller<CacheInputs, Arc<HashSet<RepositoryId>>>,
+    last: PerCaller<(), Arc<Mutex<Option<VisibleSet>>>>,
     cache: Arc<Cache>,
 }
 
-/// Everything besides the caller that the result depends on.
-struct CacheInputs {
-    policies: Arc<PolicyEvaluator>,
-    readers: Option<Arc<Readers>>,
-    of_tenant: Arc<HashSet<RepositoryId>>,
-    /// Generations of the shards, which contain the repositories' attributes.
-    generations: Vec<(u32, u64)>,
+/// A caller's repositories, and the changes that they reflect.
+struct VisibleSet {
+    ids: Ids,
+    /// Fingerprint of the policies.
+    policies: String,
+    readers: LogPosition,
+    repositories: LogPosition,
+    shards: Vec<LogPosition>,
 }
 
-impl PartialEq for CacheInputs {
-    fn eq(&self, other: &Self) -> bool {
-        let readers = |basis: &Self| basis.readers.as_ref().map(Arc::as_ptr);
-        Arc::ptr_eq(&self.policies, &other.policies)
-            && readers(self) == readers(other)
-            // Comparing addresses is enough: this cache holds a reference, so a changed set is
-            // always a new allocation.
-            && Arc::ptr_eq(&self.of_tenant, &other.of_tenant)
-            && self.generations == other.generations
+/// Everything besides the caller and [`Descriptions`] that the result depends on.
+pub(super) struct Inputs {
+    policies: Arc<PolicyEvaluator>,
+    readers: Option<Arc<Readers>>,
+    reader_changes: ChangeLog,
+    of_tenant: Ids,
+    /// Changes of `of_tenant` and of the unindexed repositories.
+    repository_changes: ChangeLog,
+    shards: Vec<(Arc<Shard>, ChangeLog)>,
+}
+
+impl Inputs {
+    pub(super) fn now(manager: &RepoManager, control: &Control, collection: &str) -> Self {
+        let (of_tenant, repository_changes) = manager.visible_with_changes(collection);
+        let (readers, reader_changes) = control.readers.with_changes();
+        let (policies, shards) = (control.policies.now(), with_changes(manager.index().shards()));
+        Self { policies, readers, reader_changes, of_tenant, repository_changes, shards }
+    }
+
+    /// Returns the repositories that have changed since a set was computed, and those whose readers have. `None` if any
+    /// may have.
+    fn changes_since(
+        &self,
+        set: &VisibleSet,
+    ) -> Option<(HashSet<RepositoryId>, HashSet<RepositoryId>)> {
+        if set.policies != self.policies.fingerprint() || set.shards.len() != self.shards.len() {
+            return None;
+        }
+        let mut changed: HashSet<_> = self.repository_changes.since(set.repositories)?.collect();
+        for ((_, changes), position) in self.shards.iter().zip(&set.shards) {
+            if changes.end() != *position {
+                changed.extend(changes.since(*position)?);
+            }
+        }
+        Some((changed, self.reader_changes.since(set.readers)?.collect()))
+    }
+
+    fn set_of(&self, ids: Ids) -> VisibleSet {
+        VisibleSet {
+            ids,
+            policies: self.policies.fingerprint().to_owned(),
+            readers: self.reader_changes.end(),
+            repositories: self.repository_changes.end(),
+            shards: self.shards.iter().map(|(_, changes)| changes.end()).collect(),
+        }
     }
 }
 
-struct LocalRepositories {
-    unindexed: Arc<BTreeMap<RepositoryId, UnindexedRepository>>,
+fn with_changes(shards: Vec<Arc<Shard>>) -> Vec<(Arc<Shard>, ChangeLog)> {
+    let with_changes = |shard: Arc<Shard>| {
+        let changes = shard.description_changes();
+        (shard, changes)
+    };
+    shards.into_iter().map(with_changes).collect()
+}
+
+/// The attributes of this node's repositories. They are read after the logs, and thus have all logged changes.
+struct Descriptions {
+    unindexed: Unindexed,
     snapshots: Vec<(u32, Arc<Snapshot>)>,
 }
 
-impl LocalRepositories {
-    fn now(manager: &RepoManager) -> Self {
-        // The order matters: a repository that is indexed between the two reads then appears in at
-        // least one of them.
-        let unindexed = manager.unindexed();
-        let shards = manager.index().shards();
-        let snapshots = shards.iter().map(|shard| (shard.number(), shard.snapshot())).collect();
-        Self { unindexed, snapshots }
+impl Descriptions {
+    /// A repository that is indexed after `unindexed` was read appears in both.
+    fn now(unindexed: Unindexed, inputs: &Inputs) -> Self {
+        let snapshots = inputs.shards.iter().map(|(shard, _)| (shard.number(), shard.snapshot()));
+        Self { unindexed, snapshots: snapshots.collect() }
+    }
+
+    fn all(&self) -> impl Iterator<Item = Description<'_>> {
+        let indexed = self.snapshots.iter().flat_map(|(_, snapshot)| snapshot.described());
+        self.unindexed.values().map(|one| (&one.info, &one.texts)).chain(indexed)
+    }
+
+    fn of(&self, id: RepositoryId) -> impl Iterator<Item = Description<'_>> {
+        let indexed = self.snapshots.iter().filter_map(move |(_, one)| one.description(id));
+        self.unindexed.get(&id).map(|one| (&one.info, &one.texts)).into_iter().chain(indexed)
+    }
+
+    fn parts(&self) -> impl Iterator<Item = &RepositoryInfo> {
+        self.snapshots.iter().flat_map(|(_, snapshot)| snapshot.parts())
     }
 }
 
@@ -70,34 +138,89 @@ impl VisibleSets {
         Self { last: PerCaller::default(), cache }
     }
 
-    pub fn of(
+    /// `known_as` is the cache key: the caller with the collection as its tenant, so that each collection has a separate
+    /// entry.
+    pub(super) fn of(
         &self,
-        manager: &RepoManager,
-        (policies, readers): (Arc<PolicyEvaluator>, Option<Arc<Readers>>),
-        // `known_as` is the cache key: the caller with the collection as its tenant, so that each
-        // collection has a separate entry.
         (caller, known_as): (&Caller, &Caller),
-        of_tenant: Visible,
-    ) -> Visible {
-        let Visible::Only(of_tenant) = of_tenant else { return Visible::Only(Arc::default()) };
-        let basis = CacheInputs { policies, readers, of_tenant, generations: generations(manager) };
-        Visible::Only(self.last.get(known_as, basis, |known_as, basis| {
-            let known = LocalRepositories::now(manager);
-            let visible = match self.key(known_as, basis, &known) {
-                Some(key) => {
-                    let mut visible = self.read_or_find(key, || find(&known, basis, caller));
-                    // Redis is not trusted: drop repositories of other tenants.
-                    visible.retain(|id| basis.of_tenant.contains(id));
-                    visible
-                }
-                None => find(&known, basis, caller),
-            };
-            match visible.len() == basis.of_tenant.len() {
-                // Callers who may find the whole tenant share one set.
-                true => Arc::clone(&basis.of_tenant),
-                false => Arc::new(visible),
+        inputs: impl FnOnce() -> Inputs,
+        unindexed: impl FnOnce() -> Unindexed,
+    ) -> Ids {
+        let last = self.last.get(known_as, (), |_, ()| Arc::default());
+        // The inputs are read under the lock, so they are never older than the set.
+        let mut last = last.lock();
+        let inputs = inputs();
+        let changes = last.take().and_then(|set| Some((inputs.changes_since(&set)?, set.ids)));
+        let ids = match changes {
+            Some(((changed, by_forge), ids)) if changed.is_empty() && by_forge.is_empty() => ids,
+            Some(((mut changed, by_forge), ids)) => {
+                let described = Descriptions::now(unindexed(), &inputs);
+                let parts = described.parts().filter(|part| by_forge.contains(&part.whole()));
+                changed.extend(parts.map(|part| part.id));
+                changed.extend(by_forge);
+                let candidates = changed.iter().flat_map(|id| described.of(*id));
+                let found = find(candidates, &inputs, caller);
+                self.update(ids, &changed, &found, &inputs.of_tenant)
             }
-        }))
+            None => {
+                let described = Descriptions::now(unindexed(), &inputs);
+                self.compute((caller, known_as), &inputs, &described)
+            }
+        };
+        *last = Some(inputs.set_of(Arc::clone(&ids)));
+        ids
+    }
+
+    /// Makes a set contain, of the `changed` repositories, exactly those that were `found`.
+    fn update(
+        &self,
+        mut ids: Ids,
+        changed: &HashSet<RepositoryId>,
+        found: &HashSet<RepositoryId>,
+        of_tenant: &Ids,
+    ) -> Ids {
+        let differs = |id: &RepositoryId| ids.contains(id) != found.contains(id);
+        let differing: Vec<RepositoryId> = changed.iter().copied().filter(differs).collect();
+        if differing.is_empty() {
+            return ids;
+        }
+        let added = differing.iter().filter(|id| found.contains(id)).count();
+        let is_all = ids.len() + added - (differing.len() - added) == of_tenant.len();
+        self.cache.sets.change_ids(&mut ids, &differing, |ids| {
+            if is_all {
+                *ids = Arc::clone(of_tenant);
+                return;
+            }
+            // This copies the set only if a running search or another caller has it.
+            let ids = Arc::make_mut(ids);
+            for id in &differing {
+                _ = if found.contains(id) { ids.insert(*id) } else { ids.remove(id) };
+            }
+        });
+        ids
+    }
+
+    fn compute(
+        &self,
+        (caller, known_as): (&Caller, &Caller),
+        inputs: &Inputs,
+        described: &Descriptions,
+    ) -> Ids {
+        let find = || find(described.all(), inputs, caller);
+        let visible = match self.key(known_as, inputs, described) {
+            Some(key) => {
+                let mut visible = self.read_or_find(key, find);
+                // Redis is not trusted: drop repositories of other tenants.
+                visible.retain(|id| inputs.of_tenant.contains(id));
+                visible
+            }
+            None => find(),
+        };
+        match visible.len() == inputs.of_tenant.len() {
+            // Callers who may find the whole tenant share one set.
+            true => Arc::clone(&inputs.of_tenant),
+            false => Arc::new(visible),
+        }
     }
 
     fn read_or_find(
@@ -120,60 +243,58 @@ impl VisibleSets {
 
     /// Returns the key in Redis, which covers all inputs of [`find`]. `None` if forges restrict
     /// access, as their permissions have no digest.
-    fn key(
-        &self,
-        known_as: &Caller,
-        basis: &CacheInputs,
-        known: &LocalRepositories,
-    ) -> Option<Key> {
-        if !self.cache.is_shared() || basis.readers.is_some() {
+    fn key(&self, known_as: &Caller, inputs: &Inputs, described: &Descriptions) -> Option<Key> {
+        if !self.cache.is_shared() || inputs.readers.is_some() {
             return None;
         }
-        let states = known.snapshots.iter().map(|(shard, snapshot)| (shard, snapshot.state()));
+        let states = described.snapshots.iter().map(|(shard, snapshot)| (shard, snapshot.state()));
         let digest = Digester::of_release()
-            .with(json(known_as))
-            .with(basis.policies.fingerprint())
-            .with(self.cache.sets.of_ids(&basis.of_tenant)?)
-            .with(self.cache.sets.of_unindexed(&known.unindexed)?)
+            .with(json(&known_as.clone().in_request("")))
+            .with(inputs.policies.fingerprint())
+            .with(self.cache.sets.of_ids(&inputs.of_tenant)?)
+            .with(self.cache.sets.of_unindexed(&described.unindexed)?)
             .with(format!("{:?}", states.collect::<Vec<_>>()))
             .finish();
         Some(Key { kind: Kind::VisibleSet, digest })
     }
 }
 
-fn generations(manager: &RepoManager) -> Vec<(u32, u64)> {
-    let shards = manager.index().shards();
-    shards.iter().map(|shard| (shard.number(), shard.generation())).collect()
-}
-
-fn find(
-    LocalRepositories { unindexed, snapshots }: &LocalRepositories,
-    CacheInputs { policies, readers, of_tenant, .. }: &CacheInputs,
+/// Returns the candidates that a caller may find. The decision for one does not depend on the others.
+fn find<'a>(
+    candidates: impl Iterator<Item = Description<'a>>,
+    Inputs { policies, readers, of_tenant, .. }: &Inputs,
     caller: &Caller,
 ) -> HashSet<RepositoryId> {
-    let indexed = snapshots.iter().flat_map(|(_, snapshot)| snapshot.described());
-    let all = unindexed.values().map(|one| (&one.info, &one.texts)).chain(indexed);
-    let of_tenant = all.filter(|(info, _)| of_tenant.contains(&info.id));
-    let shown: Vec<(RepositoryId, &RepositoryInfo, &ForgeTexts)> = of_tenant
-        .filter_map(|(info, texts)| {
-            Some((governing_repository(info, readers.as_deref())?, info, texts))
-        })
-        .filter(|(about, ..)| forges_allow(readers.as_deref(), caller, *about))
+    let readers = readers.as_deref();
+    // Policies answer with the id of the governing repository, so its parts are decided in separate rounds.
+    let mut rounds: Vec<HashMap<RepositoryId, Description<'a>>> = Vec::new();
+    for (info, texts) in candidates.filter(|(info, _)| of_tenant.contains(&info.id)) {
+        #[cfg(test)]
+        tests::count_decision();
+        let Some(about) = governing_repository(info, readers) else { continue };
         // On some forges, people may read a repository's code and not its issues.
-        .filter(|(_, info, _)| {
-            !is_of_issues(&info.tenant) || forges_allow(readers.as_deref(), caller, info.id)
-        })
-        .collect();
-    let attributes = shown
-        .iter()
-        .map(|(about, info, texts)| attributes((*about, readers.as_deref()), info, texts));
-    let found = policies.visible(caller, Action::SearchRepository, attributes);
-    for error in &found.errors {
-        tracing::warn!(%error, principal = caller.principal, "a policy hides repositories");
+        if !forges_allow(readers, caller, about)
+            || is_of_issues(&info.tenant) && !forges_allow(readers, caller, info.id)
+        {
+            continue;
+        }
+        match rounds.iter_mut().find(|round| !round.contains_key(&about)) {
+            Some(round) => _ = round.insert(about, (info, texts)),
+            None => rounds.push([(about, (info, texts))].into()),
+        }
     }
-    let found: HashSet<Uuid> = found.ids.into_iter().collect();
-    let shown = shown.iter().filter(|(about, ..)| found.contains(&about.0));
-    shown.map(|(_, info, _)| info.id).collect()
+    let mut visible = HashSet::new();
+    for round in rounds {
+        let attributes =
+            round.iter().map(|(about, (info, texts))| attributes((*about, readers), info, texts));
+        let found = policies.visible(caller, Action::SearchRepository, attributes);
+        for error in &found.errors {
+            tracing::warn!(%error, principal = caller.principal, "a policy hides repositories");
+        }
+        let found = found.ids.into_iter().filter_map(|id| round.get(&RepositoryId(id)));
+        visible.extend(found.map(|(info, _)| info.id));
+    }
+    visible
 }
 
 /// Returns the repository whose permissions apply: for a part, the whole repository; for issues,
@@ -222,3 +343,6 @@ fn attributes<'a>(
         default_branch: default_branch.map_or("", String::as_str),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,4 +1,4 @@
-//! Digests of repository sets for cache keys. Each set is digested only once.
+//! Digests of repository sets for cache keys. Each set is digested only once, and after a change only in part.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::{Arc, Weak};
@@ -12,17 +12,41 @@ use super::key::{Digest, Digester};
 const MAX_SETS: usize = 256;
 /// Size limit of a set. Digesting a larger one would take longer than the cache saves.
 const MAX_REPOSITORIES: usize = 100_000;
+/// A set of ids is digested in so many parts.
+const PARTS: usize = 64;
+
+/// The digest of a set of ids, which is that of the digests of its parts.
+#[derive(Clone)]
+struct IdsDigest {
+    whole: Digest,
+    parts: Arc<[Digest; PARTS]>,
+}
 
 #[derive(Default)]
 pub struct RepositorySets {
-    ids: SetDigests<HashSet<RepositoryId>>,
-    unindexed: SetDigests<BTreeMap<RepositoryId, UnindexedRepository>>,
+    ids: SetDigests<HashSet<RepositoryId>, IdsDigest>,
+    unindexed: SetDigests<BTreeMap<RepositoryId, UnindexedRepository>, Digest>,
 }
 
 impl RepositorySets {
     /// Returns the digest of a set of ids; `None` if the set is too large.
     pub fn of_ids(&self, ids: &Arc<HashSet<RepositoryId>>) -> Option<Digest> {
-        (ids.len() <= MAX_REPOSITORIES).then(|| self.ids.of(ids, of_ids))
+        (ids.len() <= MAX_REPOSITORIES).then(|| self.ids.of(ids, of_ids).whole)
+    }
+
+    /// Calls `change`, which may add and remove only the `changed` ids, and derives the new set's digest from the old one.
+    pub(crate) fn change_ids(
+        &self,
+        ids: &mut Arc<HashSet<RepositoryId>>,
+        changed: &[RepositoryId],
+        change: impl FnOnce(&mut Arc<HashSet<RepositoryId>>),
+    ) {
+        let before = self.ids.known(ids);
+        change(ids);
+        let Some(before) = before else { return };
+        let mut is_changed = [false; PARTS];
+        changed.iter().for_each(|id| is_changed[part_of(id)] = true);
+        self.ids.of(ids, |ids| with_parts(ids, *before.parts, &is_changed));
     }
 
     /// Returns the digest of repositories outside of the index, with their attributes; `None` if
@@ -35,10 +59,34 @@ impl RepositorySets {
     }
 }
 
-fn of_ids(ids: &HashSet<RepositoryId>) -> Digest {
-    let mut ids: Vec<_> = ids.iter().map(|id| id.0.into_bytes()).collect();
-    ids.sort_unstable();
-    Digester::default().with(ids.as_flattened()).finish()
+/// The last byte of an id is random.
+fn part_of(id: &RepositoryId) -> usize {
+    usize::from(id.0.as_bytes()[15]) % PARTS
+}
+
+fn of_ids(ids: &HashSet<RepositoryId>) -> IdsDigest {
+    with_parts(ids, [Digest::default(); PARTS], &[true; PARTS])
+}
+
+/// Digests the changed parts again.
+fn with_parts(
+    ids: &HashSet<RepositoryId>,
+    mut parts: [Digest; PARTS],
+    is_changed: &[bool; PARTS],
+) -> IdsDigest {
+    let mut members = vec![Vec::new(); PARTS];
+    for id in ids {
+        let part = part_of(id);
+        if is_changed[part] {
+            members[part].push(id.0.into_bytes());
+        }
+    }
+    for (part, members) in members.iter_mut().enumerate().filter(|(part, _)| is_changed[*part]) {
+        members.sort_unstable();
+        parts[part] = Digester::default().with(members.as_flattened()).finish();
+    }
+    let whole = Digester::default().with(parts.as_flattened()).finish();
+    IdsDigest { whole, parts: Arc::new(parts) }
 }
 
 fn of_unindexed(all: &BTreeMap<RepositoryId, UnindexedRepository>) -> Digest {
@@ -70,21 +118,26 @@ fn of_unindexed(all: &BTreeMap<RepositoryId, UnindexedRepository>) -> Digest {
 
 /// Cached digests, keyed by the memory address of each set. Holding a `Weak` guarantees that a changed set gets a
 /// new address.
-struct SetDigests<T>(Mutex<Vec<(Weak<T>, Digest)>>);
+struct SetDigests<T, D>(Mutex<Vec<(Weak<T>, D)>>);
 
-impl<T> Default for SetDigests<T> {
+impl<T, D> Default for SetDigests<T, D> {
     fn default() -> Self {
         Self(Mutex::default())
     }
 }
 
-impl<T> SetDigests<T> {
-    /// Returns the digest of a set, computing it at the first use.
-    fn of(&self, set: &Arc<T>, digest: impl FnOnce(&T) -> Digest) -> Digest {
-        let is_same_set = |(known, _): &&(Weak<T>, Digest)| known.as_ptr() == Arc::as_ptr(set);
+impl<T, D: Clone> SetDigests<T, D> {
+    fn known(&self, set: &Arc<T>) -> Option<D> {
+        let all = self.0.lock();
         // While a `Weak` exists, its address is not reused.
-        if let Some((_, digest)) = self.0.lock().iter().find(is_same_set) {
-            return *digest;
+        let found = all.iter().find(|(known, _)| known.as_ptr() == Arc::as_ptr(set));
+        found.map(|(_, digest)| digest.clone())
+    }
+
+    /// Returns the digest of a set, computing it at the first use.
+    fn of(&self, set: &Arc<T>, digest: impl FnOnce(&T) -> D) -> D {
+        if let Some(digest) = self.known(set) {
+            return digest;
         }
         let digest = digest(set);
         let mut all = self.0.lock();
@@ -92,7 +145,7 @@ impl<T> SetDigests<T> {
         if all.len() >= MAX_SETS {
             all.remove(0);
         }
-        all.push((Arc::downgrade(set), digest));
+        all.push((Arc::downgrade(set), digest.clone()));
         digest
     }
 }
