@@ -1,5 +1,7 @@
 //! `cargo xtask bench access`: the cost of access control per request.
 
+pub(super) mod after_push;
+
 use std::fmt::Write;
 use std::process::Command;
 
