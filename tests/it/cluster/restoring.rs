@@ -10,8 +10,8 @@ use super::SOON;
 use super::replicas::{SHOP, assert_whole, get, reads_of_the_index, search, shop};
 use crate::harness::{Cluster, Git};
 
-/// The download of the test's shard would take several minutes.
-const SLOW: &str = "cold_storage.download_kib_per_second=4";
+/// The bytes that open the shard alone delay the rest of its download by a minute.
+const SLOW: &str = "cold_storage.download_kib_per_second=1";
 /// Files that the index stores as other bytes, or without any.
 const TEXTS: [(&str, &[u8]); 5] = [
     ("empty.txt", b""),
