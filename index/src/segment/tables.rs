@@ -415,12 +415,6 @@ impl<'a, R: Record> Table<'a, R> {
         R::read(&self.bytes[start..start + R::BYTES])
     }
 
-    /// Returns adjacent records, or none if the table lacks one of them.
-    pub(super) fn slice(self, records: Range<u32>) -> Self {
-        let bytes = records.start as usize * R::BYTES..records.end as usize * R::BYTES;
-        Self::new(self.bytes.get(bytes).unwrap_or_default())
-    }
-
     pub(crate) fn iter(self) -> impl ExactSizeIterator<Item = R> + use<'a, R> {
         self.bytes.chunks_exact(R::BYTES).map(R::read)
     }

@@ -1,83 +1,137 @@
 //! Maps each unit to the documents with text in it.
 //!
 //! A search for a common word needs the documents of most units, and following units to pieces, blobs and documents
-//! would read another page at every step. So the section has a block of numbers for each [`BLOCK`] units: the start of
-//! each unit's documents in the block, the end of the last, and the documents.
+//! would read another page at every step. So the section has a block of numbers for each [`BLOCK`] units: the index at
+//! which each unit's documents start in the block, the end of the last, and the documents.
+//!
+//! Numbers have four bytes, unless the block is *narrow*. Then they have one or two, and follow a word with that width
+//! and with the block's lowest document, which is subtracted from all. Blocks are padded to whole words.
 
 use std::ops::Range;
 
 use super::View;
 use super::derived::{Tables, UNIT_DOCUMENTS};
-use super::tables::{Record, Table};
+use super::tables::Record;
 use crate::bits::Bits;
 
 const BLOCK: u32 = 64;
+/// The width is above these bits of a narrow block's first word. The first number of other blocks is small.
+const BASE_BITS: u32 = 30;
 
-fn blocks(units: u32) -> impl Iterator<Item = Range<u32>> {
-    (0..units).step_by(BLOCK as usize).map(move |first| first..units.min(first + BLOCK))
+/// Returns the encoded blocks.
+fn blocks(tables: &Tables) -> impl Iterator<Item = Vec<u8>> {
+    let count = tables.meta.units;
+    (0..count).step_by(BLOCK as usize).map(move |first| {
+        let (mut starts, mut documents) = (vec![0], Vec::new());
+        for unit in first..count.min(first + BLOCK) {
+            documents.extend(tables.documents_of_unit(unit));
+            starts.push(documents.len() as u32);
+        }
+        encode_block(&starts, &documents)
+    })
 }
 
-pub(super) fn encode(tables: &Tables) -> Vec<u8> {
-    let (mut bytes, mut documents) = (Vec::new(), Vec::new());
-    for units in blocks(tables.meta.units) {
-        let first = units.len() as u32 + 1;
-        first.write(&mut bytes);
-        for unit in units {
-            documents.extend(tables.documents_of_unit(unit));
-            (first + documents.len() as u32).write(&mut bytes);
-        }
-        documents.drain(..).for_each(|document: u32| document.write(&mut bytes));
+/// `starts` are indexes into `documents`.
+fn encode_block(starts: &[u32], documents: &[u32]) -> Vec<u8> {
+    let lowest = documents.iter().copied().min().unwrap_or(0);
+    let highest = documents.iter().copied().max().unwrap_or(0);
+    let (width, base): (usize, u32) =
+        match (highest - lowest).max((starts.len() + documents.len()) as u32) {
+            _ if lowest >> BASE_BITS != 0 => (4, 0),
+            0..=0xff => (1, lowest),
+            0x100..=0xffff => (2, lowest),
+            _ => (4, 0),
+        };
+    let mut bytes = Vec::new();
+    if width < 4 {
+        ((width as u32) << BASE_BITS | base).write(&mut bytes);
     }
+    let indexes = starts.iter().map(|start| start + starts.len() as u32);
+    for number in indexes.chain(documents.iter().map(|document| document - base)) {
+        bytes.extend_from_slice(&number.to_le_bytes()[..width]);
+    }
+    bytes.resize(bytes.len().next_multiple_of(u32::BYTES), 0);
     bytes
 }
 
-/// Returns the index of each block's first number in the section, and the end of the last.
+pub(super) fn encode(tables: &Tables) -> Vec<u8> {
+    blocks(tables).flatten().collect()
+}
+
+/// Returns the index of each block's first word in the section, and the end of the last.
 pub(super) fn block_starts(tables: &Tables) -> Vec<u32> {
     let (mut starts, mut end) = (vec![0], 0);
-    for units in blocks(tables.meta.units) {
-        end += 1 + units.map(|unit| 1 + tables.documents_of_unit(unit).count() as u32).sum::<u32>();
+    for block in blocks(tables) {
+        end += (block.len() / u32::BYTES) as u32;
         starts.push(end);
     }
     starts
 }
 
-/// A block that could not be read is empty, and its units have no documents.
-#[inline]
-fn documents_in(block: Table<'_, u32>, unit: u32) -> Table<'_, u32> {
-    let starts = block.slice(unit % BLOCK..unit % BLOCK + 2);
-    match starts.len() {
-        0 => starts,
-        _ => block.slice(starts.get(0)..starts.get(1)),
+#[derive(Clone, Copy)]
+struct Block<'a> {
+    numbers: &'a [u8],
+    width: u32,
+    base: u32,
+}
+
+impl<'a> Block<'a> {
+    /// A block that could not be read is empty, and its units have no documents.
+    #[inline]
+    fn new(bytes: &'a [u8]) -> Self {
+        match bytes.split_first_chunk::<4>().map(|(word, rest)| (u32::from_le_bytes(*word), rest)) {
+            Some((word, numbers)) if word >> BASE_BITS != 0 => {
+                Self { numbers, width: word >> BASE_BITS, base: word % (1 << BASE_BITS) }
+            }
+            _ => Self { numbers: bytes, width: 4, base: 0 },
+        }
+    }
+
+    #[inline]
+    fn number(self, at: u32) -> u32 {
+        let (bytes, at) = (self.numbers, at as usize);
+        let number = match self.width {
+            1 => bytes.get(at).map(|byte| u32::from(*byte)),
+            2 => bytes.as_chunks::<2>().0.get(at).map(|raw| u32::from(u16::from_le_bytes(*raw))),
+            _ => bytes.as_chunks::<4>().0.get(at).map(|raw| u32::from_le_bytes(*raw)),
+        };
+        number.unwrap_or(0)
+    }
+
+    #[inline]
+    fn documents(self, unit: u32) -> impl ExactSizeIterator<Item = u32> + use<'a> {
+        let indexes = self.number(unit % BLOCK)..self.number(unit % BLOCK + 1);
+        indexes.map(move |at| self.base + self.number(at))
     }
 }
 
 impl<'a> View<'a> {
-    fn numbers_of_block(&self, block: u32) -> Range<u32> {
+    fn words_of_block(&self, block: u32) -> Range<u32> {
         match self.summary.block_starts.get(block as usize..block as usize + 2) {
             Some(&[start, end]) => start..end,
             _ => 0..0,
         }
     }
 
-    fn block_of(&self, unit: u32) -> Table<'a, u32> {
-        self.unit_documents.slice(self.numbers_of_block(unit / BLOCK))
+    fn block_of(&self, unit: u32) -> Block<'a> {
+        Block::new(self.unit_documents.bytes(self.words_of_block(unit / BLOCK)).unwrap_or_default())
     }
 
     pub(crate) fn documents_of_unit(
         &self,
         unit: u32,
     ) -> impl ExactSizeIterator<Item = u32> + use<'a> {
-        documents_in(self.block_of(unit), unit).iter()
+        self.block_of(unit).documents(unit)
     }
 
     pub(crate) fn documents_of_units(&self, units: &Bits) -> Bits {
         let mut set = Bits::none(self.documents.len());
-        let (mut block, mut end) = (Table::new(&[]), 0);
+        let (mut block, mut end) = (Block::new(&[]), 0);
         for unit in units.iter() {
             if unit >= end {
                 (block, end) = (self.block_of(unit), (unit / BLOCK + 1) * BLOCK);
             }
-            documents_in(block, unit).iter().for_each(|document| set.insert(document));
+            block.documents(unit).for_each(|document| set.insert(document));
         }
         set
     }
@@ -90,6 +144,26 @@ impl<'a> View<'a> {
         let stored = if self.segment.stores(UNIT_DOCUMENTS) { units.len() } else { 0 };
         (0..stored.div_ceil(BLOCK))
             .filter(move |block| units.any_in(block * BLOCK, (block + 1) * BLOCK))
-            .map(move |block| self.unit_documents.place(self.numbers_of_block(block)))
+            .map(move |block| self.unit_documents.place(self.words_of_block(block)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn blocks_of_every_width_give_their_documents_back() {
+        let cases =
+            [(7, 255, 12), (7, 256, 16), (7, 65_535, 16), (7, 65_536, 24), (1 << 30, 2, 24)];
+        for (lowest, span, length) in cases {
+            let documents: [u32; 3] = [lowest + span, lowest, lowest + 1];
+            let bytes = encode_block(&[0, 1, 3], &documents);
+            assert_eq!(bytes.len(), length, "{lowest} {span}");
+            let block = Block::new(&bytes);
+            assert_eq!(block.documents(BLOCK).collect::<Vec<u32>>(), documents[..1]);
+            assert_eq!(block.documents(BLOCK + 1).collect::<Vec<u32>>(), documents[1..]);
+        }
+        assert_eq!(Block::new(&[]).documents(3).len(), 0);
     }
 }
