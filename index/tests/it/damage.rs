@@ -112,6 +112,58 @@ fn a_flipped_bit_is_found_and_indexing_again_heals() {
     }
 }
 
+/// Returns the number and the middle of each section of a file.
+fn section_middles(file: &[u8]) -> Vec<(usize, usize)> {
+    let number = |bytes: &[u8]| bytes.iter().rfold(0, |sum, byte| sum << 8 | usize::from(*byte));
+    let (before, tail) = file.split_at(file.len() - 32);
+    let entries = before.rchunks_exact(20).take(number(&tail[8..12]));
+    let middle = |entry: &[u8]| number(&entry[4..12]) + number(&entry[12..]) / 2;
+    entries.map(|entry| (number(&entry[..4]), middle(entry))).collect()
+}
+
+#[test]
+fn a_damaged_page_of_a_table_affects_only_the_searches_that_read_it() {
+    let text = |number: usize| {
+        let lines = if number.is_multiple_of(100) { 3_000 } else { 10 };
+        let line = |line: usize| format!("word{number} needle{} {line}\n", number % 10);
+        (format!("src/file{number}.css"), (0..lines).map(line).collect::<String>())
+    };
+    let texts: Vec<(String, String)> = (0..1_000).map(text).collect();
+    let files: Vec<_> = texts.iter().map(|(path, text)| (path.as_str(), text.as_bytes())).collect();
+    let folder = tempfile::tempdir().unwrap();
+    let set = open(folder.path());
+    index(&set, &Memory::default(), &info(1, "a/b"), &files);
+    let queries = ["needle0", "type:path file5", r"/needle4 7\n/ lang:css", "word701"];
+    let answer = |set: &ShardSet, query: &str| {
+        let response = all(set, query);
+        assert_eq!(response.complete, !response.results.is_empty(), "{query}");
+        let results = response.results.into_iter();
+        results.map(|one| (one.path, one.content, one.match_count)).collect::<Vec<_>>()
+    };
+    let good = queries.map(|query| (query, answer(&set, query)));
+    let segments = files_of(&shard_folder(folder.path())).into_iter();
+    let segments = segments.filter(|(name, _)| name.ends_with(".segment"));
+    let (name, bytes) = segments.max_by_key(|(_, bytes)| bytes.len()).unwrap();
+    let (mut affected, mut unaffected) = (0, 0);
+    for (section, at) in section_middles(&bytes) {
+        if !matches!(section, 2..=9 | 30..=33) {
+            continue;
+        }
+        for (query, wanted) in &good {
+            let (_other, set) = flipped(folder.path(), &name, at);
+            let found = answer(&set, query);
+            if damage(&set).is_empty() {
+                assert!(found == *wanted, "section {section}: {query}");
+                unaffected += 1;
+            } else {
+                assert!(found.is_empty(), "section {section}: {query}");
+                affected += 1;
+            }
+        }
+    }
+    assert!(affected > 0 && unaffected > 0, "{affected} affected, {unaffected} not");
+}
+
 #[test]
 fn searches_never_answer_from_flipped_bits() {
     let folder = tempfile::tempdir().unwrap();
