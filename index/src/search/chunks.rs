@@ -74,8 +74,10 @@ impl Verifier<'_> {
         let blob = candidates.view.blobs.get(number);
         let mut chunks = Vec::new();
         let mut hits = &verified.hits[..verified.hits.len().min(options.hits)];
-        let last = hits.last().map_or(0, |hit| hit.start);
-        let symbols = self.stored_symbols(verified.segment, number, last)?;
+        let symbols = match hits.last() {
+            Some(last) => self.stored_symbols(verified.segment, number, last.start)?,
+            None => Vec::new(),
+        };
         let mut column = Column::default();
         let reach = Reach::new(self.query, &blob, options);
         while !hits.is_empty() {

@@ -82,7 +82,7 @@ pub(super) fn fetch_symbols(
     rounds::complete(rounds::all(works.collect())).into_iter().collect()
 }
 
-/// Units of several segments, each with the index of its segment. Those of one segment are adjacent.
+/// Units of several segments, each with the index of its segment.
 #[derive(Default)]
 pub(super) struct Units(Vec<(u32, u32)>);
 
@@ -167,8 +167,7 @@ fn message_of(segments: &[SegmentCandidates], change: Candidate) -> Option<Candi
     Some(Candidate { document: commit.documents.start, ..change })
 }
 
-/// Calls `verify` for consecutive parts of a window, each after its pages were requested. The window must be sorted by
-/// segment.
+/// Calls `verify` for consecutive parts of a window, each after its pages were requested.
 pub(super) fn verify_in_parts(
     running: Running,
     window: &[Candidate],
@@ -196,6 +195,19 @@ pub(super) fn verify_in_parts(
                 break;
             }
         }
+    }
+    Ok(())
+}
+
+/// Requests the pages of candidates that later windows will probably verify, up to the size of one part.
+pub(super) fn request_ahead(
+    running: Running,
+    candidates: impl Iterator<Item = Candidate>,
+) -> Result<(), IndexError> {
+    let batch: Vec<Candidate> = candidates.take(BATCH_DOCUMENTS).collect();
+    let (units, parts) = parts_of(running, &batch)?;
+    if let Some(part) = parts.first() {
+        units.request_texts(running.segments, part.units.clone());
     }
     Ok(())
 }

@@ -100,8 +100,7 @@ pub(crate) struct Verifier<'a> {
     /// Segment and number of the content in `whole`.
     whole_of: Option<(u32, u32)>,
     pub(super) found: Vec<Option<AtomMatches>>,
-    /// For each atom, the cached matches of the last content that several documents share, keyed by segment and content
-    /// number.
+    /// For each atom, the cached matches of the last content, keyed by segment and content number.
     shared: Vec<Option<((u32, u32), AtomMatches)>>,
 }
 
@@ -265,9 +264,8 @@ impl<'a> Verifier<'a> {
             };
         }
         let found = self.content(number, segment, blob)?;
-        if self.segments[segment as usize].view.documents_of(blob).nth(1).is_some() {
-            self.shared[number] = Some(((segment, blob), found.clone()));
-        }
+        // Copying the matches costs less than reading whether the content has further documents.
+        self.shared[number] = Some(((segment, blob), found.clone()));
         Ok(found)
     }
 

@@ -7,7 +7,7 @@ use super::cursor::Cursor;
 use super::first_window::with_costs;
 use super::held::Held;
 use super::order::{Candidate, Order};
-use super::read_ahead::{fetch_blobs, verify_in_parts};
+use super::read_ahead::{fetch_blobs, may_be_cold, request_ahead, verify_in_parts};
 use super::response::Progress;
 use super::running::Running;
 use super::verify::{Interrupted, Verified, Verifier};
@@ -20,6 +20,8 @@ const BATCH: usize = 4;
 const RANKED_HITS: usize = 1_000;
 /// Number of matches kept per document while all candidates are verified, as long as there is memory.
 const KEPT_HITS: usize = 64;
+/// Pages are requested for at most this many times as many candidates as were verified.
+const MAX_AHEAD: usize = 3;
 
 #[derive(Default)]
 pub(crate) struct Page {
@@ -74,6 +76,12 @@ pub(crate) struct Windows {
     ready: Option<vec::IntoIter<Verified>>,
     /// Number of candidates verified, from the first.
     verified: usize,
+    /// Start of the first window of this search.
+    first: usize,
+    /// Number of results in its windows.
+    found: usize,
+    /// Number of candidates, from the first, whose pages were requested ahead of their window.
+    requested: usize,
 }
 
 impl Windows {
@@ -90,8 +98,18 @@ impl Windows {
         while order.len() < start && order.read_more(query, segments, workers)? {}
         let start = start.min(order.len());
         let within = usize::try_from(cursor.within).unwrap_or(usize::MAX);
-        let held = Held::default();
-        Ok(Self { order, writes_at_once, held, start, within, ready: None, verified: start })
+        Ok(Self {
+            order,
+            writes_at_once,
+            held: Held::default(),
+            start,
+            within,
+            ready: None,
+            verified: start,
+            first: start,
+            found: 0,
+            requested: 0,
+        })
     }
 
     /// Adds the results of one window to a page, until the page has `most`. Returns whether the page is finished.
@@ -144,6 +162,7 @@ impl Windows {
         collector: &mut Collector,
         missing: usize,
     ) -> Result<vec::IntoIter<Verified>, IndexError> {
+        self.read_ahead(running, missing)?;
         let window = self.window(running, missing)?;
         let found = match running.query.question.as_ref().zip(running.shortlist) {
             Some((question, shortlist)) if self.start == 0 => {
@@ -154,9 +173,25 @@ impl Windows {
             None => self.verify(running, &window)?,
         };
         self.verified = self.start + window.len();
+        self.found += found.len();
         let mut ready = collector.take_window(running, found)?.into_iter();
         ready.by_ref().take(self.within).for_each(drop);
         Ok(ready)
+    }
+
+    /// Requests the pages of as many candidates as the `missing` results take at the rate so far. Windows grow slowly,
+    /// and each would otherwise wait for its own pages.
+    fn read_ahead(&mut self, running: Running, missing: usize) -> Result<(), IndexError> {
+        let verified = self.start - self.first;
+        // A search that is merged with others may need far fewer results than it is asked for.
+        let missing = if running.request.first.is_some() { missing / 2 } else { missing };
+        let count =
+            (verified.saturating_mul(missing) / self.found.max(1)).min(verified * MAX_AHEAD);
+        if count == 0 || self.start < self.requested || !may_be_cold(running.segments) {
+            return Ok(());
+        }
+        self.requested = self.order.len().min(self.start + count);
+        request_ahead(running, self.order.from(self.start).take(count))
     }
 
     pub(crate) fn progress(&self) -> Progress {
