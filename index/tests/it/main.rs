@@ -5,6 +5,7 @@
 mod batches;
 mod before_encodings;
 mod before_notebooks;
+mod bucket;
 mod changes;
 mod check;
 mod content;
@@ -38,6 +39,8 @@ mod questions;
 mod ranked;
 mod recompression;
 mod repositories;
+mod restoring;
+mod rounds;
 mod shards;
 mod sieves;
 mod small_repositories;
