@@ -15,7 +15,7 @@ use super::engines::{codesearch, zoekt};
 use super::measure::{self, IDLE, Usage};
 use super::results::{Indexing, Run};
 
-const DEADLINE: Duration = Duration::from_secs(3600);
+pub(super) const DEADLINE: Duration = Duration::from_secs(3600);
 /// Folders in the server's data that contain git mirrors instead of the index.
 const MIRRORS: [&str; 1] = ["repositories"];
 

@@ -5,6 +5,7 @@ mod agents;
 mod alerts;
 mod catalog;
 mod cluster;
+mod cold;
 mod collector;
 mod concurrency;
 mod connection;
@@ -14,6 +15,7 @@ mod engines;
 mod forge;
 mod forks;
 mod history;
+mod idle;
 mod imports;
 mod indexing;
 mod issues;
@@ -84,12 +86,16 @@ enum Instead {
     Alerts(alerts::Options),
     /// The database with a million repositories
     Catalog,
+    /// First pages with an empty page cache, and while a shard is restored from a slow bucket
+    Cold(cold::Options),
     /// Definitions in given repositories that Universal Ctags finds and Aeterna does not
     Definitions(definitions::Options),
     /// A real Gitea with many small repositories, connected and followed
     Forge(forge::Options),
     /// Searches of the history of real repositories, compared with git
     History(history::Options),
+    /// Processor time and SQL statements of a server with many idle repositories
+    Idle(idle::Options),
     /// Many issues, read from a forge and searched
     Issues(issues::Options),
     /// Definitions and references in given folders, compared with those of compilers
@@ -100,6 +106,8 @@ enum Instead {
     Structure(structure::Options),
     /// First pages with and without traces
     Traces(traces::Options),
+    /// A search under access control right after a push, among 20,000 repositories
+    Visible(access::after_push::Options),
     /// Time and size of web pages, on a running server with the Linux tree
     Web(web::Options),
     /// Run a program for the benchmark, and write its use of resources to a file
@@ -193,17 +201,20 @@ fn run(options: &Options) -> Result<()> {
         Some(Instead::Questions(options)) => questions::run(options),
         Some(Instead::Cluster(options)) => cluster::run(options),
         Some(Instead::Catalog) => catalog::run(),
+        Some(Instead::Cold(options)) => cold::run(options),
         Some(Instead::Access) => access::run(),
         Some(Instead::Agents(options)) => agents::run(options),
         Some(Instead::Alerts(options)) => alerts::run(options),
         Some(Instead::Definitions(options)) => definitions::run(options),
         Some(Instead::Forge(options)) => forge::run(options),
         Some(Instead::History(options)) => history::run(options),
+        Some(Instead::Idle(options)) => idle::run(options),
         Some(Instead::Issues(options)) => issues::run(options),
         Some(Instead::Navigation(options)) => navigation::run(options),
         Some(Instead::NavigationLatency(options)) => navigation_latency::run(options),
         Some(Instead::Structure(options)) => structure::run(options),
         Some(Instead::Traces(options)) => traces::run(options),
+        Some(Instead::Visible(options)) => access::after_push::run(options),
         Some(Instead::Web(options)) => web::run(options),
         Some(Instead::Measured(measured)) => measured.run(),
         None if options.measure.quick.quick => quick::run(&options.measure),

@@ -104,7 +104,7 @@ fn score_answers(options: &Options, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-fn questions_about_linux() -> Result<Vec<String>> {
+pub(super) fn questions_about_linux() -> Result<Vec<String>> {
     let file = paths::workspace()?.join(OWN_QUESTIONS).join("linux.txt");
     let text =
         fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;

@@ -28,7 +28,7 @@ const FIRST_COMMIT: u64 = 1_700_000_000;
 const PUSHES: usize = 3;
 
 pub(super) fn corpus(bench: &Bench<'_>, binary: &Path, table: &mut Table) -> Result<()> {
-    let (zoekt_index, zoekt) = kept::zoekt_index(bench)?;
+    let (zoekt_index, zoekt) = kept::zoekt_index(&bench.corpus, &bench.folder)?;
     let stages = kept::make_aeterna_index(bench, binary)?;
     let [text, symbols, idle] = stages.as_slice() else { bail!("indexing has three stages") };
     let what = "indexing until text is searchable";

@@ -9,6 +9,8 @@ use anyhow::{Context, Result};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::corpus::Corpus;
+use crate::engines::aeterna::{Aeterna, Stage};
 use crate::engines::zoekt::{self, Symbols};
 use crate::measure::Usage;
 use crate::results::Indexing;
@@ -32,11 +34,11 @@ struct Inputs {
 }
 
 impl Inputs {
-    fn of(bench: &Bench<'_>, program: &Path) -> Result<Self> {
+    fn of(corpus: &Corpus, program: &Path) -> Result<Self> {
         let sum = children::output(Command::new("sha256sum").arg(program))?;
         let machine = machine::with_versions(Vec::new())?;
         Ok(Self {
-            commit: bench.corpus.commit.clone(),
+            commit: corpus.commit.clone(),
             program: sum.split(' ').next().unwrap_or_default().to_owned(),
             git: children::output(Command::new("git").arg("--version"))?.trim().to_owned(),
             processor: machine.processor,
@@ -76,30 +78,47 @@ fn replace<T: Serialize>(
 }
 
 /// Returns the folder of Zoekt's index, and the resources that making it took.
-pub(super) fn zoekt_index(bench: &Bench<'_>) -> Result<(PathBuf, Usage)> {
+pub(crate) fn zoekt_index(corpus: &Corpus, parent: &Path) -> Result<(PathBuf, Usage)> {
     let (indexer, _) = zoekt::programs().context(
         "zoekt-git-index and zoekt-webserver are not in PATH: install them, or choose other --rows",
     )?;
-    let (folder, inputs) = (bench.folder.join("zoekt"), Inputs::of(bench, &indexer)?);
+    let (folder, inputs) = (parent.join("zoekt"), Inputs::of(corpus, &indexer)?);
     if let Some(usage) = find(&folder, &inputs) {
         return Ok((folder, usage));
     }
     let section = children::section("bench: indexing with Zoekt, once for all runs");
-    let git_dir = &bench.corpus.git_dir;
-    let make = || zoekt::index(git_dir, &folder, Symbols::Without, false, &bench.folder);
+    let make = || zoekt::index(&corpus.git_dir, &folder, Symbols::Without, false, parent);
     let usage = replace(&folder, inputs, make)?;
     section.done();
     Ok((folder, usage))
 }
 
 pub(super) fn has_aeterna_index(bench: &Bench<'_>, binary: &Path) -> Result<bool> {
-    Ok(find::<Vec<Indexing>>(&bench.aeterna_data(), &Inputs::of(bench, binary)?).is_some())
+    Ok(find::<Vec<Indexing>>(&bench.aeterna_data(), &Inputs::of(&bench.corpus, binary)?).is_some())
 }
 
 /// Indexes the corpus, and returns the figures of each stage.
 pub(super) fn make_aeterna_index(bench: &Bench<'_>, binary: &Path) -> Result<Vec<Indexing>> {
     indexing::warm_page_cache(&[&bench.corpus.git_dir])?;
-    replace(&bench.aeterna_data(), Inputs::of(bench, binary)?, || indexing::aeterna(bench, binary))
+    replace(&bench.aeterna_data(), Inputs::of(&bench.corpus, binary)?, || {
+        indexing::aeterna(bench, binary)
+    })
+}
+
+/// Returns `data` once it is the folder of a stopped server that has finished all work on the corpus.
+pub(crate) fn finished_index(corpus: &Corpus, binary: &Path, data: PathBuf) -> Result<PathBuf> {
+    let inputs = Inputs::of(corpus, binary)?;
+    if find::<()>(&data, &inputs).is_none() {
+        let section = children::section("bench: indexing with Aeterna, once for this program");
+        replace(&data, inputs, || {
+            let server = Aeterna::serve(binary, &data, Some(&corpus.git_dir))?;
+            server.wait_until(Stage::Symbols, 1, indexing::DEADLINE)?;
+            server.wait_until_idle(indexing::DEADLINE)?;
+            server.stop()
+        })?;
+        section.done();
+    }
+    Ok(data)
 }
 
 /// The same files in many small repositories and in a few large ones.

@@ -2,7 +2,7 @@
 
 mod folder;
 mod indexing;
-mod kept;
+pub(crate) mod kept;
 mod lines;
 mod pages;
 mod table;
@@ -87,7 +87,7 @@ pub(crate) fn run(options: &Measure) -> Result<()> {
     std::fs::create_dir_all(&folder)?;
     let bench = Bench { options, corpus, folder, aeterna: None, zoekt: true };
     if quick.prepare {
-        kept::zoekt_index(&bench)?;
+        kept::zoekt_index(&bench.corpus, &bench.folder)?;
         kept::split(&bench)?;
         whole.done();
         return Ok(());
@@ -146,7 +146,7 @@ fn search(
 
     let mut zoekt_memory = None;
     if quick.wants(&BESIDE_ZOEKT) {
-        let (folder, _) = kept::zoekt_index(bench)?;
+        let (folder, _) = kept::zoekt_index(&bench.corpus, &bench.folder)?;
         warm_page_cache(&[&folder])?;
         let zoekt = Zoekt::serve(&folder)?;
         let servers = pages::Servers::new(&server, &zoekt, bench.options.repetitions);

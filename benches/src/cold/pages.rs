@@ -1,0 +1,346 @@
+//! First pages of servers whose index is on the disk and not in the page cache, with their starts and their memory.
+
+use std::fmt::Write;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use aeterna_testkit::Random;
+use aeterna_xtask::{children, processes};
+use anyhow::{Context, Result, bail, ensure};
+use nix::unistd::Pid;
+
+use super::{Bench, Page, copies, first_page, index_of, megabytes, page_cache, without_polls};
+use crate::connection::Connection;
+use crate::engines::aeterna::{self, Aeterna};
+use crate::engines::zoekt::{self, Zoekt};
+use crate::engines::{PAGE, Want};
+use crate::indexing::warm_page_cache;
+use crate::measure::{self, Distribution, to_f64};
+use crate::patterns::{Kind, Pattern};
+use crate::questions::questions_about_linux;
+use crate::quick::kept;
+use crate::report::bytes;
+
+/// Time limit of Zoekt's searches, as in the quick run.
+const ZOEKT_LIMIT: Duration = Duration::from_secs(3);
+/// Warm searches that take longer are not repeated, because noise hardly matters to them.
+const LONGEST_REPEATED: Duration = Duration::from_millis(500);
+const WARM_PASSES: usize = 3;
+const STARTS: usize = 3;
+/// Each other kind of search has one query for this many patterns.
+const PATTERNS_PER_OTHER: usize = 5;
+/// Time after an answer in which reads still count for it.
+const LATE_READS: Duration = Duration::from_millis(20);
+const IDLE_DEADLINE: Duration = Duration::from_secs(120);
+const OURS: &str = "Aeterna";
+
+/// A program with an index.
+struct Subject {
+    name: String,
+    /// The `aeterna` and its data folder; `None` for Zoekt.
+    aeterna: Option<(PathBuf, PathBuf)>,
+    index: PathBuf,
+}
+
+enum Process {
+    Aeterna(Aeterna),
+    Zoekt(Zoekt),
+}
+
+struct Server<'a> {
+    subject: &'a Subject,
+    process: Process,
+}
+
+struct Query {
+    text: String,
+    /// Zoekt gets only the queries that have a pattern.
+    pattern: Option<Pattern>,
+}
+
+/// A search that began with an empty page cache.
+struct Cold {
+    time: Duration,
+    read: u64,
+    ranges: u64,
+}
+
+impl Subject {
+    fn aeterna(
+        bench: &Bench<'_>,
+        name: &str,
+        binary: &Path,
+        folder: &str,
+        times: u32,
+    ) -> Result<Self> {
+        let data = bench.folder(folder);
+        copies::multiply(&bench.data, times, &data)?;
+        let (name, index) = (name.to_owned(), index_of(&data));
+        Ok(Self { name, aeterna: Some((binary.to_owned(), data)), index })
+    }
+
+    fn start(&self) -> Result<Server<'_>> {
+        let process = match &self.aeterna {
+            Some((binary, data)) => {
+                Process::Aeterna(Aeterna::serve_with(binary, data, |command, _| {
+                    // A slow search is measured to its end.
+                    without_polls(command).env("AETERNA_SEARCH_TIMEOUT_SECONDS", "60");
+                })?)
+            }
+            None => Process::Zoekt(Zoekt::serve(&self.index)?),
+        };
+        Ok(Server { subject: self, process })
+    }
+}
+
+impl Server<'_> {
+    fn pid(&self) -> Pid {
+        match &self.process {
+            Process::Aeterna(server) => server.pid(),
+            Process::Zoekt(server) => server.pid(),
+        }
+    }
+
+    fn address(&self) -> SocketAddr {
+        match &self.process {
+            Process::Aeterna(server) => server.address(),
+            Process::Zoekt(server) => server.address(),
+        }
+    }
+
+    fn ask(&self, connection: &mut Connection, query: &Query) -> Result<Duration> {
+        let mut ask = || -> Result<Duration> {
+            if let (Process::Zoekt(_), Some(pattern)) = (&self.process, &query.pattern) {
+                let request = zoekt::request_within(pattern, Want::FirstPage, ZOEKT_LIMIT);
+                let answer = connection.post("/api/search", &request)?;
+                ensure!(answer.status == 200, "status {}", answer.status);
+                return Ok(answer.elapsed);
+            }
+            let answer = first_page(connection, &query.text)?;
+            Page::of(&answer).map(|_| answer.elapsed)
+        };
+        ask().with_context(|| format!("{}: {}", self.subject.name, query.text))
+    }
+
+    fn count_reads(&self, query: &Query) -> Result<Cold> {
+        let mut connection = Connection::open(self.address())?;
+        let before = page_cache::bytes_read(self.pid())?;
+        let time = self.ask(&mut connection, query)?;
+        std::thread::sleep(LATE_READS);
+        let read = page_cache::bytes_read(self.pid())? - before;
+        let resident = page_cache::resident(&self.subject.index)?;
+        println!(
+            "{:>12}: {:>7} MB read, {:>7} MB cached, {:5} ranges, {:7.1} ms  {}",
+            self.subject.name,
+            megabytes(read),
+            megabytes(resident.bytes),
+            resident.ranges,
+            time.as_secs_f64() * 1000.0,
+            query.text
+        );
+        Ok(Cold { time, read, ranges: resident.ranges })
+    }
+}
+
+/// Returns the tables.
+pub(super) fn measure(bench: &Bench<'_>) -> Result<String> {
+    let (subjects, sets) = (subjects(bench)?, sets(bench)?);
+    let section = children::section("bench: first pages after a start");
+    let starts = subjects.iter().map(|subject| starts(subject, &sets[0].1));
+    let starts = starts.collect::<Result<Vec<_>>>()?;
+    section.done();
+
+    let servers = subjects.iter().map(Subject::start).collect::<Result<Vec<_>>>()?;
+    servers.iter().try_for_each(|server| measure::wait_until_idle(server.pid(), IDLE_DEADLINE))?;
+    let mut text = String::from(
+        "| search | server | MB read: p50 | p95 | ranges: p50 | p95 | cold, ms: p50 | p95 | warm, ms: p50 | p95 |\n\
+         |---|---|---|---|---|---|---|---|---|---|\n",
+    );
+    for (kind, queries) in &sets {
+        let section = children::section(&format!("bench: {kind}, cold and warm"));
+        let has_patterns = queries.iter().all(|query| query.pattern.is_some());
+        let asked =
+            servers.iter().filter(|server| has_patterns || server.subject.aeterna.is_some());
+        text += &rows(kind, &asked.collect::<Vec<_>>(), queries)?;
+        section.done();
+    }
+
+    text += "\n| server | index | MB read by a start | by its first search | ms of that search | maps | own memory, MB |\n\
+             |---|---|---|---|---|---|---|\n";
+    let mut memory = Vec::new();
+    for (server, start) in servers.iter().zip(starts) {
+        let Subject { name, index, .. } = server.subject;
+        let own = processes::process_state(server.pid())?.anonymous;
+        let (size, maps) = (measure::folder_size(index)?, page_cache::maps(server.pid(), index)?);
+        writeln!(
+            text,
+            "| {name} | {} | {start} | {} | {} |",
+            bytes(size),
+            maps.len(),
+            megabytes(own)
+        )?;
+        memory.push(to_f64(own));
+    }
+    let further = to_f64(bench.corpus.bytes * u64::from(bench.options.times - 1));
+    let growth = (memory[1] - memory[0]) / 1e6 / (further / 1e9);
+    writeln!(text, "\nEach further GB of text takes {growth:.1} MB of own memory.")?;
+    check_copies(bench, &servers[0], &servers[1])?;
+    Ok(text)
+}
+
+/// Returns Aeterna with one copy of the index, Aeterna with many, and then the baselines.
+fn subjects(bench: &Bench<'_>) -> Result<Vec<Subject>> {
+    let (binary, times) = (&bench.binary, bench.options.times);
+    let mut all = vec![
+        Subject::aeterna(bench, OURS, binary, "once", 1)?,
+        Subject::aeterna(
+            bench,
+            &format!("{OURS} × {times}"),
+            binary,
+            &format!("times-{times}"),
+            times,
+        )?,
+    ];
+    if let Some(baseline) = &bench.options.baseline {
+        all.push(Subject::aeterna(bench, "baseline", baseline, "baseline", 1)?);
+    }
+    if !bench.options.without_zoekt {
+        let (index, _) = kept::zoekt_index(&bench.corpus, &bench.cache.join("quick"))?;
+        all.push(Subject { name: "Zoekt".to_owned(), aeterna: None, index });
+    }
+    Ok(all)
+}
+
+/// Returns the queries of each kind of search, those of contents first.
+fn sets(bench: &Bench<'_>) -> Result<[(&'static str, Vec<Query>); 4]> {
+    let count = bench.patterns.len() / PATTERNS_PER_OTHER;
+    let others = |texts: Vec<String>| {
+        texts.into_iter().take(count).map(|text| Query { text, pattern: None }).collect::<Vec<_>>()
+    };
+    let contents = bench.patterns.iter().map(|pattern| Query {
+        text: aeterna::query(pattern, Want::FirstPage),
+        pattern: Some(pattern.clone()),
+    });
+    let is_name = |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || "_-.".contains(c));
+    let literals = bench.patterns.iter().filter(|pattern| pattern.kind == Kind::Literal);
+    let symbols =
+        literals.filter(|name| is_name(&name.text)).map(|name| format!("sym:{}", name.text));
+    let mut random = Random::new(bench.options.seed);
+    let files = bench.patterns.iter().filter_map(|_| random.choose(&bench.corpus.files));
+    let names = files.filter_map(|file| file.file_name()?.to_str()).filter(|name| is_name(name));
+    let questions = questions_about_linux()?.into_iter();
+    Ok([
+        ("literals and regexes", contents.collect()),
+        ("symbols", others(symbols.collect())),
+        ("paths", others(names.map(|name| format!("path:{name}")).collect())),
+        (
+            "questions",
+            others(questions.map(|text| format!("patterntype:question {text}")).collect()),
+        ),
+    ])
+}
+
+/// Returns the table's cells for a start with an empty page cache: the medians of several.
+fn starts(subject: &Subject, queries: &[Query]) -> Result<String> {
+    if let Some((binary, _)) = &subject.aeterna {
+        warm_page_cache(&[binary])?;
+    }
+    let (mut opening, mut reads, mut times) = (Vec::new(), Vec::new(), Vec::new());
+    for query in queries.iter().take(STARTS) {
+        page_cache::evict(&subject.index, None)?;
+        let begun = Instant::now();
+        let server = subject.start()?;
+        println!("{:>12}: ready after {:.1?}", subject.name, begun.elapsed());
+        opening.push(page_cache::resident(&subject.index)?.bytes);
+        let first = server.count_reads(query)?;
+        reads.push(first.read);
+        times.push(first.time);
+    }
+    let [opening, read] = [opening, reads].map(|all| megabytes(percentile(all, 50)));
+    Ok(format!("{opening} | {read} | {:.1}", Distribution::of(&times).p50))
+}
+
+/// Returns a row for each server. They take turns, so that other load on the machine affects all of them.
+fn rows(kind: &str, servers: &[&Server<'_>], queries: &[Query]) -> Result<String> {
+    let mut measured: Vec<(Vec<Cold>, Vec<Duration>)> = Vec::new();
+    measured.resize_with(servers.len(), Default::default);
+    for query in queries {
+        for (server, (cold, _)) in servers.iter().zip(&mut measured) {
+            page_cache::evict(&server.subject.index, Some(server.pid()))?;
+            cold.push(server.count_reads(query)?);
+        }
+        for ((_, warm), best) in measured.iter_mut().zip(warm_times(servers, query)?) {
+            warm.push(best);
+        }
+    }
+    let mut text = String::new();
+    for (server, (cold, warm)) in servers.iter().zip(measured) {
+        let of = |figure: fn(&Cold) -> u64| {
+            [50, 95].map(|percent| percentile(cold.iter().map(figure).collect(), percent))
+        };
+        let (read, ranges) = (of(|one| one.read).map(megabytes), of(|one| one.ranges));
+        let cold = Distribution::of(&cold.iter().map(|one| one.time).collect::<Vec<_>>());
+        let warm = Distribution::of(&warm);
+        writeln!(
+            text,
+            "| {} {kind} | {} | {} | {} | {} | {} | {:.1} | {:.1} | {:.1} | {:.1} |",
+            queries.len(),
+            server.subject.name,
+            read[0],
+            read[1],
+            ranges[0],
+            ranges[1],
+            cold.p50,
+            cold.p95,
+            warm.p50,
+            warm.p95
+        )?;
+    }
+    print!("{text}");
+    Ok(text)
+}
+
+/// Returns each server's best time for a query that it has just answered.
+fn warm_times(servers: &[&Server<'_>], query: &Query) -> Result<Vec<Duration>> {
+    let connections = servers.iter().map(|server| Connection::open(server.address()));
+    let mut connections = connections.collect::<Result<Vec<_>>>()?;
+    let mut times = vec![Duration::MAX; servers.len()];
+    for pass in 0..WARM_PASSES {
+        for ((server, connection), best) in servers.iter().zip(&mut connections).zip(&mut times) {
+            if pass == 0 || *best < LONGEST_REPEATED {
+                *best = server.ask(connection, query)?.min(*best);
+            }
+        }
+    }
+    Ok(times)
+}
+
+/// Fails unless the large server searches every copy of the index.
+fn check_copies(bench: &Bench<'_>, once: &Server<'_>, many: &Server<'_>) -> Result<()> {
+    let files = |server: &Server<'_>, pattern: &Pattern, want: Want| -> Result<usize> {
+        let answer = aeterna::ask(&mut Connection::open(server.address())?, pattern, want)?;
+        Ok(Page::of(&answer)?.results.len())
+    };
+    let times = usize::try_from(bench.options.times)?;
+    for pattern in &bench.patterns {
+        let found = files(once, pattern, Want::FirstPage)?;
+        if (1..PAGE).contains(&found) {
+            let all = files(many, pattern, Want::Counts)?;
+            ensure!(
+                all == found * times,
+                "{} is in {found} files, and in {all} of {times} copies",
+                pattern.text
+            );
+            return Ok(());
+        }
+    }
+    bail!("no pattern is rare enough to check the copies with; use more --patterns")
+}
+
+/// Returns a percentile by nearest rank, or 0 if there are no figures.
+fn percentile(mut figures: Vec<u64>, percent: usize) -> u64 {
+    figures.sort_unstable();
+    let rank = (figures.len() * percent).div_ceil(100).max(1);
+    figures.get(rank - 1).copied().unwrap_or_default()
+}

@@ -1,0 +1,267 @@
+//! Kills the only holder of the corpus, and searches while another node restores it from a slow bucket.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use aeterna_xtask::children;
+use aeterna_xtask::cluster::world::HEARTBEAT_TIMEOUT;
+use aeterna_xtask::http::{Client, escape};
+use aeterna_xtask::metrics::sum_of;
+use aeterna_xtask::s3::S3;
+use aeterna_xtask::tools::{self, DebianProgram};
+use anyhow::{Context, Result, bail, ensure};
+use serde_json::Value;
+
+use super::slow_link::{Limits, SlowLink};
+use super::{Bench, Page, copies, first_page, megabytes, without_polls};
+use crate::connection::Connection;
+use crate::engines::Want;
+use crate::engines::aeterna::{self, Aeterna};
+use crate::indexing;
+use crate::measure::{self, Distribution};
+use crate::report::{bytes, grouped};
+
+const LIMITS: Limits = Limits { latency: Duration::from_millis(30), bytes_per_second: 20_000_000 };
+const NODES: usize = 3;
+/// Searches begin this long before the heartbeat timeout ends. The last heartbeat is older than the kill.
+const HEAD_START: Duration = Duration::from_secs(1);
+const POLL: Duration = Duration::from_millis(50);
+const DEADLINE: Duration = Duration::from_secs(600);
+const CATALOG: &str = "catalog.db";
+const MIRRORS: &str = "repositories";
+
+/// The settings and servers that the nodes share.
+struct Cluster<'a> {
+    bench: &'a Bench<'a>,
+    folder: PathBuf,
+    gossip: [SocketAddr; NODES],
+    shards: usize,
+    environment: [(&'static str, String); 6],
+    link: SlowLink,
+    _bucket: S3,
+}
+
+impl<'a> Cluster<'a> {
+    fn new(bench: &'a Bench<'a>) -> Result<Self> {
+        let folder = bench.folder("cluster");
+        indexing::empty(&folder)?;
+        let bucket = S3::start()?;
+        let url = bucket.url();
+        let parts: Vec<&str> = url.trim_start_matches("http://").split(['@', '/']).collect();
+        let [keys, endpoint, name] = parts[..] else { bail!("the bucket has an unexpected URL") };
+        let (key, secret) = keys.split_once(':').context("the bucket has no key")?;
+        let link = SlowLink::start(endpoint.parse()?)?;
+        let environment = [
+            ("COLD_STORAGE_PROVIDER", "s3".to_owned()),
+            ("COLD_STORAGE_BUCKET", name.to_owned()),
+            ("COLD_STORAGE_ENDPOINT", format!("http://{}", link.address())),
+            ("COLD_STORAGE_REGION", "us-east-1".to_owned()),
+            ("AWS_ACCESS_KEY_ID", key.to_owned()),
+            ("AWS_SECRET_ACCESS_KEY", secret.to_owned()),
+        ];
+        let ports = aeterna_testkit::free_ports::<NODES>()?;
+        let gossip = ports.map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+        let shards = copies::shards(&bench.data)?.len();
+        Ok(Self { bench, folder, gossip, shards, environment, link, _bucket: bucket })
+    }
+
+    fn data(&self, node: usize) -> PathBuf {
+        self.folder.join(format!("node-{node}"))
+    }
+
+    fn start(&self, node: usize) -> Result<Aeterna> {
+        let settings = [
+            format!("node_name=node-{node}"),
+            "cluster.listen=127.0.0.1:0".to_owned(),
+            format!("cluster.gossip={}", self.gossip[node]),
+            format!("cluster.join={}", self.gossip[0]),
+            format!("cluster.shards={}", self.shards),
+            format!("cluster.heartbeat_timeout_seconds={HEARTBEAT_TIMEOUT}"),
+            "cluster.disk_high_percent=100".to_owned(),
+            "rebalance.auto=false".to_owned(),
+            format!("database_url=sqlite://{}", self.folder.join(CATALOG).display()),
+        ];
+        Aeterna::serve_with(&self.bench.binary, &self.data(node), |command, _| {
+            without_polls(command).env("no_proxy", "127.0.0.1").envs(self.environment.clone());
+            for setting in &settings {
+                command.arg("--set").arg(setting);
+            }
+        })
+    }
+
+    /// Creates the cluster on its first node, and gives that the indexed corpus, which it then uploads.
+    fn start_first(&self) -> Result<Aeterna> {
+        let empty = self.start(0)?;
+        wait("cluster", || Ok(is_whole(&status(&empty)?).then_some(())))?;
+        empty.stop()?;
+        let (from, to) = (&self.bench.data, self.data(0));
+        let filled = copies::filled_shard(from)?;
+        copies::replace(&copies::shards(from)?[filled], &copies::shards(&to)?[filled])?;
+        for entry in fs::read_dir(from.join(MIRRORS))? {
+            let entry = entry?;
+            if entry.metadata()?.is_dir() {
+                copies::replace(&entry.path(), &to.join(MIRRORS).join(entry.file_name()))?;
+            }
+        }
+        self.replace_catalog()?;
+        self.start(0)
+    }
+
+    /// Replaces the catalog with that of the indexed corpus. It keeps the cluster's id, or nodes would take it for lost.
+    fn replace_catalog(&self) -> Result<()> {
+        for end in ["", "-wal", "-shm"] {
+            let name = format!("{CATALOG}{end}");
+            let (from, to) = (self.bench.data.join(&name), self.folder.join(&name));
+            if to.exists() {
+                fs::rename(&to, self.folder.join(format!("empty.db{end}")))?;
+            }
+            if from.exists() {
+                fs::copy(from, to)?;
+            }
+        }
+        let sqlite = tools::debian_program(&DebianProgram {
+            program: "sqlite3",
+            package: "sqlite3",
+            needed_for: "giving an existing index to a cluster",
+        })?;
+        let statements = "ATTACH 'empty.db' AS empty; \
+                          INSERT INTO main.codesearch_cluster SELECT * FROM empty.codesearch_cluster";
+        children::run(Command::new(sqlite).current_dir(&self.folder).args([CATALOG, statements]))
+    }
+}
+
+/// Returns the table.
+pub(super) fn measure(bench: &Bench<'_>) -> Result<String> {
+    let section = children::section("bench: a cluster with the corpus");
+    let cluster = Cluster::new(bench)?;
+    let owner = cluster.start_first()?;
+    let others = (1..NODES).map(|node| cluster.start(node)).collect::<Result<Vec<_>>>()?;
+    let via = &others[0];
+    wait("green cluster with three voters", || {
+        let status = status(via)?;
+        let voters = status["raft"]["voters"].as_array().map_or(0, Vec::len);
+        Ok((status["status"] == "green" && voters == NODES).then_some(()))
+    })?;
+    // Mirrors are uploaded in the background, and have no metric for that.
+    owner.wait_until_idle(DEADLINE)?;
+    wait("upload", || {
+        let metrics = Client::new(owner.address()).get("/metrics", &[])?.body;
+        Ok((sum_of("code_search_shards_not_uploaded", &metrics) == Some(0.0)).then_some(()))
+    })?;
+    let queries = bench.patterns.iter().map(|pattern| aeterna::query(pattern, Want::FirstPage));
+    let expected = queries.map(|query| Ok((ask(via, &query)?.0, query)));
+    let mut expected = expected.collect::<Result<Vec<_>>>()?;
+    expected.retain(|(page, _)| !page.results.is_empty());
+    section.done();
+
+    let section = children::section("bench: the owner killed");
+    cluster.link.limit(LIMITS);
+    let timeout = Instant::now() + Duration::from_secs(HEARTBEAT_TIMEOUT);
+    owner.kill()?;
+    std::thread::sleep(timeout.saturating_duration_since(Instant::now() + HEAD_START));
+    let table = take_over(&cluster, via, &expected, timeout)?;
+    section.done();
+    others.into_iter().try_for_each(Aeterna::kill)?;
+    fs::remove_dir_all(&cluster.folder)?;
+    Ok(table)
+}
+
+/// Searches until the shards are whole again. `expected` has the pages from before the kill, with their queries.
+fn take_over(
+    cluster: &Cluster<'_>,
+    via: &Aeterna,
+    expected: &[(Page, String)],
+    timeout: Instant,
+) -> Result<String> {
+    let since = |what: &str| {
+        let seconds = timeout.elapsed().as_secs_f64();
+        println!("{what} {seconds:.1} s after the heartbeat timeout");
+        seconds
+    };
+    let ((first, query), rest) = expected.split_first().context("no pattern has a result")?;
+    let repositories = via.repositories()?;
+    let name =
+        repositories.first().and_then(|one| one["name"].as_str()).context("no repository")?;
+
+    let page = wait("complete first page", || Ok(Some(ask(via, query)?.0)))?;
+    let complete = since("a complete first page");
+    ensure!(!page.results.is_empty(), "{query} has a complete answer without its results");
+    let (target, path) = (format!("/api/v1/repos/{}/file", escape(name)), &first.results[0].path);
+    let client = Client::new(via.address());
+    let asked = Instant::now();
+    wait("file", || Ok(Some(client.get(&target, &[("path", path.as_str())])?.json()?)))?;
+    let opened = asked.elapsed().as_secs_f64();
+    since("its first file");
+
+    let (mut times, mut equal, mut incomplete) = (Vec::new(), 0, 0);
+    for (before, query) in rest {
+        if is_whole(&status(via)?) {
+            break;
+        }
+        match ask(via, query) {
+            Ok((page, time)) => {
+                println!("{time:9.0?}  {query}");
+                equal += usize::from(page.results == before.results);
+                times.push(time);
+            }
+            Err(error) => {
+                println!("{query}: {error:#}");
+                incomplete += 1;
+            }
+        }
+    }
+    wait("whole shard", || Ok(is_whole(&status(via)?).then_some(())))?;
+    let (whole, (requests, sent)) = (since("whole"), cluster.link.traffic());
+
+    let filled = &copies::shards(&cluster.bench.data)?[copies::filled_shard(&cluster.bench.data)?];
+    let (size, times) = (bytes(measure::folder_size(filled)?), Distribution::of(&times));
+    Ok(format!(
+        "| | measured |\n|---|---|\n\
+         | from the heartbeat timeout until a first page is complete | {complete:.1} s |\n\
+         | opening its first file | {opened:.2} s |\n\
+         | further first pages during the restore | p50 {:.0} ms, p95 {:.0} ms of {} |\n\
+         | of these, with the same files in the same order as before the kill | {equal} |\n\
+         | further answers that failed or were incomplete | {incomplete} |\n\
+         | from the heartbeat timeout until the shard of {size} is whole | {whole:.1} s |\n\
+         | read from the bucket until then, for searches, shards and the mirror | {} MB in {} requests |\n",
+        times.p50,
+        times.p95,
+        times.count,
+        megabytes(sent),
+        grouped(requests)
+    ))
+}
+
+/// Returns a complete first page, and its time.
+fn ask(node: &Aeterna, query: &str) -> Result<(Page, Duration)> {
+    let answer = first_page(&mut Connection::open(node.address())?, query)?;
+    Ok((Page::of(&answer)?, answer.elapsed))
+}
+
+fn status(node: &Aeterna) -> Result<Value> {
+    Client::new(node.address()).get("/api/v1/cluster", &[])?.json()
+}
+
+fn is_whole(status: &Value) -> bool {
+    status["unhealthyShards"].as_array().is_some_and(Vec::is_empty)
+}
+
+/// Polls until `look` returns something. Its errors count as "not yet", and the last one is reported.
+fn wait<T>(what: &str, mut look: impl FnMut() -> Result<Option<T>>) -> Result<T> {
+    let until = Instant::now() + DEADLINE;
+    loop {
+        let last = match look() {
+            Ok(Some(found)) => return Ok(found),
+            Ok(None) => String::new(),
+            Err(error) => format!(": {error:#}"),
+        };
+        ensure!(Instant::now() < until, "no {what} after {DEADLINE:?}{last}");
+        if let Some(signal) = children::interrupted() {
+            bail!("stopped by signal {signal} before any {what}{last}");
+        }
+        std::thread::sleep(POLL);
+    }
+}
