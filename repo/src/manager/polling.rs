@@ -239,7 +239,11 @@ async fn poll(
     let asked = call_remote(inner, target, forges).await;
     let is_one_of =
         |code: &str| UNREACHABLE_CODES.contains(&code) || ACCESS_DENIED_CODES.contains(&code);
-    let answers = !matches!(&asked, Err(error) if UNREACHABLE_CODES.contains(&error.code()));
+    let answers = match asked.as_ref().err().map(ManagerError::code) {
+        // This may be the repository's own lasting fault, which must not cost the others on its host their polls.
+        Some("fetch-failed") => failed.is_some(),
+        code => !code.is_some_and(|code| UNREACHABLE_CODES.contains(&code)),
+    };
     let is_wanted = match (asked, failed) {
         // The remote answers again, so retry a sync that failed because it was unreachable or denied access.
         (Ok(has_changed), Some(code)) => has_changed || is_one_of(&code),
