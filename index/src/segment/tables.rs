@@ -148,10 +148,12 @@ pub(crate) trait Record: Sized {
     fn read(bytes: &[u8]) -> Self;
 }
 
+#[inline]
 fn u16_at(bytes: &[u8], at: usize) -> u16 {
     u16::from_le_bytes([bytes[at], bytes[at + 1]])
 }
 
+#[inline]
 fn u32_at(bytes: &[u8], at: usize) -> u32 {
     u32::from_le_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]])
 }
@@ -410,6 +412,7 @@ impl<'a, R: Record> Table<'a, R> {
     ///
     /// # Panics
     /// If `at` is out of range. Indexes in records are valid, as the checksums of their pages were checked.
+    #[inline]
     pub(crate) fn get(&self, at: u32) -> R {
         let start = at as usize * R::BYTES;
         R::read(&self.bytes[start..start + R::BYTES])

@@ -106,6 +106,7 @@ impl<'a> Block<'a> {
 }
 
 impl<'a> View<'a> {
+    #[inline]
     fn words_of_block(&self, block: u32) -> Range<u32> {
         match self.summary.block_starts.get(block as usize..block as usize + 2) {
             Some(&[start, end]) => start..end,
@@ -113,10 +114,12 @@ impl<'a> View<'a> {
         }
     }
 
+    #[inline]
     fn block_of(&self, unit: u32) -> Block<'a> {
         Block::new(self.unit_documents.bytes(self.words_of_block(unit / BLOCK)).unwrap_or_default())
     }
 
+    #[inline]
     pub(crate) fn documents_of_unit(
         &self,
         unit: u32,

@@ -318,6 +318,7 @@ impl<'a> View<'a> {
         }
     }
 
+    #[inline]
     pub(crate) fn documents_of(&self, blob: u32) -> impl Iterator<Item = u32> + use<'a> {
         let starts = self.blob_starts.slice(blob..blob.saturating_add(2));
         let places = if starts.len() == 0 { 0..0 } else { starts.get(0)..starts.get(1) };
