@@ -20,6 +20,7 @@ const STEP: Duration = Duration::from_millis(50);
 
 /// Work that limits its waits, and learns of all failed reads, even those whose errors are dropped.
 pub(crate) trait Waiter: Send + Sync {
+    fn started(&self) -> Instant;
     /// Begins a wait, and returns how long it may last.
     fn begin(&self) -> Duration;
     fn end(&self, waited: Duration);
@@ -49,6 +50,11 @@ pub(crate) fn enter(waiter: Option<Arc<dyn Waiter>>) -> Entered {
 
 pub(crate) fn current() -> Option<Arc<dyn Waiter>> {
     WAITER.with_borrow(Clone::clone)
+}
+
+/// Returns the start of the work that this thread reads for.
+pub(crate) fn started() -> Option<Instant> {
+    WAITER.with_borrow(|waiter| waiter.as_ref().map(|waiter| waiter.started()))
 }
 
 /// Blocks until bytes are in the local file at `path`.

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
@@ -19,6 +19,7 @@ const MAX_RESERVED: Duration = Duration::from_millis(500);
 /// The waits of one search, on all of its threads.
 pub(super) struct Fetches {
     turns: Arc<Turns>,
+    started: Instant,
     budget: Mutex<Option<Arc<Budget>>>,
     /// The first file that could not be read.
     failure: Mutex<Option<PathBuf>>,
@@ -26,7 +27,7 @@ pub(super) struct Fetches {
 
 impl Fetches {
     pub(super) fn new(turns: Arc<Turns>) -> Self {
-        Self { turns, budget: Mutex::default(), failure: Mutex::default() }
+        Self { turns, started: Instant::now(), budget: Mutex::default(), failure: Mutex::default() }
     }
 
     /// Limits further waits by a budget, and returns it.
@@ -48,6 +49,10 @@ impl Fetches {
 }
 
 impl Waiter for Fetches {
+    fn started(&self) -> Instant {
+        self.started
+    }
+
     /// A stalled bucket leaves half of the time for searching the other shards again.
     fn begin(&self) -> Duration {
         self.turns.lend();

@@ -130,15 +130,16 @@ impl SectionFile {
 
     /// Whether a read may have to wait. The answer is a guess, which can change with the next read.
     pub(crate) fn may_be_cold(&self) -> bool {
-        self.map.may_be_cold()
+        self.is_remote() || residency::is_faulting()
     }
 
     /// Asks for ranges and their checksums together, without waiting, and returns whether any of them may be absent
     /// from memory. Bytes outside of the sections are ignored. A warm file does not look at `ranges`.
     pub(crate) fn prefetch(&self, ranges: impl IntoIterator<Item = Range<usize>>) -> bool {
-        if !self.may_be_cold() {
-            return false;
-        }
+        self.may_be_cold() && self.ask(ranges)
+    }
+
+    fn ask(&self, ranges: impl IntoIterator<Item = Range<usize>>) -> bool {
         let (table, is_faulting) = (self.footer.finest, residency::is_faulting());
         let (mut new, mut known) = (Vec::new(), Vec::new());
         for range in ranges {
@@ -158,7 +159,11 @@ impl SectionFile {
     /// Asks for the beginning of a range that a scan will read. The scan calls this again as it advances.
     pub(crate) fn read_ahead(&self, range: Range<usize>) {
         let end = range.end.min(range.start.saturating_add(READ_AHEAD));
-        self.prefetch(std::iter::once(range.start..end));
+        let range = range.start..end;
+        // The first read of a long range is worth the advice even without a sign that it is cold.
+        if range.len() > LONG_READ || self.may_be_cold() {
+            self.ask(std::iter::once(range));
+        }
     }
 
     /// Lets the kernel read ahead of all reads until the guard is dropped, for background work that reads most of the

@@ -10,7 +10,6 @@ use memmap2::{Advice, Mmap, UncheckedAdvice};
 use parking_lot::Mutex;
 
 use super::checksums::{COARSE, FINE};
-use super::residency::Samples;
 use crate::IndexError;
 use crate::remote::{RemoteFile, RemoteFiles, wait};
 
@@ -21,7 +20,6 @@ pub(super) struct Map {
     map: Mmap,
     path: PathBuf,
     origin: Origin,
-    samples: Samples,
     /// Number of living [`Sequential`] guards.
     scans: Mutex<usize>,
 }
@@ -50,8 +48,7 @@ impl Map {
         // SAFETY: a file is never truncated, only unlinked, and the lock on the data folder keeps other processes away.
         // Only the holes of a remote file are written to, and no byte is read before it has arrived.
         let map = unsafe { Mmap::map(&file) }.map_err(IndexError::io("cannot map", path))?;
-        let (samples, scans) = Default::default();
-        let map = Self { map, path: path.to_owned(), origin, samples, scans };
+        let map = Self { map, path: path.to_owned(), origin, scans: Mutex::default() };
         map.set_access(Advice::Random);
         Ok(map)
     }
@@ -83,10 +80,6 @@ impl Map {
     #[inline]
     pub(super) fn read_again(&self, range: Range<usize>) -> &[u8] {
         &self.map[range]
-    }
-
-    pub(super) fn may_be_cold(&self) -> bool {
-        self.remote().is_some() || self.samples.may_be_cold(&self.map)
     }
 
     /// Starts to bring in ranges that may never have been read, from cold storage or from the disk.

@@ -1,52 +1,52 @@
 //! Guesses whether pages are in memory, so that a warm search spends no time on advice to the kernel.
 //!
-//! Two signs show that they may not be: a thread has just waited for the disk, or a sample of a file is not in the page
-//! cache. Each costs a system call, so each is looked at only now and then. A wrong guess only costs time.
+//! A search counts as warm until the first major fault since its start, on any thread that reads the index. So a cold
+//! one pays for a few unannounced reads. A wrong guess only costs time.
 
 use std::cell::Cell;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-use memmap2::Mmap;
-use xxhash_rust::xxh3::xxh3_64;
+use crate::remote::wait;
 
-/// Microseconds between two looks at a thread's faults. Reading one page from a disk takes longer.
+/// Microseconds between two looks at a thread's faults, each a system call. Reading one page from a disk takes longer.
 const FAULTS_INTERVAL: u64 = 50;
-/// Microseconds between two samples of a file.
-const SAMPLE_INTERVAL: u64 = 100_000;
-/// Microseconds for which a sign counts.
+/// Microseconds for which a fault counts outside of searches.
 const COLD_TIME: u64 = 1_000_000;
-/// A multiple of the page size on all supported systems.
-const ALIGNMENT: usize = 64 << 10;
 
-static FAULTING_UNTIL: AtomicU64 = AtomicU64::new(0);
+/// The time at which a fault was last noticed.
+static LAST_FAULT: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// The time of the next look, and the number of major faults at the last one.
+    /// The time of the last look, and the number of major faults then.
     static FAULTS: Cell<(u64, libc::c_long)> = const { Cell::new((0, 0)) };
 }
 
-fn now() -> u64 {
+fn microseconds(time: Instant) -> u64 {
     static START: LazyLock<Instant> = LazyLock::new(Instant::now);
-    START.elapsed().as_micros() as u64
+    time.saturating_duration_since(*START).as_micros() as u64
 }
 
-/// Returns whether the process has recently waited for a mapped page, so that pages that it read before may be gone.
+/// Returns whether a mapped page had to be read from the disk lately, so that others may be absent too.
 pub(super) fn is_faulting() -> bool {
-    is_faulting_at(now())
-}
-
-fn is_faulting_at(now: u64) -> bool {
-    let (next, before) = FAULTS.get();
-    if now >= next {
-        let faults = major_faults();
-        FAULTS.set((now + FAULTS_INTERVAL, faults));
-        if faults != before {
-            FAULTING_UNTIL.store(now + COLD_TIME, Ordering::Relaxed);
-        }
+    let now = microseconds(Instant::now());
+    let since = wait::started().map_or(now.saturating_sub(COLD_TIME), microseconds);
+    if LAST_FAULT.load(Ordering::Relaxed) > since {
+        return true;
     }
-    now < FAULTING_UNTIL.load(Ordering::Relaxed)
+    let (looked, before) = FAULTS.get();
+    if looked >= since && now < looked + FAULTS_INTERVAL {
+        return false;
+    }
+    let faults = major_faults();
+    FAULTS.set((now, faults));
+    // Faults since an older look may be those of earlier work.
+    let has_faulted = looked >= since && faults != before;
+    if has_faulted {
+        LAST_FAULT.store(now, Ordering::Relaxed);
+    }
+    has_faulted
 }
 
 fn major_faults() -> libc::c_long {
@@ -61,33 +61,4 @@ fn major_faults() -> libc::c_long {
         libc::getrusage(who, &raw mut usage);
         usage.ru_majflt
     }
-}
-
-/// The outcome of the samples of one file.
-#[derive(Default)]
-pub(super) struct Samples {
-    next: AtomicU64,
-    cold_until: AtomicU64,
-}
-
-impl Samples {
-    pub(super) fn may_be_cold(&self, map: &Mmap) -> bool {
-        let now = now();
-        if now >= self.next.load(Ordering::Relaxed) {
-            self.next.store(now + SAMPLE_INTERVAL, Ordering::Relaxed);
-            let sample = (xxh3_64(&now.to_le_bytes()) as usize).checked_rem(map.len());
-            if sample.is_some_and(|at| !is_resident(map, at)) {
-                self.cold_until.store(now + COLD_TIME, Ordering::Relaxed);
-            }
-        }
-        is_faulting_at(now) || now < self.cold_until.load(Ordering::Relaxed)
-    }
-}
-
-fn is_resident(map: &Mmap, at: usize) -> bool {
-    let page = map[at / ALIGNMENT * ALIGNMENT..].as_ptr();
-    let mut state = 0_u8;
-    // SAFETY: the address is the start of a mapped page, and the call writes one byte for that page.
-    let failed = unsafe { libc::mincore(page.cast_mut().cast(), 1, (&raw mut state).cast()) };
-    failed == 0 && state & 1 == 1
 }
