@@ -419,6 +419,6 @@ impl<'a, R: Record> Table<'a, R> {
     }
 
     pub(crate) fn iter(self) -> impl ExactSizeIterator<Item = R> + use<'a, R> {
-        self.bytes.chunks_exact(R::BYTES).map(R::read)
+        (0..self.len()).map(move |at| self.get(at))
     }
 }

@@ -79,23 +79,26 @@ impl<'a> Block<'a> {
     /// A block that could not be read is empty, and its units have no documents.
     #[inline]
     fn new(bytes: &'a [u8]) -> Self {
-        match bytes.split_first_chunk::<4>().map(|(word, rest)| (u32::from_le_bytes(*word), rest)) {
-            Some((word, numbers)) if word >> BASE_BITS != 0 => {
-                Self { numbers, width: word >> BASE_BITS, base: word % (1 << BASE_BITS) }
-            }
-            _ => Self { numbers: bytes, width: 4, base: 0 },
+        let plain = Self { numbers: bytes, width: 4, base: 0 };
+        let word = plain.number(0);
+        match word >> BASE_BITS {
+            0 => plain,
+            width => Self { numbers: &bytes[4..], width, base: word % (1 << BASE_BITS) },
         }
     }
 
-    #[inline]
+    /// Plain indexing, since the methods of slices are slow in builds with debug assertions.
+    #[inline(always)]
     fn number(self, at: u32) -> u32 {
-        let (bytes, at) = (self.numbers, at as usize);
-        let number = match self.width {
-            1 => bytes.get(at).map(|byte| u32::from(*byte)),
-            2 => bytes.as_chunks::<2>().0.get(at).map(|raw| u32::from(u16::from_le_bytes(*raw))),
-            _ => bytes.as_chunks::<4>().0.get(at).map(|raw| u32::from_le_bytes(*raw)),
-        };
-        number.unwrap_or(0)
+        let (bytes, at) = (self.numbers, at as usize * self.width as usize);
+        match self.width {
+            1 if at < bytes.len() => bytes[at] as u32,
+            2 if at + 1 < bytes.len() => bytes[at] as u32 | (bytes[at + 1] as u32) << 8,
+            4 if at + 3 < bytes.len() => {
+                u32::from_le_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]])
+            }
+            _ => 0,
+        }
     }
 
     #[inline]
@@ -134,7 +137,11 @@ impl<'a> View<'a> {
             if unit >= end {
                 (block, end) = (self.block_of(unit), (unit / BLOCK + 1) * BLOCK);
             }
-            block.documents(unit).for_each(|document| set.insert(document));
+            let (mut at, stop) = (block.number(unit % BLOCK), block.number(unit % BLOCK + 1));
+            while at < stop {
+                set.insert(block.base + block.number(at));
+                at += 1;
+            }
         }
         set
     }
