@@ -167,21 +167,25 @@ fn message_of(segments: &[SegmentCandidates], change: Candidate) -> Option<Candi
     Some(Candidate { document: commit.documents.start, ..change })
 }
 
-/// Calls `verify` for consecutive parts of a window, each after its pages were requested.
+/// Calls `verify` for the parts of a window, and tells it whether their pages were requested. If not, it may stop when
+/// they turn out to be cold, and return the remaining candidates.
 pub(super) fn verify_in_parts(
     running: Running,
     window: &[Candidate],
-    mut verify: impl FnMut(&[Candidate]) -> Result<(), IndexError>,
+    mut verify: impl FnMut(&[Candidate], bool) -> Result<Vec<Candidate>, IndexError>,
 ) -> Result<(), IndexError> {
     for batch in window.chunks(BATCH_DOCUMENTS) {
         if running.budget.has_run_out() {
             break;
         }
-        if !may_be_cold(running.segments) {
-            verify(batch)?;
+        let batch = match may_be_cold(running.segments) {
+            true => batch.to_vec(),
+            false => verify(batch, false)?,
+        };
+        if batch.is_empty() {
             continue;
         }
-        let (units, parts) = parts_of(running, batch)?;
+        let (units, parts) = parts_of(running, &batch)?;
         let request = |number: usize| {
             if let Some(part) = parts.get(number) {
                 units.request_texts(running.segments, part.units.clone());
@@ -190,7 +194,7 @@ pub(super) fn verify_in_parts(
         request(0);
         for (number, part) in parts.iter().enumerate() {
             request(number + 1);
-            verify(&batch[part.documents.clone()])?;
+            verify(&batch[part.documents.clone()], true)?;
             if running.budget.has_run_out() {
                 break;
             }

@@ -248,24 +248,31 @@ impl Windows {
             (*segment, first_piece, *document)
         });
         let mut found = Vec::new();
-        verify_in_parts(running, &by_place, |part| self.verify_part(running, part, &mut found))?;
+        verify_in_parts(running, &by_place, |part, is_requested| {
+            self.verify_part(running, part, is_requested, &mut found)
+        })?;
         Ok(found)
     }
 
+    /// Returns the candidates that were put off, because their pages are cold and were not requested.
     fn verify_part(
         &self,
         running: Running,
         by_place: &[Candidate],
+        is_requested: bool,
         all: &mut Vec<Verified>,
-    ) -> Result<(), IndexError> {
+    ) -> Result<Vec<Candidate>, IndexError> {
         // The matches of several patterns may overlap, and are merged to be counted.
         let is_single = running.query.atoms.iter().filter(|atom| atom.positive).count() <= 1;
         let keep = if running.mode.repositories && is_single { 0 } else { RANKED_HITS };
-        let parts: Vec<Result<Vec<Verified>, IndexError>> = running.workers.map(
+        let parts: Vec<Result<Option<Vec<Verified>>, IndexError>> = running.workers.map(
             by_place.chunks(BATCH).collect(),
             1,
             || running.verifier(keep),
-            |verifier, batch| {
+            |verifier, batch: &[Candidate]| {
+                if !is_requested && running.segments[batch[0].segment as usize].view.may_be_cold() {
+                    return Ok(None);
+                }
                 let mut found = Vec::new();
                 for Candidate { segment, document } in batch {
                     match self.verify_one(running, verifier, *segment, *document) {
@@ -274,13 +281,17 @@ impl Windows {
                         Err(Interrupted::Index(error)) => return Err(error),
                     }
                 }
-                Ok(found)
+                Ok(Some(found))
             },
         );
-        for part in parts {
-            all.extend(part?);
+        let mut put_off = Vec::new();
+        for (part, batch) in parts.into_iter().zip(by_place.chunks(BATCH)) {
+            match part? {
+                Some(found) => all.extend(found),
+                None => put_off.extend_from_slice(batch),
+            }
         }
-        Ok(())
+        Ok(put_off)
     }
 
     fn verify_one(

@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::View;
 use super::compression::decompress;
 use super::sieve::Sieve;
-use super::tables::{Layout, Unit};
+use super::tables::{Layout, Unit, section};
 use super::zstd_units::ZstdDecompressor;
 use crate::IndexError;
 use crate::bits::Bits;
@@ -110,7 +110,7 @@ impl View<'_> {
         let record = self.units.get(unit);
         self.check()?;
         let stored = self.segment.file.bytes(self.place_of_text(&record))?;
-        let dictionary = self.segment.file.bytes(self.dictionary_range.clone())?;
+        let dictionary = self.segment.file.section(section::DICTIONARY)?;
         let length = record.length as usize;
         if length > LARGEST_UNIT {
             return Err(self.segment.file.damaged(format!("unit {unit} is larger than a unit")));

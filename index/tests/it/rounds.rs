@@ -20,8 +20,8 @@ const SHARDS: u32 = 3;
 /// Enough files for tables of several pages.
 const FILES: usize = 260;
 const COMMITS: u32 = 8;
-/// A search reads over ten different sections of each segment, so one segment after another would take far more.
-const MAX_ROUNDS: usize = 50;
+/// The longest search takes 23. Each step that took one segment after another would add nine.
+const MAX_ROUNDS: usize = 30;
 
 fn noise(random: &mut Random, lines: usize) -> String {
     (0..lines).fold(String::new(), |mut text, _| {
