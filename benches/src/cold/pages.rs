@@ -27,6 +27,8 @@ const ZOEKT_LIMIT: Duration = Duration::from_secs(3);
 /// Warm searches that take longer are not repeated, because noise hardly matters to them.
 const LONGEST_REPEATED: Duration = Duration::from_millis(500);
 const WARM_PASSES: usize = 3;
+/// For a while after it has waited for the disk, a server asks for its pages in advance, which costs time.
+const WARM_PAUSE: Duration = Duration::from_secs(3);
 const STARTS: usize = 3;
 /// Each other kind of search has one query for this many patterns.
 const PATTERNS_PER_OTHER: usize = 5;
@@ -270,6 +272,13 @@ fn rows(kind: &str, servers: &[&Server<'_>], queries: &[Query]) -> Result<String
             page_cache::evict(&server.subject.index, Some(server.pid()))?;
             cold.push(server.count_reads(query)?);
         }
+    }
+    for server in servers {
+        let mut connection = Connection::open(server.address())?;
+        queries.iter().try_for_each(|query| server.ask(&mut connection, query).map(drop))?;
+    }
+    std::thread::sleep(WARM_PAUSE);
+    for query in queries {
         for ((_, warm), best) in measured.iter_mut().zip(warm_times(servers, query)?) {
             warm.push(best);
         }
@@ -301,7 +310,7 @@ fn rows(kind: &str, servers: &[&Server<'_>], queries: &[Query]) -> Result<String
     Ok(text)
 }
 
-/// Returns each server's best time for a query that it has just answered.
+/// Returns each server's best time for a query whose pages are in memory.
 fn warm_times(servers: &[&Server<'_>], query: &Query) -> Result<Vec<Duration>> {
     let connections = servers.iter().map(|server| Connection::open(server.address()));
     let mut connections = connections.collect::<Result<Vec<_>>>()?;

@@ -196,15 +196,15 @@ fn take_over(
     let opened = asked.elapsed().as_secs_f64();
     since("its first file");
 
-    let (mut times, mut equal, mut incomplete) = (Vec::new(), 0, 0);
-    for (before, query) in rest {
+    let (mut times, mut pages, mut incomplete) = (Vec::new(), Vec::new(), 0);
+    for (_, query) in rest {
         if is_whole(&status(via)?) {
             break;
         }
         match ask(via, query) {
             Ok((page, time)) => {
                 println!("{time:9.0?}  {query}");
-                equal += usize::from(page.results == before.results);
+                pages.push((query, page));
                 times.push(time);
             }
             Err(error) => {
@@ -215,6 +215,15 @@ fn take_over(
     }
     wait("whole shard", || Ok(is_whole(&status(via)?).then_some(())))?;
     let (whole, (requests, sent)) = (since("whole"), cluster.link.traffic());
+    // Pages from before the kill are not comparable: the order of a common word's results depends on the number of nodes
+    // that own shards.
+    let mut equal = 0;
+    for (query, during) in pages {
+        match ask(via, query)?.0.results == during.results {
+            true => equal += 1,
+            false => println!("another page after the restore: {query}"),
+        }
+    }
 
     let filled = &copies::shards(&cluster.bench.data)?[copies::filled_shard(&cluster.bench.data)?];
     let (size, times) = (bytes(measure::folder_size(filled)?), Distribution::of(&times));
@@ -223,7 +232,7 @@ fn take_over(
          | from the heartbeat timeout until a first page is complete | {complete:.1} s |\n\
          | opening its first file | {opened:.2} s |\n\
          | further first pages during the restore | p50 {:.0} ms, p95 {:.0} ms of {} |\n\
-         | of these, with the same files in the same order as before the kill | {equal} |\n\
+         | of these, with the same files in the same order as after the restore | {equal} |\n\
          | further answers that failed or were incomplete | {incomplete} |\n\
          | from the heartbeat timeout until the shard of {size} is whole | {whole:.1} s |\n\
          | read from the bucket until then, for searches, shards and the mirror | {} MB in {} requests |\n",
