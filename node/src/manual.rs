@@ -66,6 +66,9 @@ pub static PAGES: &[Page] = pages![
         "decisions/0009-promising-segments-first"
         "decisions/0010-forks-share-a-segment"
         "decisions/0011-units-have-no-frames"
+        "decisions/0012-searches-read-single-pages"
+        "decisions/0013-derived-sections"
+        "decisions/0014-segments-wait-together"
     ];
 ];
 
