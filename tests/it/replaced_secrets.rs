@@ -3,7 +3,9 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use crate::harness::{Database, POSTGRES, Redis, Request, Server, ServerOptions, TcpProxy, server};
+use crate::harness::{
+    Database, POSTGRES, Redis, Request, Server, ServerOptions, TcpProxy, back_off, server,
+};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -63,7 +65,13 @@ fn a_replaced_secret_takes_effect_without_a_restart() {
     for (name, replace) in &mut all {
         fs::write(file(name), secret(1)).unwrap();
         replace(secret(0).trim(), secret(1).trim());
-        assert_eq!(ask(1, "/api/v1/repos"), 200, "{name}");
+        let (begun, mut status) = (Instant::now(), ask(1, "/api/v1/repos"));
+        // A cut that meets a probe or a login is an outage, until the database answers the next one.
+        while *name == "database" && status == 503 && begun.elapsed() < PATIENCE {
+            back_off(begun);
+            status = ask(1, "/api/v1/repos");
+        }
+        assert_eq!(status, 200, "{name}: {}", server.log());
         assert_eq!(ask(0, "/api/v1/repos"), 401, "{name}");
     }
     // Answers are cached again with the new password.
