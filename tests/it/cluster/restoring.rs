@@ -46,12 +46,15 @@ fn files(cluster: &Cluster, via: usize) -> Vec<Value> {
     paths.map(read).collect()
 }
 
-/// Waits until a node's status shows that `owner` searches the shard while it restores it.
+/// Waits until a node is ready, and its status shows that `owner` searches the shard while it restores it.
 fn wait_until_searched(cluster: &Cluster, via: usize, owner: usize) -> Value {
+    // A node that has just started may hear of holdings before it has a shard map.
+    cluster.wait_until("ready", || cluster.get(via, "/readyz").status == 200);
     cluster.wait_for(via, "searched", |status| {
         let mut holdings = status["holdings"].as_array().unwrap().iter();
         let held = holdings.find(|held| held["node"] == cluster.nodes[owner].name.as_str());
         held.is_some_and(|held| held["searchedWhileRestoring"] == json!([0]))
+            && status["unhealthyShards"][0]["state"] == "restoring"
             && status["restores"][0]["bytesTotal"].as_u64() > Some(0)
     })
 }
@@ -97,7 +100,6 @@ fn a_shard_is_read_while_it_is_restored_also_after_a_kill() {
     cluster.kill(first);
     let status = wait_until_searched(&cluster, leader, leader);
     assert_eq!(status["status"], "yellow", "{status}");
-    assert_eq!(status["unhealthyShards"][0]["state"], "restoring", "{status}");
     assert_eq!(status["missingCopies"][0]["shard"], 0, "{status}");
     let printed = cluster.cli(leader, &["cluster", "status"]).stdout;
     assert!(printed.contains("searched from cold storage while they are restored"), "{printed}");
