@@ -4,11 +4,11 @@ use crate::commit::file_path;
 use crate::query::HistoryKind;
 use crate::query::dates::day;
 use crate::query::tree::Filter;
-use crate::search::candidates::SegmentCandidates;
-use crate::search::compile::{Compiled, CompiledFilter, Expr};
-use crate::search::response::{SKIPPED_ITEMS, SkipReason, Skipped};
-use crate::search::running::Running;
-use crate::search::selection::selects;
+use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
+use crate::search::results::response::{SKIPPED_ITEMS, SkipReason, Skipped};
+use crate::search::running::shared::Running;
+use crate::search::snapshots::selection::selects;
 use crate::shard::{Gap, HistoryCut};
 
 const READING: &str =

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use crate::search::candidates::SegmentCandidates;
-use crate::search::order::Candidate;
+use crate::search::candidates::order::Candidate;
+use crate::search::candidates::segment::SegmentCandidates;
 
 /// Minimum number of candidates that are listed at a time.
 const STEP: usize = 256;

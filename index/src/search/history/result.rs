@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::commit::{FileStatus, People, Run, commit_subject, file_path};
-use crate::search::response::{Match, MatchKind};
-use crate::search::running::Running;
-use crate::search::verify::{Hit, Interrupted, Verified, Verifier};
+use crate::search::results::response::{Match, MatchKind};
+use crate::search::running::shared::Running;
+use crate::search::verify::verifier::{Hit, Interrupted, Verified, Verifier};
 
 /// Hunks of up to this many lines are returned whole.
 const SHORT_HUNK: usize = 12;

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use parking_lot::Mutex;
 
 use crate::query::tree::Matcher;
-use crate::search::verify::{Interrupted, Verifier};
+use crate::search::verify::verifier::{Interrupted, Verifier};
 
 /// Maximum number of scans that a search remembers for one segment.
 const MAX_SCANS: usize = 1 << 16;

@@ -3,7 +3,7 @@
 use super::terms::is_stop_word;
 use crate::query::ParseOptions;
 use crate::query::question::{plain_words, question_text};
-use crate::search::compile::Linguist;
+use crate::search::compile::query::Linguist;
 
 /// Common English words that nearly every long file contains, at least as parts of words.
 const COMMON_WORDS: [&str; 15] =

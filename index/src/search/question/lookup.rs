@@ -10,7 +10,7 @@ use super::terms::{Question, Term, TermSet};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::rounds;
-use crate::search::candidates::SegmentCandidates;
+use crate::search::candidates::segment::SegmentCandidates;
 use crate::segment::postings::ListReader;
 use crate::segment::symbols::folded_name;
 use crate::segment::tables::PATH_BLOCK;

@@ -6,9 +6,9 @@ use super::embedding::{Vector, WordCounts};
 use super::terms::Question;
 use super::weights::PARAMETERS;
 use crate::IndexError;
-use crate::search::read_ahead::{Units, may_be_cold};
-use crate::search::running::Running;
-use crate::search::verify::{Interrupted, Verified, Verifier};
+use crate::search::running::shared::Running;
+use crate::search::verify::read_ahead::{Units, may_be_cold};
+use crate::search::verify::verifier::{Interrupted, Verified, Verifier};
 
 /// Number of results that are compared with the question.
 const COMPARED: usize = 30;

@@ -8,8 +8,8 @@ use super::scan::{Occurrence, scan};
 use super::terms::{MAX_TERMS, Question, TermSet, members};
 use super::weights::{PARAMETERS, Signals};
 use crate::languages::LanguageType;
-use crate::search::candidates::SegmentCandidates;
-use crate::search::verify::{Hit, Verified};
+use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::verify::verifier::{Hit, Verified};
 use crate::segment::tables::flag;
 
 /// Length of a usual passage and of a usual file, in bytes. They are constants so that all nodes agree on them.

@@ -10,13 +10,13 @@ use super::terms::{MAX_TERMS, Question, TermSet, members};
 use super::weights::PARAMETERS;
 use crate::IndexError;
 use crate::bits::Bits;
-use crate::search::candidates::SegmentCandidates;
-use crate::search::compile::Compiled;
-use crate::search::order::Candidate;
-use crate::search::read_ahead::{Units, fetch_symbols, may_be_cold};
-use crate::search::running::Running;
-use crate::search::verify::{Interrupted, Verified};
-use crate::search::workers::Workers;
+use crate::search::candidates::order::Candidate;
+use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::compile::query::Compiled;
+use crate::search::running::shared::Running;
+use crate::search::running::workers::Workers;
+use crate::search::verify::read_ahead::{Units, fetch_symbols, may_be_cold};
+use crate::search::verify::verifier::{Interrupted, Verified};
 use crate::segment::block::UNIT_BYTES;
 
 /// Maximum number of documents that are read, and so of results.

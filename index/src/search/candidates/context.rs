@@ -1,0 +1,294 @@
+//! The first two steps of a search: plans the query on fixed snapshots, and finds the candidates of every segment.
+
+use std::sync::Arc;
+
+use self_cell::self_cell;
+
+use super::file_order::FileOrder;
+use super::first_window::{Widening, order_and_widen};
+use super::order::Order;
+use super::segment::{SegmentCandidates, candidates};
+use super::units::{is_visible, rarest_first, request_tables};
+use crate::IndexError;
+use crate::query::About;
+use crate::search::compile::mode::Mode;
+use crate::search::compile::parsed::ParsedQuery;
+use crate::search::compile::query::{Compiled, Expr, compile};
+use crate::search::gaps::definitions;
+use crate::search::gaps::files_left_out;
+use crate::search::gaps::unindexed;
+use crate::search::paging::cursor::Cursor;
+use crate::search::paging::position::FilePosition;
+use crate::search::question::Shortlist;
+use crate::search::results::response::{SearchError, SearchRequest, SkipReason, Skipped};
+use crate::search::results::serializer::Serializer;
+use crate::search::results::unit_cache::UnitCache;
+use crate::search::running::budget::Budget;
+use crate::search::running::fetches::{Fetches, not_fetched};
+use crate::search::running::pace::Pace;
+use crate::search::running::shared::Running;
+use crate::search::running::steps::Steps;
+use crate::search::running::workers::Workers;
+use crate::search::snapshots::past::add_commits;
+use crate::search::snapshots::pin::{Pinned, not_open, pin};
+use crate::search::snapshots::rewind::rewind;
+use crate::shard::past::PastRevisions;
+use crate::shard::snapshot::Loaded;
+use crate::shard::{Shard, Snapshot, shard_number};
+
+/// Number of segments whose lists are read at once, to estimate how common a match is.
+const SAMPLE: usize = 4;
+
+/// The part of a search that stays the same if it has to start again.
+pub(crate) struct Task<'a> {
+    pub(crate) request: SearchRequest,
+    /// `None` if the response holds the results.
+    pub(crate) serializer: Option<Serializer<'a>>,
+    pub(crate) workers: Workers<'a>,
+    /// Whether the caller searches elsewhere for the requested shards that are not open.
+    pub(crate) closed_elsewhere: bool,
+    /// Whether the caller merges the repositories that are indexed in parts.
+    pub(crate) parts_elsewhere: bool,
+    /// Whether the caller merges the results with those of other shards.
+    pub(crate) is_merged: bool,
+    /// Set for a search in file order.
+    pub(crate) after: Option<FilePosition>,
+    pub(crate) fetches: Arc<Fetches>,
+    /// Shards that are left out because their pages did not arrive.
+    pub(crate) unfetched: Vec<u32>,
+}
+
+/// A compiled query, and the snapshots that it will search.
+pub(crate) struct Planned {
+    query: Compiled,
+    mode: Mode,
+    budget: Arc<Budget>,
+    pub(crate) pinned: Pinned,
+    report: Report,
+    has_failed_lookups: bool,
+}
+
+/// The parts of the response that are known before any candidate is verified, and the times of the steps.
+pub(crate) struct Report {
+    /// Position at which the results begin.
+    pub(crate) cursor: Cursor,
+    pub(crate) skipped: Vec<Skipped>,
+    pub(crate) archived: Vec<String>,
+    /// The trigram expressions, if an explanation is requested.
+    pub(crate) plan: String,
+    pub(crate) steps: Steps,
+}
+
+/// The data that verification reads.
+pub(crate) struct Context {
+    query: Compiled,
+    mode: Mode,
+    budget: Arc<Budget>,
+    segments: Segments,
+    shortlist: Option<Shortlist>,
+    unit_cache: UnitCache,
+    has_failed_lookups: bool,
+}
+
+type Candidates<'a> = Vec<SegmentCandidates<'a>>;
+
+self_cell!(
+    struct Segments {
+        owner: Vec<Arc<Snapshot>>,
+        #[covariant]
+        dependent: Candidates,
+    }
+);
+
+impl Planned {
+    /// `count` is the total number of shards, open or not.
+    pub(crate) fn new(
+        open: &[Arc<Shard>],
+        count: u32,
+        task: &Task,
+        parsed: &ParsedQuery,
+        past: &PastRevisions,
+    ) -> Result<Self, SearchError> {
+        let request = &task.request;
+        let after = task.after.as_ref().filter(|_| FilePosition::suits(parsed));
+        if after.is_some() && request.cursor.is_some() {
+            return Err(SearchError::BadCursor);
+        }
+        let mut steps = Steps::start();
+        let mut query = compile(parsed)?;
+        query.weights = request.weights;
+        let budget = Budget::start(&request.limits, query.options.timeout, request.cancel.clone());
+        let budget = task.fetches.limit_by(budget);
+        past.evict();
+        let mut pinned = pin(open, count, request, &query, past)?;
+        let rewound =
+            after.map(|after| rewind(past, (&query, request), after, (&mut pinned, count)));
+        let not_rewound = rewound.transpose()?.unwrap_or_default();
+        let without_commits = add_commits(past, &query, request, &mut pinned);
+        let unfetched = (!task.unfetched.is_empty()).then(|| not_fetched(&task.unfetched));
+        let has_failed_lookups = !without_commits.is_empty() || unfetched.is_some();
+        let file_order = after.cloned().map(FileOrder::new);
+        let mode = Mode { file_order, ..Mode::of(&query, request, &pinned) };
+        steps.end("plan");
+
+        let is_searched = |id| {
+            let number = shard_number(id, count);
+            pinned.shards.iter().any(|shard| shard.number() == number)
+        };
+        let missed = unindexed::missed(&query, request, &pinned.snapshots, is_searched);
+        let skipped = unfetched.into_iter().chain(missed.skipped);
+        let report = Report {
+            cursor: pinned.cursor.clone(),
+            skipped: skipped.chain(without_commits).chain(not_rewound).collect(),
+            archived: missed.archived,
+            // The plan is printed before its grams are sorted, since their order depends on text that the caller may
+            // not see.
+            plan: if request.explain { query.plan_text() } else { String::new() },
+            steps,
+        };
+        Ok(Self { query, mode, budget, pinned, report, has_failed_lookups })
+    }
+
+    /// Finds the candidates and their order. Call it during the search's turn.
+    pub(crate) fn find_candidates(
+        self,
+        task: &Task,
+    ) -> Result<(Context, Order, Report), SearchError> {
+        let Self { mut query, mut mode, budget, pinned, mut report, has_failed_lookups } = self;
+        let Pinned { shards, snapshots, closed, is_enlarged, .. } = pinned;
+        let Task { request, workers, .. } = task;
+        if !closed.is_empty() && !task.closed_elsewhere {
+            report.skipped.insert(0, not_open(&closed));
+        }
+        request_tables(&snapshots, &request.visible);
+        rarest_first(&mut query, &snapshots, &request.visible)?;
+        let segments = Segments::try_new(snapshots, |snapshots| {
+            let (states, limits) = ((&shards[..], &snapshots[..]), (workers, &*budget));
+            all_candidates(&query, &mode, states, request, limits, &mut report.skipped)
+        })?;
+        let found = segments.borrow_dependent();
+        query.alerts.extend(definitions::alert(&query, found));
+        query.alerts.extend(files_left_out::alert(found));
+        sort_by_cost(&mut query.expr, found);
+        let after = mode.file_order.as_ref().map(|order| order.after.clone());
+        let (order, shortlist) = match (&query.question, after) {
+            (Some(question), _) => {
+                let shortlist = Shortlist::new(&query, question, found, workers)?;
+                (Order::of(found, shortlist.candidates()), Some(shortlist))
+            }
+            (None, Some(after)) => {
+                let mut order = Order::by_file(found, after);
+                while order.read_more(&query, found, workers)? && mode.exhaustive {}
+                (order, None)
+            }
+            (None, None) => {
+                let widening = match request.cursor {
+                    None => Widening::ByCandidates { is_merged: task.is_merged },
+                    Some(_) => Widening::AsBefore { is_enlarged },
+                };
+                let window = (&mut mode, &mut report.cursor, widening);
+                (order_and_widen(&query, window, found, workers)?, None)
+            }
+        };
+        report.steps.end("candidates");
+        let unit_cache = UnitCache::default();
+        let context =
+            Context { query, mode, budget, segments, shortlist, unit_cache, has_failed_lookups };
+        Ok((context, order, report))
+    }
+}
+
+impl Context {
+    pub(crate) fn running<'a>(&'a self, task: &'a Task) -> Running<'a> {
+        Running {
+            query: &self.query,
+            mode: &self.mode,
+            request: &task.request,
+            snapshots: self.segments.borrow_owner(),
+            segments: self.segments.borrow_dependent(),
+            budget: &self.budget,
+            serializer: task.serializer.as_ref(),
+            parts_elsewhere: task.parts_elsewhere,
+            has_failed_lookups: self.has_failed_lookups,
+            workers: &task.workers,
+            unit_cache: &self.unit_cache,
+            shortlist: self.shortlist.as_ref(),
+        }
+    }
+}
+
+fn all_candidates<'a>(
+    query: &Compiled,
+    mode: &Mode,
+    (shards, snapshots): (&[Arc<Shard>], &'a [Arc<Snapshot>]),
+    request: &SearchRequest,
+    (workers, budget): (&Workers, &Budget),
+    skipped: &mut Vec<Skipped>,
+) -> Result<Vec<SegmentCandidates<'a>>, SearchError> {
+    let parts: Vec<(usize, &Snapshot, &Loaded)> = snapshots
+        .iter()
+        .enumerate()
+        .flat_map(|(shard, snapshot)| {
+            snapshot.segments.iter().map(move |loaded| (shard, &**snapshot, loaded))
+        })
+        .collect();
+    let wants_all = mode.exhaustive
+        || query.about != About::Code
+        || query.history.is_some()
+        || query.atoms.iter().any(|atom| atom.symbol.is_some());
+    let parts = parts.into_iter().enumerate();
+    let parts = parts.filter(|(_, (.., loaded))| is_visible(loaded, &request.visible));
+    let works = parts.map(|(number, (shard, snapshot, loaded))| async move {
+        let pace = Pace::new(budget, workers);
+        let mut found = candidates(query, snapshot, loaded, &request.visible, pace).await;
+        if let Ok(segment) = &found
+            && (wants_all || number < SAMPLE)
+            && let Err(error) = segment.read_lists(query).await
+        {
+            found = Err(error.into());
+        }
+        (shard, found)
+    });
+    let found = workers.in_rounds(works.collect());
+    let mut segments = Vec::with_capacity(found.len());
+    for (shard, result) in found {
+        match result {
+            Ok(candidates) => segments.push(candidates),
+            Err(SearchError::Index(error @ IndexError::Damaged { .. })) => {
+                shards[shard].report(&error);
+                skipped.push(Skipped {
+                    reason: SkipReason::ShardRestoring,
+                    message: "a part of the index was damaged and is being rebuilt".to_owned(),
+                    items: Vec::new(),
+                });
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(segments)
+}
+
+/// Sorts children by the number of units to read, so that documents are rejected early.
+fn sort_by_cost(expr: &mut Expr, segments: &[SegmentCandidates]) {
+    match expr {
+        Expr::And(children) | Expr::Or(children) => {
+            children.iter_mut().for_each(|child| sort_by_cost(child, segments));
+            children.sort_by_cached_key(|child| cost(child, segments));
+        }
+        Expr::Not(child) => sort_by_cost(child, segments),
+        _ => {}
+    }
+}
+
+fn cost(expr: &Expr, segments: &[SegmentCandidates]) -> u64 {
+    match expr {
+        Expr::All | Expr::Nothing | Expr::Filter(_) => 0,
+        Expr::Atom(number) => {
+            segments.iter().map(|segment| u64::from(segment.unit_count(*number))).sum::<u64>() + 1
+        }
+        Expr::Not(child) => cost(child, segments),
+        Expr::And(children) | Expr::Or(children) => {
+            children.iter().map(|child| cost(child, segments)).sum()
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! Step 3: finds the documents that may match, by filters and trigrams, and puts them in the order of their verification.
+
+pub(super) mod context;
+pub(super) mod file_order;
+pub(super) mod filters;
+pub(super) mod first_window;
+pub(super) mod order;
+pub(super) mod owners;
+pub(super) mod possible;
+pub(super) mod segment;
+pub(super) mod units;

@@ -1,0 +1,347 @@
+//! The order in which candidates are verified.
+//!
+//! A candidate's *prior* is an integer score from the index alone: whether the document defines a name in the query,
+//! whether its path contains a term, and whether it is vendored, generated, a test or documentation. A common word has
+//! a hundred thousand candidates, of which a page needs a few hundred. So candidates are kept as one set per prior and
+//! listed only as far as needed. The highest prior in a segment is known before its trigram lists are read, and many
+//! lists are never read.
+
+use std::cmp::Reverse;
+
+use super::file_order::ByFile;
+use super::segment::SegmentCandidates;
+use crate::IndexError;
+use crate::bits::Bits;
+use crate::query::About;
+use crate::rounds;
+use crate::search::compile::query::Compiled;
+use crate::search::history::NewestFirst;
+use crate::search::paging::position::FilePosition;
+use crate::search::running::workers::Workers;
+use crate::segment::symbols::folded_name;
+
+const MAX_PRIOR: usize = 127;
+/// Prior of an ordinary file without gains.
+const ORDINARY: usize = 12;
+/// Gains in prior, in this order: the document defines a term of the query; it defines a name that begins with a term;
+/// its path contains a term.
+const DEFINING: usize = 24;
+const DEFINING_PREFIX: usize = 6;
+const PATH: usize = 5;
+/// Gain for a text that contains all words of the query next to each other.
+const JOINED: usize = 12;
+
+/// Number of segments read first. Each later step doubles the total.
+const FIRST_SEGMENTS: usize = 4;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Candidate {
+    pub(crate) segment: u32,
+    pub(crate) document: u32,
+}
+
+/// Candidates of one segment with the same prior.
+struct Class {
+    segment: u32,
+    documents: Bits,
+    count: usize,
+}
+
+/// A segment whose trigram lists have not been read.
+struct UnreadSegment {
+    segment: u32,
+    /// Upper bound of the priors of its candidates.
+    highest: usize,
+    /// Documents by prior; a superset of the candidates.
+    documents: Vec<(usize, Bits)>,
+}
+
+/// Candidates that cannot be placed yet, since an unread segment may have better ones: their prior, the highest prior
+/// of their segment, and the documents.
+type Later = (usize, usize, Class);
+
+/// The candidates known so far, by descending prior. Ties are ordered by the highest prior of their segment, then by
+/// segment and document.
+#[derive(Default)]
+pub(crate) struct Order {
+    classes: Vec<Class>,
+    len: usize,
+    /// Number of candidates, from the first, whose prior is higher than that of an ordinary file.
+    promising: usize,
+    later: Vec<Later>,
+    /// Unread segments, by ascending highest prior.
+    waiting: Vec<UnreadSegment>,
+    taken: usize,
+    /// Used instead of the other fields in a history search.
+    by_time: Option<NewestFirst>,
+    /// Used instead of the other fields in a search in file order.
+    by_file: Option<ByFile>,
+}
+
+impl Order {
+    /// Returns the candidates of the segments that were read, by segment and document.
+    pub(crate) fn plain(segments: &[SegmentCandidates]) -> Self {
+        let mut order = Self::default();
+        for (segment, number) in segments.iter().zip(0..) {
+            let documents = segment.read().map(|read| read.may.clone());
+            documents.into_iter().for_each(|documents| order.push(Class::new(number, documents)));
+        }
+        order
+    }
+
+    /// Orders the given candidates by segment and document.
+    pub(crate) fn of(
+        segments: &[SegmentCandidates],
+        candidates: impl Iterator<Item = Candidate>,
+    ) -> Self {
+        let mut sets: Vec<Bits> =
+            segments.iter().map(|segment| Bits::none(segment.left.len())).collect();
+        candidates.for_each(|one| sets[one.segment as usize].insert(one.document));
+        let mut order = Self::default();
+        (0..).zip(sets).for_each(|(number, documents)| order.push(Class::new(number, documents)));
+        order
+    }
+
+    /// Orders the candidates after a position by repository and path. The order is empty until [`Order::read_more`].
+    pub(crate) fn by_file(segments: &[SegmentCandidates], after: FilePosition) -> Self {
+        Self { by_file: Some(ByFile::new(segments, after)), ..Self::default() }
+    }
+
+    /// Orders candidates by prior. The order is empty until [`Order::read_more`] reads the first segments.
+    pub(crate) fn by_prior(
+        query: &Compiled,
+        segments: &[SegmentCandidates],
+        workers: &Workers,
+    ) -> Result<Self, IndexError> {
+        if query.history.is_some() {
+            return Ok(Self { by_time: Some(NewestFirst::new(segments)), ..Self::default() });
+        }
+        let works = segments.iter().map(|segment| priors(query, segment));
+        let found = workers.in_rounds(works.collect()).into_iter().zip(0..);
+        let unread = found.map(|(documents, segment)| {
+            let documents = documents?;
+            let highest = documents.last().map(|(prior, _)| *prior);
+            Ok(highest.map(|highest| UnreadSegment { segment, highest, documents }))
+        });
+        let waiting = unread.filter_map(Result::transpose);
+        let mut waiting = waiting.collect::<Result<Vec<_>, IndexError>>()?;
+        waiting.sort_by_key(|waiting| (waiting.highest, Reverse(waiting.segment)));
+        Ok(Self { waiting, ..Self::default() })
+    }
+
+    /// Reads the lists of the segments with the highest priors. Returns whether any segment was left.
+    pub(crate) fn read_more(
+        &mut self,
+        query: &Compiled,
+        segments: &[SegmentCandidates],
+        workers: &Workers,
+    ) -> Result<bool, IndexError> {
+        if let Some(by_time) = &mut self.by_time {
+            let has_more = by_time.list_more(segments);
+            self.len = by_time.listed.len();
+            return Ok(has_more);
+        }
+        if let Some(by_file) = &mut self.by_file {
+            let has_more = by_file.list_more(query, segments, workers)?;
+            self.len = by_file.listed.len();
+            return Ok(has_more);
+        }
+        let most = FIRST_SEGMENTS.max(self.taken);
+        let next = self.waiting.split_off(self.waiting.len().saturating_sub(most));
+        if next.is_empty() {
+            return Ok(false);
+        }
+        self.taken += next.len();
+        let works = next.into_iter().map(|unread| unread.classes(query, segments));
+        for classes in workers.in_rounds(works.collect()) {
+            self.later.extend(classes?);
+        }
+        self.later.sort_by_key(|(prior, highest, class)| {
+            (Reverse(*prior), Reverse(*highest), class.segment)
+        });
+        // These candidates come before all those of unread segments.
+        let known = match self.waiting.last() {
+            Some(next) => self.later.partition_point(|(prior, ..)| *prior >= next.highest),
+            None => self.later.len(),
+        };
+        let rest = self.later.split_off(known);
+        let known = std::mem::replace(&mut self.later, rest);
+        for (prior, _, class) in known {
+            self.promising += if prior > ORDINARY { class.count } else { 0 };
+            self.push(class);
+        }
+        Ok(true)
+    }
+
+    fn push(&mut self, class: Class) {
+        if class.count > 0 {
+            self.len += class.count;
+            self.classes.push(class);
+        }
+    }
+
+    /// Returns the known candidates that define a term of the query or have one in their path.
+    pub(crate) fn promising(&self) -> impl Iterator<Item = Candidate> + '_ {
+        self.from(0).take(self.promising)
+    }
+
+    /// Returns whether unread segments may have promising candidates.
+    pub(crate) fn may_promise_more(&self) -> bool {
+        self.waiting.last().is_some_and(|next| next.highest > ORDINARY)
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.len
+    }
+
+    /// Returns the known candidates, without the first `start`.
+    pub(crate) fn from(&self, start: usize) -> impl Iterator<Item = Candidate> + '_ {
+        let mut before = start;
+        let by_time = self.by_time.iter().flat_map(move |order| order.listed.iter().skip(start));
+        let by_file = self.by_file.iter().flat_map(move |order| order.listed.iter().skip(start));
+        by_time.chain(by_file).copied().chain(self.classes.iter().flat_map(move |class| {
+            let skipped = before.min(class.count);
+            before -= skipped;
+            let documents = class.documents.iter_from(skipped);
+            documents.map(|document| Candidate { segment: class.segment, document })
+        }))
+    }
+}
+
+impl UnreadSegment {
+    async fn classes(
+        self,
+        query: &Compiled,
+        segments: &[SegmentCandidates<'_>],
+    ) -> Result<Vec<Later>, IndexError> {
+        let Self { segment, highest, documents } = self;
+        let may = &segments[segment as usize].read_lists(query).await?.may;
+        let classes = documents.into_iter().map(|(prior, mut documents)| {
+            documents.and(may);
+            (prior, highest, Class::new(segment, documents))
+        });
+        Ok(classes.collect())
+    }
+}
+
+impl Class {
+    fn new(segment: u32, documents: Bits) -> Self {
+        let count = documents.count() as usize;
+        Self { segment, documents, count }
+    }
+}
+
+/// Returns the documents of a segment that may be candidates, by ascending prior.
+async fn priors(
+    query: &Compiled,
+    candidates: &SegmentCandidates<'_>,
+) -> Result<Vec<(usize, Bits)>, IndexError> {
+    let left = candidates.read().map_or(&candidates.left, |read| &read.may);
+    if left.is_empty() {
+        return Ok(Vec::new());
+    }
+    let gains = gains(query, candidates).await?;
+    // Only documents whose prior the query raises are visited one by one. The rest stay in the segment's cached sets.
+    let mut gaining = Bits::none(left.len());
+    gains.iter().for_each(|(documents, _)| gaining.or(documents));
+    gaining.and(left);
+    let mut by_prior: Vec<Option<Bits>> = vec![None; MAX_PRIOR + 1];
+    let segment = &candidates.loaded.segment;
+    let bases = match query.about {
+        About::Code | About::Any => segment.base_priors(&candidates.view),
+        // Recently changed tickets come first.
+        About::Tickets(_) => segment.tickets(&candidates.view).periods(),
+    };
+    for (base, documents) in bases {
+        let mut class = documents.clone();
+        class.and(left);
+        let mut special = class.clone();
+        special.and(&gaining);
+        class.and_not(&gaining);
+        match &mut by_prior[usize::from(*base)] {
+            Some(set) => set.or(&class),
+            none => *none = Some(class),
+        }
+        for document in special.iter() {
+            let of_document = gains.iter().filter(|(documents, _)| documents.contains(document));
+            let gain: usize = of_document.map(|(_, gain)| gain).sum();
+            let prior = (usize::from(*base) + gain).min(MAX_PRIOR);
+            by_prior[prior].get_or_insert_with(|| Bits::none(left.len())).insert(document);
+        }
+    }
+    let by_prior = by_prior.into_iter().enumerate();
+    let by_prior = by_prior.filter_map(|(prior, set)| Some((prior, set?)));
+    Ok(by_prior.filter(|(_, documents)| !documents.is_empty()).collect())
+}
+
+/// Returns sets of documents, each with the gain in prior of its members.
+async fn gains(
+    query: &Compiled,
+    candidates: &SegmentCandidates<'_>,
+) -> Result<Vec<(Bits, usize)>, IndexError> {
+    let (mut terms, mut texts) = (Vec::new(), Vec::new());
+    for (number, atom) in query.atoms.iter().enumerate() {
+        if atom.positive && !query.wording.is_keyword(number) {
+            terms.push(gains_of_term(query, candidates, number));
+        }
+    }
+    for plan in &query.wording.texts {
+        texts.push(candidates.holding(plan));
+    }
+    let others = rounds::both(rounds::all(terms), rounds::all(texts));
+    let (joined, (terms, texts)) = rounds::both(gains_of_joined(query, candidates), others).await;
+    let mut gains = joined?;
+    let mut holding = Bits::none(candidates.view.documents.len());
+    for documents in texts {
+        holding.or(&documents?);
+    }
+    gains.push((holding, JOINED));
+    for of_term in terms {
+        gains.extend(of_term?);
+    }
+    gains.retain(|(documents, _)| !documents.is_empty());
+    Ok(gains)
+}
+
+async fn gains_of_joined(
+    query: &Compiled,
+    candidates: &SegmentCandidates<'_>,
+) -> Result<Vec<(Bits, usize)>, IndexError> {
+    let mut lookups = Vec::new();
+    for joined in &query.wording.joined {
+        let [plain, separated] = &joined.names;
+        lookups.push(rounds::both(candidates.defining(plain), candidates.defining(separated)));
+    }
+    let found = rounds::all(lookups).await;
+    let (mut gains, mut joining) = (Vec::new(), Bits::none(candidates.view.documents.len()));
+    // Longer names come last in the list. A document counts only for its longest one.
+    for (joined, (plain, separated)) in query.wording.joined.iter().zip(found).rev() {
+        let mut documents = plain?;
+        documents.or(&separated?);
+        documents.and_not(&joining);
+        joining.or(&documents);
+        // A joined name counts as much as separate definitions of all its words.
+        gains.push((documents, DEFINING * joined.atoms.len()));
+    }
+    Ok(gains)
+}
+
+async fn gains_of_term(
+    query: &Compiled,
+    candidates: &SegmentCandidates<'_>,
+    number: usize,
+) -> Result<Vec<(Bits, usize)>, IndexError> {
+    let (atom, view, mut gains) = (&query.atoms[number], &candidates.view, Vec::new());
+    if atom.in_path && !candidates.paths[number].is_empty() {
+        gains.push((candidates.paths[number].clone(), PATH));
+    }
+    let name = atom.folded.as_deref().and_then(|text| folded_name(text.as_bytes()));
+    if let (Some(symbols), Some(name)) = (&candidates.loaded.symbols, name) {
+        let blobs = symbols.defining_prefix(&name).await?;
+        let (exact, longer) =
+            (view.documents_of_blobs(&blobs.name), view.documents_of_blobs(&blobs.longer));
+        let (exact, longer) = rounds::both(exact, longer).await;
+        gains.extend([(exact, DEFINING), (longer, DEFINING_PREFIX)]);
+    }
+    Ok(gains)
+}

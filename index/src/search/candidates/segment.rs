@@ -1,0 +1,510 @@
+//! Finds the documents of a segment that may match, by filters, trigrams and paths.
+//!
+//! Each part of the query gives two sets: documents that *may* match, and documents that *surely* match. NOT swaps and
+//! complements them, since a trigram expression only ever says "may".
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::OnceLock;
+
+use aeterna_syntax::structure::Unparsed;
+use parking_lot::Mutex;
+
+use super::units::{AtomUnits, blocks_of_paths, units_of, units_of_text, visible_units};
+use crate::IndexError;
+use crate::bits::Bits;
+use crate::document::{OmitReason, RepositoryId};
+use crate::languages::Language;
+use crate::plan::{Plan, RunSet};
+use crate::query::Field;
+use crate::query::tree::{Filter, Scope};
+use crate::rounds::{self, Pause};
+use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr};
+use crate::search::gaps::definitions::languages_of;
+use crate::search::gaps::files_left_out::FilesLeftOut;
+use crate::search::history::ScannedUnits;
+use crate::search::results::response::{SKIPPED_ITEMS, SearchError, Visible};
+use crate::search::running::pace::{Pace, Stopped};
+use crate::search::running::workers::Workers;
+use crate::segment::View;
+use crate::segment::symbols::folded_name;
+use crate::segment::tables::{Blob, PATH_BLOCK, section};
+use crate::shard::Snapshot;
+use crate::shard::snapshot::Loaded;
+
+#[derive(Clone)]
+struct Sets {
+    may: Bits,
+    sure: Bits,
+}
+
+impl Sets {
+    fn exactly(set: Bits) -> Self {
+        Self { sure: set.clone(), may: set }
+    }
+}
+
+pub(crate) struct SegmentCandidates<'a> {
+    pub(crate) snapshot: &'a Snapshot,
+    pub(crate) loaded: &'a Loaded,
+    pub(crate) view: View<'a>,
+    /// Visible documents that pass the filters.
+    pub(crate) left: Bits,
+    /// Units with visible texts; `None` if all texts are visible.
+    seen: Option<Bits>,
+    /// Documents whose path matches, by atom.
+    pub(crate) paths: Vec<Bits>,
+    /// Documents that pass, by filter.
+    pub(crate) filters: Vec<Bits>,
+    /// Number of documents that may match but have no content in the index, by reason.
+    pub(crate) omitted: Vec<(OmitReason, u64)>,
+    /// The first few omitted documents. Only a history search sets this; it names them instead of counting them.
+    pub(crate) unsearched: Vec<u32>,
+    pub(crate) left_out: FilesLeftOut,
+    pub(crate) scanned: ScannedUnits,
+    /// The verified documents whose structure is not known.
+    pub(crate) unparsed: Mutex<BTreeSet<(Unparsed, u32)>>,
+    /// Languages of the documents that pass the filters, if the query asks for definitions.
+    pub(crate) languages: Vec<Language>,
+    /// Bytes read from the lists of paths.
+    path_bytes: u64,
+    /// Set by `read_lists`.
+    read: OnceLock<Read>,
+}
+
+/// The documents and units that remain after a segment's trigram lists were read.
+pub(crate) struct Read {
+    /// Documents to verify.
+    pub(crate) may: Bits,
+    /// Units to search, by atom.
+    units: Vec<AtomUnits>,
+    /// Number of documents to verify that lack definitions, by reason, if the query asks for definitions.
+    pub(crate) undefined: Vec<(OmitReason, u64)>,
+    bytes: u64,
+}
+
+impl SegmentCandidates<'_> {
+    pub(crate) fn blob_of(&self, document: u32) -> Blob {
+        self.view.blobs.get(self.view.documents.get(document).blob)
+    }
+
+    /// Returns the documents whose text may match `plan`, which need not belong to an atom of the query.
+    pub(crate) async fn holding(&self, plan: &Plan) -> Result<Bits, IndexError> {
+        let units = units_of_text(self.loaded, &self.view, plan, self.seen.as_ref()).await?;
+        self.view.fetch_unit_documents(&units).await;
+        Ok(self.view.documents_of_units(&units))
+    }
+
+    /// Returns the documents that define a folded name.
+    pub(crate) async fn defining(&self, name: &str) -> Result<Bits, IndexError> {
+        let blobs = match &self.loaded.symbols {
+            Some(symbols) => symbols.defining(name).await?,
+            None => Vec::new(),
+        };
+        Ok(self.view.documents_of_blobs(&blobs).await)
+    }
+
+    pub(crate) fn read(&self) -> Option<&Read> {
+        self.read.get()
+    }
+
+    /// Reads the trigram lists on the first call; later calls return the cached result.
+    pub(crate) async fn read_lists(&self, query: &Compiled) -> Result<&Read, IndexError> {
+        if let Some(read) = self.read.get() {
+            return Ok(read);
+        }
+        let Self { snapshot, loaded, view, left, paths, filters, .. } = self;
+        let finder = Finder { query, snapshot, loaded, view: view.clone() };
+        let mut read =
+            Read { may: left.clone(), units: Vec::new(), undefined: Vec::new(), bytes: 0 };
+        if left.is_empty() {
+            read.units.resize_with(query.atoms.len(), || AtomUnits::none(view.units.len()));
+            return Ok(self.read.get_or_init(|| read));
+        }
+        let mut lookups = Vec::with_capacity(query.atoms.len());
+        for atom in &query.atoms {
+            lookups
+                .push(rounds::both(finder.texts(atom, self.seen.as_ref()), finder.defining(atom)));
+        }
+        let mut texts = Vec::with_capacity(query.atoms.len());
+        for (found, defining) in rounds::all(lookups).await {
+            let (units, mut documents, bytes) = found?;
+            if let Some(defining) = defining? {
+                documents.and(&defining);
+            }
+            read.units.push(units);
+            read.bytes += bytes;
+            texts.push(documents);
+        }
+        read.may.and(&finder.evaluate(&query.expr, filters, &texts, paths).may);
+        read.undefined = finder.undefined(&read.may).await;
+        finder.view.check()?;
+        Ok(self.read.get_or_init(|| read))
+    }
+
+    pub(crate) fn is_searched(&self) -> bool {
+        !self.left.is_empty() && self.read().is_some()
+    }
+
+    pub(crate) fn has_candidates(&self) -> bool {
+        self.read().is_some_and(|read| !read.may.is_empty())
+    }
+
+    /// Returns whether a unit may have a match of an atom. A match that spans units needs only one such unit, unless a
+    /// line of its content is cut.
+    pub(crate) fn may_hold(&self, atom: usize, unit: u32) -> bool {
+        self.read().is_some_and(|read| read.units[atom].units.contains(unit))
+    }
+
+    /// Returns the runs by which the units of an atom were selected.
+    pub(crate) fn anchors(&self, atom: usize) -> RunSet {
+        self.read().map_or(0, |read| read.units[atom].anchors)
+    }
+
+    /// Returns the number of units to search for an atom; 0 until the lists are read.
+    pub(crate) fn unit_count(&self, atom: usize) -> u32 {
+        self.read().map_or(0, |read| read.units[atom].units.count())
+    }
+
+    pub(crate) fn posting_bytes(&self) -> u64 {
+        self.path_bytes + self.read().map_or(0, |read| read.bytes)
+    }
+}
+
+/// Reads the lists of several segments in the same rounds. Call it during the search's turn.
+pub(crate) fn read_all_lists(
+    query: &Compiled,
+    segments: Vec<&SegmentCandidates>,
+    workers: &Workers,
+) -> Result<(), IndexError> {
+    let works = segments.into_iter().map(|segment| segment.read_lists(query));
+    workers.in_rounds(works.collect()).into_iter().try_for_each(|read| read.map(drop))
+}
+
+/// Applies the filters and paths to a segment, and leaves the lists of its contents unread. When a limit is reached, no
+/// document is left.
+pub(crate) async fn candidates<'a>(
+    query: &Compiled,
+    snapshot: &'a Snapshot,
+    loaded: &'a Loaded,
+    visible: &Visible,
+    pace: Pace<'_>,
+) -> Result<SegmentCandidates<'a>, SearchError> {
+    let finder = Finder { query, snapshot, loaded, view: loaded.segment.paged_view()? };
+    finder.fetch_attributes().await;
+    let mut allowed = finder.visible(visible);
+    let is_visible = |id: &RepositoryId| visible.contains(id);
+    let withheld = snapshot.withhold(loaded, &finder.view, is_visible, &mut allowed);
+    let mut filters = Vec::with_capacity(query.filters.len());
+    for filter in &query.filters {
+        filters.push(finder.filter(filter)?);
+    }
+    // If the filters leave no document, the paths need not be read.
+    let mut left = finder.left_by_filters(&query.expr, &filters, &allowed);
+    if let Some(kind) = query.history {
+        left.and(finder.view.commits().of_kind(kind));
+    }
+    let mut lookups = Vec::with_capacity(query.atoms.len());
+    for atom in &query.atoms {
+        lookups.push(finder.path_runs(atom, &allowed, !left.is_empty()));
+    }
+    let runs = rounds::all(lookups).await;
+    let (pace, mut path_bytes) = (&pace, 0);
+    let mut paths = Vec::with_capacity(query.atoms.len());
+    for (atom, runs) in query.atoms.iter().zip(runs) {
+        let (runs, bytes) = runs?;
+        path_bytes += bytes;
+        paths.push(match &atom.owner {
+            _ if left.is_empty() => Bits::none(finder.documents()),
+            Some(owner) => finder.owned_by(owner, &left, pace)?,
+            None => finder.paths(atom, runs, &allowed, pace)?,
+        });
+        if pace.has_run_out() {
+            left = Bits::none(finder.documents());
+        }
+    }
+    let languages = match query.asks_for_definitions() {
+        true => finder.languages(left.clone(), &query.expr, &paths),
+        false => Vec::new(),
+    };
+    let (mut omitted, mut unsearched) = (Vec::new(), Vec::new());
+    for (reason, documents) in finder.omitted(&left, &filters, &paths) {
+        match query.history {
+            None => omitted.push((reason, u64::from(documents.count()))),
+            Some(_) if reason.may_hide_text() => {
+                unsearched.extend(documents.iter().take(SKIPPED_ITEMS));
+            }
+            Some(_) => {}
+        }
+    }
+    if let Some(withheld) = withheld
+        && query.searches_text()
+    {
+        let withheld = finder.left_by_filters(&query.expr, &filters, &withheld).count();
+        omitted.extend((withheld > 0).then(|| (OmitReason::Missing, u64::from(withheld))));
+    }
+    let left_out = finder.files_left_out((&allowed, &left), &filters, &paths, pace)?;
+    let view = finder.view;
+    let seen = if left.is_empty() { None } else { visible_units(snapshot, loaded, &view, visible) };
+    view.check()?;
+    let read = OnceLock::new();
+    Ok(SegmentCandidates {
+        snapshot,
+        loaded,
+        view,
+        left,
+        seen,
+        paths,
+        filters,
+        omitted,
+        unsearched,
+        left_out,
+        scanned: ScannedUnits::default(),
+        unparsed: Mutex::default(),
+        languages,
+        path_bytes,
+        read,
+    })
+}
+
+pub(crate) struct Finder<'a, 'q> {
+    pub(crate) query: &'q Compiled,
+    pub(crate) snapshot: &'q Snapshot,
+    pub(crate) loaded: &'a Loaded,
+    pub(crate) view: View<'a>,
+}
+
+impl Finder<'_, '_> {
+    pub(crate) fn documents(&self) -> u32 {
+        self.view.documents.len()
+    }
+
+    /// Applies the filters that every match must pass.
+    fn left_by_filters(&self, expr: &Expr, filters: &[Bits], allowed: &Bits) -> Bits {
+        let mut left = allowed.clone();
+        let mut narrow = |expr: &Expr| match expr {
+            Expr::Filter(number) => left.and(&filters[*number]),
+            Expr::Nothing => left = Bits::none(left.len()),
+            _ => {}
+        };
+        match expr {
+            Expr::And(children) => children.iter().for_each(narrow),
+            other => narrow(other),
+        }
+        left
+    }
+
+    /// Returns the languages of documents, without those whose path cannot match.
+    fn languages(&self, mut left: Bits, expr: &Expr, paths: &[Bits]) -> Vec<Language> {
+        let atoms = &self.query.atoms;
+        if let Expr::And(children) = expr {
+            for child in children {
+                if let Expr::Atom(number) = child
+                    && matches!(atoms[*number].pattern.scope, Scope::Path)
+                {
+                    left.and(&paths[*number]);
+                }
+            }
+        }
+        languages_of(self.view.languages_in(&left).into_iter())
+    }
+
+    /// Requests the attributes of all documents that the filters and [`Self::languages`] read.
+    fn fetch_attributes(&self) -> Pause {
+        let is_language =
+            |filter: &CompiledFilter| matches!(filter, CompiledFilter::Other(Filter::Language(_)));
+        match self.query.asks_for_definitions() || self.query.filters.iter().any(is_language) {
+            true => self.view.fetch_section(section::LANGUAGES),
+            false => Pause(false),
+        }
+    }
+
+    /// Returns the documents that might match if their content were indexed.
+    fn omitted(&self, left: &Bits, filters: &[Bits], paths: &[Bits]) -> Vec<(OmitReason, Bits)> {
+        if left.is_empty() || !self.query.searches_text() {
+            return Vec::new();
+        }
+        let omitted = self.loaded.segment.omitted(&self.view);
+        if omitted.is_empty() {
+            return Vec::new();
+        }
+        let mut open = self.matches_with_any_content(&self.query.expr, false, filters, paths);
+        open.and(left);
+        let sets = omitted.iter().map(|(reason, documents)| {
+            let mut documents = documents.clone();
+            documents.and(&open);
+            (*reason, documents)
+        });
+        sets.filter(|(_, documents)| !documents.is_empty()).collect()
+    }
+
+    /// Returns the documents that would satisfy the expression, or its negation, with suitable content.
+    pub(crate) fn matches_with_any_content(
+        &self,
+        expr: &Expr,
+        negated: bool,
+        filters: &[Bits],
+        paths: &[Bits],
+    ) -> Bits {
+        let count = self.documents();
+        let signed = |set: &Bits| if negated { set.clone().complement() } else { set.clone() };
+        match expr {
+            Expr::All => signed(&Bits::all(count)),
+            Expr::Nothing => signed(&Bits::none(count)),
+            Expr::Filter(number) => signed(&filters[*number]),
+            Expr::Atom(number) => {
+                let atom = &self.query.atoms[*number];
+                match !negated && (atom.in_content || atom.symbol.is_some()) {
+                    true => Bits::all(count),
+                    false => signed(&paths[*number]),
+                }
+            }
+            Expr::Not(child) => self.matches_with_any_content(child, !negated, filters, paths),
+            Expr::And(children) | Expr::Or(children) => {
+                let all = matches!(expr, Expr::And(_)) != negated;
+                let mut sets = if all { Bits::all(count) } else { Bits::none(count) };
+                for child in children {
+                    let child = self.matches_with_any_content(child, negated, filters, paths);
+                    if all { sets.and(&child) } else { sets.or(&child) }
+                }
+                sets
+            }
+        }
+    }
+
+    /// Counts the documents in `may` that lack definitions, if the query asks for definitions.
+    async fn undefined(&self, may: &Bits) -> Vec<(OmitReason, u64)> {
+        let Some(symbols) = &self.loaded.symbols else { return Vec::new() };
+        if !self.query.atoms.iter().any(|atom| atom.symbol.is_some()) {
+            return Vec::new();
+        }
+        let blobs: Vec<u32> = symbols.gaps().iter().map(|(blob, _)| *blob).collect();
+        self.view.fetch_documents_of(&blobs).await;
+        let counts = symbols.gaps().iter().map(|(blob, reason)| {
+            let documents = self.view.documents_of(*blob);
+            (*reason, documents.filter(|document| may.contains(*document)).count() as u64)
+        });
+        counts.filter(|(_, count)| *count > 0).collect()
+    }
+
+    /// Returns the units to search for an atom, the documents whose text may match, and the bytes read from lists.
+    async fn texts(
+        &self,
+        atom: &Atom,
+        seen: Option<&Bits>,
+    ) -> Result<(AtomUnits, Bits, u64), IndexError> {
+        let (units, bytes) = match atom.in_content || atom.symbol.is_some() {
+            true => units_of(self.loaded, &self.view, atom.into(), seen).await?,
+            false => (AtomUnits::none(self.view.units.len()), 0),
+        };
+        self.view.fetch_unit_documents(&units.units).await;
+        let mut documents = self.view.documents_of_units(&units.units);
+        if atom.plan.min_len == 0 {
+            documents.or(&self.view.empty_documents());
+        }
+        if atom.field == Some(Field::Message) {
+            let commits = self.view.commits();
+            documents.and(&commits.messages);
+            documents = commits.widened(&documents);
+        }
+        Ok((units, documents, bytes))
+    }
+
+    /// Returns the blocks with visible documents whose paths the atom may match, and the bytes read from lists. It
+    /// also fetches these paths.
+    async fn path_runs(
+        &self,
+        atom: &Atom,
+        allowed: &Bits,
+        is_searched: bool,
+    ) -> Result<(Vec<Range<u32>>, u64), IndexError> {
+        let is_of_others = atom.owner.is_some() || atom.field.is_some_and(Field::is_person);
+        if !is_searched || !atom.in_path || is_of_others {
+            return Ok((Vec::new(), 0));
+        }
+        let (blocks, bytes) = blocks_of_paths(self.loaded, self.documents(), &atom.plan).await?;
+        let documents =
+            |block: u32| block * PATH_BLOCK..allowed.len().min((block + 1) * PATH_BLOCK);
+        let runs: Vec<Range<u32>> =
+            blocks.iter().map(documents).filter(|run| allowed.any_in(run.start, run.end)).collect();
+        self.view.fetch_paths(&runs).await;
+        Ok((runs, bytes))
+    }
+
+    /// Returns the visible documents whose path the atom matches. The set is exact unless a limit is reached.
+    fn paths(
+        &self,
+        atom: &Atom,
+        runs: Vec<Range<u32>>,
+        allowed: &Bits,
+        pace: &Pace,
+    ) -> Result<Bits, IndexError> {
+        let mut found = Bits::none(self.documents());
+        if atom.field.is_some_and(Field::is_person) {
+            return self.snapshot.by_person(&self.view, atom, pace);
+        }
+        if !atom.in_path {
+            return Ok(self.query.commits_by_id(atom, &self.view).unwrap_or(found));
+        }
+        for run in runs {
+            for document in run.filter(|document| allowed.contains(*document)) {
+                let Some(path) = self.query.path_of(&self.view, document) else { continue };
+                match atom.finds.is_match(path, pace) {
+                    Ok(true) => found.insert(document),
+                    Ok(false) => {}
+                    Err(Stopped) => return Ok(found),
+                }
+            }
+        }
+        self.query.add_former_paths((atom, &self.view), allowed, &mut found, pace)?;
+        Ok(self.query.of_files(&self.view, found))
+    }
+
+    /// Returns the documents that may define an atom's name, if it has one and the names are indexed. A common name
+    /// occurs in a thousand times more documents than define it.
+    async fn defining(&self, atom: &Atom) -> Result<Option<Bits>, IndexError> {
+        let name =
+            atom.symbol.as_ref().and_then(|scope| folded_name(scope.name.as_ref()?.as_bytes()));
+        let (Some(name), Some(symbols)) = (name, &self.loaded.symbols) else { return Ok(None) };
+        // Documents with missing definitions remain, so that the answer can count them.
+        let mut blobs = symbols.defining(&name).await?;
+        blobs.extend(symbols.gaps().iter().map(|(blob, _)| *blob));
+        Ok(Some(self.view.documents_of_blobs(&blobs).await))
+    }
+
+    /// `texts` has the documents whose text may match, by atom.
+    fn evaluate(&self, expr: &Expr, filters: &[Bits], texts: &[Bits], paths: &[Bits]) -> Sets {
+        let count = self.documents();
+        let recurse = |child: &Expr| self.evaluate(child, filters, texts, paths);
+        match expr {
+            Expr::All => Sets::exactly(Bits::all(count)),
+            Expr::Nothing => Sets::exactly(Bits::none(count)),
+            Expr::Filter(number) => Sets::exactly(filters[*number].clone()),
+            Expr::Atom(number) => {
+                let mut may = texts[*number].clone();
+                may.or(&paths[*number]);
+                Sets { may, sure: paths[*number].clone() }
+            }
+            Expr::And(children) => {
+                let mut sets = Sets::exactly(Bits::all(count));
+                for child in children.iter().map(recurse) {
+                    sets.may.and(&child.may);
+                    sets.sure.and(&child.sure);
+                }
+                sets
+            }
+            Expr::Or(children) => {
+                let mut sets = Sets::exactly(Bits::none(count));
+                for child in children.iter().map(recurse) {
+                    sets.may.or(&child.may);
+                    sets.sure.or(&child.sure);
+                }
+                sets
+            }
+            Expr::Not(child) => {
+                let child = recurse(child);
+                Sets { may: child.sure.complement(), sure: child.may.complement() }
+            }
+        }
+    }
+}

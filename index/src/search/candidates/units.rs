@@ -1,0 +1,435 @@
+//! Finds the units of a segment that contain the trigrams of a pattern.
+
+use std::borrow::Cow;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use crate::IndexError;
+use crate::bits::Bits;
+use crate::document::RepositoryId;
+use crate::plan::{GramExpr, Plan, RowExpr, RunExpr, RunSet, Runs};
+use crate::rounds;
+use crate::search::compile::query::{Atom, Compiled};
+use crate::search::results::response::Visible;
+use crate::segment::View;
+use crate::segment::postings::ListReader;
+use crate::segment::tables::{Layout, PATH_BLOCK, section};
+use crate::shard::Snapshot;
+use crate::shard::snapshot::Loaded;
+use crate::trigram::Gram;
+
+/// With this many units left, reading a further list costs more than it saves.
+const FEW_UNITS: u32 = 4;
+
+/// If a plan has at least this many sieve rows, the sieve excludes as many units as the lists after the first
+/// [`FEW_LISTS`] would.
+const MANY_ROWS: usize = 8;
+/// Number of lists that are read if a plan has [`MANY_ROWS`] sieve rows.
+const FEW_LISTS: usize = 3;
+
+/// With more anchors than this, it pays to read the lists of the grams between the runs of a pattern.
+const MANY_ANCHORS: u32 = 64;
+
+/// Looking up the range of one unit takes as long as testing this many ranges.
+const LOOKUP_COST: usize = 8;
+
+/// The units in which to search for an atom.
+pub(crate) struct AtomUnits {
+    pub(crate) units: Bits,
+    /// If the atom has runs, those that the units may contain.
+    pub(crate) anchors: RunSet,
+}
+
+impl AtomUnits {
+    pub(crate) fn none(units: u32) -> Self {
+        Self { units: Bits::none(units), anchors: 0 }
+    }
+}
+
+/// Returns the units with texts of visible repositories, or `None` if all are visible.
+pub(crate) fn visible_units(
+    snapshot: &Snapshot,
+    loaded: &Loaded,
+    view: &View,
+    visible: &Visible,
+) -> Option<Bits> {
+    let is_visible = |id: &RepositoryId| snapshot.infos.contains_key(id) && visible.contains(id);
+    loaded.segment.units_of(view, is_visible)
+}
+
+/// Sorts the grams of a query by the number of visible units that contain them in the largest segment.
+pub(crate) fn rarest_first(
+    query: &mut Compiled,
+    snapshots: &[Arc<Snapshot>],
+    visible: &Visible,
+) -> Result<(), IndexError> {
+    let all = snapshots
+        .iter()
+        .flat_map(|snapshot| snapshot.segments.iter().map(move |loaded| (&**snapshot, loaded)));
+    let Some(largest) = largest_segment(all) else { return Ok(()) };
+    let of_atoms = query.atoms.iter().flat_map(|atom| Lookup::from(atom).gram_expressions());
+    let of_texts = query.wording.texts.iter().map(|plan| &plan.expr);
+    let sort = gram_sorter(largest, visible, grams_of(of_atoms.chain(of_texts)))?;
+    for atom in &mut query.atoms {
+        sort(&mut atom.plan.expr)?;
+        atom.runs.iter_mut().try_for_each(|runs| runs.rarest_first(&sort))?;
+    }
+    query.wording.texts.iter_mut().try_for_each(|plan| sort(&mut plan.expr).map(drop))
+}
+
+pub(crate) fn largest_segment<'a>(
+    segments: impl Iterator<Item = (&'a Snapshot, &'a Loaded)>,
+) -> Option<(&'a Snapshot, &'a Loaded)> {
+    segments.max_by_key(|(_, loaded)| loaded.segment.meta.units)
+}
+
+/// Returns whether a segment has documents of a repository that the caller may see.
+pub(crate) fn is_visible(loaded: &Loaded, visible: &Visible) -> bool {
+    loaded.segment.meta.repositories.iter().any(|id| visible.contains(id))
+}
+
+/// Requests what a search reads first in each visible segment, and what is kept in memory afterwards.
+pub(crate) fn request_tables(snapshots: &[Arc<Snapshot>], visible: &Visible) {
+    let all = snapshots.iter().flat_map(|snapshot| &snapshot.segments);
+    for loaded in all.filter(|loaded| is_visible(loaded, visible)) {
+        loaded.segment.request_tables();
+        loaded.segment.request_directories();
+    }
+}
+
+pub(crate) fn grams_of<'e>(expressions: impl IntoIterator<Item = &'e GramExpr>) -> Vec<u32> {
+    let mut grams = Vec::new();
+    expressions.into_iter().for_each(|expr| expr.list_grams(&mut grams));
+    grams
+}
+
+/// Returns a function that applies [`GramExpr::rarest_first`] with the counts of a segment's visible units, for
+/// expressions of these `grams`.
+pub(crate) fn gram_sorter<'a>(
+    (snapshot, loaded): (&Snapshot, &'a Loaded),
+    visible: &Visible,
+    grams: Vec<u32>,
+) -> Result<impl Fn(&mut GramExpr) -> Result<u32, IndexError> + use<'a>, IndexError> {
+    let mut counted = None;
+    if is_visible(loaded, visible) {
+        let view = loaded.segment.paged_view()?;
+        let seen = visible_units(snapshot, loaded, &view, visible);
+        view.check()?;
+        let lists = loaded.segment.content_lists()?;
+        match seen {
+            Some(_) => rounds::complete(lists.fetch_lists(&grams))?,
+            None => rounds::complete(lists.fetch_counts(&grams))?,
+        }
+        counted = Some((lists, seen));
+    }
+    let count = move |gram: Gram| {
+        let Some((lists, seen)) = &counted else { return Ok(0) };
+        let Some(place) = lists.find(gram.number())? else { return Ok(0) };
+        let Some(seen) = seen else { return lists.count(place) };
+        let mut units = Bits::none(seen.len());
+        lists.read(place, &mut units)?;
+        units.and(seen);
+        Ok(units.count())
+    };
+    Ok(move |expr: &mut GramExpr| expr.rarest_first(&count))
+}
+
+/// Returns the visible units that may have a match of a plain text.
+pub(crate) async fn units_of_text(
+    loaded: &Loaded,
+    view: &View<'_>,
+    plan: &Plan,
+    seen: Option<&Bits>,
+) -> Result<Bits, IndexError> {
+    let rows = RowExpr::all_of(plan.rows.clone());
+    let lookup = Lookup { plan, rows: &rows, runs: None };
+    Ok(units_of(loaded, view, lookup, seen).await?.0.units)
+}
+
+/// The conditions by which the units of a pattern are selected.
+#[derive(Clone, Copy)]
+pub(crate) struct Lookup<'a> {
+    pub(crate) plan: &'a Plan,
+    pub(crate) rows: &'a RowExpr,
+    pub(crate) runs: Option<&'a Runs>,
+}
+
+impl<'a> From<&'a Atom> for Lookup<'a> {
+    fn from(atom: &'a Atom) -> Self {
+        Self { plan: &atom.plan, rows: &atom.rows, runs: atom.runs.as_ref() }
+    }
+}
+
+impl<'a> Lookup<'a> {
+    pub(crate) fn gram_expressions(self) -> impl Iterator<Item = &'a GramExpr> {
+        let runs = self.runs.into_iter().flat_map(|runs| &runs.runs);
+        runs.map(|run| &run.expr).chain([&self.plan.expr])
+    }
+}
+
+/// Returns the visible units to search for a pattern, and the number of bytes read from lists.
+pub(crate) async fn units_of(
+    loaded: &Loaded,
+    view: &View<'_>,
+    Lookup { plan, rows, runs }: Lookup<'_>,
+    seen: Option<&Bits>,
+) -> Result<(AtomUnits, u64), IndexError> {
+    let lists = loaded.segment.content_lists()?;
+    let mut reader = UnitReader::of_contents(&lists, view, seen);
+    if plan.crosses_lines {
+        view.fetch_section(section::WIDE).await;
+    }
+    let Some(runs) = runs else {
+        let units = reader.matching(view, plan, rows).await?;
+        return Ok((AtomUnits { units, anchors: 0 }, reader.bytes));
+    };
+    let mut found = reader.anchors(view, runs, &runs.needed, reader.visible()).await?;
+    if found.units.count() > MANY_ANCHORS {
+        reader.wide = touched(view.segment.wide(view, true), &found.units).into();
+        found.units.and(&reader.read(&plan.expr, None).await?);
+    }
+    Ok((found, reader.bytes))
+}
+
+/// Returns the blocks of paths that may have a match, and the number of bytes read from lists.
+pub(crate) async fn blocks_of_paths(
+    loaded: &Loaded,
+    documents: u32,
+    plan: &Plan,
+) -> Result<(Bits, u64), IndexError> {
+    let blocks = documents.div_ceil(PATH_BLOCK);
+    let lists = loaded.segment.path_lists()?;
+    let (always, wide) = (Bits::none(blocks), Cow::default());
+    let mut reader =
+        UnitReader { lists: &lists, wide, units: blocks, bytes: 0, always, seen: None };
+    let found = reader.read(&plan.expr, None).await?;
+    Ok((found, reader.bytes))
+}
+
+/// The sieve that follows the lists, and the units to which it is applied.
+struct Sifting<'s> {
+    view: &'s View<'s>,
+    rows: &'s RowExpr,
+    within: Option<&'s Bits>,
+}
+
+type Anchors<'f> = Pin<Box<dyn Future<Output = Result<AtomUnits, IndexError>> + Send + 'f>>;
+
+struct UnitReader<'a> {
+    lists: &'a ListReader<'a>,
+    /// Ranges of units that contain one text: a gram in any unit of a range counts for all of them.
+    wide: Cow<'a, [(u32, u32)]>,
+    units: u32,
+    bytes: u64,
+    /// Units without lists, which always remain candidates.
+    always: Bits,
+    /// Units with visible texts, or `None` for all. Intermediate results are restricted to these units, so that hidden
+    /// texts do not influence which lists are read.
+    seen: Option<&'a Bits>,
+}
+
+impl<'a> UnitReader<'a> {
+    /// Creates a reader for patterns within a line.
+    fn of_contents(lists: &'a ListReader<'a>, view: &View<'a>, seen: Option<&'a Bits>) -> Self {
+        let (units, wide) = (view.units.len(), view.segment.wide(view, false).into());
+        let mut always = Bits::none(units);
+        (0..view.unlisted.len()).for_each(|at| always.insert(view.unlisted.get(at)));
+        Self { lists, wide, units, bytes: 0, always, seen }
+    }
+
+    fn visible(&self) -> Bits {
+        self.seen.cloned().unwrap_or_else(|| Bits::all(self.units))
+    }
+
+    /// Returns the units of a pattern without runs. If it crosses lines, these are all units of their texts.
+    async fn matching(
+        &mut self,
+        view: &View<'a>,
+        plan: &Plan,
+        rows: &RowExpr,
+    ) -> Result<Bits, IndexError> {
+        let visible = self.visible();
+        if !plan.crosses_lines {
+            return self.in_lines(view, &plan.expr, rows, &visible).await;
+        }
+        self.wide = view.segment.wide(view, true).into();
+        let mut units = self.read(&plan.expr, Some(Sifting { view, rows, within: None })).await?;
+        units.and(&visible);
+        Ok(units)
+    }
+
+    /// Returns the units of `within` that may have a line with these grams and rows.
+    async fn in_lines(
+        &mut self,
+        view: &View<'_>,
+        expr: &GramExpr,
+        rows: &RowExpr,
+        within: &Bits,
+    ) -> Result<Bits, IndexError> {
+        // The sieves of the history are too narrow to replace lists.
+        let has_full_sieves = view.has_sieves() && view.segment.meta.layout == Layout::Code;
+        let is_sifted = has_full_sieves && rows.least_rows() >= MANY_ROWS;
+        let expr = if is_sifted { &rarest_grams(expr) } else { expr };
+        let mut units = self.read(expr, Some(Sifting { view, rows, within: Some(within) })).await?;
+        units.and(within);
+        Ok(units)
+    }
+
+    /// Returns the units of `within` that may contain the pattern's rarest run, in texts that also have its other
+    /// runs. Every match overlaps one of these units.
+    fn anchors<'f>(
+        &'f mut self,
+        view: &'f View<'f>,
+        runs: &'f Runs,
+        needed: &'f RunExpr,
+        mut within: Bits,
+    ) -> Anchors<'f> {
+        Box::pin(async move {
+            match needed {
+                RunExpr::Run(number) => {
+                    let run = &runs.runs[*number];
+                    let units = self.in_lines(view, &run.expr, &run.rows, &within).await?;
+                    Ok(AtomUnits { units, anchors: 1 << number })
+                }
+                RunExpr::Or(branches) => {
+                    let mut all = AtomUnits::none(self.units);
+                    for branch in branches {
+                        let found = self.anchors(view, runs, branch, within.clone()).await?;
+                        all.units.or(&found.units);
+                        all.anchors |= found.anchors;
+                    }
+                    Ok(all)
+                }
+                RunExpr::And(parts) => {
+                    let mut rarest: Option<AtomUnits> = None;
+                    for part in parts {
+                        let found = self.anchors(view, runs, part, within.clone()).await?;
+                        within.and(&spread(view.segment.wide(view, true), found.units.clone()));
+                        rarest.iter_mut().for_each(|rarest| rarest.units.and(&within));
+                        let both = rarest.into_iter().chain([found]);
+                        rarest = both.min_by_key(|it| it.units.count());
+                        if rarest.as_ref().is_some_and(|it| it.units.count() <= FEW_UNITS) {
+                            break;
+                        }
+                    }
+                    Ok(rarest.unwrap_or(AtomUnits { units: within, anchors: RunSet::MAX }))
+                }
+            }
+        })
+    }
+
+    /// Returns the units that remain after the lists and the sieve. The sieve does not apply to texts that span several
+    /// units.
+    async fn read(
+        &mut self,
+        expr: &GramExpr,
+        sifting: Option<Sifting<'_>>,
+    ) -> Result<Bits, IndexError> {
+        self.fetch_lists(expr).await?;
+        let mut units = self.evaluate(expr)?;
+        if let Some(Sifting { view, rows, within }) = sifting
+            && !units.is_empty()
+        {
+            let mut wide = touched(&self.wide, &units);
+            wide.retain(|(first, _)| units.contains(*first));
+            within.into_iter().for_each(|within| units.and(within));
+            view.sift(rows, &mut units).await?;
+            wide.into_iter().for_each(|(first, end)| units.insert_range(first, end));
+        }
+        if !matches!(expr, GramExpr::Nothing) {
+            // A unit without lists makes its whole text a candidate.
+            units.or(&spread(&self.wide, self.always.clone()));
+        }
+        Ok(units)
+    }
+
+    /// Fetches the lists of the rarest grams, and all others if those leave more than a few units.
+    async fn fetch_lists(&mut self, expr: &GramExpr) -> Result<(), IndexError> {
+        if !self.lists.may_be_cold() {
+            return Ok(());
+        }
+        let rarest = rarest_grams(expr);
+        let (first, all) = (grams_of([&rarest]), grams_of([expr]));
+        self.lists.fetch_lists(&first).await?;
+        if first.len() < all.len() {
+            let counted = self.bytes;
+            let left = self.evaluate(&rarest)?.count();
+            self.bytes = counted;
+            if left > FEW_UNITS {
+                self.lists.fetch_lists(&all).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn evaluate(&mut self, expr: &GramExpr) -> Result<Bits, IndexError> {
+        match expr {
+            GramExpr::All => Ok(Bits::all(self.units)),
+            GramExpr::Nothing => Ok(Bits::none(self.units)),
+            GramExpr::Gram(_) => self.or(std::slice::from_ref(expr)),
+            GramExpr::Or(children) => self.or(children),
+            GramExpr::And(children) => self.and(children),
+        }
+    }
+
+    /// Reads the lists of the rarest grams, which come first, until few units are left.
+    fn and(&mut self, children: &[GramExpr]) -> Result<Bits, IndexError> {
+        let mut left: Option<Bits> = None;
+        for child in children {
+            match &mut left {
+                None => left = Some(self.evaluate(child)?),
+                Some(units) if units.count() <= FEW_UNITS => break,
+                Some(units) => units.and(&self.evaluate(child)?),
+            }
+        }
+        Ok(left.unwrap_or_else(|| Bits::all(self.units)))
+    }
+
+    fn or(&mut self, children: &[GramExpr]) -> Result<Bits, IndexError> {
+        let mut units = Bits::none(self.units);
+        for child in children {
+            let GramExpr::Gram(gram) = child else { continue };
+            if let Some(place) = self.lists.find(gram.number())? {
+                self.bytes += self.lists.read(place, &mut units)? as u64;
+            }
+        }
+        let mut units = spread(&self.wide, units);
+        if let Some(seen) = self.seen {
+            units.and(seen);
+        }
+        for child in children.iter().filter(|child| !matches!(child, GramExpr::Gram(_))) {
+            units.or(&self.evaluate(child)?);
+        }
+        Ok(units)
+    }
+}
+
+/// Keeps the first [`FEW_LISTS`] conditions of each AND.
+fn rarest_grams(expr: &GramExpr) -> GramExpr {
+    match expr {
+        GramExpr::And(all) => GramExpr::And(all.iter().take(FEW_LISTS).map(rarest_grams).collect()),
+        GramExpr::Or(any) => GramExpr::Or(any.iter().map(rarest_grams).collect()),
+        other => other.clone(),
+    }
+}
+
+/// Extends each unit to all units of its text.
+fn spread(wide: &[(u32, u32)], mut units: Bits) -> Bits {
+    touched(wide, &units).into_iter().for_each(|(first, end)| units.insert_range(first, end));
+    units
+}
+
+/// Returns those of the ascending ranges that contain one of the units.
+fn touched(wide: &[(u32, u32)], units: &Bits) -> Vec<(u32, u32)> {
+    if wide.len() <= LOOKUP_COST || wide.len() <= units.count() as usize * LOOKUP_COST {
+        return wide.iter().copied().filter(|(first, end)| units.any_in(*first, *end)).collect();
+    }
+    let (mut found, mut rest) = (Vec::new(), wide);
+    for unit in units.iter() {
+        rest = &rest[rest.partition_point(|(_, end)| *end <= unit)..];
+        let count = rest.iter().take_while(|(first, _)| *first <= unit).count();
+        found.extend(&rest[..count]);
+        rest = &rest[count..];
+    }
+    found
+}

@@ -1,0 +1,55 @@
+//! Settings of a search that follow from its query and its request.
+
+use super::parsed::ParsedQuery;
+use super::query::Compiled;
+use crate::query::tree::{Count as Wanted, QueryOptions, ResultType, Select};
+use crate::search::candidates::file_order::FileOrder;
+use crate::search::results::response::{SearchError, SearchRequest};
+use crate::search::snapshots::pin::Pinned;
+use crate::search::verify::window_size::WindowSize;
+
+pub(crate) struct Mode {
+    /// Whether every candidate is verified before the first result is returned.
+    pub(crate) exhaustive: bool,
+    pub(crate) page: usize,
+    pub(crate) window_size: WindowSize,
+    /// Whether the results are repositories.
+    pub(crate) repositories: bool,
+    /// Whether the results are definitions.
+    pub(crate) symbols: bool,
+    /// Set if the results are ordered by repository and path instead of by rank.
+    pub(crate) file_order: Option<FileOrder>,
+}
+
+impl Mode {
+    pub(crate) fn of(query: &Compiled, request: &SearchRequest, pinned: &Pinned) -> Self {
+        let all = query.options.count == Some(Wanted::All);
+        let repositories = query.options.result_type == ResultType::Repository
+            || query.options.select == Some(Select::Repository);
+        Self {
+            exhaustive: all || request.facets || repositories || query.question.is_some(),
+            page: page(&query.options, request),
+            window_size: WindowSize::new(query, pinned.cursor.share, pinned.growth),
+            repositories,
+            symbols: query.wants_symbols(),
+            file_order: None,
+        }
+    }
+}
+
+/// Returns the number of results per page that a request asks for. For definitions, it counts the documents that
+/// contain them.
+///
+/// # Errors
+/// Returns an error if the query is invalid.
+pub fn page_of(request: &SearchRequest) -> Result<usize, SearchError> {
+    ParsedQuery::new(&request.query).page_of(request)
+}
+
+pub(crate) fn page(options: &QueryOptions, request: &SearchRequest) -> usize {
+    match options.count {
+        Some(Wanted::Limit(count)) => count.min(request.limits.documents),
+        Some(Wanted::All) => request.limits.documents,
+        None => request.page_size,
+    }
+}

@@ -1,0 +1,122 @@
+//! Queries that are compiled once and tested against many small indexes.
+
+use super::parsed::ParsedQuery;
+use super::query::{Compiled, Expr, compile};
+use crate::document::{ForgeTexts, RepositoryInfo};
+use crate::plan::GramExpr;
+use crate::query::tree::QueryOptions;
+use crate::query::{About, Field, HistoryKind};
+use crate::rounds::complete;
+use crate::search::candidates::segment::candidates;
+use crate::search::gaps::unindexed::may_match;
+use crate::search::results::response::{Limits, SearchError, Visible};
+use crate::search::running::budget::{Budget, Cancel};
+use crate::search::running::pace::Pace;
+use crate::segment::postings::ListReader;
+use crate::shard::Snapshot;
+
+/// A compiled query. Relative dates in it count from the time of its compilation.
+pub struct PreparedQuery {
+    compiled: Compiled,
+    parsed: ParsedQuery,
+}
+
+impl PreparedQuery {
+    /// Compiles a query.
+    ///
+    /// # Errors
+    /// When the query is invalid.
+    pub fn new(text: &str) -> Result<Self, SearchError> {
+        let parsed = ParsedQuery::new(text);
+        Ok(Self { compiled: compile(&parsed)?, parsed })
+    }
+
+    /// The parse from which the query was compiled.
+    pub fn parsed(&self) -> &ParsedQuery {
+        &self.parsed
+    }
+
+    /// The kind of documents that the query searches.
+    pub fn about(&self) -> About {
+        self.compiled.about
+    }
+
+    /// The kind of results of a history query; `None` for other queries.
+    pub fn history(&self) -> Option<HistoryKind> {
+        self.compiled.history
+    }
+
+    /// The query's options, such as `count:`.
+    pub fn options(&self) -> &QueryOptions {
+        &self.compiled.options
+    }
+
+    /// Whether the query is a question in plain English.
+    pub fn is_question(&self) -> bool {
+        self.compiled.question.is_some()
+    }
+
+    /// Whether the query filters files by the author or date of their last change.
+    pub fn asks_for_changes(&self) -> bool {
+        self.compiled.asks_for_changes()
+    }
+
+    /// Whether the query needs the symbols of files.
+    pub fn asks_for_definitions(&self) -> bool {
+        self.compiled.asks_for_definitions()
+    }
+
+    /// Whether the query needs the repository's `CODEOWNERS`.
+    pub fn asks_for_owners(&self) -> bool {
+        self.compiled.asks_for_owners()
+    }
+
+    /// Returns false if the query's filters exclude the whole repository.
+    pub fn covers(&self, repository: &RepositoryInfo, texts: &ForgeTexts) -> bool {
+        may_match(&self.compiled, &self.compiled.expr, (repository, texts)) != Some(false)
+    }
+
+    /// Returns false if filters and trigrams rule out every document. It reads no content.
+    pub(crate) fn has_candidates(&self, snapshot: &Snapshot) -> Result<bool, SearchError> {
+        let budget = Budget::start(&Limits::default(), None, Cancel::default());
+        for loaded in &snapshot.segments {
+            let (contents, paths) = (loaded.segment.content_lists()?, loaded.segment.path_lists()?);
+            let has_lists = loaded.segment.paged_view()?.unlisted.len() == 0;
+            if has_lists && !self.has_grams(&self.compiled.expr, &contents, &paths) {
+                continue;
+            }
+            let pace = Pace::alone(&budget);
+            let found =
+                complete(candidates(&self.compiled, snapshot, loaded, &Visible::All, pace))?;
+            if budget.has_run_out() || !complete(found.read_lists(&self.compiled))?.may.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns false if a segment lacks a trigram that every match needs. The search for candidates would miss this,
+    /// since it stops reading lists when few units are left, and a small segment has few from the start.
+    fn has_grams(&self, expr: &Expr, contents: &ListReader<'_>, paths: &ListReader<'_>) -> bool {
+        let has_child = |child: &Expr| self.has_grams(child, contents, paths);
+        match expr {
+            Expr::And(children) => children.iter().all(has_child),
+            Expr::Or(children) => children.iter().any(has_child),
+            Expr::Atom(number) => {
+                let atom = &self.compiled.atoms[*number];
+                atom.field.is_some_and(Field::is_person)
+                    || atom.symbol.is_some()
+                    || atom.owner.is_some()
+                    // The former path of a renamed file is in the content of its change.
+                    || (atom.in_content || atom.in_path && self.history().is_some()) && has_all(&atom.plan.expr, contents)
+                    || atom.in_path && has_all(&atom.plan.expr, paths)
+            }
+            Expr::All | Expr::Nothing | Expr::Not(_) | Expr::Filter(_) => true,
+        }
+    }
+}
+
+/// An unreadable list counts as present, so that the search reports the error.
+fn has_all(grams: &GramExpr, lists: &ListReader<'_>) -> bool {
+    grams.matches(&|gram| !matches!(lists.find(gram.number()), Ok(None)))
+}

@@ -1,0 +1,553 @@
+//! Compiles a parsed query: plans and compiles its patterns, and prepares its filters.
+
+use aeterna_syntax::structure::Shape;
+use memchr::memmem::Finder;
+
+use crate::languages::Language;
+use crate::plan::{GramExpr, Plan, RowExpr, Runs, plan_with_rows};
+use crate::query::question::question_text;
+use crate::query::regex::syntax;
+use crate::query::tree::{
+    Case, Filter, Matcher, Node, Pattern, QueryOptions, ResultType, Scope, Select,
+};
+use crate::query::{
+    self, About, Condition, Field, HistoryKind, Interpretations, LanguageNames, NameMatcher,
+    ParseOptions, QueryError, Structure, Together, ValueOf, simplify,
+};
+use crate::symbols::SymbolKind;
+use crate::symbols::package::components;
+use crate::ticket::Test;
+use crate::trigram::fold;
+
+use super::parsed::ParsedQuery;
+use super::wording::Wording;
+use crate::search::question::Question;
+use crate::search::rank::weights::Weights;
+use crate::search::results::response::{Alert, SearchError};
+use crate::search::running::pace::{Pace, Stopped};
+use crate::search::verify::expression::Expression;
+use crate::search::verify::structure::Refinement;
+
+/// Number of literals of a structural pattern that select its candidates.
+const MAX_SHAPE_LITERALS: usize = 6;
+
+/// Linguist's language names, for the parser.
+#[derive(Clone, Copy, Debug)]
+pub struct Linguist;
+
+impl LanguageNames for Linguist {
+    fn canonical(&self, name: &str) -> Option<&'static str> {
+        Language::from_name(name).map(Language::name)
+    }
+    fn nearest(&self, name: &str) -> Vec<&'static str> {
+        Language::nearest(name)
+    }
+    fn includes(&self, name: &str, other: &str) -> bool {
+        let languages = Language::from_name(name).zip(Language::from_name(other));
+        languages.is_some_and(|(language, other)| language.includes(other))
+    }
+}
+
+/// Returns the kind of documents that a query searches; code by default.
+pub fn about(query: &str) -> About {
+    query::about(query, &ParseOptions::new(&Linguist))
+}
+
+/// Returns the kind of results if a query searches the history.
+pub fn history_kind(query: &str) -> Option<HistoryKind> {
+    query::history_kind(query, &ParseOptions::new(&Linguist))
+}
+
+/// Translates a query from the syntax of other search tools. Use this when the query as typed has no results.
+pub fn interpretations(query: &str) -> Interpretations {
+    query::interpretations(query, &ParseOptions::new(&Linguist))
+}
+
+/// Returns the qualifiers that every result must satisfy.
+pub fn conditions(query: &str) -> Vec<Condition> {
+    query::conditions(query, &ParseOptions::new(&Linguist))
+}
+
+/// Returns both readings of several words in a row: as one text, and as words anywhere in a file.
+pub fn together(query: &str) -> Option<Together> {
+    query::together(query, &ParseOptions::new(&Linguist))
+}
+
+/// Queries that together search every kind of document.
+pub struct EachKind {
+    /// One query for each kind.
+    pub queries: Vec<(About, String)>,
+    /// Hints about the original query.
+    pub alerts: Vec<Alert>,
+}
+
+/// Splits a `type:any` query into one query for each kind of document.
+///
+/// # Errors
+/// Returns an error if the query is invalid.
+pub fn of_each_kind(text: &str) -> Result<EachKind, SearchError> {
+    let parsed = ParsedQuery::new(text);
+    let queries = parsed.of_each_kind()?.into_iter();
+    let queries = queries.map(|(about, query)| (about, query.text().to_owned())).collect();
+    let alerts = parsed.query()?.alerts.iter().cloned().map(Alert::from).collect();
+    Ok(EachKind { queries, alerts })
+}
+
+/// Returns whether the results of a query change with time alone, as those of `updated:<30d` do.
+pub fn depends_on_time(query: &str) -> bool {
+    ParsedQuery::new(query).depends_on_time()
+}
+
+/// Searcher for the matches of one pattern.
+pub(crate) enum Finds {
+    Needle(Box<Finder<'static>>),
+    Regex(Box<Expression>),
+}
+
+impl Finds {
+    /// Pairs a text with the flag that [`Self::find_at`] needs.
+    pub(crate) fn prepare<'t>(&self, text: &'t [u8]) -> (&'t [u8], bool) {
+        (text, matches!(self, Self::Regex(regex) if regex.takes_as_ascii(text)))
+    }
+
+    pub(crate) fn find_at(
+        &self,
+        (text, is_ascii): (&[u8], bool),
+        from: usize,
+        pace: &Pace,
+    ) -> Result<Option<(usize, usize)>, Stopped> {
+        match self {
+            Self::Needle(finder) => {
+                let found = finder.find(&text[from..]);
+                Ok(found.map(|at| (from + at, from + at + finder.needle().len())))
+            }
+            Self::Regex(regex) => regex.find_at((text, is_ascii), from, pace),
+        }
+    }
+
+    pub(crate) fn is_match(&self, text: &[u8], pace: &Pace) -> Result<bool, Stopped> {
+        match self {
+            Self::Needle(finder) => Ok(finder.find(text).is_some()),
+            Self::Regex(regex) => regex.is_match(text, pace),
+        }
+    }
+}
+
+pub(crate) struct Atom {
+    pub(crate) pattern: Pattern,
+    pub(crate) plan: Plan,
+    /// Condition on the sieve of a text with a whole match.
+    pub(crate) rows: RowExpr,
+    /// The parts within lines of a pattern that crosses lines, if they narrow the search.
+    pub(crate) runs: Option<Runs>,
+    pub(crate) finds: Finds,
+    pub(crate) in_content: bool,
+    pub(crate) in_path: bool,
+    pub(crate) symbol: Option<SymbolScope>,
+    pub(crate) field: Option<Field>,
+    /// Folded text of a literal, for ranking and for finding definitions by name.
+    pub(crate) folded: Option<String>,
+    /// Whether matches are shown; false under a NOT.
+    pub(crate) positive: bool,
+    pub(crate) refinement: Option<Box<Refinement>>,
+    /// The argument of `has.owner`. The atom then searches no text, and its paths are the owner's files.
+    pub(crate) owner: Option<String>,
+}
+
+impl Atom {
+    pub(crate) fn is_narrowed(&self) -> bool {
+        self.refinement.as_ref().is_some_and(|refinement| refinement.narrows())
+    }
+}
+
+/// Restriction of an atom to names of definitions.
+pub(crate) struct SymbolScope {
+    /// Names that the path of enclosing definitions must end with, outermost first, in the atom's case.
+    pub(crate) container: Vec<String>,
+    /// The only name that the pattern matches, apart from case, if it is like `/^name$/`.
+    pub(crate) name: Option<String>,
+    /// The kind in `select:`, if no other atom concerns definitions.
+    pub(crate) kind: Option<SymbolKind>,
+}
+
+impl SymbolScope {
+    fn new(pattern: &Pattern, container: Vec<String>) -> Self {
+        let anchored = match &pattern.matcher {
+            Matcher::Regex(source) => source.strip_prefix('^').and_then(|it| it.strip_suffix('$')),
+            Matcher::Literal(_) => None,
+        };
+        let is_plain =
+            |name: &&str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+        Self { container, name: anchored.filter(is_plain).map(str::to_owned), kind: None }
+    }
+}
+
+pub(crate) enum CompiledFilter {
+    Repository(NameMatcher),
+    /// Matches names of revisions. The string is the name as typed, for messages.
+    Revision(NameMatcher, String),
+    /// Tests an attribute of issues, pull requests and wiki pages.
+    Ticket(Test),
+    Other(Filter),
+}
+
+/// The query as a tree. `Atom` and `Filter` contain indexes into the lists of [`Compiled`].
+pub(crate) enum Expr {
+    All,
+    Nothing,
+    And(Vec<Expr>),
+    Or(Vec<Expr>),
+    Not(Box<Expr>),
+    Atom(usize),
+    Filter(usize),
+}
+
+pub(crate) struct Compiled {
+    pub(crate) expr: Expr,
+    pub(crate) atoms: Vec<Atom>,
+    pub(crate) filters: Vec<CompiledFilter>,
+    pub(crate) options: QueryOptions,
+    pub(crate) about: About,
+    pub(crate) history: Option<HistoryKind>,
+    pub(crate) alerts: Vec<Alert>,
+    /// Filters on attributes of repositories, each with the alert for when no repository has the attribute.
+    pub(crate) unknown_attributes: Vec<(Filter, Alert)>,
+    /// The simplified query as text, for explanations.
+    pub(crate) tree: String,
+    /// Relations between the words of the query.
+    pub(crate) wording: Wording,
+    pub(crate) weights: Weights,
+    /// The words of a question. `expr` has only its qualifiers.
+    pub(crate) question: Option<Question>,
+    /// The value by which each result counts its matches.
+    pub(crate) counted: Option<ValueOf>,
+    /// The languages to which the query is limited; empty if there is no limit.
+    languages: Vec<Language>,
+}
+
+impl From<QueryError> for SearchError {
+    fn from(error: QueryError) -> Self {
+        Self::Query {
+            code: error.code.as_str().to_owned(),
+            message: error.message,
+            position: Some((error.position.start, error.position.end)),
+            rewrite: error.rewrite,
+        }
+    }
+}
+
+impl From<crate::query::Alert> for Alert {
+    fn from(alert: crate::query::Alert) -> Self {
+        Self {
+            code: alert.code.as_str().to_owned(),
+            message: alert.message,
+            rewrite: alert.rewrite,
+            position: Some((alert.position.start, alert.position.end)),
+        }
+    }
+}
+
+#[cfg(test)]
+pub(crate) fn compile_query(text: &str) -> Result<Compiled, SearchError> {
+    compile(&ParsedQuery::new(text))
+}
+
+pub(crate) fn compile(parsed: &ParsedQuery) -> Result<Compiled, SearchError> {
+    let (text, query) = (parsed.text(), parsed.query()?.clone());
+    let root = simplify(query.root);
+    let words = question_text(text).filter(|words| !words.is_empty());
+    let question = words.map(|words| Question::new(&words));
+    let tree = match &question {
+        Some(question) if root == Node::All => question.to_string(),
+        Some(question) => format!("(and {question} {root})"),
+        None => root.to_string(),
+    };
+    let mut compiled = Compiled {
+        expr: Expr::All,
+        atoms: Vec::new(),
+        filters: Vec::new(),
+        options: query.options,
+        about: parsed.about(),
+        history: parsed.history_kind(),
+        alerts: query.alerts.into_iter().map(Alert::from).collect(),
+        unknown_attributes: query
+            .unknown_attributes
+            .into_iter()
+            .map(|(filter, alert)| (filter, alert.into()))
+            .collect(),
+        tree,
+        wording: Wording::default(),
+        weights: Weights::default(),
+        question,
+        counted: None,
+        languages: required_languages(&root).unwrap_or_default(),
+    };
+    compiled.expr = compiled.lower(root, true)?;
+    compiled.wording = Wording::of(&compiled.expr, &compiled.atoms, text);
+    compiled.every_symbol()?;
+    compiled.select_kind();
+    compiled.select_values(parsed.value_terms())?;
+    Ok(compiled)
+}
+
+impl Compiled {
+    pub(crate) fn asks_for_changes(&self) -> bool {
+        let asks = |ready: &CompiledFilter| {
+            matches!(ready, CompiledFilter::Other(Filter::Author(_) | Filter::Updated(_)))
+        };
+        self.history.is_none() && self.filters.iter().any(asks)
+    }
+
+    /// Returns whether documents without their text in the index may be missing from the results.
+    pub(crate) fn searches_text(&self) -> bool {
+        let searches = |atom: &Atom| atom.in_content && atom.field != Some(Field::Message);
+        self.question.is_some() || self.atoms.iter().any(searches)
+    }
+
+    pub(crate) fn reads_content(&self) -> bool {
+        self.atoms.iter().any(|atom| atom.in_content || atom.symbol.is_some())
+    }
+
+    /// Returns whether any pattern is restricted to names of definitions.
+    pub(crate) fn asks_for_definitions(&self) -> bool {
+        self.atoms.iter().any(|atom| atom.symbol.is_some())
+    }
+
+    /// Returns whether the results are definitions instead of documents.
+    pub(crate) fn wants_symbols(&self) -> bool {
+        matches!(self.options.result_type, ResultType::Symbol)
+            || matches!(self.options.select, Some(Select::Symbol(_)))
+    }
+
+    /// Adds an atom that matches every definition, for queries that select definitions by qualifiers alone.
+    fn every_symbol(&mut self) -> Result<(), SearchError> {
+        let is_named = |atom: &Atom| atom.positive && atom.symbol.is_some();
+        if !self.wants_symbols() || self.atoms.iter().any(is_named) {
+            return Ok(());
+        }
+        let every = Pattern {
+            matcher: Matcher::Regex(String::new()),
+            case: Case::Sensitive,
+            scope: Scope::Symbol { container: None },
+            position: 0..0,
+        };
+        let atom = self.atom(every, true)?;
+        self.atoms.push(atom);
+        let selected = std::mem::replace(&mut self.expr, Expr::All);
+        self.expr = Expr::And(vec![selected, Expr::Atom(self.atoms.len() - 1)]);
+        Ok(())
+    }
+
+    /// Lets verification skip definitions of other kinds, so that their documents do not fill the pages.
+    fn select_kind(&mut self) {
+        let mut scopes = self.atoms.iter_mut().filter_map(|atom| atom.symbol.as_mut());
+        if let (Some(Select::Symbol(kind)), Some(only), None) =
+            (&self.options.select, scopes.next(), scopes.next())
+        {
+            only.kind = *kind;
+        }
+    }
+
+    fn lower(&mut self, node: Node, positive: bool) -> Result<Expr, SearchError> {
+        Ok(match node {
+            Node::All => Expr::All,
+            Node::Nothing => Expr::Nothing,
+            Node::And(children) => Expr::And(self.lower_all(children, positive)?),
+            Node::Or(children) => Expr::Or(self.lower_all(children, positive)?),
+            Node::Not(child) => Expr::Not(Box::new(self.lower(*child, !positive)?)),
+            Node::Pattern(pattern) => {
+                if let Some(test) = self.test(&pattern) {
+                    self.filters.push(CompiledFilter::Ticket(test));
+                    return Ok(Expr::Filter(self.filters.len() - 1));
+                }
+                if let Some(structure) = Structure::of(&pattern.scope) {
+                    return self.lower_structure(structure, pattern, positive);
+                }
+                self.add(self.atom(pattern, positive)?)
+            }
+            Node::Filter(filter) => {
+                self.filters.push(ready(filter)?);
+                Expr::Filter(self.filters.len() - 1)
+            }
+        })
+    }
+
+    fn add(&mut self, atom: Atom) -> Expr {
+        self.atoms.push(atom);
+        Expr::Atom(self.atoms.len() - 1)
+    }
+
+    fn lower_structure(
+        &mut self,
+        structure: Structure,
+        pattern: Pattern,
+        positive: bool,
+    ) -> Result<Expr, SearchError> {
+        let (Matcher::Literal(text) | Matcher::Regex(text)) = &pattern.matcher;
+        let in_content = |text: &str| Pattern {
+            matcher: Matcher::Literal(text.to_owned()),
+            scope: Scope::Content,
+            ..pattern.clone()
+        };
+        let mut refinement = Box::<Refinement>::default();
+        match structure {
+            Structure::Owner => {
+                let (atom, owner) = (self.atom(in_content(text), false)?, Some(text.clone()));
+                Ok(self.add(Atom { in_content: false, symbol: None, owner, ..atom }))
+            }
+            Structure::Within(regions) => {
+                refinement.regions = Some(regions);
+                let atom = self.atom(Pattern { scope: Scope::Content, ..pattern }, positive)?;
+                Ok(self.add(Atom { refinement: Some(refinement), ..atom }))
+            }
+            Structure::Shape => {
+                let start = pattern.position.start;
+                let shape =
+                    Shape::new(text, &self.languages).map_err(|error| SearchError::Query {
+                        code: "invalid-pattern".to_owned(),
+                        message: error.message,
+                        position: Some((start + error.position.start, start + error.position.end)),
+                        rewrite: None,
+                    })?;
+                // Only files with the pattern's literals are parsed.
+                let mut all = Vec::new();
+                for literal in shape.literals().iter().take(MAX_SHAPE_LITERALS) {
+                    all.push(self.add(self.atom(in_content(literal), false)?));
+                }
+                let longest = shape.literals().first().map_or("", String::as_str);
+                let mut atom = self.atom(in_content(longest), positive)?;
+                refinement.shape = Some(shape);
+                (atom.plan.crosses_lines, atom.folded, atom.refinement) =
+                    (true, None, Some(refinement));
+                all.push(self.add(atom));
+                Ok(Expr::And(all))
+            }
+        }
+    }
+
+    fn lower_all(&mut self, nodes: Vec<Node>, positive: bool) -> Result<Vec<Expr>, SearchError> {
+        nodes.into_iter().map(|node| self.lower(node, positive)).collect()
+    }
+
+    /// Returns the test of an attribute that the parser has encoded as a path pattern.
+    fn test(&self, pattern: &Pattern) -> Option<Test> {
+        match &pattern.matcher {
+            _ if self.about == About::Code || pattern.scope != Scope::Path => None,
+            Matcher::Literal(text) => Test::of_text(text),
+            Matcher::Regex(source) => Test::of_regex(source),
+        }
+    }
+
+    fn atom(&self, pattern: Pattern, positive: bool) -> Result<Atom, SearchError> {
+        let syntax = syntax(&pattern)?;
+        let (plan, rows) = plan_with_rows(&pattern, &syntax);
+        let runs = if plan.crosses_lines { Runs::new(&syntax) } else { None };
+        let finds = match &plan.literal {
+            Some(text) => Finds::Needle(Box::new(Finder::new(text).into_owned())),
+            None => Finds::Regex(Box::new(Expression::new(&pattern, syntax)?)),
+        };
+        let wants_symbols = self.wants_symbols();
+        let field = Field::of(&pattern.scope);
+        let symbol = match &pattern.scope {
+            _ if field.is_some() => None,
+            Scope::Symbol { container } => {
+                let names = container.as_deref().map(components).unwrap_or_default();
+                let in_case = |name: String| in_case(&pattern, &name);
+                Some(SymbolScope::new(&pattern, names.into_iter().map(in_case).collect()))
+            }
+            Scope::Either | Scope::Content if wants_symbols => {
+                Some(SymbolScope::new(&pattern, Vec::new()))
+            }
+            _ => None,
+        };
+        let paths_only = matches!(self.options.result_type, ResultType::Path);
+        let in_path = match pattern.scope {
+            Scope::Path => true,
+            Scope::Either => {
+                symbol.is_none() && !matches!(self.options.select, Some(Select::Content))
+            }
+            _ => false,
+        };
+        let in_content = !paths_only
+            && symbol.is_none()
+            && matches!(pattern.scope, Scope::Either | Scope::Content)
+            || field.is_some_and(|field| !field.is_person());
+        let folded = match &pattern.matcher {
+            Matcher::Literal(text) => Some(fold(text)),
+            Matcher::Regex(_) => None,
+        };
+        Ok(Atom {
+            plan,
+            rows,
+            runs,
+            finds,
+            in_content,
+            in_path,
+            symbol,
+            field,
+            folded,
+            positive,
+            pattern,
+            refinement: None,
+            owner: None,
+        })
+    }
+
+    pub(crate) fn plan_text(&self) -> String {
+        let lines = self.atoms.iter().map(|atom| {
+            let scope = match (&atom.symbol, atom.in_content, atom.in_path) {
+                _ if atom.owner.is_some() => "owners",
+                (Some(_), ..) => "symbol",
+                (None, true, true) => "content or path",
+                (None, true, false) => "content",
+                (None, false, _) => "path",
+            };
+            let scope = atom.field.map_or(scope, Field::as_str);
+            let text = match &atom.pattern.matcher {
+                Matcher::Literal(text) => format!("{text:?}"),
+                Matcher::Regex(source) => format!("/{source}/"),
+            };
+            let lines = if atom.plan.crosses_lines { ", may cross lines" } else { "" };
+            match &atom.plan.expr {
+                GramExpr::All => format!("{text} in {scope}: no trigram, scans{lines}"),
+                expr => format!("{text} in {scope}: {expr}{lines}"),
+            }
+        });
+        lines.collect::<Vec<_>>().join("\n")
+    }
+}
+
+fn required_languages(node: &Node) -> Option<Vec<Language>> {
+    match node {
+        Node::Filter(Filter::Language(name)) => Some(vec![Language::from_name(name)?]),
+        Node::And(children) => children.iter().find_map(required_languages),
+        Node::Or(children) => children
+            .iter()
+            .map(required_languages)
+            .collect::<Option<Vec<_>>>()
+            .map(|all| all.concat()),
+        _ => None,
+    }
+}
+
+fn ready(filter: Filter) -> Result<CompiledFilter, SearchError> {
+    Ok(match filter {
+        Filter::Repository(name) => CompiledFilter::Repository(name.for_repositories()?),
+        Filter::Revision(name) => {
+            let matcher = name.for_revisions()?;
+            let written = match name {
+                crate::query::NameMatch::Exact(text)
+                | crate::query::NameMatch::Substring(text)
+                | crate::query::NameMatch::Glob(text)
+                | crate::query::NameMatch::Regex(text) => text,
+            };
+            CompiledFilter::Revision(matcher, written)
+        }
+        other => CompiledFilter::Other(other),
+    })
+}
+
+/// Folds a name unless the pattern is case-sensitive.
+pub(crate) fn in_case(pattern: &Pattern, name: &str) -> String {
+    if pattern.case == Case::Sensitive { name.to_owned() } else { fold(name) }
+}

@@ -1,0 +1,250 @@
+//! Finds relations between the words of a query: `fn connect` asks for a kind of definition, and `read full` may be the
+//! name `ReadFull`.
+
+use super::query::{Atom, Expr};
+use crate::plan::{Plan, plan};
+use crate::query::tree::{Case, Matcher, Pattern, Scope};
+use crate::symbols::SymbolKind;
+
+/// Maximum number of words in a query whose relations are examined.
+const MAX_WORDS: usize = 32;
+/// Maximum number of words among which joined names are looked for.
+const MAX_NAME_WORDS: usize = 6;
+/// Maximum number of words in a joined name.
+const MAX_JOINED: usize = 4;
+/// Words that precede definitions of any kind.
+const MODIFIERS: [&str; 18] = [
+    "abstract",
+    "async",
+    "default",
+    "export",
+    "extern",
+    "final",
+    "inline",
+    "internal",
+    "override",
+    "partial",
+    "private",
+    "protected",
+    "pub",
+    "public",
+    "readonly",
+    "sealed",
+    "static",
+    "unsafe",
+];
+
+/// Keywords that are also ordinary words. Without another keyword, they count as keywords only beside a name such as
+/// `FileType` or `file_type`.
+const ORDINARY: [&str; 14] = [
+    "const",
+    "define",
+    "let",
+    "macro",
+    "message",
+    "mod",
+    "module",
+    "namespace",
+    "protocol",
+    "record",
+    "sub",
+    "type",
+    "union",
+    "var",
+];
+
+#[derive(Default)]
+pub(crate) struct Wording {
+    /// Atoms that are keywords or modifiers of a definition.
+    keywords: Vec<usize>,
+    /// Kinds of definitions that the keywords ask for.
+    kinds: Vec<SymbolKind>,
+    /// Names that adjacent words may form, the longest last.
+    pub(crate) joined: Vec<Joined>,
+    /// Plans for finding texts that contain all words next to each other.
+    pub(crate) texts: Vec<Plan>,
+}
+
+pub(crate) struct Joined {
+    pub(crate) atoms: Vec<usize>,
+    /// Total length of the words, in bytes.
+    pub(crate) length: u32,
+    /// The folded name without separators, and with underscores.
+    pub(crate) names: [String; 2],
+}
+
+fn kinds(keyword: &str) -> &'static [SymbolKind] {
+    use SymbolKind as Kind;
+    match keyword {
+        "fn" | "fun" | "func" | "function" | "def" | "defun" | "sub" => {
+            &[Kind::Function, Kind::Method, Kind::Constructor]
+        }
+        "class" | "record" => &[Kind::Class],
+        // Messages of Protocol Buffers are indexed as structs.
+        "struct" | "message" => &[Kind::Struct],
+        "enum" => &[Kind::Enum],
+        "union" => &[Kind::Union],
+        "interface" | "protocol" => &[Kind::Interface],
+        "trait" => &[Kind::Trait],
+        "impl" => &[Kind::Impl],
+        "type" | "typedef" => &[
+            Kind::Type,
+            Kind::Struct,
+            Kind::Interface,
+            Kind::Class,
+            Kind::Enum,
+            Kind::Union,
+            Kind::Trait,
+        ],
+        "mod" | "module" | "namespace" => &[Kind::Module, Kind::Namespace],
+        "macro" | "macro_rules!" | "#define" | "define" => &[Kind::Macro],
+        "const" => &[Kind::Constant],
+        "let" | "var" => &[Kind::Variable, Kind::Constant],
+        _ => &[],
+    }
+}
+
+impl Wording {
+    /// Examines a query whose expression is not sorted yet.
+    pub(crate) fn of(expr: &Expr, atoms: &[Atom], query: &str) -> Self {
+        let Expr::And(children) = expr else { return Self::default() };
+        let is_word = |atom: &Atom| {
+            let in_text = matches!(atom.pattern.scope, Scope::Either | Scope::Content);
+            atom.positive && atom.symbol.is_none() && atom.folded.is_some() && in_text
+        };
+        let mut words: Vec<usize> = children
+            .iter()
+            .filter_map(|child| match child {
+                Expr::Atom(number) if is_word(&atoms[*number]) => Some(*number),
+                _ => None,
+            })
+            .collect();
+        words.sort_by_key(|number| atoms[*number].pattern.position.start);
+        if !(2..=MAX_WORDS).contains(&words.len()) {
+            return Self::default();
+        }
+        let text = |number: &usize| atoms[*number].folded.as_deref().unwrap_or_default();
+        let (keywords, names): (Vec<usize>, Vec<usize>) =
+            words.iter().partition(|number| !kinds(text(number)).is_empty());
+        let is_name = |number: &usize| match &atoms[*number].pattern.matcher {
+            Matcher::Literal(text) => text.contains(|c: char| c.is_uppercase() || c == '_'),
+            Matcher::Regex(_) => false,
+        };
+        let is_clear = keywords.iter().any(|number| !ORDINARY.contains(&text(number)));
+        let asks = !keywords.is_empty() && !names.is_empty();
+        let mut wording = Self::default();
+        let names = if asks && (is_clear || names.iter().any(is_name)) {
+            wording.kinds =
+                keywords.iter().flat_map(|number| kinds(text(number))).copied().collect();
+            let is_modifier = |number: &usize| MODIFIERS.contains(&text(number));
+            let (modifiers, names): (Vec<usize>, Vec<usize>) =
+                names.iter().partition(|number| is_modifier(number));
+            wording.keywords = keywords.into_iter().chain(modifiers).collect();
+            names
+        } else {
+            words.clone()
+        };
+        let mut texts = Vec::from_iter(phrase(query));
+        if names.len() <= MAX_NAME_WORDS {
+            wording.joined = joined(&names, text);
+            texts.extend(wording.joined.last().into_iter().flat_map(|joined| joined.names.clone()));
+        }
+        wording.texts = texts.iter().filter_map(|text| plan(&pattern(text)).ok()).collect();
+        wording
+    }
+
+    /// Returns whether an atom is a keyword or modifier of a definition. Its matches say little about a document.
+    pub(crate) fn is_keyword(&self, atom: usize) -> bool {
+        self.keywords.contains(&atom)
+    }
+
+    /// Returns whether the keywords ask for this kind of definition, or `None` if there are no keywords.
+    pub(crate) fn asks_for(&self, kind: SymbolKind) -> Option<bool> {
+        (!self.kinds.is_empty()).then(|| self.kinds.contains(&kind))
+    }
+}
+
+/// Returns the words of a query as they were typed, if it consists only of words and qualifiers. The atoms do not
+/// suffice, since simplification drops a word that is a substring of another.
+fn phrase(query: &str) -> Option<String> {
+    let is_qualifier = |word: &&str| {
+        let Some((name, value)) = word.trim_start_matches('-').split_once(':') else {
+            return false;
+        };
+        // `std::io` is a name, not a qualifier.
+        let is_name = value.starts_with(':');
+        !is_name && !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_lowercase())
+    };
+    let is_plain = |word: &&str| {
+        let is_operator = matches!(*word, "AND" | "OR" | "NOT") || word.starts_with(['-', '/']);
+        !is_operator && !word.contains(['"', '(', ')'])
+    };
+    let words: Vec<&str> = query.split_whitespace().filter(|word| !is_qualifier(word)).collect();
+    (words.len() > 1 && words.iter().all(is_plain)).then(|| words.join(" "))
+}
+
+fn pattern(text: &str) -> Pattern {
+    Pattern {
+        matcher: Matcher::Literal(text.to_owned()),
+        case: Case::Insensitive,
+        scope: Scope::Content,
+        position: 0..0,
+    }
+}
+
+fn joined<'a>(words: &[usize], text: impl Fn(&usize) -> &'a str) -> Vec<Joined> {
+    let runs = (2..=MAX_JOINED).flat_map(|length| words.windows(length));
+    let joined = runs.map(|run| {
+        let parts: Vec<&str> = run.iter().map(&text).collect();
+        let names = [parts.concat(), parts.join("_")];
+        let length = u32::try_from(names[0].len()).unwrap_or(u32::MAX);
+        Joined { atoms: run.to_vec(), length, names }
+    });
+    joined.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::search::compile::query::compile_query;
+
+    fn names(query: &str) -> Vec<String> {
+        let query = compile_query(query).unwrap();
+        query.wording.joined.into_iter().map(|joined| joined.names[1].clone()).collect()
+    }
+
+    #[test]
+    fn words_next_to_each_other_may_be_a_name() {
+        assert_eq!(names("Read full"), ["read_full"]);
+        assert_eq!(names("a b lang:go c"), ["a_b", "b_c", "a_b_c"]);
+        assert_eq!(names("pub fn read full"), ["read_full"]);
+        for query in ["read", "read OR full", "read -full", "read /full/", "sym:read full"] {
+            assert_eq!(names(query), [""; 0], "{query}");
+        }
+    }
+
+    #[test]
+    fn a_phrase_keeps_the_typed_text() {
+        let found = |query| phrase(query).unwrap_or_default();
+        assert_eq!(found("start a  runtime lang:rust a runtime"), "start a runtime a runtime");
+        assert_eq!(found("use std::io"), "use std::io");
+        for query in ["one", "lang:go one", "a OR b", "a -b", "\"a b\" c", "(a b)", "a /b/"] {
+            assert_eq!(found(query), "", "{query}");
+        }
+    }
+
+    #[test]
+    fn keywords_select_kinds_of_definitions() {
+        let asks = |query: &str, kind| compile_query(query).unwrap().wording.asks_for(kind);
+        assert_eq!(asks("fn connect", SymbolKind::Method), Some(true));
+        assert_eq!(asks("fn connect", SymbolKind::Class), Some(false));
+        assert_eq!(asks("type Reader struct", SymbolKind::Struct), Some(true));
+        assert_eq!(asks("connect fast", SymbolKind::Class), None);
+        assert_eq!(asks("class", SymbolKind::Class), None);
+        assert_eq!(asks("message PushRequest", SymbolKind::Struct), Some(true));
+        assert_eq!(asks("message queue", SymbolKind::Struct), None);
+        let query = compile_query("public class Foo").unwrap();
+        let keywords: Vec<bool> = (0..3).map(|number| query.wording.is_keyword(number)).collect();
+        assert_eq!(keywords, [true, true, false]);
+    }
+}

@@ -1,0 +1,89 @@
+//! Warns when a query asks for definitions in languages whose definitions are not indexed.
+
+use std::collections::BTreeSet;
+
+use crate::languages::{Language, LanguageType};
+use crate::query::tree::Filter;
+use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
+use crate::search::results::response::{Alert, SKIPPED_ITEMS};
+use crate::symbols::Extractor;
+
+const NO_DEFINITIONS: &str = "no-definitions";
+
+/// Returns an alert if the query asks for definitions, but none of its languages has definitions indexed. If the query
+/// names no language, the languages of all files that pass its filters are checked.
+pub(crate) fn alert(query: &Compiled, segments: &[SegmentCandidates<'_>]) -> Option<Alert> {
+    if !query.asks_for_definitions() {
+        return None;
+    }
+    let asked = asked_for(query, &query.expr);
+    let languages: BTreeSet<Language> = match asked.is_empty() {
+        true => segments.iter().flat_map(|segment| &segment.languages).copied().collect(),
+        false => asked.into_iter().collect(),
+    };
+    let has_definitions = |language: &Language| {
+        language.name() == "Jupyter Notebook"
+            || Language::all().any(|other| language.includes(other) && Extractor::supports(other))
+    };
+    if languages.is_empty() || languages.iter().any(has_definitions) {
+        return None;
+    }
+    let names: Vec<&str> = languages.iter().map(|language| language.name()).collect();
+    let more = match names.len().saturating_sub(SKIPPED_ITEMS) {
+        0 => String::new(),
+        more => format!(" and {more} more"),
+    };
+    let names = names[..names.len().min(SKIPPED_ITEMS)].join(", ");
+    Some(Alert {
+        code: NO_DEFINITIONS.to_owned(),
+        message: format!(
+            "definitions are not indexed for {names}{more}: search for the name as text, without \
+             `sym:` or `type:symbol`"
+        ),
+        rewrite: None,
+        position: None,
+    })
+}
+
+/// Returns the languages to which the expression restricts its matches; empty if any language can match.
+fn asked_for(query: &Compiled, expr: &Expr) -> Vec<Language> {
+    match expr {
+        Expr::Filter(number) => match &query.filters[*number] {
+            CompiledFilter::Other(Filter::Language(name)) => {
+                Language::from_name(name).into_iter().collect()
+            }
+            _ => Vec::new(),
+        },
+        Expr::And(children) => {
+            let mut asked = children.iter().map(|child| asked_for(query, child));
+            asked.find(|languages| !languages.is_empty()).unwrap_or_default()
+        }
+        Expr::Or(children) => {
+            let asked: Vec<_> = children.iter().map(|child| asked_for(query, child)).collect();
+            match asked.iter().any(Vec::is_empty) {
+                true => Vec::new(),
+                false => asked.concat(),
+            }
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Returns the programming languages of the files, for [`alert`]. If definitions are indexed for one of the languages,
+/// returns only that language.
+pub(crate) fn languages_of(files: impl Iterator<Item = Option<Language>>) -> Vec<Language> {
+    let mut found = BTreeSet::new();
+    for language in files.flatten() {
+        if found.contains(&language) {
+            continue;
+        }
+        if Extractor::supports(language) {
+            return vec![language];
+        }
+        if language.language_type() == LanguageType::Programming {
+            found.insert(language);
+        }
+    }
+    found.into_iter().collect()
+}

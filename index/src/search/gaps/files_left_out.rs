@@ -1,0 +1,194 @@
+//! Counts the files that a query selects but that cannot be tested: submodules, files in Git LFS, and files whose last
+//! change is unknown.
+//!
+//! Many repositories have submodules or use Git LFS. These make an answer incomplete only if `path:` selects them;
+//! otherwise an alert counts them.
+
+use crate::IndexError;
+use crate::bits::Bits;
+use crate::document::{OmitReason, RepositoryId};
+use crate::query::About;
+use crate::query::tree::{Filter, Matcher, Scope};
+use crate::search::candidates::segment::{Finder, SegmentCandidates};
+use crate::search::compile::query::{Atom, CompiledFilter};
+use crate::search::results::response::{Alert, SkipReason, Skipped};
+use crate::search::running::pace::Pace;
+use crate::segment::has_binary_name;
+
+/// Code of the alert that counts the submodules and the files in Git LFS that a search did not read.
+pub const CONTENT_ELSEWHERE: &str = "content-elsewhere";
+pub(crate) const SELECTED_ELSEWHERE: &str =
+    "the query selects files whose text is not in their repository";
+const UNKNOWN_CHANGE: &str = "the last change of some files that may match is unknown";
+
+/// Numbers of files in one segment.
+#[derive(Default)]
+pub(crate) struct FilesLeftOut {
+    /// Submodules and files in Git LFS that `path:` selects.
+    submodules: u64,
+    pointers: u64,
+    /// Other submodules and files in Git LFS that pass the filters.
+    others: u64,
+    unknown_changes: u64,
+}
+
+impl Finder<'_, '_> {
+    /// `allowed` has the visible documents, and `left` those of them that pass the filters.
+    pub(crate) fn files_left_out(
+        &self,
+        (allowed, left): (&Bits, &Bits),
+        filters: &[Bits],
+        paths: &[Bits],
+        pace: &Pace,
+    ) -> Result<FilesLeftOut, IndexError> {
+        let mut files = FilesLeftOut::default();
+        if self.query.about != About::Code || self.query.history.is_some() {
+            return Ok(files);
+        }
+        if self.query.asks_for_changes() {
+            files.unknown_changes = self.unknown_changes(allowed, filters, paths, pace)?;
+        }
+        if !left.is_empty() {
+            self.count_elsewhere(left, filters, paths, &mut files);
+        }
+        Ok(files)
+    }
+
+    fn count_elsewhere(
+        &self,
+        left: &Bits,
+        filters: &[Bits],
+        paths: &[Bits],
+        files: &mut FilesLeftOut,
+    ) {
+        let reads_text = self.query.searches_text() || self.query.asks_for_definitions();
+        let is_place =
+            |(_, atom): &(usize, &Atom)| atom.positive && matches!(atom.pattern.scope, Scope::Path);
+        let places: Vec<(usize, &Atom)> =
+            self.query.atoms.iter().enumerate().filter(is_place).collect();
+        for (reason, documents) in self.loaded.segment.omitted(&self.view) {
+            let is_submodule = *reason == OmitReason::Submodule;
+            if !is_submodule && *reason != OmitReason::LfsPointer {
+                continue;
+            }
+            let (mut paths, mut all) = (paths.to_vec(), documents.clone());
+            let (mut named, mut unnamed) = (Bits::none(all.len()), Bits::none(all.len()));
+            all.and(left);
+            for document in all.iter() {
+                let path = self.view.path(document);
+                if !is_submodule && has_binary_name(path) {
+                    continue;
+                }
+                for (number, atom) in &places {
+                    let is_inside = is_submodule && leads_into(atom, path);
+                    if is_inside || reads_text && paths[*number].contains(document) {
+                        paths[*number].insert(document);
+                        named.insert(document);
+                    }
+                }
+                if reads_text && !named.contains(document) {
+                    unnamed.insert(document);
+                }
+            }
+            let open = self.matches_with_any_content(&self.query.expr, false, filters, &paths);
+            named.and(&open);
+            unnamed.and(&open);
+            let count = if is_submodule { &mut files.submodules } else { &mut files.pointers };
+            *count += u64::from(named.count());
+            files.others += u64::from(unnamed.count());
+        }
+    }
+
+    /// Counts the documents that might match, and whose last change is in a commit that was not read. Repositories
+    /// whose changes are still being read are reported as a whole.
+    fn unknown_changes(
+        &self,
+        allowed: &Bits,
+        filters: &[Bits],
+        paths: &[Bits],
+        pace: &Pace,
+    ) -> Result<u64, IndexError> {
+        let has_gaps = |id: &&RepositoryId| {
+            let is_partial = self.snapshot.histories.get(id).is_some_and(|one| !one.is_complete());
+            is_partial && !self.snapshot.history_pending(**id)
+        };
+        let mut unknown = Bits::none(self.documents());
+        for id in self.loaded.segment.meta.repositories.iter().filter(has_gaps) {
+            let changes = self.snapshot.changes(self.loaded, &self.view)?;
+            let documents = self.view.documents_in(*id);
+            let documents = documents.filter(|one| changes.get(*one).is_none());
+            documents.for_each(|one| unknown.insert(one));
+        }
+        unknown.and(allowed);
+        if unknown.is_empty() {
+            return Ok(0);
+        }
+        let mut filters = filters.to_vec();
+        for (filter, passing) in self.query.filters.iter().zip(&mut filters) {
+            if matches!(filter, CompiledFilter::Other(Filter::Author(_) | Filter::Updated(_))) {
+                passing.or(&unknown);
+            }
+        }
+        // Paths were tested only if a document passed the filters, so they are tested again.
+        let mut paths = paths.to_vec();
+        for (atom, matching) in self.query.atoms.iter().zip(&mut paths) {
+            for document in unknown.iter().filter(|_| atom.in_path) {
+                if atom.finds.is_match(self.view.path(document), pace).unwrap_or(true) {
+                    matching.insert(document);
+                }
+            }
+        }
+        unknown.and(&self.matches_with_any_content(&self.query.expr, false, &filters, &paths));
+        Ok(u64::from(unknown.count()))
+    }
+}
+
+/// Returns whether a pattern for paths spells out a folder and continues below it.
+fn leads_into(atom: &Atom, folder: &[u8]) -> bool {
+    let text = match &atom.pattern.matcher {
+        Matcher::Literal(text) => text.clone(),
+        Matcher::Regex(source) => source.replace(r"\A", "^").replace('\\', ""),
+    };
+    let folder = format!("{}/", String::from_utf8_lossy(folder));
+    let continues_name = |c: char| c.is_alphanumeric() || matches!(c, '/' | '.' | '_' | '-');
+    text.match_indices(&folder).any(|(at, _)| !text[..at].ends_with(continues_name))
+}
+
+pub(crate) fn reasons(segments: &[SegmentCandidates]) -> impl Iterator<Item = Skipped> {
+    let item = |count: fn(&FilesLeftOut) -> u64, why: &str| {
+        let count: u64 = segments.iter().map(|segment| count(&segment.left_out)).sum();
+        (count > 0).then(|| format!("{count}: {why}"))
+    };
+    let elsewhere = vec![
+        item(|files| files.submodules, OmitReason::Submodule.explain()),
+        item(|files| files.pointers, OmitReason::LfsPointer.explain()),
+    ];
+    let too_old = "older than a shallow clone, or than `indexing.history_commits`";
+    let unknown = vec![item(|files| files.unknown_changes, too_old)];
+    let all =
+        [(SELECTED_ELSEWHERE, elsewhere), (UNKNOWN_CHANGE, unknown)].map(|(message, items)| {
+            let items = items.into_iter().flatten().collect();
+            Skipped { reason: SkipReason::FileNotIndexed, message: message.to_owned(), items }
+        });
+    all.into_iter().filter(|skipped| !skipped.items.is_empty())
+}
+
+pub(crate) fn alert(segments: &[SegmentCandidates]) -> Option<Alert> {
+    alert_of(segments.iter().map(|segment| segment.left_out.others).sum())
+}
+
+const ALERT_START: &str = "submodules and files in Git LFS are not searched; there are ";
+
+pub(crate) fn alert_of(count: u64) -> Option<Alert> {
+    (count > 0).then(|| Alert {
+        code: CONTENT_ELSEWHERE.to_owned(),
+        message: format!("{ALERT_START}{count}, and `repo not-indexed` lists them"),
+        rewrite: None,
+        position: None,
+    })
+}
+
+/// Returns the number in an alert of [`alert_of`], or `None` for any other alert.
+pub(crate) fn count_in(alert: &Alert) -> Option<u64> {
+    alert.message.strip_prefix(ALERT_START)?.split(',').next()?.parse().ok()
+}

@@ -1,0 +1,168 @@
+//! Collects the reasons why an answer may lack results.
+
+use std::collections::BTreeMap;
+
+use super::files_left_out;
+use crate::document::{OmitReason, RepositoryId};
+use crate::query::About;
+use crate::query::past::{is_dated, is_past};
+use crate::search::candidates::filters::unknown_revisions;
+use crate::search::candidates::owners;
+use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::history;
+use crate::search::results::response::{Alert, SKIPPED_ITEMS, SearchError, SkipReason, Skipped};
+use crate::search::running::budget::Stop;
+use crate::search::running::shared::Running;
+use crate::search::snapshots::past::{NO_COMMIT_THAT_OLD, NOT_IN_HISTORY, NOT_INDEXED};
+use crate::search::snapshots::selection::{Selected, selected};
+use crate::search::verify::structure;
+
+/// Returns an error if the search was cancelled, or if it lacks results although it must be complete.
+pub(crate) fn refuse_incomplete(running: Running, skipped: &[Skipped]) -> Result<(), SearchError> {
+    if running.request.cancel.is_cancelled() {
+        return Err(SearchError::Cancelled);
+    }
+    if !running.request.require_complete {
+        return Ok(());
+    }
+    let skipped: Vec<Skipped> = skipped.iter().cloned().chain(reasons(running)).collect();
+    let may_be_elsewhere = |skipped: &Skipped| {
+        running.request.share > 1 && skipped.reason == SkipReason::RevisionNotIndexed
+    };
+    match skipped.iter().all(may_be_elsewhere) {
+        true => Ok(()),
+        false => Err(SearchError::Incomplete(skipped)),
+    }
+}
+
+pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
+    let Running { query, request, snapshots, segments, budget, .. } = running;
+    let mut skipped = Vec::new();
+    let mut skip = |reason, message: String, mut items: Vec<String>| {
+        items.truncate(SKIPPED_ITEMS);
+        skipped.push(Skipped { reason, message, items });
+    };
+    match budget.stopped() {
+        Some(Stop::Time) => skip(
+            SkipReason::ShardTimeout,
+            "the time ran out before every candidate was looked at; narrow the query, or raise `timeout:`".to_owned(),
+            Vec::new(),
+        ),
+        Some(Stop::Bytes) => skip(
+            SkipReason::MatchLimit,
+            "the limit on bytes read was reached; narrow the query".to_owned(),
+            Vec::new(),
+        ),
+        Some(Stop::Matches) => skip(
+            SkipReason::MatchLimit,
+            "the limit on matches was reached; narrow the query".to_owned(),
+            Vec::new(),
+        ),
+        // A cancelled search returns an error instead.
+        Some(Stop::Cancelled) | None => {}
+    }
+    // Tickets are stored under an internal branch. If no repository has that branch, there are no tickets, so no
+    // results are missing.
+    let unknown = match query.about {
+        // A repository that could not be checked may have the revision.
+        _ if running.has_failed_lookups => Vec::new(),
+        About::Code | About::Any => unknown_revisions(query, snapshots, &request.visible),
+        About::Tickets(_) => Vec::new(),
+    };
+    let (commits, names): (Vec<_>, Vec<_>) = unknown.into_iter().partition(|name| is_past(name));
+    let (dates, commits): (Vec<_>, Vec<_>) = commits.into_iter().partition(|name| is_dated(name));
+    for (message, unknown) in
+        [(NOT_INDEXED, names), (NOT_IN_HISTORY, commits), (NO_COMMIT_THAT_OLD, dates)]
+    {
+        if !unknown.is_empty() {
+            skip(SkipReason::RevisionNotIndexed, message.to_owned(), unknown);
+        }
+    }
+    let names = |keep: &dyn Fn(&Selected) -> bool| -> Vec<String> {
+        let found = selected(query, &request.visible, snapshots, keep);
+        found.iter().map(|one| one.state.info.name.clone()).collect()
+    };
+    let mut damaged = names(&|one| one.state.damaged);
+    let lost = snapshots.iter().flat_map(|snapshot| &snapshot.manifest.lost);
+    damaged.extend(lost.filter(|id| request.visible.contains(id)).map(RepositoryId::to_string));
+    if !damaged.is_empty() {
+        skip(
+            SkipReason::ShardRestoring,
+            "a part of the index was damaged and these repositories are being indexed again"
+                .to_owned(),
+            damaged,
+        );
+    }
+    let all = segments.iter().flat_map(|segment| &segment.omitted);
+    let omitted = counted(all.filter(|(reason, _)| reason.may_hide_text()));
+    if !omitted.is_empty() {
+        skip(
+            SkipReason::FileNotIndexed,
+            "the text of some files is not in the index; `repo not-indexed` lists them".to_owned(),
+            omitted,
+        );
+    }
+    let read = segments.iter().filter_map(SegmentCandidates::read);
+    let undefined = counted(read.flat_map(|read| &read.undefined));
+    if !undefined.is_empty() {
+        skip(
+            SkipReason::FileNotIndexed,
+            "the definitions of some files that may match are not in the index; `repo not-indexed` \
+             lists them"
+                .to_owned(),
+            undefined,
+        );
+    }
+    if query.asks_for_changes() {
+        let pending = names(&|one| one.snapshot.history_pending(one.state.info.id));
+        if !pending.is_empty() {
+            skip(
+                SkipReason::IndexStale,
+                "who changed the files of these repositories last is still being read; ask again \
+                 in a moment"
+                    .to_owned(),
+                pending,
+            );
+        }
+    }
+    let wants_symbols = query.atoms.iter().any(|atom| atom.symbol.is_some());
+    let mut candidates =
+        segments.iter().filter(|segment| wants_symbols && segment.has_candidates());
+    if candidates.any(|segment| segment.loaded.symbols.is_none()) {
+        skip(
+            SkipReason::IndexStale,
+            "symbols of some files are still being read; ask again in a moment".to_owned(),
+            Vec::new(),
+        );
+    }
+    skipped.extend(files_left_out::reasons(segments));
+    skipped.extend(structure::reason(segments));
+    skipped.extend(owners::reason(running));
+    if query.history.is_some() {
+        skipped.extend(history::reasons(running));
+    }
+    skipped
+}
+
+/// Returns a hint if an earlier version extracted some of the definitions. The answer still counts as complete.
+pub(crate) fn outdated_symbols(running: Running) -> Option<Alert> {
+    let wants_symbols = running.query.atoms.iter().any(|atom| atom.symbol.is_some());
+    let mut segments = running.segments.iter().filter(|segment| segment.has_candidates());
+    let is_outdated =
+        wants_symbols && segments.any(|segment| segment.loaded.has_outdated_symbols());
+    is_outdated.then(|| Alert {
+        code: "definitions-outdated".to_owned(),
+        message: "the definitions of some files are being read again, as this version finds more"
+            .to_owned(),
+        rewrite: None,
+        position: None,
+    })
+}
+
+fn counted<'a>(all: impl Iterator<Item = &'a (OmitReason, u64)>) -> Vec<String> {
+    let mut counts: BTreeMap<OmitReason, u64> = BTreeMap::new();
+    for (reason, count) in all {
+        *counts.entry(*reason).or_default() += count;
+    }
+    counts.iter().map(|(reason, count)| format!("{count}: {}", reason.explain())).collect()
+}

@@ -1,0 +1,7 @@
+//! Step 8: finds what an answer may lack, and why.
+
+pub(super) mod definitions;
+pub(super) mod files_left_out;
+pub(super) mod left_out;
+pub(super) mod parts;
+pub(super) mod unindexed;

@@ -1,0 +1,8 @@
+//! Step 5: scores and orders the documents that match, and counts their matches and facets.
+
+pub(super) mod collect;
+pub(super) mod facets;
+pub(super) mod key;
+pub(super) mod score;
+pub(super) mod tickets;
+pub(super) mod weights;

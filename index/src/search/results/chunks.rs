@@ -1,0 +1,499 @@
+//! Extracts the lines around matches into the chunks of a result.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::reach::Reach;
+use super::response::{Chunk, MatchRange, Position, SymbolHit};
+use crate::search::rank::score::symbol_at;
+use crate::search::verify::line_feeds::count_line_feeds;
+use crate::search::verify::verifier::{Hit, Interrupted, SYMBOL_STEPS, Verified, Verifier};
+use crate::segment::symbols::StoredSymbol;
+use crate::segment::tables::Blob;
+
+#[derive(Clone, Copy)]
+pub(crate) struct ChunkOptions {
+    pub(crate) context_lines: usize,
+    pub(crate) line_bytes: usize,
+    pub(crate) hits: usize,
+    /// Whether every match in a long line gets a chunk, and not only the first.
+    pub(crate) every_hit: bool,
+    /// Byte range of a passage, which lies within one piece. Its lines are returned with those of the matches.
+    pub(crate) passage: Option<(u32, u32)>,
+}
+
+/// Maximum size of a chunk, in lines of the maximum length.
+const CHUNK_LINES: usize = 64;
+
+/// Adjacent pieces of a content that contain matches.
+#[derive(Default)]
+struct Stretch {
+    /// The unit that contains the pieces, or a copy of them.
+    bytes: Arc<Vec<u8>>,
+    /// Place of the pieces in `bytes`.
+    range: Range<usize>,
+    /// Offset of the text in the content, and the number of its first line.
+    offset: u32,
+    line: u32,
+    /// Number of characters between the start of the first line and the text, since a long line may span pieces.
+    column: u32,
+}
+
+impl Stretch {
+    fn text(&self) -> &[u8] {
+        &self.bytes[self.range.clone()]
+    }
+}
+
+/// Column of an offset in a content.
+#[derive(Clone, Copy, Default)]
+struct Column {
+    offset: u32,
+    column: u32,
+}
+
+impl Column {
+    fn pass(&mut self, text: &[u8]) {
+        let line = line_start(text, text.len());
+        if line > 0 {
+            self.column = 0;
+        }
+        self.column += code_points(&text[line..]);
+        self.offset += text.len() as u32;
+    }
+}
+
+impl Verifier<'_> {
+    pub(crate) fn chunks(
+        &mut self,
+        verified: &Verified,
+        options: ChunkOptions,
+    ) -> Result<Vec<Chunk>, Interrupted> {
+        let candidates = &self.segments[verified.segment as usize];
+        let number = candidates.view.documents.get(verified.document).blob;
+        let blob = candidates.view.blobs.get(number);
+        let mut chunks = Vec::new();
+        let mut hits = &verified.hits[..verified.hits.len().min(options.hits)];
+        let symbols = match hits.last() {
+            Some(last) => self.stored_symbols(verified.segment, number, last.start)?,
+            None => Vec::new(),
+        };
+        let mut column = Column::default();
+        let reach = Reach::new(self.query, &blob, options);
+        while !hits.is_empty() {
+            let (count, pieces) = reach.together(&candidates.view, &blob, hits);
+            let (these, rest) = hits.split_at(count);
+            hits = rest;
+            let mut stretch = self.stretch(verified.segment, &blob, pieces)?;
+            if blob.cut_line {
+                self.advance(verified.segment, &blob, &mut column, stretch.offset)?;
+                stretch.column = column.column;
+            }
+            cut(
+                &stretch,
+                these,
+                options,
+                |hit, range| self.symbol_hit(verified.segment, &blob, &symbols, hit, range),
+                &mut chunks,
+            )?;
+        }
+        if let Some(encoding) = candidates.view.encoded(number).and_then(|one| one.encoding()) {
+            self.place_in_file(verified.segment, number, encoding, &mut chunks)?;
+        }
+        Ok(chunks)
+    }
+
+    /// Moves to the piece that starts at `to`.
+    fn advance(
+        &mut self,
+        segment: u32,
+        blob: &Blob,
+        column: &mut Column,
+        to: u32,
+    ) -> Result<(), Interrupted> {
+        let mut offset = 0;
+        for number in blob.piece_range() {
+            let piece = self.segments[segment as usize].view.pieces.get(number);
+            if offset >= to {
+                break;
+            }
+            if offset >= column.offset {
+                let slot = self.load(segment, piece.unit)?;
+                column.pass(self.slice(slot, segment, &piece)?);
+            }
+            offset += piece.length;
+        }
+        Ok(())
+    }
+
+    /// Returns the text of adjacent pieces of a content.
+    fn stretch(
+        &mut self,
+        segment: u32,
+        blob: &Blob,
+        pieces: Range<u32>,
+    ) -> Result<Stretch, Interrupted> {
+        let view = &self.segments[segment as usize].view;
+        let length =
+            |pieces: Range<u32>| pieces.map(|one| view.pieces.get(one).length).sum::<u32>();
+        let offset = length(blob.first_piece..pieces.start);
+        let mut stretch = Stretch { offset, ..Stretch::default() };
+        let mut joined = Vec::new();
+        for number in pieces.clone() {
+            let piece = view.pieces.get(number);
+            let slot = self.load(segment, piece.unit)?;
+            let text = self.slice(slot, segment, &piece)?;
+            if pieces.len() == 1 {
+                let start = piece.start as usize;
+                let range = start..start + text.len();
+                return Ok(Stretch { bytes: self.unit(slot), range, line: piece.line, ..stretch });
+            }
+            if number == pieces.start {
+                stretch.line = piece.line;
+                joined.reserve(text.len() * pieces.len());
+            }
+            joined.extend_from_slice(text);
+        }
+        Ok(Stretch { range: 0..joined.len(), bytes: Arc::new(joined), ..stretch })
+    }
+
+    fn symbol_hit(
+        &mut self,
+        segment: u32,
+        blob: &Blob,
+        symbols: &[StoredSymbol],
+        hit: &Hit,
+        range: MatchRange,
+    ) -> Result<Option<SymbolHit>, Interrupted> {
+        self.pace.take(SYMBOL_STEPS)?;
+        let Some(symbol) = symbol_at(symbols, hit.start, hit.end) else { return Ok(None) };
+        let mut name = |symbol: &StoredSymbol| {
+            self.text(segment, blob, symbol.start..symbol.start + symbol.length)
+                .map(|name| String::from_utf8_lossy(&name).into_owned())
+        };
+        let container = match symbol.container.and_then(|at| symbols.get(at as usize)) {
+            Some(outer) => Some(name(outer)?),
+            None => None,
+        };
+        let kind = symbol.kind.as_str();
+        Ok(Some(SymbolHit { name: name(symbol)?, kind, container, range }))
+    }
+}
+
+/// Groups hits whose lines, with context, touch, and appends a chunk for each group. A line can be as long as the file
+/// and contain any number of hits, so no line may be scanned again for each hit.
+fn cut(
+    stretch: &Stretch,
+    hits: &[Hit],
+    options: ChunkOptions,
+    mut symbol: impl FnMut(&Hit, MatchRange) -> Result<Option<SymbolHit>, Interrupted>,
+    chunks: &mut Vec<Chunk>,
+) -> Result<(), Interrupted> {
+    let text = stretch.text();
+    let mut cursor = Cursor::new(stretch);
+    let passage = options.passage.map(|(start, end)| {
+        let place = |at: u32| (at.saturating_sub(stretch.offset) as usize).min(text.len());
+        line_start(text, place(start))..line_end(text, place(end))
+    });
+    let mut lines = Lines { text, context: options.context_lines, passage, last: None };
+    let mut group = Group::default();
+    let mut index = 0;
+    // `floor` is the end of the previous chunk.
+    let mut floor = 0;
+    while index < hits.len() {
+        if index >= group.last {
+            group = Group::new(stretch, &mut lines, hits, index, options);
+        }
+        let wanted = lines.around(local(stretch, &hits[index])).start..group.end;
+        let these = &hits[index..group.last];
+        let has_long_line = group.long_line > wanted.start;
+        let mut kept = keep(wanted.clone(), has_long_line, stretch, these, options);
+        kept.start = kept.start.max(floor.min(local(stretch, &these[0]).start));
+        let is_shown = |hit: &&Hit| local(stretch, hit).end <= kept.end;
+        let shown = these.iter().take_while(is_shown).count().max(1);
+        let skipped = match has_long_line && !options.every_hit {
+            true => rest_of_long_line(stretch, &these[shown - 1..], options.line_bytes),
+            false => 0,
+        };
+        // A hit that starts in this chunk but does not fit belongs to the next one, and chunks must not overlap.
+        if let Some(next) = these.get(shown + skipped).map(|hit| local(stretch, hit).start)
+            && next < kept.end
+        {
+            let least = local(stretch, &these[shown - 1]).end;
+            let line = text[least.min(next)..next].iter().rposition(|byte| *byte == b'\n');
+            kept.end = line.map_or(next, |feed| least + feed + 1);
+        }
+        floor = kept.end;
+        let start = cursor.position(kept.start);
+        let mut chunk = Chunk {
+            content: text[kept.clone()].to_vec(),
+            decoded: None,
+            start,
+            ranges: Vec::new(),
+            symbols: Vec::new(),
+            cut: kept != wanted,
+        };
+        for hit in &these[..shown] {
+            let place = local(stretch, hit);
+            let range =
+                MatchRange { start: cursor.position(place.start), end: cursor.position(place.end) };
+            chunk.ranges.push(range);
+            chunk.symbols.extend(symbol(hit, range)?);
+        }
+        chunks.push(chunk);
+        index += shown + skipped;
+    }
+    Ok(())
+}
+
+/// Returns the number of hits after the first one that start in the line where it ends, if that line is too long.
+fn rest_of_long_line(stretch: &Stretch, hits: &[Hit], line_bytes: usize) -> usize {
+    let (text, first) = (stretch.text(), local(stretch, &hits[0]));
+    let last = first.end.saturating_sub(1).max(first.start);
+    let line = line_start(text, last)..line_end(text, (last + 1).min(text.len()));
+    match line.len() > line_bytes {
+        true => hits[1..].partition_point(|hit| local(stretch, hit).start < line.end),
+        false => 0,
+    }
+}
+
+/// Hits whose lines, with context, touch.
+#[derive(Default)]
+struct Group {
+    last: usize,
+    end: usize,
+    /// End of the last line that is too long to be returned; 0 if there is none.
+    long_line: usize,
+}
+
+impl Group {
+    fn new(
+        stretch: &Stretch,
+        lines: &mut Lines,
+        hits: &[Hit],
+        first: usize,
+        options: ChunkOptions,
+    ) -> Self {
+        let Range { start, mut end } = lines.around(local(stretch, &hits[first]));
+        let mut last = first + 1;
+        while last < hits.len() {
+            let next = lines.around(local(stretch, &hits[last]));
+            if next.start > end {
+                break;
+            }
+            end = end.max(next.end);
+            last += 1;
+        }
+        let long_line = match end - start > options.line_bytes {
+            true => last_long_line(lines.text, start..end, options.line_bytes),
+            false => 0,
+        };
+        Self { last, end, long_line }
+    }
+}
+
+/// Finds the lines around hits. The hits must be passed in ascending order.
+struct Lines<'a> {
+    text: &'a [u8],
+    context: usize,
+    /// Lines that belong to the context of every hit.
+    passage: Option<Range<usize>>,
+    /// Line of the last hit and the lines around it, if the hit is within one line.
+    last: Option<(Range<usize>, Range<usize>)>,
+}
+
+impl Lines<'_> {
+    /// Returns the lines that contain a range, with their context.
+    fn around(&mut self, range: Range<usize>) -> Range<usize> {
+        if let Some((line, around)) = &self.last
+            && line.contains(&range.start)
+            && range.end <= line.end
+        {
+            return around.clone();
+        }
+        let text = self.text;
+        let end = range.end.max(range.start + 1).min(text.len()).max(range.start);
+        let line = line_start(text, range.start)..line_end(text, end);
+        let mut around = line.clone();
+        for _ in 0..self.context {
+            if around.start > 0 {
+                around.start = line_start(text, around.start - 1);
+            }
+            if around.end < text.len() {
+                around.end = line_end(text, around.end + 1);
+            }
+        }
+        if let Some(passage) = &self.passage {
+            around = around.start.min(passage.start)..around.end.max(passage.end);
+        }
+        let is_in_one = memchr::memchr(b'\n', &text[range]).is_none();
+        self.last = is_in_one.then(|| (line, around.clone()));
+        around
+    }
+}
+
+fn local(stretch: &Stretch, hit: &Hit) -> Range<usize> {
+    let place = |at: u32| (at.saturating_sub(stretch.offset) as usize).min(stretch.range.len());
+    place(hit.start)..place(hit.end)
+}
+
+fn line_start(text: &[u8], at: usize) -> usize {
+    memchr::memrchr(b'\n', &text[..at]).map_or(0, |before| before + 1)
+}
+
+/// Returns the end, after the line feed, of the line that contains the byte before `at`.
+fn line_end(text: &[u8], at: usize) -> usize {
+    let from = at.saturating_sub(1);
+    memchr::memchr(b'\n', &text[from..]).map_or(text.len(), |feed| from + feed + 1)
+}
+
+/// Returns the part of a group's lines that fits into a chunk. If a line exceeds the limit, as in a minified file, that
+/// is the text around the first matches.
+fn keep(
+    lines: Range<usize>,
+    has_long_line: bool,
+    stretch: &Stretch,
+    group: &[Hit],
+    options: ChunkOptions,
+) -> Range<usize> {
+    let text = stretch.text();
+    let most = options.line_bytes.saturating_mul(CHUNK_LINES);
+    if lines.len() <= if has_long_line { options.line_bytes } else { most } {
+        return lines;
+    }
+    let first = local(stretch, &group[0]);
+    if !has_long_line {
+        // Cuts as many whole lines as fit.
+        let start = lines.start.max(line_start(text, first.start.saturating_sub(most / 2)));
+        let end = boundary(text, lines.end.min(start + most));
+        let whole = line_start(text, end);
+        return start..if whole > first.end { whole } else { end };
+    }
+    let around = options.line_bytes.saturating_sub(first.len()) / 2;
+    let start = lines.start.max(first.start.saturating_sub(around));
+    let mut end = lines.end.min(first.end.max(first.start + 1).saturating_add(around));
+    let ends = group.iter().map(|hit| local(stretch, hit).end);
+    end = ends.take_while(|end| *end <= start + options.line_bytes).fold(end, usize::max);
+    let (start, end) = (boundary(text, start), boundary(text, end.min(lines.end)));
+    start..whole_short_line(text, end, options.line_bytes).min(boundary(text, start + most))
+}
+
+/// Moves the end of a chunk to the end of its line unless that line is too long, so that no two chunks share the line.
+fn whole_short_line(text: &[u8], end: usize, line_bytes: usize) -> usize {
+    let near = end.saturating_sub(line_bytes)..end.saturating_add(line_bytes).min(text.len());
+    let (text, at) = (&text[near.clone()], end - near.start);
+    let line = line_start(text, at)..line_end(text, at);
+    if line.start < at && line.len() < line_bytes { near.start + line.end } else { end }
+}
+
+/// Returns the end of the last line that is longer than `bytes`; 0 if there is none.
+fn last_long_line(text: &[u8], lines: Range<usize>, bytes: usize) -> usize {
+    let mut end = lines.end;
+    for feed in memchr::memrchr_iter(b'\n', &text[lines.clone()]) {
+        let start = lines.start + feed + 1;
+        if end - start > bytes {
+            return end;
+        }
+        end = start - 1;
+    }
+    if end - lines.start > bytes { end } else { 0 }
+}
+
+/// Returns the nearest start of a character at or before `at`.
+fn boundary(text: &[u8], at: usize) -> usize {
+    let is_inside = |at: usize| text.get(at).is_some_and(|byte| byte & 0xc0 == 0x80);
+    (at.saturating_sub(3)..=at).rev().find(|at| !is_inside(*at)).unwrap_or(at)
+}
+
+/// Tracks the line and column while moving forwards through a text.
+struct Cursor<'a> {
+    stretch: &'a Stretch,
+    /// Offset in the text, at the start of a character.
+    at: usize,
+    /// Number of the line at `at`, and number of characters before `at` in that line.
+    line: u32,
+    column: u32,
+}
+
+impl<'a> Cursor<'a> {
+    fn new(stretch: &'a Stretch) -> Self {
+        Self { stretch, at: 0, line: stretch.line, column: stretch.column }
+    }
+
+    fn position(&mut self, at: usize) -> Position {
+        if at < self.at {
+            *self = Self::new(self.stretch);
+        }
+        let text = self.stretch.text();
+        // A match can begin within a character, which counts only as a whole.
+        let next = match boundary(text, at) {
+            start if text.get(start).is_some_and(|byte| !byte.is_ascii()) => start.max(self.at),
+            _ => at,
+        };
+        let passed = &text[self.at..next];
+        let line = line_start(passed, passed.len());
+        if line > 0 {
+            self.line += count_line_feeds(&passed[..line]);
+            self.column = 0;
+        }
+        self.column += code_points(&passed[line..]);
+        self.at = next;
+        Position {
+            offset: u64::from(self.stretch.offset) + at as u64,
+            line: self.line + 1,
+            column: self.column + code_points(&text[next..at]) + 1,
+        }
+    }
+}
+
+/// Each invalid byte counts as one character.
+fn code_points(text: &[u8]) -> u32 {
+    if text.is_ascii() {
+        return text.len() as u32;
+    }
+    text.utf8_chunks()
+        .map(|chunk| chunk.valid().chars().count() + chunk.invalid().len())
+        .sum::<usize>() as u32
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A one-line file can have a definition every few bytes. Scanning the line for each would take minutes.
+    #[test]
+    fn a_long_line_is_scanned_once_for_all_of_its_matches() {
+        let (step, length) = (100, 5);
+        let text = "x\u{e9} ".repeat(1 << 20);
+        let count = text.len() as u32 / step;
+        let hit = |number| Hit {
+            start: number * step,
+            end: number * step + length,
+            line: 0,
+            atom: 0,
+            word_start: true,
+            word_end: true,
+        };
+        let hits: Vec<Hit> = (0..count).map(hit).collect();
+        let range = 0..text.len();
+        let bytes = Arc::new(text.into_bytes());
+        let stretch = Stretch { bytes, range, offset: 0, line: 0, column: 0 };
+        let options = ChunkOptions {
+            context_lines: 2,
+            line_bytes: 2_048,
+            hits: usize::MAX,
+            every_hit: true,
+            passage: None,
+        };
+        let mut chunks = Vec::new();
+        assert!(cut(&stretch, &hits, options, |_, _| Ok(None), &mut chunks).is_ok());
+        let ranges: Vec<MatchRange> =
+            chunks.iter().flat_map(|chunk| chunk.ranges.clone()).collect();
+        assert_eq!(ranges.len(), hits.len());
+        // Every four bytes are three characters.
+        let last = ranges.last().unwrap().start;
+        let offset = (count - 1) * step;
+        assert_eq!((last.line, last.offset), (1, u64::from(offset)));
+        assert_eq!(last.column, offset / 4 * 3 + 1);
+    }
+}

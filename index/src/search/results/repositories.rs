@@ -1,0 +1,226 @@
+//! Finds repositories as results: those with matching documents, and those whose name or description matches.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use super::response::{Alert, Count, Match, MatchKind, Relation};
+use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo};
+use crate::query::tree::{Filter, Inclusion, ResultType, Scope, Visibility};
+use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
+use crate::search::rank::collect::Collector;
+use crate::search::rank::key::{RankKey, RepositoryKey};
+use crate::search::running::pace::{Pace, Stopped};
+use crate::search::running::shared::Running;
+use crate::shard::manifest::RepositoryState;
+
+#[derive(Default)]
+struct Evidence {
+    /// The repository, or the first of its parts in this index.
+    part: Option<RepositoryId>,
+    named: bool,
+    documents: u64,
+}
+
+impl Evidence {
+    fn add(&mut self, part: RepositoryId, documents: u64) {
+        self.part.get_or_insert(part);
+        self.documents += documents;
+    }
+}
+
+impl Collector {
+    /// Returns every repository found. Those whose name satisfies the query come first, then those with the most
+    /// matching documents. A matching description does not count as a document. Repositories are missing if time runs
+    /// out; the answer reports that.
+    pub(crate) fn repository_results(&self, running: Running) -> Vec<(RankKey, Match)> {
+        let mut found: BTreeMap<RepositoryId, Evidence> = BTreeMap::new();
+        for (id, documents) in &self.repositories {
+            found.entry(running.whole(*id)).or_default().add(*id, *documents);
+        }
+        if running.query.options.result_type == ResultType::Repository {
+            let states =
+                running.snapshots.iter().flat_map(|snapshot| &snapshot.manifest.repositories);
+            let (query, pace) = (running.query, running.pace());
+            let holds = |state, texts: &[&str]| holds((query, &pace), &query.expr, state, texts);
+            for (id, state) in states.filter(|(id, _)| running.request.visible.contains(id)) {
+                let name = &state.info.name;
+                let Ok(is_found) = holds(state, &[name, &state.texts.description]) else { break };
+                if is_found {
+                    let evidence = found.entry(state.info.whole()).or_default();
+                    evidence.add(*id, 0);
+                    if state.info.part.is_some_and(|part| part.number == 0) {
+                        evidence.part = Some(*id);
+                    }
+                    evidence.named |= holds(state, &[name]).unwrap_or(false);
+                }
+            }
+        }
+        let ranked = found.into_iter().filter_map(|(repository, evidence)| {
+            let Evidence { part, named, documents } = evidence;
+            let found = running.repository_result(part?, documents)?;
+            let name = found.repository.name.clone();
+            let key = RepositoryKey { named, documents, name, repository };
+            Some((RankKey::from(key), found))
+        });
+        let mut ranked: Vec<(RankKey, Match)> = ranked.collect();
+        ranked.sort_by(|(a, _), (b, _)| a.cmp(b));
+        ranked
+    }
+}
+
+impl Running<'_> {
+    fn repository_result(&self, id: RepositoryId, documents: u64) -> Option<Match> {
+        let repository = Arc::clone(self.info(id)?);
+        let mut states = self.snapshots.iter();
+        let state = states.find_map(|snapshot| snapshot.manifest.repositories.get(&id))?;
+        let mut branches: Vec<String> = state.revisions.keys().cloned().collect();
+        branches.sort_by_key(|name| Some(name) != repository.default_branch.as_ref());
+        let revision = branches.first().and_then(|name| state.revisions.get(name));
+        Some(Match {
+            kind: MatchKind::Repository,
+            commit: revision.map(|revision| revision.commit.clone()).unwrap_or_default(),
+            indexed_at: SystemTime::UNIX_EPOCH
+                + Duration::from_millis(revision.map_or(0, |revision| revision.indexed_at)),
+            repository,
+            description: state.texts.description.clone(),
+            branches,
+            path: Vec::new(),
+            path_ranges: Vec::new(),
+            content: None,
+            language: None,
+            chunks: Vec::new(),
+            ranges_cut: false,
+            match_count: documents,
+            symbol: None,
+            score: 0.0,
+        })
+    }
+}
+
+/// Counts the repositories found. If another process merges the parts, a repository is counted only where its first
+/// part is: that part is always found if the name matches. If only documents match, the first part may not be found, so
+/// the count is a lower bound.
+pub(crate) fn count_repositories(
+    whole: &[(RankKey, Match)],
+    parts: &[(RankKey, Match)],
+    parts_elsewhere: bool,
+) -> Count {
+    let is_first =
+        |found: &Match| !parts_elsewhere || found.repository.part.is_some_and(|p| p.number == 0);
+    let counted = parts.iter().filter(|(_, found)| is_first(found)).count();
+    let exact = parts.iter().all(|(key, found)| is_first(found) || key.is_named());
+    let relation = if exact { Relation::Equal } else { Relation::GreaterOrEqual };
+    Count { value: (whole.len() + counted) as u64, relation }
+}
+
+/// Returns an alert for each filter on an attribute that no visible repository has, which suggests that no forge has
+/// reported it.
+pub(crate) fn unknown_attributes(running: Running) -> impl Iterator<Item = Alert> {
+    let Running { query, request, snapshots, .. } = running;
+    let unknown = move |filter: &Filter| {
+        let all = snapshots.iter().flat_map(|snapshot| snapshot.described());
+        let mut visible = all.filter(|(info, _)| request.visible.contains(&info.id));
+        !visible.any(|(info, texts)| is_reported(filter, info, texts))
+    };
+    let alerts = query.unknown_attributes.iter();
+    alerts.filter(move |(filter, _)| unknown(filter)).map(|(_, alert)| alert.clone())
+}
+
+/// Returns whether a repository itself satisfies the query: words must occur in one of `texts`, and conditions on files
+/// fail.
+fn holds(
+    (query, pace): (&Compiled, &Pace),
+    expr: &Expr,
+    state: &RepositoryState,
+    texts: &[&str],
+) -> Result<bool, Stopped> {
+    let holds = |child| holds((query, pace), child, state, texts);
+    Ok(match expr {
+        Expr::All => true,
+        Expr::Nothing => false,
+        Expr::And(children) => {
+            for child in children {
+                if !holds(child)? {
+                    return Ok(false);
+                }
+            }
+            true
+        }
+        Expr::Or(children) => {
+            for child in children {
+                if holds(child)? {
+                    return Ok(true);
+                }
+            }
+            false
+        }
+        Expr::Not(child) => !holds(child)?,
+        Expr::Atom(number) => {
+            let atom = &query.atoms[*number];
+            for text in texts {
+                if atom.pattern.scope == Scope::Either
+                    && atom.finds.is_match(text.as_bytes(), pace)?
+                {
+                    return Ok(true);
+                }
+            }
+            false
+        }
+        Expr::Filter(number) => passes(&query.filters[*number], state),
+    })
+}
+
+fn passes(filter: &CompiledFilter, state: &RepositoryState) -> bool {
+    match filter {
+        CompiledFilter::Repository(name) => name.is_match(&state.info.name),
+        CompiledFilter::Revision(name, _) => {
+            let default = state.info.default_branch.as_ref();
+            state.revisions.keys().any(|revision| {
+                name.is_match(revision) || default == Some(revision) && name.is_match("HEAD")
+            })
+        }
+        CompiledFilter::Ticket(_) => false,
+        CompiledFilter::Other(filter) => {
+            info_passes(filter, &state.info, &state.texts).unwrap_or(false)
+        }
+    }
+}
+
+/// Returns whether the repository has an attribute that only a forge can report. `false` also stands for an unknown
+/// value.
+fn is_reported(filter: &Filter, info: &RepositoryInfo, texts: &ForgeTexts) -> bool {
+    match filter {
+        Filter::Archived(_) => info.archived,
+        Filter::Fork(_) => info.fork,
+        Filter::Visibility(_) => info.public,
+        Filter::Topic(_) => !texts.topics.is_empty(),
+        _ => true,
+    }
+}
+
+/// Returns whether a repository passes a filter, or `None` for filters on files.
+pub(crate) fn info_passes(
+    filter: &Filter,
+    info: &RepositoryInfo,
+    texts: &ForgeTexts,
+) -> Option<bool> {
+    let including = |inclusion, has: bool| match inclusion {
+        Inclusion::Yes => true,
+        Inclusion::No => !has,
+        Inclusion::Only => has,
+    };
+    Some(match filter {
+        Filter::Organisation(name) => {
+            info.name.split('/').next().is_some_and(|first| first.eq_ignore_ascii_case(name))
+        }
+        Filter::Archived(inclusion) => including(*inclusion, info.archived),
+        Filter::Fork(inclusion) => including(*inclusion, info.fork),
+        Filter::Visibility(visibility) => info.public == (*visibility == Visibility::Public),
+        Filter::License(name) => {
+            info.license.as_ref().is_some_and(|license| license.eq_ignore_ascii_case(name))
+        }
+        Filter::Topic(name) => texts.topics.contains(name),
+        _ => return None,
+    })
+}

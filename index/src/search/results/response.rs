@@ -1,0 +1,546 @@
+//! Request and response types of a search, independent of any transport.
+
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use crate::document::{ContentId, ForgeTexts, RepositoryId, RepositoryInfo};
+use crate::search::gaps::parts::SearchedPart;
+use crate::search::rank::weights::Weights;
+use crate::search::running::budget::Cancel;
+
+/// Repositories that the caller may see. They are applied before lists or contents are read.
+#[derive(Clone, Debug)]
+pub enum Visible {
+    /// Every repository.
+    All,
+    /// Only these repositories.
+    Only(Arc<HashSet<RepositoryId>>),
+}
+
+/// Stands for all accounts in [`Visible::Only`].
+pub const EVERY_ACCOUNT: RepositoryId = RepositoryId(Uuid::max());
+
+impl Visible {
+    /// Returns whether the caller may see the repository.
+    pub fn contains(&self, id: &RepositoryId) -> bool {
+        match self {
+            Self::All => true,
+            Self::Only(ids) => ids.contains(id),
+        }
+    }
+
+    /// Returns whether the caller may see an account, by its [`Ticket::shown_with`](crate::Ticket::shown_with).
+    pub fn contains_account(&self, id: &RepositoryId) -> bool {
+        self.contains(&EVERY_ACCOUNT) || self.contains(id)
+    }
+
+    /// Returns whether the caller may see nothing.
+    pub fn is_empty(&self) -> bool {
+        matches!(self, Self::Only(ids) if ids.is_empty())
+    }
+}
+
+/// Limits of one search.
+#[derive(Clone, Debug)]
+pub struct Limits {
+    /// Time for finding results. Cutting their lines may take half a second more.
+    pub deadline: Duration,
+    /// Maximum number of content bytes to read, uncompressed.
+    pub bytes: u64,
+    /// Maximum number of match ranges to count.
+    pub matches: u64,
+    /// Maximum number of documents per page, also with `count:all`.
+    pub documents: usize,
+    /// Maximum number of match ranges returned per document. The document's match count stays exact.
+    pub ranges_per_document: usize,
+    /// Bytes of results that all searches of the process may hold before their callers take them. One search may hold a
+    /// quarter of that. Further results are made when the caller asks for them.
+    pub held_bytes: usize,
+    /// Maximum number of bytes returned of one line. A longer line is cut around its match.
+    pub line_bytes: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            deadline: Duration::from_secs(10),
+            bytes: 1 << 40,
+            matches: 50_000_000,
+            documents: 1_000_000,
+            ranges_per_document: 1_000,
+            held_bytes: 256 << 20,
+            line_bytes: 2_048,
+        }
+    }
+}
+
+/// Reason why a repository is not in the index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NotInIndex {
+    /// It waits to be indexed.
+    Waiting,
+    /// The last attempt to index it failed; another one will follow.
+    Failed,
+    /// It is archived. An answer without it counts as complete and has an alert.
+    Archived,
+}
+
+/// A repository that the caller may see and that is not in the index.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnindexedRepository {
+    /// Name and attributes.
+    pub info: RepositoryInfo,
+    /// Topics and description from the forge.
+    pub texts: ForgeTexts,
+    /// Reason why it is not in the index.
+    pub why: NotInIndex,
+}
+
+/// A search request.
+#[derive(Clone, Debug)]
+pub struct SearchRequest {
+    /// The query as typed.
+    pub query: String,
+    /// Repositories that the caller may see.
+    pub visible: Visible,
+    /// Repositories that the caller may see and that are not in the index. The answer names those that may have
+    /// matches.
+    pub unindexed: Arc<BTreeMap<RepositoryId, UnindexedRepository>>,
+    /// Results per page. `count:` in the query overrides it.
+    pub page_size: usize,
+    /// Lines of context above and below each match.
+    pub context_lines: usize,
+    /// Whether to return content, and not only counts and paths.
+    pub chunks: bool,
+    /// Whether to count facets. Exact counts require every candidate to be verified.
+    pub facets: bool,
+    /// Maximum number of values listed per facet, most frequent first. [`FACET_VALUES`] suits a person; adding up the
+    /// facets of several searches requires every value of each.
+    pub facet_values: usize,
+    /// Whether to fail instead of returning an answer that may lack results.
+    pub require_complete: bool,
+    /// Whether to explain how the results were found.
+    pub explain: bool,
+    /// Shards to search; `None` searches all open ones. Listed shards that are not open are reported as skipped.
+    pub shards: Option<Vec<u32>>,
+    /// Number of searches, this one included, that share the work on one query; 1 for a search on its own. Each
+    /// searches smaller windows of candidates accordingly. With more than one, a revision that this search does not
+    /// find is no error, since another search may find it.
+    pub share: u32,
+    /// Number of results after which a [`Search`](crate::search::Search) pauses, for callers that merge several searches. To avoid
+    /// verifying another window, it pauses with as few as half of them. After each pause it looks for as many results
+    /// again as it has sent; the page size does not end it. See [`Search::resume`](crate::search::Search::resume).
+    pub first: Option<usize>,
+    /// Cursor of the previous page. The search continues on the same shards and with the same `share`. The cursor has
+    /// expired unless all of those shards are still open and in `shards`.
+    pub cursor: Option<String>,
+    /// Limits on time, memory and results.
+    pub limits: Limits,
+    /// Handle that cancels the search.
+    pub cancel: Cancel,
+    /// Number that identifies the caller. Callers whose searches wait for processors take turns.
+    pub caller: u64,
+    /// Weights of the score.
+    pub weights: Weights,
+}
+
+impl SearchRequest {
+    /// Returns a request with the usual settings: a page of 50 results with content, all open shards, and no context,
+    /// facets or explanation.
+    pub fn new(query: impl Into<String>, visible: Visible) -> Self {
+        Self {
+            query: query.into(),
+            visible,
+            unindexed: Arc::default(),
+            page_size: 50,
+            context_lines: 0,
+            chunks: true,
+            facets: false,
+            facet_values: FACET_VALUES,
+            require_complete: false,
+            explain: false,
+            shards: None,
+            share: 1,
+            first: None,
+            cursor: None,
+            limits: Limits::default(),
+            cancel: Cancel::default(),
+            caller: 0,
+            weights: Weights::default(),
+        }
+    }
+}
+
+/// Whether a count is exact or a lower bound.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Relation {
+    /// Exact.
+    Equal,
+    /// Lower bound.
+    GreaterOrEqual,
+}
+
+/// A count and whether it is exact.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Count {
+    /// The number.
+    pub value: u64,
+    /// Whether it is exact.
+    pub relation: Relation,
+}
+
+/// Counts over all results of a search.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Counts {
+    /// Match ranges: the sum of [`Match::match_count`] over all documents.
+    pub matches: Count,
+    /// Lines of content with at least one match.
+    pub lines: Count,
+    /// Documents with at least one match.
+    pub documents: Count,
+}
+
+/// A position in a document.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Position {
+    /// 0-based byte offset.
+    pub offset: u64,
+    /// 1-based line number.
+    pub line: u32,
+    /// 1-based column, in code points.
+    pub column: u32,
+}
+
+/// A match: the bytes from `start` up to, but not including, `end`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MatchRange {
+    /// Position of the first byte.
+    pub start: Position,
+    /// Position after the last byte.
+    pub end: Position,
+}
+
+/// A definition whose name is matched.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SymbolHit {
+    /// Name as written.
+    pub name: String,
+    /// Kind, such as `function`.
+    pub kind: &'static str,
+    /// Name of the enclosing symbol, such as the type of a method.
+    pub container: Option<String>,
+    /// Position of the name.
+    pub range: MatchRange,
+}
+
+/// Text of a file that is not in UTF-8.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Decoded {
+    /// Name of the file's encoding, such as `windows-1252`.
+    pub encoding: &'static str,
+    /// The decoded text.
+    pub text: String,
+}
+
+/// Adjacent lines around one or more matches.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Chunk {
+    /// Bytes of the lines as they are in the file, with line ends; not always UTF-8.
+    pub content: Vec<u8>,
+    /// The same lines decoded, for files in another encoding than UTF-8.
+    pub decoded: Option<Decoded>,
+    /// Position of the first byte of `content`. The column is 1 unless the line was cut.
+    pub start: Position,
+    /// Matches in these lines, ascending.
+    pub ranges: Vec<MatchRange>,
+    /// Definitions in these lines whose names are matched.
+    pub symbols: Vec<SymbolHit>,
+    /// Whether a long line was cut around its match.
+    pub cut: bool,
+}
+
+/// Kind of a result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MatchKind {
+    /// A document with matches in its content.
+    Content,
+    /// A document whose path matches, or that the qualifiers alone select.
+    Path,
+    /// A definition.
+    Symbol,
+    /// A repository.
+    Repository,
+}
+
+/// One result.
+#[derive(Clone, Debug)]
+pub struct Match {
+    /// Kind of the result.
+    pub kind: MatchKind,
+    /// Repository that contains the result.
+    pub repository: Arc<RepositoryInfo>,
+    /// Description of the repository on its forge, for [`MatchKind::Repository`].
+    pub description: String,
+    /// Commit, in hexadecimal, of the first of `branches`; empty for a repository without branches.
+    pub commit: String,
+    /// Indexed branches and tags that hold the document, sorted, the default branch first. A commit that is not
+    /// indexed precedes them, as its abbreviated id.
+    pub branches: Vec<String>,
+    /// File path; empty for [`MatchKind::Repository`].
+    pub path: Vec<u8>,
+    /// Matched byte ranges of the path.
+    pub path_ranges: Vec<(u32, u32)>,
+    /// Content id; `None` for [`MatchKind::Repository`].
+    pub content: Option<ContentId>,
+    /// Language, by linguist's name.
+    pub language: Option<&'static str>,
+    /// Time at which the revision was indexed.
+    pub indexed_at: SystemTime,
+    /// Lines around the matches, ascending.
+    pub chunks: Vec<Chunk>,
+    /// Whether the content has more matches than `chunks` have ranges.
+    pub ranges_cut: bool,
+    /// Number of match ranges in the whole content, returned or not. For [`MatchKind::Path`], it counts those in the
+    /// path.
+    pub match_count: u64,
+    /// The definition, for [`MatchKind::Symbol`].
+    pub symbol: Option<SymbolHit>,
+    /// Score by which results are sorted, highest first.
+    pub score: f32,
+}
+
+/// A value of a facet with its count.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FacetValue {
+    /// The value.
+    pub value: String,
+    /// Number of documents with this value.
+    pub count: u64,
+}
+
+/// Default number of values per facet.
+pub const FACET_VALUES: usize = 1_000;
+
+/// Document counts by attribute, at most [`SearchRequest::facet_values`] per attribute. The most frequent values come
+/// first, ties by value.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Facets {
+    /// By language.
+    pub language: Vec<FacetValue>,
+    /// By repository.
+    pub repository: Vec<FacetValue>,
+    /// By author of the last change, `Name <address>`, as far as the history is indexed.
+    pub author: Vec<FacetValue>,
+    /// By month of the last change, such as `2026-11`, newest first, as far as the history is indexed.
+    pub updated: Vec<FacetValue>,
+    /// By topic of the repository. Nodes of earlier versions omit it.
+    #[serde(default)]
+    pub topic: Vec<FacetValue>,
+    /// By kind of document, in the words of `type:`; only for `type:any`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kind: Vec<FacetValue>,
+    /// Whether the counts are exact.
+    pub exact: bool,
+}
+
+/// Reason why an answer may lack results.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum SkipReason {
+    /// A part of the index is being restored, or was damaged and is being rebuilt.
+    ShardRestoring,
+    /// A part of the index cannot be read.
+    ShardUnavailable,
+    /// The deadline passed.
+    ShardTimeout,
+    /// A limit on matches, bytes or results was reached.
+    MatchLimit,
+    /// A revision named in the query is not indexed.
+    RevisionNotIndexed,
+    /// The text or the definitions of some files are not in the index. Binary files do not count.
+    FileNotIndexed,
+    /// The index lags behind: symbols, for example, are still being read.
+    IndexStale,
+    /// A repository is not in the index.
+    RepositoryNotIndexed,
+}
+
+impl SkipReason {
+    /// Returns the name of the reason in the API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::ShardRestoring => "shardRestoring",
+            Self::ShardUnavailable => "shardUnavailable",
+            Self::ShardTimeout => "shardTimeout",
+            Self::MatchLimit => "matchLimit",
+            Self::RevisionNotIndexed => "revisionNotIndexed",
+            Self::FileNotIndexed => "fileNotIndexed",
+            Self::IndexStale => "indexStale",
+            Self::RepositoryNotIndexed => "repositoryNotIndexed",
+        }
+    }
+}
+
+/// Something that is missing from an answer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Skipped {
+    /// Reason why it is missing.
+    pub reason: SkipReason,
+    /// Explanation for people.
+    pub message: String,
+    /// Names of what is missing: all shards, or at most ten other items.
+    pub items: Vec<String>,
+}
+
+/// A hint about a query that does not stop the search.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Alert {
+    /// Stable code for programs.
+    pub code: String,
+    /// Explanation for people.
+    pub message: String,
+    /// Query that may be what was meant.
+    pub rewrite: Option<String>,
+    /// Byte range in the query.
+    pub position: Option<(usize, usize)>,
+}
+
+impl Skipped {
+    /// Returns whether the answer lacks an unknown number of documents even if every candidate was verified.
+    pub(crate) fn hides_documents(&self) -> bool {
+        match self.reason {
+            SkipReason::ShardRestoring
+            | SkipReason::ShardUnavailable
+            | SkipReason::RepositoryNotIndexed => true,
+            // Either the number of verified candidates shows these, or they concern text that is not in the index.
+            SkipReason::ShardTimeout
+            | SkipReason::MatchLimit
+            | SkipReason::RevisionNotIndexed
+            | SkipReason::FileNotIndexed
+            | SkipReason::IndexStale => false,
+        }
+    }
+}
+
+/// Maximum number of names listed for one reason.
+pub(crate) const SKIPPED_ITEMS: usize = 10;
+
+pub(crate) const STEPS: [&str; 4] = ["plan", "candidates", "verify", "collect"];
+
+/// Duration of one step.
+#[derive(Clone, Debug)]
+pub struct StepTime {
+    /// Name of the step: `plan`, `candidates`, `verify` or `collect`.
+    pub step: &'static str,
+    /// Wall-clock time.
+    pub elapsed: Duration,
+}
+
+/// Explanation of how an answer was found.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Explain {
+    /// The simplified query.
+    pub tree: String,
+    /// The trigram expression of each pattern.
+    pub plan: String,
+    /// Number of segments whose lists were read.
+    pub segments: usize,
+    /// Documents that the filters and trigrams left in those segments.
+    pub candidates: u64,
+    /// Documents whose content or path was checked.
+    pub verified: u64,
+    /// Bytes of content decompressed.
+    pub bytes_read: u64,
+    /// Bytes of trigram lists read.
+    pub posting_bytes: u64,
+}
+
+/// The answer to a search.
+#[derive(Clone, Debug)]
+pub struct SearchResponse {
+    /// Results in rank order; none when they were sent to an output.
+    pub results: Vec<Match>,
+    /// Counts.
+    pub counts: Counts,
+    /// Whether every document that may match was verified or is on a later page.
+    pub complete: bool,
+    /// Reasons why results may be missing.
+    pub skipped: Vec<Skipped>,
+    /// Hints about the query.
+    pub alerts: Vec<Alert>,
+    /// Archived repositories that may have matches, the first few by id. An alert names them.
+    pub archived: Vec<String>,
+    /// Facets, if requested.
+    pub facets: Option<Facets>,
+    /// Cursor of the next page, if there is one.
+    pub next: Option<String>,
+    /// Cursor of the searched state of the index, from which [`cursor_at`] makes the cursor after any [`Ranked`]
+    /// result. It is empty when a limit was reached, since the order of later results is not known then.
+    ///
+    /// [`cursor_at`]: crate::search::cursor_at
+    /// [`Ranked`]: crate::search::Ranked
+    pub pinned: String,
+    /// Explanation, if requested.
+    pub explain: Option<Explain>,
+    /// Duration of each step, for metrics.
+    pub steps: Vec<StepTime>,
+    /// Searched parts of the repositories that are indexed in parts.
+    pub parts: Vec<SearchedPart>,
+    /// Wall-clock time.
+    pub elapsed: Duration,
+}
+
+/// Progress of a search, for streams.
+#[derive(Clone, Copy, Debug)]
+pub struct Progress {
+    /// Number of candidates verified.
+    pub verified: u64,
+    /// Number of candidates found so far. For common words, it grows only as far as results are needed.
+    pub candidates: u64,
+}
+
+/// Reason why a search has no answer.
+#[derive(Debug, thiserror::Error)]
+pub enum SearchError {
+    /// The query is invalid.
+    #[error("{message}")]
+    Query {
+        /// Stable code for programs.
+        code: String,
+        /// Explanation of the fault and its remedy.
+        message: String,
+        /// Byte range of the fault in the query.
+        position: Option<(usize, usize)>,
+        /// Query that may be what was meant.
+        rewrite: Option<String>,
+    },
+    /// This server did not make the cursor, or made it for another query.
+    #[error("the cursor does not belong to this query; start again without it")]
+    BadCursor,
+    /// The cursor's state of the index no longer exists, or the caller may see other repositories now.
+    #[error(
+        "the cursor has expired, as the index or your permissions changed; start again without it"
+    )]
+    ExpiredCursor,
+    /// The answer would be incomplete, which [`SearchRequest::require_complete`] forbids.
+    #[error("the answer would be incomplete")]
+    Incomplete(Vec<Skipped>),
+    /// The caller cancelled the search with [`Cancel::cancel`].
+    #[error("the search was cancelled")]
+    Cancelled,
+    /// The index could not be read.
+    #[error(transparent)]
+    Index(#[from] crate::IndexError),
+}

@@ -1,0 +1,387 @@
+//! Merges the counts, facets, alerts and skip reasons of several searches into those of one response.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::response::{
+    Alert, Count, Counts, Explain, FACET_VALUES, FacetValue, Facets, Relation, SKIPPED_ITEMS,
+    STEPS, SearchResponse, SkipReason, Skipped, StepTime,
+};
+use crate::document::OmitReason;
+use crate::query::AlertCode;
+use crate::query::past::is_past;
+use crate::search::gaps::files_left_out::{self, SELECTED_ELSEWHERE};
+use crate::search::gaps::parts::{SearchedPart, uneven};
+use crate::search::gaps::unindexed::{ARCHIVED, archived_alert};
+use crate::search::rank::facets::{most_frequent, newest};
+use crate::search::snapshots::past::NOT_INDEXED;
+
+/// A response without its results, serialisable for other nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Summary {
+    /// Numbers of matches, lines and documents found.
+    pub counts: Counts,
+    /// See [`SearchResponse::complete`].
+    pub complete: bool,
+    /// Reasons why results may be missing.
+    pub skipped: Vec<Skipped>,
+    /// Indexes into `skipped` of the entries with [`SkipReason::RepositoryNotIndexed`]. These entries are sent as
+    /// [`SkipReason::IndexStale`], since earlier versions cannot decode the newer reason.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unindexed: Vec<usize>,
+    /// Hints about the query, except for the alert that follows from `archived`.
+    pub alerts: Vec<Alert>,
+    /// See [`SearchResponse::archived`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub archived: Vec<String>,
+    /// Facets with every value, if requested.
+    #[serde(default)]
+    pub facets: Option<Facets>,
+    /// Explanation of how the results were found, if requested.
+    #[serde(default)]
+    pub explain: Option<Explain>,
+    /// Duration of each step, in microseconds.
+    #[serde(default)]
+    pub steps: Vec<(String, u64)>,
+    /// Searched parts of the repositories that are indexed in parts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<SearchedPart>,
+}
+
+impl From<SearchResponse> for Summary {
+    fn from(response: SearchResponse) -> Self {
+        let microseconds = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
+        let steps = response.steps.iter();
+        let mut skipped = response.skipped;
+        let mut unindexed = Vec::new();
+        for (place, one) in skipped.iter_mut().enumerate() {
+            if one.reason == SkipReason::RepositoryNotIndexed {
+                one.reason = SkipReason::IndexStale;
+                unindexed.push(place);
+            }
+        }
+        let mut alerts = response.alerts;
+        alerts.retain(|alert| alert.code != ARCHIVED);
+        Self {
+            counts: response.counts,
+            complete: response.complete,
+            skipped,
+            unindexed,
+            alerts,
+            archived: response.archived,
+            facets: response.facets,
+            explain: response.explain,
+            steps: steps.map(|step| (step.step.to_owned(), microseconds(step.elapsed))).collect(),
+            parts: response.parts,
+        }
+    }
+}
+
+impl Summary {
+    /// Returns the answer without its results, steps and cursors.
+    pub(crate) fn into_response(mut self, elapsed: Duration) -> SearchResponse {
+        restore_reasons(&mut self.skipped, &self.unindexed);
+        let mut alerts = self.alerts;
+        alerts.extend(archived_alert(&self.archived));
+        SearchResponse {
+            results: Vec::new(),
+            counts: self.counts,
+            complete: self.complete,
+            skipped: self.skipped,
+            alerts,
+            archived: self.archived,
+            facets: self.facets,
+            next: None,
+            pinned: String::new(),
+            explain: self.explain,
+            steps: Vec::new(),
+            parts: self.parts,
+            elapsed,
+        }
+    }
+}
+
+/// Restores [`SkipReason::RepositoryNotIndexed`], which [`Summary::skipped`] replaces by another reason.
+fn restore_reasons(skipped: &mut [Skipped], unindexed: &[usize]) {
+    for place in unindexed {
+        if let Some(one) = skipped.get_mut(*place) {
+            one.reason = SkipReason::RepositoryNotIndexed;
+        }
+    }
+}
+
+/// Merged summaries of several sources.
+#[derive(Debug)]
+pub(crate) struct Together {
+    counts: Counts,
+    complete: bool,
+    summaries: usize,
+    skipped: Vec<Skipped>,
+    /// Revisions that sources lack, each with the number of these sources.
+    unknown: Vec<(Skipped, usize)>,
+    /// Alerts, each with the number of sources that raised it.
+    alerts: Vec<(Alert, usize)>,
+    /// Number of submodules and files in Git LFS.
+    elsewhere: u64,
+    archived: Vec<String>,
+    facets: Option<AllFacets>,
+    explain: Option<Explain>,
+    steps: [Option<Duration>; STEPS.len()],
+    parts: Vec<SearchedPart>,
+}
+
+impl Default for Together {
+    fn default() -> Self {
+        let none = Count { value: 0, relation: Relation::Equal };
+        Self {
+            counts: Counts { matches: none, lines: none, documents: none },
+            complete: true,
+            summaries: 0,
+            skipped: Vec::new(),
+            unknown: Vec::new(),
+            alerts: Vec::new(),
+            elsewhere: 0,
+            archived: Vec::new(),
+            facets: None,
+            explain: None,
+            steps: [None; STEPS.len()],
+            parts: Vec::new(),
+        }
+    }
+}
+
+impl Together {
+    pub(crate) fn add(&mut self, summary: Summary) {
+        let Summary { counts, complete, mut skipped, unindexed, alerts, .. } = summary;
+        let Summary { archived, facets, explain, steps, parts, .. } = summary;
+        restore_reasons(&mut skipped, &unindexed);
+        self.parts.extend(parts);
+        self.archived.extend(archived);
+        self.archived.truncate(SKIPPED_ITEMS + 1);
+        self.counts.matches.add(counts.matches);
+        self.counts.lines.add(counts.lines);
+        self.counts.documents.add(counts.documents);
+        // If a source gives reasons for being incomplete, `response` evaluates them after all sources have ended.
+        self.complete &= complete || !skipped.is_empty();
+        self.summaries += 1;
+        skipped.into_iter().for_each(|skipped| self.skip(skipped));
+        for alert in alerts {
+            if let Some(count) = files_left_out::count_in(&alert) {
+                self.elsewhere = self.elsewhere.saturating_add(count);
+                continue;
+            }
+            match self.alerts.iter_mut().find(|(known, _)| *known == alert) {
+                Some((_, times)) => *times += 1,
+                None => self.alerts.push((alert, 1)),
+            }
+        }
+        if let Some(facets) = facets {
+            self.facets.get_or_insert_default().add(facets);
+        }
+        if let Some(explain) = explain {
+            match &mut self.explain {
+                Some(all) => all.add(&explain),
+                none => *none = Some(explain),
+            }
+        }
+        for (name, elapsed) in steps {
+            let elapsed = Some(Duration::from_micros(elapsed));
+            if let Some(step) = STEPS.iter().position(|step| *step == name) {
+                self.steps[step] = self.steps[step].max(elapsed);
+            }
+        }
+    }
+
+    pub(crate) fn miss(&mut self, why: Skipped) {
+        self.mark_incomplete();
+        self.skip(why);
+    }
+
+    /// The counts become lower bounds.
+    pub(crate) fn mark_incomplete(&mut self) {
+        let Counts { matches, lines, documents } = &mut self.counts;
+        for count in [matches, lines, documents] {
+            count.relation = Relation::GreaterOrEqual;
+        }
+        self.facets.get_or_insert_default().inexact = true;
+        self.complete = false;
+    }
+
+    pub(crate) fn skip(&mut self, mut skipped: Skipped) {
+        if skipped.reason == SkipReason::FileNotIndexed && skipped.message != SELECTED_ELSEWHERE {
+            // Nodes of an earlier version also report binary files.
+            let no_text = OmitReason::ALL.into_iter().filter(|reason| !reason.may_hide_text());
+            let no_text: Vec<&str> = no_text.map(OmitReason::explain).collect();
+            skipped.items.retain(|item| !no_text.iter().any(|reason| item.ends_with(reason)));
+            if skipped.items.is_empty() {
+                return;
+            }
+        }
+        if skipped.reason == SkipReason::RevisionNotIndexed {
+            let Skipped { reason, message, items } = skipped;
+            for item in items {
+                if message == NOT_INDEXED && is_past(&item) {
+                    let message = "a node of an earlier version cannot search this commit".into();
+                    unite(&mut self.skipped, Skipped { reason, message, items: vec![item] });
+                    continue;
+                }
+                let one = Skipped { reason, message: message.clone(), items: vec![item] };
+                match self.unknown.iter_mut().find(|(known, _)| *known == one) {
+                    Some((_, times)) => *times += 1,
+                    None => self.unknown.push((one, 1)),
+                }
+            }
+        } else {
+            unite(&mut self.skipped, skipped);
+        }
+    }
+
+    pub(crate) fn response(mut self, elapsed: Duration) -> SearchResponse {
+        // A revision is missing only if every shard was searched, and every source lacks it.
+        let lacks_shard = self.skipped.iter().any(|one| {
+            matches!(one.reason, SkipReason::ShardUnavailable | SkipReason::ShardRestoring)
+        });
+        for (unknown, times) in std::mem::take(&mut self.unknown) {
+            if times >= self.summaries && !lacks_shard {
+                unite(&mut self.skipped, unknown);
+            }
+        }
+        if let Some(uneven) = uneven(&self.parts) {
+            unite(&mut self.skipped, uneven);
+        }
+        if self.skipped.iter().any(Skipped::hides_documents) {
+            self.mark_incomplete();
+        }
+        // An alert about an unknown attribute is wrong if one source has a repository with the attribute.
+        let is_for_all = |(alert, times): &(Alert, usize)| {
+            *times >= self.summaries || alert.code != AlertCode::UnknownAttribute.as_str()
+        };
+        let alerts = self.alerts.into_iter().filter(is_for_all).map(|(alert, _)| alert);
+        let alerts = alerts.chain(files_left_out::alert_of(self.elsewhere));
+        let alerts = alerts.chain(archived_alert(&self.archived)).collect();
+        let steps = STEPS.iter().zip(self.steps);
+        SearchResponse {
+            results: Vec::new(),
+            counts: self.counts,
+            complete: self.complete && self.skipped.is_empty(),
+            skipped: self.skipped,
+            alerts,
+            archived: self.archived,
+            facets: self.facets.and_then(AllFacets::listed),
+            next: None,
+            pinned: String::new(),
+            explain: self.explain,
+            steps: steps
+                .filter_map(|(step, elapsed)| Some(StepTime { step, elapsed: elapsed? }))
+                .collect(),
+            parts: self.parts,
+            elapsed,
+        }
+    }
+}
+
+/// Adds an entry to the list, or its items to an entry with the same reason and message.
+fn unite(all: &mut Vec<Skipped>, skipped: Skipped) {
+    let same =
+        |known: &&mut Skipped| known.reason == skipped.reason && known.message == skipped.message;
+    let Some(known) = all.iter_mut().find(same) else { return all.push(skipped) };
+    for item in skipped.items {
+        match skipped.reason {
+            SkipReason::FileNotIndexed => add_counted(&mut known.items, item),
+            _ if !known.items.contains(&item) => known.items.push(item),
+            _ => {}
+        }
+    }
+    // Missing shards are counted later, so all are listed.
+    if !known.items.iter().all(|item| item.starts_with("shard ")) {
+        known.items.truncate(SKIPPED_ITEMS);
+    }
+}
+
+/// Adds `3: too large` to `2: too large`, which gives `5: too large`.
+fn add_counted(items: &mut Vec<String>, item: String) {
+    let parse = |item: &str| {
+        let (count, what) = item.split_once(": ")?;
+        Some((count.parse::<u64>().ok()?, what.to_owned()))
+    };
+    let Some((count, what)) = parse(&item) else { return items.push(item) };
+    for known in items.iter_mut() {
+        if let Some((before, of)) = parse(known)
+            && of == what
+        {
+            *known = format!("{}: {what}", before.saturating_add(count));
+            return;
+        }
+    }
+    items.push(item);
+}
+
+impl Count {
+    fn add(&mut self, other: Self) {
+        self.value = self.value.saturating_add(other.value);
+        if other.relation == Relation::GreaterOrEqual {
+            self.relation = Relation::GreaterOrEqual;
+        }
+    }
+}
+
+impl Explain {
+    /// Adds up the work done. The query and its plan are the same for all sources.
+    fn add(&mut self, other: &Self) {
+        self.segments = self.segments.saturating_add(other.segments);
+        for (count, other) in [
+            (&mut self.candidates, other.candidates),
+            (&mut self.verified, other.verified),
+            (&mut self.bytes_read, other.bytes_read),
+            (&mut self.posting_bytes, other.posting_bytes),
+        ] {
+            *count = count.saturating_add(other);
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+struct AllFacets {
+    is_reported: bool,
+    inexact: bool,
+    language: HashMap<String, u64>,
+    repository: HashMap<String, u64>,
+    author: HashMap<String, u64>,
+    updated: HashMap<String, u64>,
+    topic: HashMap<String, u64>,
+}
+
+impl AllFacets {
+    fn add(&mut self, facets: Facets) {
+        let Facets { language, repository, author, updated, topic, kind: _, exact } = facets;
+        self.is_reported = true;
+        self.inexact |= !exact;
+        for (all, values) in [
+            (&mut self.language, language),
+            (&mut self.repository, repository),
+            (&mut self.author, author),
+            (&mut self.updated, updated),
+            (&mut self.topic, topic),
+        ] {
+            for FacetValue { value, count } in values {
+                let all = all.entry(value).or_default();
+                *all = all.saturating_add(count);
+            }
+        }
+    }
+
+    fn listed(self) -> Option<Facets> {
+        self.is_reported.then(|| Facets {
+            language: most_frequent(self.language, FACET_VALUES),
+            repository: most_frequent(self.repository, FACET_VALUES),
+            author: most_frequent(self.author, FACET_VALUES),
+            updated: newest(self.updated, FACET_VALUES),
+            topic: most_frequent(self.topic, FACET_VALUES),
+            kind: Vec::new(),
+            exact: !self.inexact,
+        })
+    }
+}

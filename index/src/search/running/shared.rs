@@ -1,0 +1,293 @@
+//! Shared context of a running search, and the conversion of matching documents to results.
+
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use super::budget::Budget;
+use super::pace::Pace;
+use super::workers::Workers;
+use crate::IndexError;
+use crate::document::{RepositoryId, RepositoryInfo};
+use crate::query::HistoryKind;
+use crate::query::tree::{ResultType, Select};
+use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::compile::mode::Mode;
+use crate::search::compile::query::Compiled;
+use crate::search::gaps::parts::SearchedPart;
+use crate::search::question::Shortlist;
+use crate::search::rank::key::{DocumentKey, RankKey};
+use crate::search::results::chunks::ChunkOptions;
+use crate::search::results::response::{Chunk, Match, MatchKind, SearchRequest, SymbolHit};
+use crate::search::results::serializer::Serializer;
+use crate::search::results::unit_cache::UnitCache;
+use crate::search::verify::read_ahead::fetch_results;
+use crate::search::verify::verifier::{Interrupted, Verified, Verifier};
+use crate::shard::Snapshot;
+use crate::symbols::SymbolKind;
+
+/// Number of digits of a commit id that is listed among the branches of a result.
+const ABBREVIATED_COMMIT: usize = 12;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Running<'a> {
+    pub(crate) query: &'a Compiled,
+    pub(crate) mode: &'a Mode,
+    pub(crate) request: &'a SearchRequest,
+    pub(crate) snapshots: &'a [Arc<Snapshot>],
+    pub(crate) segments: &'a [SegmentCandidates<'a>],
+    pub(crate) budget: &'a Budget,
+    /// `None` if the response holds the results.
+    pub(crate) serializer: Option<&'a Serializer<'a>>,
+    /// Whether the caller merges the repositories that are indexed in parts.
+    pub(crate) parts_elsewhere: bool,
+    /// Whether a repository could not be checked for, or searched at, a commit that is not indexed.
+    pub(crate) has_failed_lookups: bool,
+    pub(crate) workers: &'a Workers<'a>,
+    pub(crate) unit_cache: &'a UnitCache,
+    /// The documents to read, if the query is a question.
+    pub(crate) shortlist: Option<&'a Shortlist>,
+}
+
+impl<'a> Running<'a> {
+    /// Fails if a record of any segment could not be read. Nothing may reach the caller before this has passed.
+    pub(crate) fn check_reads(&self) -> Result<(), IndexError> {
+        self.segments.iter().try_for_each(|segment| segment.view.check())
+    }
+
+    pub(crate) fn repository_of(&self, verified: &Verified) -> RepositoryId {
+        let segment = &self.segments[verified.segment as usize];
+        let place = segment.view.documents.get(verified.document).repository;
+        segment.loaded.segment.meta.repositories[place as usize]
+    }
+
+    pub(crate) fn info(&self, id: RepositoryId) -> Option<&'a Arc<RepositoryInfo>> {
+        self.snapshots.iter().find_map(|snapshot| snapshot.infos.get(&id))
+    }
+
+    pub(crate) fn topics(&self, id: RepositoryId) -> &'a [String] {
+        let mut states = self.snapshots.iter();
+        let state = states.find_map(|snapshot| snapshot.manifest.repositories.get(&id));
+        state.map_or(&[], |state| &state.texts.topics)
+    }
+
+    pub(crate) fn name(&self, id: RepositoryId) -> &'a str {
+        self.info(id).map_or("", |info| &info.name)
+    }
+
+    /// Returns the id of the whole repository if `id` is a part of one, and else `id`.
+    pub(crate) fn whole(&self, id: RepositoryId) -> RepositoryId {
+        self.info(id).map_or(id, |info| info.whole())
+    }
+
+    /// Returns the visible parts of repositories, each with the revisions that are searched.
+    pub(crate) fn parts(&self) -> Vec<SearchedPart> {
+        let of = |snapshot: &'a Arc<Snapshot>| {
+            let visible = snapshot.parts.iter().filter(|id| self.request.visible.contains(id));
+            let states = visible.filter_map(|id| snapshot.manifest.repositories.get(id));
+            states.filter_map(|state| SearchedPart::of(state, self.query))
+        };
+        self.snapshots.iter().flat_map(of).collect()
+    }
+
+    pub(crate) fn language_of(&self, verified: &Verified) -> Option<&'static str> {
+        let segment = &self.segments[verified.segment as usize];
+        let number = segment.view.documents.get(verified.document).language;
+        segment.loaded.segment.languages.get(usize::from(number))?.map(|language| language.name())
+    }
+
+    /// Creates a verifier that counts all matches of a document and keeps the first `keep`.
+    pub(crate) fn verifier(&self, keep: usize) -> Verifier<'a> {
+        Verifier::new(self.query, self.segments, self.pace(), keep)
+    }
+
+    /// Returns the limits for one thread. Call it during the search's turn.
+    pub(crate) fn pace(&self) -> Pace<'a> {
+        Pace::new(self.budget, self.workers)
+    }
+
+    pub(crate) fn matches_of_result(&self) -> usize {
+        match self.mode.symbols {
+            // Each definition is a result.
+            true => usize::MAX,
+            false => self.request.limits.ranges_per_document,
+        }
+    }
+
+    pub(crate) fn key_of(&self, verified: &Verified) -> RankKey {
+        if let Some(order) = &self.mode.file_order {
+            return order.position_of(self, verified).into();
+        }
+        let view = &self.segments[verified.segment as usize].view;
+        let document = view.documents.get(verified.document);
+        let id = self.repository_of(verified);
+        let info = self.info(id);
+        let place = self.query.place_in_second(view, verified.document);
+        DocumentKey {
+            score: verified.score,
+            name: info.map_or_else(String::new, |info| info.name.clone()),
+            repository: info.map_or(id, |info| info.whole()),
+            path: [place.as_slice(), view.path(verified.document)].concat(),
+            content: view.content_id(document.blob).ok(),
+            attributes: document.attributes,
+        }
+        .into()
+    }
+
+    /// Calls `make` for each document on the search's threads, and returns the values in order, with the documents'
+    /// indexes. Documents for which time ran out are missing; the answer reports that.
+    pub(crate) fn map_documents<T: Send>(
+        &self,
+        found: Vec<Verified>,
+        make: impl Fn(&mut Verifier, Verified) -> Result<T, Interrupted> + Sync,
+    ) -> Result<Vec<(usize, T)>, IndexError> {
+        fetch_results(*self, &found);
+        // One thread takes neighbouring documents, which share units.
+        let mut by_place: Vec<(u64, usize, Verified)> = found
+            .into_iter()
+            .enumerate()
+            .map(|(rank, verified)| (self.place_of(&verified), rank, verified))
+            .collect();
+        by_place.sort_unstable_by_key(|(place, rank, _)| (*place, *rank));
+        let mut made: Vec<(usize, Result<T, Interrupted>)> = self.workers.map(
+            by_place,
+            4,
+            || self.verifier(self.matches_of_result()).with_cache(self.unit_cache.filled()),
+            |verifier, (_, rank, verified)| (rank, make(verifier, verified)),
+        );
+        made.sort_unstable_by_key(|(rank, _)| *rank);
+        let mut results = Vec::with_capacity(made.len());
+        for (rank, result) in made {
+            match result {
+                Ok(result) => results.push((rank, result)),
+                Err(Interrupted::Budget) => {}
+                Err(Interrupted::Index(error)) => return Err(error),
+            }
+        }
+        Ok(results)
+    }
+
+    /// Returns the results for a document: the document itself, or its definitions.
+    pub(crate) fn results_of(
+        &self,
+        verifier: &mut Verifier,
+        verified: &Verified,
+    ) -> Result<Vec<Match>, Interrupted> {
+        let Some(mut result) = self.describe(verified)? else { return Ok(Vec::new()) };
+        let kept = verified.hits.len() as u64;
+        let needs_hits = self.request.chunks || self.mode.symbols || self.query.history.is_some();
+        let lacks_hits = kept < verified.count && verified.hits.len() < verifier.keep_hits;
+        let again = if needs_hits && lacks_hits {
+            verifier.verify(verified.segment, verified.document)?
+        } else {
+            None
+        };
+        let verified = again.as_ref().unwrap_or(verified);
+        let has_chunks = self.query.history != Some(HistoryKind::Diff);
+        if self.request.chunks && has_chunks || self.mode.symbols {
+            let options = ChunkOptions {
+                context_lines: self.request.context_lines,
+                line_bytes: self.request.limits.line_bytes,
+                hits: self.matches_of_result(),
+                every_hit: self.mode.symbols,
+                passage: verified.passage.as_ref().map(|bytes| (bytes.start, bytes.end)),
+            };
+            result.chunks = verifier.chunks(verified, options)?;
+            let ranges: usize = result.chunks.iter().map(|chunk| chunk.ranges.len()).sum();
+            result.ranges_cut = (ranges as u64) < verified.count;
+        }
+        if self.mode.symbols {
+            return Ok(self.symbol_results(&result));
+        }
+        if self.query.history.is_some() {
+            self.describe_change(verifier, verified, &mut result)?;
+        }
+        self.describe_values(verifier, verified, &mut result)?;
+        Ok(vec![result])
+    }
+
+    /// Returns a sort key that places documents of one unit next to each other.
+    fn place_of(&self, verified: &Verified) -> u64 {
+        let blob = self.segments[verified.segment as usize].blob_of(verified.document);
+        u64::from(verified.segment) << 32 | u64::from(blob.first_piece)
+    }
+
+    /// Returns a result without its content, or `None` if the repository no longer exists.
+    fn describe(&self, verified: &Verified) -> Result<Option<Match>, IndexError> {
+        let segment = &self.segments[verified.segment as usize];
+        let document = segment.view.documents.get(verified.document);
+        let id = self.repository_of(verified);
+        let state = self.snapshots.iter().find_map(|snapshot| {
+            let state = snapshot.manifest.repositories.get(&id)?;
+            Some((Arc::clone(snapshot.infos.get(&id)?), state))
+        });
+        let Some((repository, state)) = state else { return Ok(None) };
+        let mut branches: Vec<String> = segment
+            .loaded
+            .live
+            .of(id)
+            .into_iter()
+            .flatten()
+            .filter(|(_, documents)| documents.contains(verified.document))
+            .map(|(name, _)| name.clone())
+            .collect();
+        let default = repository.default_branch.clone();
+        let is_past = |name: &str| segment.snapshot.is_past(id, name);
+        branches.sort_by(|a, b| {
+            let other = |name: &String| (!is_past(name), Some(name) != default.as_ref());
+            (other(a), a).cmp(&(other(b), b))
+        });
+        let revision = branches.first().and_then(|name| state.revisions.get(name));
+        // A date or `main~3` may name another commit by the time the file is read.
+        for name in branches.iter_mut().filter(|name| is_past(name)) {
+            if let Some(revision) = state.revisions.get(name) {
+                *name = revision.commit.chars().take(ABBREVIATED_COMMIT).collect();
+            }
+        }
+        let is_content = verified.count > 0 && self.query.options.result_type != ResultType::Path;
+        Ok(Some(Match {
+            kind: if is_content { MatchKind::Content } else { MatchKind::Path },
+            repository,
+            description: String::new(),
+            commit: revision.map(|revision| revision.commit.clone()).unwrap_or_default(),
+            branches,
+            path: segment.view.path(verified.document).to_vec(),
+            path_ranges: verified.path_ranges.clone(),
+            content: Some(segment.view.content_id(document.blob)?),
+            language: self.language_of(verified),
+            indexed_at: SystemTime::UNIX_EPOCH
+                + Duration::from_millis(revision.map_or(0, |revision| revision.indexed_at)),
+            chunks: Vec::new(),
+            ranges_cut: false,
+            match_count: verified.matches(),
+            symbol: None,
+            score: verified.score,
+        }))
+    }
+
+    /// Returns a result for each definition in a document's result.
+    fn symbol_results(&self, result: &Match) -> Vec<Match> {
+        let wanted_kind = match &self.query.options.select {
+            Some(Select::Symbol(kind)) => kind.map(SymbolKind::as_str),
+            _ => None,
+        };
+        let is_wanted = |symbol: &&SymbolHit| wanted_kind.is_none_or(|kind| kind == symbol.kind);
+        let of_chunk = |chunk: &Chunk| {
+            let symbols = chunk.symbols.iter().filter(is_wanted);
+            symbols
+                .map(|symbol| {
+                    let chunks = if self.request.chunks { vec![chunk.clone()] } else { Vec::new() };
+                    let symbol = Some(symbol.clone());
+                    Match {
+                        kind: MatchKind::Symbol,
+                        chunks,
+                        symbol,
+                        match_count: 1,
+                        ranges_cut: false,
+                        ..result.clone()
+                    }
+                })
+                .collect::<Vec<_>>()
+        };
+        result.chunks.iter().flat_map(of_chunk).collect()
+    }
+}

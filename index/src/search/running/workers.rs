@@ -1,0 +1,349 @@
+//! Distributes the work of a search over its own thread and, if processors are free, over others.
+
+use std::cell::Cell;
+use std::mem;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use rayon::ThreadPool;
+
+use super::turns::{Turn, Turns};
+use crate::remote::wait;
+use crate::rounds;
+
+/// Time that a search works alone on a step before it wakes other threads. Waking them takes longer than most steps.
+const ALONE: Duration = Duration::from_micros(100);
+/// Upper bound of that time for a search that shares its query with others.
+const MAX_ALONE: Duration = Duration::from_millis(1);
+/// Time that a search works before it gives way to others, or [extends](Turns::extend) its turn.
+const TURN: Duration = Duration::from_millis(10);
+/// Maximum number of items that a thread takes at once while many are left, as a multiple of the minimum.
+const MOST_AT_ONCE: usize = 4;
+
+thread_local! {
+    /// Start of the thread's current turn, or of its last extension.
+    static SINCE: Cell<Instant> = Cell::new(Instant::now());
+}
+
+pub(crate) struct Workers<'a> {
+    pool: &'a ThreadPool,
+    turns: &'a Turns,
+    /// Number of the caller ([`SearchRequest::caller`](crate::search::SearchRequest::caller)).
+    caller: u64,
+    alone: Duration,
+    /// Whether the search's own thread holds a processor while it only waits for the other threads.
+    is_idle: AtomicBool,
+}
+
+/// Guard for the time in which the search's own thread waits for the others. Dropping it reacquires a processor.
+struct Idle<'a>(&'a Workers<'a>);
+
+/// The items that no thread has taken yet, and the results so far.
+struct Work<T, R> {
+    left: std::vec::IntoIter<T>,
+    taken: usize,
+    /// Results of each batch, with the index of its first item.
+    made: Vec<(usize, Vec<R>)>,
+}
+
+impl<'a> Workers<'a> {
+    pub(crate) fn new(pool: &'a ThreadPool, turns: &'a Turns, caller: u64) -> Self {
+        Self { pool, turns, caller, alone: ALONE, is_idle: AtomicBool::new(false) }
+    }
+
+    /// Sets the number of searches that share the work on the query. Each has a smaller part of the work, and works
+    /// alone that many times longer before it wakes other threads.
+    pub(crate) fn shared_by(self, searches: u32) -> Self {
+        Self { alone: ALONE.saturating_mul(searches).clamp(ALONE, MAX_ALONE), ..self }
+    }
+
+    /// Waits for the search's turn, which lasts until the drop. The search must wait for nothing else during it.
+    pub(crate) fn turn(&self) -> Turn<'a> {
+        let turn = self.turns.take(self.caller);
+        self.begin_turn();
+        turn
+    }
+
+    /// Calls `make` for all items and returns the values in their order. Call it during the search's turn. Each thread
+    /// takes at least `at_once` items at a time, and has its own `state`.
+    pub(crate) fn map<T: Send, S, R: Send>(
+        &self,
+        items: Vec<T>,
+        at_once: usize,
+        state: impl Fn() -> S + Sync,
+        make: impl Fn(&mut S, T) -> R + Sync,
+    ) -> Vec<R> {
+        let threads = self.pool.current_num_threads();
+        let work = Mutex::new(Work { left: items.into_iter(), taken: 0, made: Vec::new() });
+        let lock = || work.lock();
+        // Processes the next batch of items. Returns `false` if none was left.
+        let step = |state: &mut S| {
+            let mut work = lock();
+            let share = work.left.len() / (2 * MOST_AT_ONCE * threads);
+            let most = share.clamp(at_once, MOST_AT_ONCE * at_once);
+            let items: Vec<T> = work.left.by_ref().take(most).collect();
+            if items.is_empty() {
+                return false;
+            }
+            let first = work.taken;
+            work.taken += items.len();
+            drop(work);
+            let made = items.into_iter().map(|item| make(state, item)).collect();
+            lock().made.push((first, made));
+            true
+        };
+        let helpers = AtomicUsize::new(0);
+        let waiter = wait::current();
+        let help = |turn: Turn<'_>| {
+            let _waiter = wait::enter(waiter.clone());
+            self.begin_turn();
+            let mut state = state();
+            while !self.turns.is_wanted() && step(&mut state) {}
+            helpers.fetch_sub(1, Ordering::Relaxed);
+            drop(turn);
+        };
+        let (started, mut mine) = (Instant::now(), state());
+        let mut is_left = true;
+        while is_left && started.elapsed() < self.alone {
+            is_left = step(&mut mine);
+        }
+        if is_left {
+            let help = &help;
+            let mut idle = None;
+            self.pool.in_place_scope(|scope| {
+                while is_left {
+                    if self.turns.is_wanted() {
+                        self.end_turn();
+                    } else if lock().left.len() > at_once
+                        && let Some(turn) = self.turns.spare()
+                    {
+                        helpers.fetch_add(1, Ordering::Relaxed);
+                        scope.spawn(move |_| help(turn));
+                    }
+                    is_left = step(&mut mine);
+                }
+                idle = (helpers.load(Ordering::Relaxed) > 0).then(|| self.idle());
+            });
+            drop(idle);
+        }
+        let mut made = mem::take(&mut lock().made);
+        made.sort_unstable_by_key(|(first, _)| *first);
+        made.into_iter().flat_map(|(_, made)| made).collect()
+    }
+
+    /// Runs works in the same [rounds](crate::rounds), and returns their values in order. Call it during the search's
+    /// turn.
+    pub(crate) fn in_rounds<F: Future<Output: Send> + Send>(
+        &self,
+        works: Vec<F>,
+    ) -> Vec<F::Output> {
+        let mut paused: Vec<_> = works.into_iter().map(Box::pin).enumerate().collect();
+        let mut values = Vec::with_capacity(paused.len());
+        while !paused.is_empty() {
+            let advance = |(): &mut (), (number, mut work): (usize, Pin<Box<F>>)| {
+                (number, rounds::advance(work.as_mut()).ok_or(work))
+            };
+            for (number, outcome) in self.map(mem::take(&mut paused), 1, || (), advance) {
+                match outcome {
+                    Ok(value) => values.push((number, value)),
+                    Err(work) => paused.push((number, work)),
+                }
+            }
+        }
+        values.sort_unstable_by_key(|(number, _)| *number);
+        values.into_iter().map(|(_, value)| value).collect()
+    }
+
+    /// Gives way to waiting searches if the turn has lasted long enough. Long work on one item must call this
+    /// regularly, on any thread.
+    pub(crate) fn give_way(&self) {
+        if self.turns.is_wanted() && !self.lend() {
+            self.end_turn();
+        }
+    }
+
+    /// Returns whether other searches wait for a processor.
+    pub(crate) fn are_busy(&self) -> bool {
+        self.turns.is_wanted()
+    }
+
+    /// Marks the search's own thread as idle until the other threads are done. They may have to wait for a processor
+    /// meanwhile, so the idle thread must not keep one from waiting searches.
+    fn idle(&self) -> Idle<'_> {
+        self.turns.end_extension();
+        self.is_idle.store(true, Ordering::SeqCst);
+        if self.turns.is_wanted() {
+            self.lend();
+        }
+        Idle(self)
+    }
+
+    /// Releases the processor of the search's own thread if that thread is idle and has one. Returns whether it did.
+    fn lend(&self) -> bool {
+        let lends = self.is_idle.swap(false, Ordering::SeqCst);
+        if lends {
+            self.turns.give_back();
+        }
+        lends
+    }
+
+    fn begin_turn(&self) {
+        SINCE.set(Instant::now());
+    }
+
+    /// Gives way to waiting searches if the turn has lasted long enough.
+    fn end_turn(&self) {
+        if SINCE.get().elapsed() >= TURN {
+            if !self.turns.extend() {
+                self.turns.pass(self.caller);
+            }
+            self.begin_turn();
+        }
+    }
+}
+
+impl Drop for Idle<'_> {
+    fn drop(&mut self) {
+        let Self(workers) = self;
+        if !workers.is_idle.swap(false, Ordering::SeqCst) {
+            workers.turns.take_again(workers.caller);
+            workers.begin_turn();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+    use std::thread::{self, ThreadId};
+
+    use rayon::ThreadPoolBuilder;
+
+    use super::*;
+
+    const PATIENCE: Duration = Duration::from_secs(60);
+
+    impl Workers<'_> {
+        fn run<R>(&self, work: impl FnOnce() -> R) -> R {
+            let _turn = self.turn();
+            work()
+        }
+    }
+
+    /// Makes `count` items and returns them in the order of the results, each with the thread that made it. If items
+    /// take time, the middle one lasts until a second thread has begun.
+    fn made(workers: &Workers, count: u64, each: Duration) -> Vec<(u64, ThreadId)> {
+        let (threads, until) = (Mutex::new(HashSet::new()), Instant::now() + PATIENCE);
+        workers.run(|| {
+            let make = |before: &mut u64, item: u64| {
+                // Each thread takes items in ascending order.
+                assert!(*before <= item);
+                *before = item;
+                threads.lock().insert(thread::current().id());
+                thread::sleep(each);
+                while item == count / 2 && !each.is_zero() && threads.lock().len() < 2 {
+                    assert!(Instant::now() < until, "no other thread helps");
+                    thread::sleep(each);
+                }
+                (item, thread::current().id())
+            };
+            workers.map((0..count).collect(), 1, || 0, make)
+        })
+    }
+
+    #[test]
+    fn results_of_several_threads_keep_their_order() {
+        let pool = ThreadPoolBuilder::new().num_threads(2).build().unwrap();
+        let turns = Turns::new(2);
+        let workers = Workers::new(&pool, &turns, 0);
+        for (count, each) in [(0, 0), (1, 0), (5_000, 0), (100, 200)] {
+            let made = made(&workers, count, Duration::from_micros(each));
+            assert!(made.iter().map(|made| made.0).eq(0..count));
+            if each > 0 {
+                let threads: HashSet<ThreadId> = made.iter().map(|made| made.1).collect();
+                assert_eq!(threads.len(), 2);
+            }
+        }
+        assert!(turns.spare().is_some() && turns.spare().is_some());
+    }
+
+    #[test]
+    fn a_search_that_shares_its_query_still_gets_help_with_long_steps() {
+        let pool = ThreadPoolBuilder::new().num_threads(2).build().unwrap();
+        let turns = Turns::new(2);
+        let workers = Workers::new(&pool, &turns, 0).shared_by(u32::MAX);
+        let made = made(&workers, 100, Duration::from_millis(1));
+        let threads: HashSet<ThreadId> = made.iter().map(|made| made.1).collect();
+        assert_eq!(threads.len(), 2);
+    }
+
+    #[test]
+    fn a_short_search_does_not_wait_for_the_end_of_a_long_one() {
+        let pool = ThreadPoolBuilder::new().num_threads(1).build().unwrap();
+        let turns = Turns::new(1);
+        let (has_begun, has_ended) = (AtomicBool::new(false), AtomicBool::new(false));
+        let is_over = AtomicBool::new(false);
+        thread::scope(|scope| {
+            scope.spawn(|| {
+                let workers = Workers::new(&pool, &turns, 1);
+                workers.run(|| {
+                    let make = |(): &mut (), _| {
+                        has_begun.store(true, Ordering::Relaxed);
+                        if !is_over.load(Ordering::Relaxed) {
+                            thread::sleep(Duration::from_millis(1));
+                        }
+                    };
+                    workers.map((0..PATIENCE.as_millis()).collect(), 1, || (), make)
+                });
+                has_ended.store(true, Ordering::Relaxed);
+            });
+            while !has_begun.load(Ordering::Relaxed) {
+                thread::yield_now();
+            }
+            let workers = Workers::new(&pool, &turns, 2);
+            assert_eq!(made(&workers, 1, Duration::ZERO).len(), 1);
+            assert!(!has_ended.load(Ordering::Relaxed));
+            is_over.store(true, Ordering::Relaxed);
+        });
+    }
+
+    /// Each long search has more items than there are processors. Each item runs until `is_over` and keeps giving way.
+    #[test]
+    fn a_short_search_does_not_wait_for_the_end_of_long_items() {
+        for processors in [1, 2, 3] {
+            let pool = ThreadPoolBuilder::new().num_threads(processors).build().unwrap();
+            let turns = Turns::new(processors);
+            let (begun, is_over) = (AtomicUsize::new(0), AtomicBool::new(false));
+            thread::scope(|scope| {
+                for caller in 1..=3 {
+                    let (pool, turns, begun, is_over) = (&pool, &turns, &begun, &is_over);
+                    scope.spawn(move || {
+                        let workers = Workers::new(pool, turns, caller);
+                        let make = |(): &mut (), item| {
+                            begun.fetch_add(1, Ordering::Relaxed);
+                            while !is_over.load(Ordering::Relaxed) {
+                                workers.give_way();
+                            }
+                            item
+                        };
+                        let items: Vec<usize> = (0..2 * processors).collect();
+                        let made = workers.run(|| workers.map(items.clone(), 1, || (), make));
+                        assert_eq!(made, items);
+                    });
+                }
+                while begun.load(Ordering::Relaxed) < 3 {
+                    thread::yield_now();
+                }
+                for _ in 0..20 {
+                    let workers = Workers::new(&pool, &turns, 4);
+                    assert_eq!(made(&workers, 3, Duration::ZERO).len(), 3);
+                }
+                is_over.store(true, Ordering::Relaxed);
+            });
+            assert!((0..processors).all(|_| turns.spare().map(mem::forget).is_some()));
+            assert!(turns.spare().is_none());
+        }
+    }
+}

@@ -1,0 +1,267 @@
+//! Finds the commits that `rev:` names and that are not indexed, and adds them to the snapshots of a search.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Instant;
+
+use super::pin::Pinned;
+use super::selection::{Selected, selected};
+use crate::document::RepositoryInfo;
+use crate::query::past::is_past;
+use crate::query::tree::{Filter, Node};
+use crate::query::{About, NameMatch, ParseOptions, PastRevision, ValueOf};
+use crate::search::compile::parsed::ParsedQuery;
+use crate::search::compile::query::{Compiled, CompiledFilter, Linguist};
+use crate::search::results::response::{SKIPPED_ITEMS, SearchRequest, SkipReason, Skipped};
+use crate::shard::Snapshot;
+use crate::shard::past::{Allowance, MAX_SEARCH_BYTES, Needs, PastRevisions, Refusal, Wanted};
+
+/// Maximum number of repositories in which a node looks for a commit.
+const MAX_LOOKUPS: usize = 2_000;
+/// Maximum number of commits that a node searches at once.
+const MAX_COMMITS: usize = 64;
+/// The same for a search that counts matches by revision, which asks for many dates of each repository.
+const MAX_COUNTED_COMMITS: usize = 3_200;
+const PENDING: &str = "the files of this commit are still being read in these repositories; ask \
+    again to continue, or raise `timeout:`";
+const LONG_HISTORY: &str = "the time ran out while the ancestors of this commit were listed in \
+    these repositories; raise `timeout:`";
+
+/// The message for a revision name that no repository has. Nodes of earlier versions use it for commits too.
+pub(crate) const NOT_INDEXED: &str =
+    "no repository that you may see has this revision in the index";
+pub(crate) const NOT_IN_HISTORY: &str =
+    "this commit was not found in the history of an indexed branch or tag that you may see";
+/// The message for a date before the first commit of every selected repository.
+pub const NO_COMMIT_THAT_OLD: &str =
+    "no commit of this branch is that old in the selected repositories; choose a later date";
+const TURNED_OFF: &str = "this server searches only indexed branches and tags, as \
+    `history.max_commits` is 0";
+
+/// Returns whether a query has a `rev:` with a commit id, an ancestor or a date. Only a node with the repository's
+/// history can answer it.
+pub fn names_past_revision(query: &str) -> bool {
+    ParsedQuery::new(query).names_past_revision()
+}
+
+pub(crate) fn has_past_revision(node: &Node) -> bool {
+    match node {
+        Node::And(children) | Node::Or(children) => children.iter().any(has_past_revision),
+        Node::Not(child) => has_past_revision(child),
+        Node::Filter(Filter::Revision(NameMatch::Exact(name))) => is_past(name),
+        Node::All | Node::Nothing | Node::Pattern(_) | Node::Filter(_) => false,
+    }
+}
+
+/// The result of looking for revisions in one repository.
+#[must_use]
+enum Outcome {
+    Found(Wanted),
+    /// The repository certainly has none of the revisions.
+    Absent,
+    Failed(Refusal),
+}
+
+/// Adds the commits to the snapshots, and returns the reasons why some are missing. A cursor's snapshots are not
+/// changed, as the first page has added the commits to them.
+pub(crate) fn add_commits(
+    past: &PastRevisions,
+    query: &Compiled,
+    request: &SearchRequest,
+    pinned: &mut Pinned,
+) -> Vec<Skipped> {
+    let allowance = allowance(query, request);
+    let mut lookup = Lookup { past, query, allowance: &allowance, gaps: Gaps::default() };
+    let wanted = lookup.commits(request, &pinned.snapshots);
+    let mut gaps = lookup.gaps;
+    let needs = match query.history {
+        Some(_) => Needs::Ancestors,
+        None if query.asks_for_definitions() => Needs::Definitions,
+        None => Needs::Files,
+    };
+    for (place, wanted) in wanted {
+        if request.cursor.is_some() {
+            let message = "the first page lacked this commit of these repositories; search again";
+            for one in &wanted {
+                gaps.add(SkipReason::IndexStale, message.to_owned(), &one.repository.name);
+            }
+            continue;
+        }
+        let shard = pinned.shards[place].number();
+        let refuse = &mut |repository: &RepositoryInfo, why| gaps.refuse(query, repository, why);
+        let base = (shard, &*pinned.snapshots[place]);
+        let snapshot = past.extend(base, &wanted, (&allowance, needs), refuse);
+        pinned.cursor.shards[place] = (shard, snapshot.state());
+        pinned.snapshots[place] = snapshot;
+    }
+    gaps.0
+}
+
+pub(crate) fn allowance(query: &Compiled, request: &SearchRequest) -> Allowance {
+    let time = query.options.timeout.unwrap_or(request.limits.deadline);
+    // A quarter of the time is left for searching.
+    let until = Instant::now() + time.min(request.limits.deadline) / 4 * 3;
+    Allowance::new(until, request.cancel.clone())
+}
+
+struct Lookup<'a> {
+    past: &'a PastRevisions,
+    query: &'a Compiled,
+    allowance: &'a Allowance,
+    gaps: Gaps,
+}
+
+impl Lookup<'_> {
+    /// Returns the commits to add, by the index of their snapshot.
+    fn commits(
+        &mut self,
+        request: &SearchRequest,
+        snapshots: &[Arc<Snapshot>],
+    ) -> BTreeMap<usize, Vec<Wanted>> {
+        let names = names(self.query);
+        let mut all: BTreeMap<usize, Vec<Wanted>> = BTreeMap::new();
+        if names.is_empty() {
+            return all;
+        }
+        // Each repository decides for itself, so that the answer does not depend on which others are on this node.
+        let lacks_name = |one: &Selected| {
+            !one.state.revisions.is_empty() && names.iter().any(|name| lacks(one, name))
+        };
+        let selected = selected(self.query, &request.visible, snapshots, lacks_name);
+        if selected.is_empty() {
+            return all;
+        }
+        if self.past.source.get().is_some_and(|source| !source.is_enabled()) {
+            for name in names.iter().filter(|name| is_past(name)) {
+                self.gaps.add(SkipReason::RevisionNotIndexed, TURNED_OFF.to_owned(), name);
+            }
+            return all;
+        }
+        if selected.len() > MAX_LOOKUPS {
+            let message = format!(
+                "a commit or tag that is not indexed is looked for in at most {MAX_LOOKUPS} \
+                 repositories; select fewer with `repo:`"
+            );
+            return self.refuse(message, &names);
+        }
+        let is_counted =
+            self.query.counted == Some(ValueOf::Revision) && names.len() <= MAX_COMMITS;
+        let (mut count, most) = (0, if is_counted { MAX_COUNTED_COMMITS } else { MAX_COMMITS });
+        for one in selected {
+            let wanted = match self.resolve(one, &names) {
+                Outcome::Found(wanted) => wanted,
+                Outcome::Absent => continue,
+                Outcome::Failed(why) => {
+                    self.gaps.refuse(self.query, &one.state.info, why);
+                    continue;
+                }
+            };
+            count += wanted.commits.len();
+            if count > most {
+                let message = format!(
+                    "at most {most} commits that are not indexed are searched at once; \
+                     select fewer repositories with `repo:`"
+                );
+                return self.refuse(message, &names);
+            }
+            all.entry(one.place).or_default().push(wanted);
+        }
+        if count > 0 && self.query.asks_for_changes() {
+            let message = "`author:` and dates of changes apply only to indexed revisions; leave \
+                them out, or search the history with `type:diff`";
+            return self.refuse(message.to_owned(), &names);
+        }
+        all
+    }
+
+    fn refuse(&mut self, message: String, names: &BTreeSet<&str>) -> BTreeMap<usize, Vec<Wanted>> {
+        names.iter().for_each(|name| self.gaps.add(SkipReason::MatchLimit, message.clone(), name));
+        BTreeMap::new()
+    }
+
+    /// Looks for the names that a repository has not indexed in its history.
+    fn resolve(&self, one: Selected, names: &BTreeSet<&str>) -> Outcome {
+        let Selected { snapshot, state, .. } = one;
+        let id = state.info.id;
+        // An index without a source has no history besides its revisions.
+        let Some(revisions) = self.past.source.get() else { return Outcome::Absent };
+        let indexed = state.revisions.iter().filter(|(name, _)| !snapshot.is_past(id, name));
+        let indexed = indexed.map(|(name, revision)| (name.clone(), revision.commit.clone()));
+        let (now, stop) = (ParseOptions::new(&Linguist).now_seconds(), || self.allowance.is_late());
+        let look_up = || {
+            if stop() {
+                return Err(String::new());
+            }
+            let source = revisions.open(&state.info, indexed.collect())?;
+            let mut commits = BTreeMap::new();
+            for name in names.iter().filter(|name| lacks(&one, name)) {
+                for wanted in PastRevision::meanings(name, now) {
+                    if let Some(commit) = source.resolve(&wanted, &stop)? {
+                        commits.insert((*name).to_owned(), commit);
+                        break;
+                    }
+                }
+            }
+            Ok(Wanted { repository: Arc::new(state.info.clone()), source, commits })
+        };
+        match look_up() {
+            Ok(wanted) if wanted.commits.is_empty() => Outcome::Absent,
+            Ok(wanted) => Outcome::Found(wanted),
+            Err(why) => Outcome::Failed(self.allowance.refusal(|| why)),
+        }
+    }
+}
+
+/// Returns whether a name is neither indexed in a repository, nor was added to it for an earlier page.
+fn lacks(repository: &Selected, name: &str) -> bool {
+    !repository.state.revisions.contains_key(name)
+}
+
+/// Returns the values of `rev:` that may name a commit. A plain name may be a tag that is not indexed. Most plain
+/// names are branches, so they are returned only if the query has `repo:`.
+fn names(query: &Compiled) -> BTreeSet<&str> {
+    let has_repository =
+        query.filters.iter().any(|one| matches!(one, CompiledFilter::Repository(_)));
+    let is_of_code = query.about == About::Code;
+    let names = query.filters.iter().filter_map(|filter| match filter {
+        CompiledFilter::Revision(_, name) if is_of_code => Some(name.as_str()),
+        _ => None,
+    });
+    let is_plain = |name: &str| name != "HEAD" && !name.contains(['*', '?', '{']);
+    names.filter(|name| is_past(name) || has_repository && is_plain(name)).collect()
+}
+
+#[derive(Default)]
+pub(crate) struct Gaps(pub(crate) Vec<Skipped>);
+
+impl Gaps {
+    fn add(&mut self, reason: SkipReason, message: String, item: &str) {
+        match self.0.iter_mut().find(|known| known.message == message) {
+            Some(known) if known.items.len() >= SKIPPED_ITEMS => {}
+            Some(known) => known.items.push(item.to_owned()),
+            None => self.0.push(Skipped { reason, message, items: vec![item.to_owned()] }),
+        }
+    }
+
+    pub(crate) fn refuse(&mut self, query: &Compiled, repository: &RepositoryInfo, why: Refusal) {
+        let (reason, message) = match why {
+            Refusal::Late if query.history.is_some() => {
+                (SkipReason::ShardTimeout, LONG_HISTORY.to_owned())
+            }
+            Refusal::Late => (SkipReason::ShardTimeout, PENDING.to_owned()),
+            Refusal::TooLarge => (
+                SkipReason::MatchLimit,
+                format!(
+                    "more than {} MiB of the files at this commit are in no indexed revision; \
+                     select fewer repositories, or index a tag near the commit",
+                    MAX_SEARCH_BYTES >> 20
+                ),
+            ),
+            Refusal::Unreadable(why) => (
+                SkipReason::ShardUnavailable,
+                format!("this revision cannot be searched in these repositories: {why}"),
+            ),
+        };
+        self.add(reason, message, &repository.name);
+    }
+}

@@ -1,0 +1,190 @@
+//! Selects the shards of a search and their states: the current ones, or those of a cursor.
+
+use std::sync::Arc;
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::document::RepositoryId;
+use crate::query::About;
+use crate::query::tree::{Filter, Node};
+use crate::search::compile::parsed::ParsedQuery;
+use crate::search::compile::query::{Compiled, history_kind};
+use crate::search::paging::cursor::Cursor;
+use crate::search::results::response::{
+    EVERY_ACCOUNT, SearchError, SearchRequest, SkipReason, Skipped, Visible,
+};
+use crate::search::verify::window_size::Growth;
+use crate::shard::past::PastRevisions;
+use crate::shard::{Shard, Snapshot};
+
+/// Changes the hash in a cursor if its search has enlarged the first window. An earlier release would count positions in
+/// other windows, and thus refuses the cursor.
+pub(crate) const ENLARGED: u64 = 1;
+
+/// Shards in fixed states, and the position in the results to begin at.
+pub(crate) struct Pinned {
+    pub(crate) shards: Vec<Arc<Shard>>,
+    /// One for each of `shards`.
+    pub(crate) snapshots: Vec<Arc<Snapshot>>,
+    pub(crate) cursor: Cursor,
+    /// Requested shards that are not open.
+    pub(crate) closed: Vec<u32>,
+    pub(crate) growth: Growth,
+    /// Whether the first page was found in an enlarged window.
+    pub(crate) is_enlarged: bool,
+}
+
+/// Selects the open shards that a request is for; `count` is the total number of shards.
+pub(crate) fn pin(
+    open: &[Arc<Shard>],
+    count: u32,
+    request: &SearchRequest,
+    query: &Compiled,
+    past: &PastRevisions,
+) -> Result<Pinned, SearchError> {
+    let is_of_history = query.history.is_some();
+    let is_asked = |number: u32| match &request.shards {
+        Some(asked) => asked.contains(&number),
+        None => true,
+    };
+    let shards: Vec<_> = open.iter().filter(|shard| is_asked(shard.number())).cloned().collect();
+    let mut pinned = match &request.cursor {
+        Some(text) => at_cursor(&shards, text, request, is_of_history, count, past)?,
+        None => at_current_states(shards, count, request, is_of_history),
+    };
+    let visible = hash_of_visible(&request.visible, query.about, &pinned.snapshots);
+    if pinned.cursor.visible.is_some_and(|before| Some(before) != visible) {
+        return Err(SearchError::ExpiredCursor);
+    }
+    pinned.cursor.visible = visible;
+    Ok(pinned)
+}
+
+/// Hashes the part of the visible set that applies to the snapshots. The rest differs between nodes, and grows with
+/// each new repository.
+fn hash_of_visible(visible: &Visible, about: About, snapshots: &[Arc<Snapshot>]) -> Option<u64> {
+    let Visible::Only(ids) = visible else { return None };
+    let add = |sum: u64, id: &RepositoryId| sum.wrapping_add(xxh3_64(id.0.as_bytes()));
+    if about.is_of_accounts() && !ids.contains(&EVERY_ACCOUNT) {
+        // The set also names single accounts, which a snapshot does not list.
+        return Some(ids.iter().fold(0, add));
+    }
+    let searched = snapshots.iter().flat_map(|snapshot| snapshot.infos.keys());
+    Some(searched.filter(|id| ids.contains(id)).fold(0, add))
+}
+
+fn at_current_states(
+    shards: Vec<Arc<Shard>>,
+    count: u32,
+    request: &SearchRequest,
+    is_of_history: bool,
+) -> Pinned {
+    let current = if is_of_history { Shard::commit_view } else { Shard::snapshot };
+    let snapshots: Vec<_> = shards.iter().map(|shard| current(shard)).collect();
+    let states = shards.iter().zip(&snapshots);
+    // A query that several searches share keeps doubling its windows: they are small anyway, and a node of an earlier
+    // release may receive its cursors.
+    let doubles = request.share > 1 || is_of_history;
+    let growth = if doubles { Growth::Double } else { Growth::Quarter };
+    let cursor = Cursor {
+        request: hash(request, is_of_history, count, growth),
+        share: request.share.max(1),
+        window: 0,
+        within: 0,
+        shards: states.map(|(shard, snapshot)| (shard.number(), snapshot.state())).collect(),
+        visible: None,
+    };
+    let is_open = |number: &u32| shards.iter().any(|shard| shard.number() == *number);
+    let mut closed: Vec<u32> = request.shards.iter().flatten().copied().collect();
+    closed.retain(|number| !is_open(number));
+    closed.sort_unstable();
+    closed.dedup();
+    Pinned { shards, snapshots, cursor, closed, growth, is_enlarged: false }
+}
+
+pub(crate) fn not_open(closed: &[u32]) -> Skipped {
+    Skipped {
+        reason: SkipReason::ShardUnavailable,
+        message: "parts of the index are not held by the node that was asked for them".to_owned(),
+        items: closed.iter().map(|number| format!("shard {number}")).collect(),
+    }
+}
+
+/// Selects the shards and the states that a cursor contains.
+fn at_cursor(
+    shards: &[Arc<Shard>],
+    text: &str,
+    request: &SearchRequest,
+    is_of_history: bool,
+    count: u32,
+    past: &PastRevisions,
+) -> Result<Pinned, SearchError> {
+    let cursor = Cursor::decode(text).ok_or(SearchError::BadCursor)?;
+    let growth = growth_of(&cursor, request, is_of_history, count).ok_or(SearchError::BadCursor)?;
+    let found = cursor.shards.iter().map(|(number, state)| {
+        let shard = shards.iter().find(|shard| shard.number() == *number)?;
+        let snapshot = match is_of_history {
+            true => shard.commit_view_in(*state),
+            false => shard.snapshot_in(*state),
+        };
+        let snapshot = snapshot.or_else(|| past.snapshot_in(*number, *state));
+        Some((Arc::clone(shard), snapshot?))
+    });
+    let found: Option<Vec<_>> = found.collect();
+    let (shards, snapshots) = found.ok_or(SearchError::ExpiredCursor)?.into_iter().unzip();
+    let is_enlarged = cursor.request != hash(request, is_of_history, count, growth);
+    Ok(Pinned { shards, snapshots, cursor, closed: Vec::new(), growth, is_enlarged })
+}
+
+/// Returns a hash of the settings that the results depend on.
+fn hash(request: &SearchRequest, is_of_history: bool, count: u32, growth: Growth) -> u64 {
+    // Nodes compare this hash, so one of an earlier release is not asked for a query that it would misread.
+    let history = match is_of_history {
+        true if needs_ancestry(&request.query) => "\0history\0ancestry",
+        true => "\0history",
+        false if ParsedQuery::new(&request.query).has_structure() => "\0structure",
+        false => "",
+    };
+    let growth = if growth == Growth::Quarter { "\0quarter" } else { "" };
+    xxh3_64(format!("{}\0{}\0{count}{history}{growth}", request.query, request.facets).as_bytes())
+}
+
+/// Returns whether a query names a past commit, or excludes what may be a tag that is not indexed. Earlier releases
+/// treat such a revision as empty.
+fn needs_ancestry(query: &str) -> bool {
+    fn needs(node: &Node, is_negated: bool) -> bool {
+        match node {
+            Node::And(children) | Node::Or(children) => {
+                children.iter().any(|child| needs(child, is_negated))
+            }
+            Node::Not(child) => needs(child, !is_negated),
+            Node::Filter(Filter::Revision(_)) => is_negated,
+            Node::All | Node::Nothing | Node::Pattern(_) | Node::Filter(_) => false,
+        }
+    }
+    let parsed = ParsedQuery::new(query);
+    parsed.names_past_revision()
+        || parsed.names_repositories()
+            && parsed.query().is_ok_and(|query| needs(&query.root, false))
+}
+
+/// Returns how the windows of a cursor's search grow, or `None` if the cursor is of another request.
+fn growth_of(
+    cursor: &Cursor,
+    request: &SearchRequest,
+    is_of_history: bool,
+    count: u32,
+) -> Option<Growth> {
+    let fits = |growth: &Growth| {
+        [0, ENLARGED].contains(&(cursor.request ^ hash(request, is_of_history, count, *growth)))
+    };
+    [Growth::Quarter, Growth::Double].into_iter().find(fits)
+}
+
+/// Returns whether a search for this request in `count` shards made the cursor. This is false for the cursor of an
+/// earlier version that ran a history query as a code search.
+pub fn is_cursor_of(cursor: &str, request: &SearchRequest, count: u32) -> bool {
+    let is_of_history = history_kind(&request.query).is_some();
+    Cursor::decode(cursor)
+        .is_some_and(|cursor| growth_of(&cursor, request, is_of_history, count).is_some())
+}

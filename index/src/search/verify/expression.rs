@@ -1,0 +1,111 @@
+//! Searches for a regular expression of a query within the time limit.
+
+use std::sync::OnceLock;
+
+use regex_automata::Input;
+use regex_automata::meta::Regex;
+use regex_syntax::hir::{Hir, HirKind};
+
+use super::interruptible::Interruptible;
+use crate::query::QueryError;
+use crate::query::regex::compile_syntax;
+use crate::query::tree::Pattern;
+use crate::search::compile::ascii::for_ascii_texts;
+use crate::search::running::pace::{Pace, Stopped};
+
+/// Maximum work, in bytes times [`weight`], between two checks of the clock. In the worst case, it takes some tenths of
+/// a second.
+const UNCHECKED_WORK: usize = 1 << 24;
+/// Minimum number of bytes between two checks of the clock, however slow the expression is.
+const SHORTEST_STEP: usize = 4 << 10;
+/// Usual speed of a search, relative to the worst case.
+const USUAL_SPEED: usize = 64;
+
+pub(crate) struct Expression {
+    /// A smaller automaton for ASCII texts. If there is one, `regex` is compiled only for the first other text.
+    ascii: Option<Regex>,
+    regex: OnceLock<Option<Regex>>,
+    syntax: Hir,
+    weight: usize,
+    /// Compiled for long texts on first use; `None` inside if that fails.
+    interruptible: OnceLock<Option<Interruptible>>,
+}
+
+impl Expression {
+    pub(crate) fn new(pattern: &Pattern, syntax: Hir) -> Result<Self, QueryError> {
+        let compile = |syntax: &Hir| compile_syntax(syntax, pattern.position.clone());
+        let (ascii, regex) = match for_ascii_texts(&syntax) {
+            Some(narrowed) => (Some(compile(&narrowed)?), OnceLock::new()),
+            None => (None, OnceLock::from(Some(compile(&syntax)?))),
+        };
+        Ok(Self { ascii, regex, weight: weight(&syntax), syntax, interruptible: OnceLock::new() })
+    }
+
+    /// Returns whether the automaton for ASCII applies to a text.
+    pub(crate) fn takes_as_ascii(&self, text: &[u8]) -> bool {
+        self.ascii.is_some() && text.is_ascii()
+    }
+
+    /// The error cannot occur: [`for_ascii_texts`] accepts only patterns far below the size limit.
+    fn regex(&self, is_ascii: bool) -> Result<&Regex, Stopped> {
+        let whole = || self.regex.get_or_init(|| compile_syntax(&self.syntax, 0..0).ok()).as_ref();
+        self.ascii.as_ref().filter(|_| is_ascii).or_else(whole).ok_or(Stopped)
+    }
+
+    /// Returns how many bytes of a long text can be searched without a check of the clock, at most `most`.
+    pub(crate) fn step(&self, most: usize) -> usize {
+        // Half of the work, as the search reads beyond these bytes, to the end of a line or of a match.
+        (UNCHECKED_WORK / 2 / self.weight).clamp(SHORTEST_STEP, most)
+    }
+
+    /// `is_ascii` is the result of [`Self::takes_as_ascii`], which a caller computes once for all matches in a text.
+    #[inline]
+    pub(crate) fn find_at(
+        &self,
+        (text, is_ascii): (&[u8], bool),
+        from: usize,
+        pace: &Pace,
+    ) -> Result<Option<(usize, usize)>, Stopped> {
+        let work = (text.len() - from).saturating_mul(self.weight);
+        if work > UNCHECKED_WORK
+            && let Some(interruptible) = self.interruptible()
+        {
+            return interruptible.find_at(text, from, pace);
+        }
+        pace.take(work / USUAL_SPEED)?;
+        let found = self.regex(is_ascii)?.find(Input::new(text).range(from..));
+        Ok(found.map(|found| (found.start(), found.end())))
+    }
+
+    pub(crate) fn is_match(&self, text: &[u8], pace: &Pace) -> Result<bool, Stopped> {
+        let work = text.len().saturating_mul(self.weight);
+        if work > UNCHECKED_WORK {
+            return Ok(self.find_at((text, false), 0, pace)?.is_some());
+        }
+        pace.take(work / USUAL_SPEED)?;
+        Ok(self.regex(self.takes_as_ascii(text))?.is_match(text))
+    }
+
+    /// Returns the slower, interruptible search for texts in which an ordinary one could take long.
+    #[cold]
+    fn interruptible(&self) -> Option<&Interruptible> {
+        self.interruptible.get_or_init(|| Interruptible::new(&self.syntax)).as_ref()
+    }
+}
+
+/// Estimates how many states of the automaton can be active at once, which is the maximum number of steps per byte.
+fn weight(syntax: &Hir) -> usize {
+    match syntax.kind() {
+        HirKind::Empty | HirKind::Look(_) | HirKind::Class(_) => 1,
+        HirKind::Literal(literal) => literal.0.len(),
+        HirKind::Capture(capture) => weight(&capture.sub),
+        HirKind::Repetition(repetition) => {
+            let copies = repetition.max.unwrap_or(repetition.min.saturating_add(1)).max(1);
+            let copies = usize::try_from(copies).unwrap_or(usize::MAX);
+            weight(&repetition.sub).saturating_add(1).saturating_mul(copies)
+        }
+        HirKind::Concat(all) | HirKind::Alternation(all) => {
+            all.iter().map(weight).fold(1, usize::saturating_add)
+        }
+    }
+}

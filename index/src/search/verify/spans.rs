@@ -1,0 +1,183 @@
+//! Searches a content for a pattern that crosses lines, reading only the pieces that its matches can touch.
+//!
+//! A *span* is a range of pieces around [anchors](crate::plan::Runs). No match lies outside of the spans or includes
+//! the line feed at the end of one, so searching each span separately finds the matches of the whole content.
+
+use std::ops::Range;
+
+use super::scan::Scan;
+use super::verifier::{AtomMatches, Interrupted, Verifier};
+use crate::plan::{Borders, RunSet, Runs, States};
+use crate::segment::tables::Blob;
+
+/// A span that would grow by more pieces at once takes all that remain on that side. Examining them first would
+/// decompress them twice.
+const MAX_GROWTH: u32 = 4;
+
+impl<'a> Verifier<'a> {
+    /// Finds the matches of an atom in a content whose pieces end with lines.
+    pub(crate) fn scan_spans(
+        &mut self,
+        number: usize,
+        segment: u32,
+        blob: u32,
+        found: &mut AtomMatches,
+    ) -> Result<(), Interrupted> {
+        let (atom, view) = (&self.query.atoms[number], &self.segments[segment as usize].view);
+        let record = view.blobs.get(blob);
+        let all = record.piece_range();
+        let length = |pieces: Range<u32>| pieces.map(|it| view.pieces.get(it).length).sum::<u32>();
+        let (mut from, mut offset) = (all.start, 0);
+        while let Some(span) = self.next_span(number, segment, &record, from)? {
+            offset += length(from..span.start);
+            let (first, end) = (view.pieces.get(span.start), offset + length(span.clone()));
+            let scan = Scan { atom, number, offset, line: first.line, last: span.end == all.end };
+            if span.len() == 1 {
+                let slot = self.load(segment, first.unit)?;
+                scan.run(self.slice(slot, segment, &first)?, found, self.keep_hits, &self.pace)?;
+            } else if span == all {
+                self.load_whole(segment, blob)?;
+                scan.run(&self.whole, found, self.keep_hits, &self.pace)?;
+            } else {
+                let text = self.text(segment, &record, offset..end)?;
+                scan.run(&text, found, self.keep_hits, &self.pace)?;
+            }
+            (from, offset) = (span.end, end);
+        }
+        Ok(())
+    }
+
+    /// Returns the next span of a content whose pieces end with lines. `from` is its first piece, or the end of the
+    /// previous span.
+    pub(crate) fn next_span(
+        &mut self,
+        number: usize,
+        segment: u32,
+        blob: &Blob,
+        from: u32,
+    ) -> Result<Option<Range<u32>>, Interrupted> {
+        let (candidates, end) = (&self.segments[segment as usize], blob.piece_range().end);
+        let Some(runs) = &self.query.atoms[number].runs else {
+            let may_hold =
+                |piece| candidates.may_hold(number, candidates.view.pieces.get(piece).unit);
+            return Ok((from..end).any(may_hold).then_some(from..end));
+        };
+        let anchors = candidates.anchors(number);
+        let mut pieces = Pieces { verifier: self, number, segment, runs, anchors, end };
+        match &runs.borders {
+            Some(borders) => {
+                let (before, after) = runs.line_feeds_around(anchors, borders);
+                Grower { pieces, borders, before, after }.span(from)
+            }
+            None => {
+                for piece in from..end {
+                    if pieces.is_candidate(piece) && pieces.has_anchor(piece)? {
+                        return Ok(Some(from..end));
+                    }
+                }
+                Ok(None)
+            }
+        }
+    }
+}
+
+/// The pieces of one content, up to `end`.
+struct Pieces<'v, 'a> {
+    verifier: &'v mut Verifier<'a>,
+    number: usize,
+    segment: u32,
+    runs: &'a Runs,
+    anchors: RunSet,
+    end: u32,
+}
+
+impl Pieces<'_, '_> {
+    fn text(&mut self, piece: u32) -> Result<&[u8], Interrupted> {
+        let piece = self.verifier.segments[self.segment as usize].view.pieces.get(piece);
+        let slot = self.verifier.load(self.segment, piece.unit)?;
+        self.verifier.slice(slot, self.segment, &piece)
+    }
+
+    fn is_candidate(&self, piece: u32) -> bool {
+        let candidates = &self.verifier.segments[self.segment as usize];
+        candidates.may_hold(self.number, candidates.view.pieces.get(piece).unit)
+    }
+
+    fn has_anchor(&mut self, piece: u32) -> Result<bool, Interrupted> {
+        let (runs, anchors) = (self.runs, self.anchors);
+        Ok(runs.may_be_in(anchors, self.text(piece)?))
+    }
+}
+
+/// Grows a span from an anchor across the borders that a match may cross.
+struct Grower<'v, 'a> {
+    pieces: Pieces<'v, 'a>,
+    borders: &'a Borders,
+    /// The line feeds of the pattern that can precede an anchor, and those that can follow one.
+    before: States,
+    after: States,
+}
+
+impl Grower<'_, '_> {
+    fn span(&mut self, from: u32) -> Result<Option<Range<u32>>, Interrupted> {
+        let Some(anchor) = self.next_anchor(from, from)? else { return Ok(None) };
+        let start = self.start(anchor, from)?;
+        let mut end = self.end(anchor)?;
+        // A match of a later anchor can reach back into this span.
+        while self.before != 0
+            && let Some(next) = self.next_anchor(end, end - 1)?
+            && self.start(next, end - 1)? < end
+        {
+            end = self.end(next)?;
+        }
+        Ok(Some(start..end))
+    }
+
+    /// Returns the first candidate at or after `from`. One whose neighbours down to `least` would have to be read is
+    /// confirmed first.
+    fn next_anchor(&mut self, from: u32, least: u32) -> Result<Option<u32>, Interrupted> {
+        for piece in from..self.pieces.end {
+            if !self.pieces.is_candidate(piece) {
+                continue;
+            }
+            let is_open = piece > least && self.may_enter(piece, self.before)?
+                || piece + 1 < self.pieces.end && self.may_leave(piece, self.after)?;
+            if !is_open || self.pieces.has_anchor(piece)? {
+                return Ok(Some(piece));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the first piece that the matches of an anchor can touch, but not one before `least`.
+    fn start(&mut self, anchor: u32, least: u32) -> Result<u32, Interrupted> {
+        let mut start = anchor;
+        while start > least
+            && self.may_enter(start, self.before)?
+            && self.may_leave(start - 1, self.before)?
+        {
+            start = if anchor - start < MAX_GROWTH { start - 1 } else { least };
+        }
+        Ok(start)
+    }
+
+    /// Returns the end of the pieces that the matches of an anchor can touch.
+    fn end(&mut self, anchor: u32) -> Result<u32, Interrupted> {
+        let mut end = anchor + 1;
+        while end < self.pieces.end
+            && self.may_leave(end - 1, self.after)?
+            && self.may_enter(end, self.after)?
+        {
+            end = if end - anchor <= MAX_GROWTH { end + 1 } else { self.pieces.end };
+        }
+        Ok(end)
+    }
+
+    fn may_enter(&mut self, piece: u32, line_feeds: States) -> Result<bool, Interrupted> {
+        Ok(line_feeds != 0 && self.borders.may_enter(self.pieces.text(piece)?, line_feeds))
+    }
+
+    fn may_leave(&mut self, piece: u32, line_feeds: States) -> Result<bool, Interrupted> {
+        Ok(line_feeds != 0 && self.borders.may_leave(self.pieces.text(piece)?, line_feeds))
+    }
+}

@@ -1,0 +1,366 @@
+//! Narrows the matches of an atom by the structure of the file, and finds the values that they capture.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use aeterna_syntax::structure::{Regions, Shape, Unparsed};
+use regex_automata::meta::Regex;
+use regex_automata::{Anchored, Input, PatternID};
+
+use super::matches::Matches;
+use super::scan::Scan;
+use super::verifier::{AtomMatches, Interrupted, Verified, Verifier};
+use crate::query::regex::{compile_with_groups, syntax};
+use crate::query::{RegionSet, ValueOf, ValueTerm};
+use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::compile::query::{Atom, Compiled, CompiledFilter};
+use crate::search::results::response::{
+    FacetValue, Match, MatchKind, SearchError, SkipReason, Skipped,
+};
+use crate::search::running::shared::Running;
+use crate::shard::owners::Owners;
+
+/// Longer values are cut, so that they fit into a query.
+const MAX_VALUE_BYTES: usize = 200;
+/// Steps, as counted by `Pace`, for each byte of a match whose groups are searched.
+const CAPTURE_STEPS: usize = 64;
+/// A file with more matches of a refined atom ends the search, as all are held in memory.
+const MAX_MATCHES: usize = 1 << 22;
+
+/// What an atom needs beyond a search in the text.
+#[derive(Default)]
+pub(crate) struct Refinement {
+    pub(crate) regions: Option<RegionSet>,
+    /// Replaces the search in the text.
+    pub(crate) shape: Option<Shape>,
+    groups: Option<Regex>,
+    /// The groups or variables to look at, each with the value that it must have. One without a value is counted.
+    values: Vec<(ValueOf, Option<String>)>,
+}
+
+impl Refinement {
+    pub(crate) fn narrows(&self) -> bool {
+        self.regions.is_some()
+            || self.shape.is_some()
+            || self.values.iter().any(|one| one.1.is_some())
+    }
+}
+
+/// Returns the values of a result of a query with `select:value.…`, each with its number of matches. [`Match`] cannot
+/// gain a field without breaking its users, so they are stored as JSON in [`Match::description`].
+pub fn values_of(found: &Match) -> Option<Vec<FacetValue>> {
+    let has_values = found.kind != MatchKind::Repository && found.description.starts_with('[');
+    has_values.then(|| serde_json::from_str(&found.description).ok()).flatten()
+}
+
+impl Compiled {
+    /// Attaches each group or variable to the first pattern that has it.
+    pub(crate) fn select_values(&mut self, terms: Vec<ValueTerm>) -> Result<(), SearchError> {
+        for ValueTerm { of, equal, position } in terms {
+            let refused = |message: String| SearchError::Query {
+                code: "no-such-value".to_owned(),
+                message,
+                position: Some((position.start, position.end)),
+                rewrite: None,
+            };
+            if equal.is_none() && self.counted.replace(of.clone()).is_some() {
+                return Err(refused("matches are counted by one value at a time".to_owned()));
+            }
+            let what = match &of {
+                ValueOf::Owner | ValueOf::Revision => continue,
+                ValueOf::Group(number) => {
+                    format!("group {number}; put parentheses in a /regular expression/")
+                }
+                ValueOf::Name(name) => format!("variable or named group `{name}`"),
+            };
+            let mut atoms = self.atoms.iter_mut().filter(|atom| atom.positive && atom.in_content);
+            let is_attached = atoms.try_fold(false, |is_done, atom| {
+                Ok::<_, SearchError>(is_done || attach(atom, &of, equal.as_ref())?)
+            })?;
+            if !is_attached {
+                return Err(refused(format!("the query has no {what}")));
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn asks_for_owners(&self) -> bool {
+        self.counted == Some(ValueOf::Owner) || self.atoms.iter().any(|atom| atom.owner.is_some())
+    }
+}
+
+/// Returns the variables or groups of an atom, as `select:value.` names them.
+pub(crate) fn captures(atom: &Atom) -> Vec<String> {
+    match atom.refinement.as_ref().and_then(|refinement| refinement.shape.as_ref()) {
+        Some(shape) => shape.variables().map(|name| format!("${name}")).collect(),
+        None => {
+            let groups = syntax(&atom.pattern).map(|it| it.properties().explicit_captures_len());
+            (1..=groups.unwrap_or(0)).map(|number| number.to_string()).collect()
+        }
+    }
+}
+
+/// Returns whether the atom has the value.
+fn attach(atom: &mut Atom, of: &ValueOf, equal: Option<&String>) -> Result<bool, SearchError> {
+    let shape = atom.refinement.as_ref().and_then(|refinement| refinement.shape.as_ref());
+    let (mut of, mut groups) = (of.clone(), None);
+    let has_value = match (shape, &of) {
+        (_, ValueOf::Group(0)) => true,
+        (Some(shape), ValueOf::Name(name)) => shape.variables().any(|other| other == name),
+        (Some(_), _) => false,
+        (None, _) => {
+            let regex =
+                compile_with_groups(&syntax(&atom.pattern)?, atom.pattern.position.clone())?;
+            let info = groups.insert(regex).group_info();
+            if let ValueOf::Name(name) = &of {
+                of = ValueOf::Group(info.to_index(PatternID::ZERO, name).unwrap_or(usize::MAX));
+            }
+            matches!(of, ValueOf::Group(number) if number < info.group_len(PatternID::ZERO))
+        }
+    };
+    if has_value {
+        let refinement = atom.refinement.get_or_insert_default();
+        refinement.groups = groups.or(refinement.groups.take());
+        refinement.values.push((of, equal.cloned()));
+    }
+    Ok(has_value)
+}
+
+/// The range of a match, and those of [`Refinement::values`].
+type Captured = (Range<usize>, Vec<Range<usize>>);
+
+impl Verifier<'_> {
+    /// Returns all matches of an atom whose refinement narrows them.
+    pub(crate) fn narrowed(
+        &mut self,
+        number: usize,
+        (segment, document): (u32, u32),
+    ) -> Result<AtomMatches, Interrupted> {
+        let ranges =
+            self.captured(number, (segment, document))?.into_iter().map(|(range, _)| range);
+        let mut found = AtomMatches::default();
+        let scan = Scan { atom: &self.query.atoms[number], number, offset: 0, line: 0, last: true };
+        scan.record(
+            &self.whole,
+            side_by_side(ranges.collect()),
+            &mut found,
+            usize::MAX,
+            &self.pace,
+        )?;
+        Ok(found)
+    }
+
+    /// Returns the matches that the atom's refinement accepts. The text up to their lines is then in `whole`.
+    fn captured(
+        &mut self,
+        number: usize,
+        (segment, document): (u32, u32),
+    ) -> Result<Vec<Captured>, Interrupted> {
+        let (atom, candidates) = (&self.query.atoms[number], &self.segments[segment as usize]);
+        let record = candidates.view.documents.get(document);
+        let is_omitted = candidates.view.blobs.get(record.blob).omitted != 0;
+        let Some(refinement) = atom.refinement.as_ref().filter(|_| !is_omitted) else {
+            return Ok(Vec::new());
+        };
+        let language = candidates.loaded.segment.languages.get(usize::from(record.language));
+        let language = language.copied().flatten();
+        let is_of_lines = refinement.shape.is_none() && !atom.plan.crosses_lines;
+        let end = self.load_start(
+            (number, segment, record.blob),
+            is_of_lines && Regions::are_sequential(language),
+        )?;
+        let text = self.whole.as_slice();
+        let stop = || !self.pace.go_on();
+        let unparsed = |why: Unparsed| match why {
+            Unparsed::Stopped => Err(Interrupted::Budget),
+            _ => {
+                candidates.unparsed.lock().insert((why, document));
+                Ok(Vec::new())
+            }
+        };
+        let mut all: Vec<Captured> = Vec::new();
+        if let Some(shape) = &refinement.shape {
+            let names = refinement.values.iter().map(|(of, _)| match of {
+                ValueOf::Name(name) => name.as_str(),
+                _ => "",
+            });
+            let found = match shape.find((language, text), &Vec::from_iter(names), &stop) {
+                Ok(found) => found,
+                Err(why) => return unparsed(why),
+            };
+            if found.has_gaps {
+                unparsed(Unparsed::SyntaxError)?;
+            }
+            all.extend(found.matches.into_iter().map(|one| (one.range, one.variables)));
+        } else {
+            let matches = Matches::new(atom, text, &self.pace).take(MAX_MATCHES);
+            let matches = matches.take_while(|(start, _)| *start < end);
+            all.extend(matches.map(|(start, end)| (start..end, Vec::new())));
+        }
+        if all.len() >= MAX_MATCHES {
+            return unparsed(Unparsed::TooComplex);
+        }
+        if let (Some(wanted), Some((last, _))) = (refinement.regions, all.last()) {
+            let regions = match Regions::of(language, text, last.start, &stop) {
+                Ok(regions) => regions,
+                Err(why) => return unparsed(why),
+            };
+            all.retain(|(range, _)| wanted.contains(regions.at(range.start)));
+        }
+        let mut groups = refinement.groups.as_ref().map(|regex| (regex, regex.create_captures()));
+        for (range, values) in &mut all {
+            if let Some((regex, captures)) = &mut groups {
+                self.pace.take(range.len().saturating_mul(CAPTURE_STEPS))?;
+                let input = Input::new(text).range(range.clone()).anchored(Anchored::Yes);
+                regex.search_captures(&input, captures);
+            }
+            values.resize(refinement.values.len(), 0..0);
+            for ((of, _), value) in refinement.values.iter().zip(values) {
+                match (of, &groups) {
+                    (ValueOf::Group(0), _) => *value = range.clone(),
+                    (ValueOf::Group(number), Some((_, captures))) => {
+                        *value = captures.get_group(*number).map_or(0..0, |span| span.range());
+                    }
+                    _ => {}
+                }
+            }
+        }
+        all.retain(|(_, values)| {
+            refinement.values.iter().zip(values).all(|((_, equal), value)| {
+                equal.as_ref().is_none_or(|equal| *equal == value_of(&text[value.clone()]))
+            })
+        });
+        if self.pace.has_run_out() { Err(Interrupted::Budget) } else { Ok(all) }
+    }
+
+    /// Loads a content into `whole`, and returns the offset from which the atom has no matches. If `may_stop`, the
+    /// text ends one piece after that offset, so that no match touches its end.
+    fn load_start(
+        &mut self,
+        (number, segment, blob): (usize, u32, u32),
+        may_stop: bool,
+    ) -> Result<usize, Interrupted> {
+        let candidates = &self.segments[segment as usize];
+        let (record, pieces) = (candidates.view.blobs.get(blob), &candidates.view.pieces);
+        let all = record.piece_range();
+        let may_hold = |piece: &u32| candidates.may_hold(number, pieces.get(*piece).unit);
+        let needed = all.clone().rfind(may_hold).map_or(all.start, |last| last + 1);
+        if !may_stop || record.cut_line || needed + 1 >= all.end {
+            return self.load_whole(segment, blob).map(|()| usize::MAX);
+        }
+        self.load_pieces(segment, all.start..needed + 1)?;
+        Ok(self.whole.len() - pieces.get(needed).length as usize)
+    }
+
+    /// Counts the matches in a document by the group or variable that the query selects.
+    fn count_captured(&mut self, place: (u32, u32)) -> Result<BTreeMap<String, u64>, Interrupted> {
+        let mut counts = BTreeMap::new();
+        for (number, atom) in self.query.atoms.iter().enumerate() {
+            let mut values = atom.refinement.iter().flat_map(|refinement| &refinement.values);
+            let Some(counted) = values.position(|(_, equal)| equal.is_none()) else { continue };
+            for (_, values) in self.captured(number, place)? {
+                *counts.entry(value_of(&self.whole[values[counted].clone()])).or_default() += 1;
+            }
+        }
+        Ok(counts)
+    }
+}
+
+impl Running<'_> {
+    /// Adds the values that `select:value.…` asks for to a result.
+    pub(crate) fn describe_values(
+        &self,
+        verifier: &mut Verifier,
+        verified: &Verified,
+        result: &mut Match,
+    ) -> Result<(), Interrupted> {
+        let segment = &self.segments[verified.segment as usize];
+        // A file that its path or the qualifiers select counts once.
+        let whole = |value: &str| (value.to_owned(), verified.count.max(1));
+        let counts: BTreeMap<String, u64> = match &self.query.counted {
+            None => return Ok(()),
+            Some(ValueOf::Owner) => {
+                let mut counts = BTreeMap::new();
+                if let Owners::Read(owners) =
+                    segment.snapshot.owners(self.repository_of(verified))?
+                {
+                    counts.extend(owners.of(&result.path).into_iter().map(whole));
+                }
+                if counts.is_empty() { BTreeMap::from([whole("")]) } else { counts }
+            }
+            Some(ValueOf::Revision) => {
+                let filters = self.query.filters.iter().zip(&segment.filters);
+                let names = filters.filter_map(|(filter, passing)| match filter {
+                    CompiledFilter::Revision(_, name) if passing.contains(verified.document) => {
+                        Some(whole(name))
+                    }
+                    _ => None,
+                });
+                names.collect()
+            }
+            Some(_) => verifier.count_captured((verified.segment, verified.document))?,
+        };
+        let values =
+            Vec::from_iter(counts.into_iter().map(|(value, count)| FacetValue { value, count }));
+        // Serialising strings and numbers cannot fail.
+        result.description = serde_json::to_string(&values).unwrap_or_default();
+        Ok(())
+    }
+}
+
+/// Returns a captured text on one line, so that values differ by more than their formatting.
+fn value_of(bytes: &[u8]) -> String {
+    let start = String::from_utf8_lossy(&bytes[..bytes.len().min(16 * MAX_VALUE_BYTES)]);
+    let mut value = Vec::from_iter(start.split_whitespace()).join(" ");
+    if value.len() > MAX_VALUE_BYTES {
+        value.truncate(value.floor_char_boundary(MAX_VALUE_BYTES));
+        value.push('…');
+    }
+    value
+}
+
+/// Removes the overlaps of nested matches, which come after the match around them. The outermost match is cut into one
+/// piece for each match in it.
+fn side_by_side(ranges: Vec<Range<usize>>) -> Vec<(usize, usize)> {
+    let (mut pieces, mut ranges) = (Vec::new(), ranges.into_iter().peekable());
+    while let Some(outer) = ranges.next() {
+        if ranges.peek().is_none_or(|next| next.start >= outer.end) {
+            pieces.push((outer.start, outer.end));
+            continue;
+        }
+        let mut cuts = std::collections::BTreeSet::from([outer.start, outer.end]);
+        while let Some(inner) = ranges.next_if(|inner| inner.start < outer.end) {
+            if !cuts.insert(inner.start) {
+                cuts.insert(inner.end);
+            }
+        }
+        pieces.extend(cuts.iter().copied().zip(cuts.iter().copied().skip(1)));
+    }
+    pieces
+}
+
+/// Counts the files that could not be parsed, by reason.
+pub(crate) fn reason(segments: &[SegmentCandidates]) -> Option<Skipped> {
+    let mut counts = BTreeMap::<Unparsed, u64>::new();
+    for segment in segments {
+        segment.unparsed.lock().iter().for_each(|(why, _)| *counts.entry(*why).or_default() += 1);
+    }
+    (!counts.is_empty()).then(|| Skipped {
+        reason: SkipReason::FileNotIndexed,
+        message:
+            "some files that may match could not be parsed; `lang:` or `-path:` leaves them out"
+                .to_owned(),
+        items: counts.iter().map(|(why, count)| format!("{count} {}", why.explain())).collect(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::side_by_side;
+
+    #[test]
+    fn nested_matches_keep_their_number() {
+        let pieces = side_by_side(vec![0..22, 0..10, 12..15, 22..30, 31..31]);
+        assert_eq!(pieces, [(0, 10), (10, 12), (12, 22), (22, 30), (31, 31)]);
+    }
+}

@@ -1,0 +1,72 @@
+//! Decides how many bytes and candidates each window has. A cursor names a window only by its start, so a change of
+//! these rules must also change the hash in cursors.
+
+use crate::search::compile::query::Compiled;
+
+/// Content of the first window, in bytes. Results are ranked within a window. It must be large enough to contain the
+/// best results of a common word, and small enough to take a few milliseconds. Searches that share the work on a query
+/// divide it among them.
+const FIRST_BYTES: u64 = 1 << 20;
+/// The first window grows to hold all promising candidates if they have at most this many bytes.
+pub(crate) const MAX_PROMISING_BYTES: u64 = 4 << 20;
+/// Lower bound for one search's share of `FIRST_BYTES`.
+const MIN_FIRST_BYTES: u64 = 64 << 10;
+/// Maximum content of each later window, in bytes, divided likewise.
+const LATER_BYTES: u64 = 16 << 20;
+const MAX_CANDIDATES: usize = 1 << 16;
+/// Fewer candidates are not worth waking other threads for.
+const FEW_CANDIDATES: usize = 16;
+
+/// Number of candidates in a later window, compared with all earlier ones. Slow growth verifies little beyond a full
+/// page; fast growth needs fewer windows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Growth {
+    Quarter,
+    Double,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct WindowSize {
+    pub(crate) first_bytes: u64,
+    later_bytes: u64,
+    growth: Growth,
+}
+
+impl WindowSize {
+    /// `share` is the number of searches that share the work on the query.
+    pub(crate) fn new(query: &Compiled, share: u32, growth: Growth) -> Self {
+        let first_share = match query.history {
+            // The order is known beforehand, so a larger window would not find better results.
+            Some(_) => share.saturating_mul(4),
+            None => share,
+        };
+        Self {
+            first_bytes: (FIRST_BYTES / u64::from(first_share.max(1))).max(MIN_FIRST_BYTES),
+            later_bytes: (LATER_BYTES / u64::from(share.max(1))).max(FIRST_BYTES),
+            growth,
+        }
+    }
+
+    /// Returns the sizes for a search that shares no work.
+    pub(crate) fn undivided(&self, query: &Compiled) -> Self {
+        Self::new(query, 1, self.growth)
+    }
+
+    /// Like [`Self::after`], for a search in file order that still lacks `missing` results. Its order does not depend on
+    /// the windows.
+    pub(crate) fn for_files(start: usize, missing: usize) -> (u64, usize) {
+        (LATER_BYTES, missing.max(start / 4).clamp(FEW_CANDIDATES, MAX_CANDIDATES))
+    }
+
+    /// Returns the most bytes and the most candidates of the window that follows `start` candidates.
+    pub(crate) fn after(&self, start: usize) -> (u64, usize) {
+        if start == 0 {
+            return (self.first_bytes, MAX_CANDIDATES);
+        }
+        let candidates = match self.growth {
+            Growth::Quarter => (start / 4).max(FEW_CANDIDATES).min(start),
+            Growth::Double => start,
+        };
+        (self.later_bytes, candidates.min(MAX_CANDIDATES))
+    }
+}
