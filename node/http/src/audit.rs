@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use aeterna_node_api::access::{AuditEntry, AuditList, AuditVerified};
-use aeterna_node_search::request::access::Authorized;
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::ManagerError;
 use axum::Json;

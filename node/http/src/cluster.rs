@@ -7,8 +7,8 @@ use aeterna_node_api::cluster::{
     ClusterReport, NodeList, Rebalance, RecoverPlan, RecoverRequest, Shard, ShardList,
 };
 use aeterna_node_api::cluster_events::ClusterEventList;
-use aeterna_node_search::request::extract::{JsonBody, Parameters};
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::cluster::recover::RecoverRefusal;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use aeterna_node_api::commits::{CommitDetails, CommitList, Diff, DiffDetail};
-use aeterna_node_search::request::access::Authorized;
-use aeterna_node_search::request::blocking;
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::blocking;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::manager::Comparison;
 use axum::Json;

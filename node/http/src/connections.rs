@@ -9,9 +9,9 @@ use aeterna_node_api::connections::{
     ConnectRequest, Connection, ConnectionList, ConnectionPreview, PreviewedRepository, Webhook,
 };
 use aeterna_node_follow::{ConnectError, ConnectOutcome, Forges, Requester, WIDEN, webhook_path};
-use aeterna_node_search::request::access::Authorized;
-use aeterna_node_search::request::extract::{JsonBody, Parameters};
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::{ManagerError, catalog};
 use axum::Json;

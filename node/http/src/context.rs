@@ -5,7 +5,7 @@ use std::any::Any;
 use std::sync::Arc;
 use std::time::Instant;
 
-use aeterna_node_search::request::problem::{self, Problem};
+use aeterna_node_request::problem::{self, Problem};
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::telemetry::request::{ACCESS_LOG, Ids, with_ids};
 use aeterna_node_service::telemetry::traces;

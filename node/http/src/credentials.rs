@@ -10,10 +10,10 @@ use aeterna_node_api::credentials::{
     Credential, CredentialChanged, CredentialList, CredentialRequest, CredentialTestRequest,
     CredentialTested, RotateRequest, SecretSource,
 };
-use aeterna_node_search::request::access::Authorized;
-use aeterna_node_search::request::extract::{JsonBody, Parameters};
-use aeterna_node_search::request::problem::Problem;
-use aeterna_node_search::request::visible::may_find;
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::problem::Problem;
+use aeterna_node_request::visible::may_find;
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::ManagerError;
 use axum::Json;

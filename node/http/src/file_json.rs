@@ -5,8 +5,8 @@ use std::io;
 
 use aeterna_node_api::json;
 use aeterna_node_api::repos::File;
-use aeterna_node_search::request::blocking;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::blocking;
+use aeterna_node_request::problem::Problem;
 use aeterna_repo::FileContent;
 use axum::Json;
 use axum::body::{Body, Bytes};

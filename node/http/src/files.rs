@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use aeterna_node_api::repos::{File, Tree, TreeEntry};
-use aeterna_node_search::request::access::Authorized;
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::TreeKind;
 use axum::Json;

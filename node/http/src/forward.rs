@@ -9,10 +9,10 @@ use aeterna_access::Caller;
 use aeterna_cluster::name::NodeName;
 use aeterna_index::RepositoryId;
 use aeterna_node_api::repos::AddRequest;
+use aeterna_node_request::access::{Authorized, Forwarded};
+use aeterna_node_request::problem::Problem;
+use aeterna_node_request::visible::may_find;
 use aeterna_node_search::gather::WITHOUT_ACCESS;
-use aeterna_node_search::request::access::{Authorized, Forwarded};
-use aeterna_node_search::request::problem::Problem;
-use aeterna_node_search::request::visible::may_find;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::encode_caller;
 use aeterna_node_service::cluster::{

@@ -4,8 +4,8 @@
 
 use std::net::IpAddr;
 
-use aeterna_node_search::request::access::Forwarded;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::access::Forwarded;
+use aeterna_node_request::problem::Problem;
 use axum::extract::{Request, State};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, Method, StatusCode, header};

@@ -77,7 +77,7 @@ use std::time::Duration;
 use aeterna_node_alerts::delivery::Alerts;
 use aeterna_node_api::navigation::MAX_UPLOAD_BYTES;
 use aeterna_node_follow::Forges;
-use aeterna_node_search::request::{access, in_process};
+use aeterna_node_request::{Server, access, in_process};
 use aeterna_node_search::state::ServerState;
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, FromRef};
@@ -222,7 +222,7 @@ pub fn api(routes: OpenApiRouter, state: &Arc<ServerState>) -> Router {
     let (routes, document) = routes.split_for_parts();
     let routes = routes
         .layer(axum::Extension(openapi::Document::new(document)))
-        .layer(from_fn_with_state(Arc::clone(state), access::admit));
+        .layer(from_fn_with_state(state.clone() as Arc<dyn Server>, access::admit));
     routes.clone().layer(axum::Extension(in_process::Routes(routes)))
 }
 

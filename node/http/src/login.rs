@@ -12,8 +12,8 @@ use aeterna_access::oidc::{
 use aeterna_access::session::Session;
 use aeterna_node_api::access::{Credential, LoginPoll, LoginSession, LoginStarted};
 use aeterna_node_api::{json, time_of};
-use aeterna_node_search::request::extract::{JsonBody, Parameters};
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::SignInFailure;
 use axum::Json;

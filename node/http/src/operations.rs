@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::starting::Starting;
 use axum::Router;

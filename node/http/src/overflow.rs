@@ -1,7 +1,7 @@
 //! Connections beyond the limit. They serve only probes, metrics and the shutdown request; all
 //! other requests get a 503. Otherwise a node would seem dead while clients occupy all connections.
 
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use axum::extract::Request;
 use axum::http::{HeaderValue, header};
 use axum::middleware::Next;

@@ -14,9 +14,9 @@ use aeterna_node_api::access::{
     PolicyPreview, PolicyRequest, PolicyVersion, PolicyVersionList,
 };
 use aeterna_node_api::time_of;
-use aeterna_node_search::request::access::{Authorized, resource_of};
-use aeterna_node_search::request::extract::{JsonBody, Parameters};
-use aeterna_node_search::request::problem::{Problem, invalid_policies};
+use aeterna_node_request::access::{Authorized, resource_of};
+use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::problem::{Problem, invalid_policies};
 use aeterna_node_search::saved::policy_warnings;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::{PolicyChange, PolicyChangeError, Preview};

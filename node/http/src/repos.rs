@@ -12,11 +12,11 @@ use aeterna_node_api::repos::{
     AddRequest, ChangeRequest, Event, EventList, NotIndexedList, Repository, RepositoryList,
 };
 use aeterna_node_follow::Forges;
-use aeterna_node_search::request::access::{Authorized, object_of};
-use aeterna_node_search::request::checked::CheckedRepository;
-use aeterna_node_search::request::extract::{JsonBody, Parameters};
-use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
-use aeterna_node_search::request::visible::{may_find, visible_repositories_in};
+use aeterna_node_request::access::{Authorized, object_of};
+use aeterna_node_request::checked::CheckedRepository;
+use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::problem::{ForwardingErrors, Problem};
+use aeterna_node_request::visible::{may_find, visible_repositories_in};
 use aeterna_node_search::restricted::finds_everything;
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::catalog::CatalogError;

@@ -6,10 +6,10 @@ use aeterna_access::policy::{RequestAttributes, Resource, host_of};
 use aeterna_access::{Action, Caller};
 use aeterna_node_api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
 use aeterna_node_follow::Forges;
-use aeterna_node_search::request::access::Authorized;
-use aeterna_node_search::request::extract::{JsonBody, Parameters};
-use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
-use aeterna_node_search::request::visible::may_find;
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::problem::{ForwardingErrors, Problem};
+use aeterna_node_request::visible::may_find;
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::catalog::{
     CatalogError, Decision, NewRequest, RepositoryRequest as Stored, RequestFilter, RequestState,

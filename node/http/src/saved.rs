@@ -8,10 +8,10 @@ use aeterna_node_api::saved::{
     DefaultSet, RepositorySet, RepositorySets, SavedSearch, SavedSearchRequest, SavedSearches,
     SetRequest,
 };
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::execute::check_query;
-use aeterna_node_search::request::access::Authorized;
-use aeterna_node_search::request::extract::{JsonBody, Parameters};
-use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::saved::items::{Content, ItemView, Items};
 use aeterna_node_search::saved::resolve;
 use aeterna_node_search::state::ServerState;

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use aeterna_node_api::navigation::{MAX_UPLOAD_BYTES, ScipUploaded, ScipUploads};
 use aeterna_node_navigation::scip::{self, BuildError, Built};
-use aeterna_node_search::request::access::Authorized;
-use aeterna_node_search::request::checked::CheckedRepository;
-use aeterna_node_search::request::extract::{Parameters, unread};
-use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::checked::CheckedRepository;
+use aeterna_node_request::extract::{Parameters, unread};
+use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::catalog::scip::{MAX_UPLOADS, Upload};
 use axum::Json;

@@ -6,10 +6,10 @@
 use std::sync::Arc;
 
 use aeterna_node_api::navigation::ScipUploaded;
-use aeterna_node_search::request::access::Authorized;
-use aeterna_node_search::request::checked::CheckedRepository;
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::problem::{ForwardingErrors, Problem};
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::checked::CheckedRepository;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::ManagerError;
 use axum::Json;

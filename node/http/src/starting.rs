@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aeterna_node_search::request::problem::{self, Problem};
+use aeterna_node_request::problem::{self, Problem};
 use aeterna_node_service::starting::Starting;
 use axum::extract::{Extension, Request, State};
 use axum::http::{HeaderMap, StatusCode};

@@ -9,10 +9,10 @@ use aeterna_access::{Action, Caller, Memberships, Scope, SignIn};
 use aeterna_node_api::access::{
     CreatedToken, Me, SignOutCounts, SignOutRequest, Token, TokenList, TokenRequest,
 };
-use aeterna_node_search::request::access::{Authorized, forbidden};
-use aeterna_node_search::request::extract::{JsonBody, Parameters};
-use aeterna_node_search::request::objects;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::access::{Authorized, forbidden};
+use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::objects;
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::TokenFilter;
@@ -121,7 +121,7 @@ pub async fn create(
     let mut new = new_token(caller, request, now)?;
     let is_elsewhere = new.tenant != caller.tenant && caller.sign_in != SignIn::AdministratorToken;
     if is_elsewhere || exceeds_caller(caller, &new) && !manages(&state, caller) {
-        let object = objects::token(None, (&new.tenant, &new.principal), &new.roles);
+        let object = objects::token(None, &new.tenant, &new.principal, &new.roles);
         by.record(&state.access, Action::ManageTokens, &object, false).await?;
         return Err(forbidden(Action::ManageTokens));
     }
@@ -140,7 +140,7 @@ pub async fn create(
         }
         _ => Problem::new(StatusCode::BAD_REQUEST, "invalid-token", error.to_string()),
     })?;
-    let object = objects::of_token(&record);
+    let object = objects::stored_token(&record);
     by.record(&state.access, Action::ManageOwnTokens, &object, true).await?;
     let inserted = state.manager.catalog().insert_token_from(&record, Some(&origin)).await;
     inserted.map_err(ManagerError::from)?;
@@ -258,7 +258,7 @@ pub async fn revoke(
     };
     let record = state.manager.catalog().token(id).await.map_err(ManagerError::from)?;
     let record = record.filter(|record| record.tenant == caller.tenant).ok_or_else(not_found)?;
-    let object = objects::of_token(&record);
+    let object = objects::stored_token(&record);
     if record.principal != caller.principal && !manages(&state, caller) {
         by.record(&state.access, Action::ManageTokens, &object, false).await?;
         return Err(not_found());
@@ -284,8 +284,13 @@ pub async fn sign_out(
     let caller = &by.caller;
     let principal = (request.tenant.as_deref().unwrap_or(&caller.tenant), &*request.principal);
     let is_allowed = principal.0 == caller.tenant || caller.sign_in == SignIn::AdministratorToken;
-    by.record(&state.access, Action::ManageTokens, &objects::sign_out(principal), is_allowed)
-        .await?;
+    by.record(
+        &state.access,
+        Action::ManageTokens,
+        &objects::sign_out(principal.0, principal.1),
+        is_allowed,
+    )
+    .await?;
     if !is_allowed {
         return Err(forbidden(Action::ManageTokens));
     }

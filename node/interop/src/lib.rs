@@ -10,7 +10,7 @@
 //! # use std::sync::Arc;
 //! # use aeterna_access::Caller;
 //! # use aeterna_node_search::first_pages::FirstPages;
-//! # use aeterna_node_search::request::{access::admit, in_process::InProcess};
+//! # use aeterna_node_request::{Server, access::admit, in_process::InProcess};
 //! # use aeterna_node_search::state::ServerState;
 //! # use aeterna_node_service::{access::Access, cache::Cache, config::Config};
 //! # use aeterna_node_service::{stop::Stop, telemetry::Metrics};
@@ -30,7 +30,7 @@
 //! # let state = Arc::new(state);
 //! // `state` is the `ServerState` of a server without repositories.
 //! let (routes, _) = aeterna_node_interop::routes(&state).split_for_parts();
-//! let routes = routes.layer(from_fn_with_state(Arc::clone(&state), admit));
+//! let routes = routes.layer(from_fn_with_state(state.clone() as Arc<dyn Server>, admit));
 //! let api = InProcess::new(routes, Arc::new(Caller::local()));
 //!
 //! let json = api.ask(Method::POST, "/api/list", Some(br#"{"Q": ""}"#.to_vec())).await;

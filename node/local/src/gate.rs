@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
-use aeterna_node_search::request::access::SignedIn;
-use aeterna_node_search::request::limits::holding;
-use aeterna_node_search::request::problem::{self, Problem};
+use aeterna_node_request::access::SignedIn;
+use aeterna_node_request::limits::holding;
+use aeterna_node_request::problem::{self, Problem};
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::Next;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use aeterna_index::query::quoted;
 use aeterna_node_api::navigation::{Confidence, Lookup, REPOSITORY_ARCHIVED};
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use aeterna_syntax::SymbolKind;
 use aeterna_syntax::navigation::{FileId, Limits, Resolver};
 

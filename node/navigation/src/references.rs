@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use aeterna_node_api::navigation::Confidence;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use aeterna_syntax::navigation::{FileId, Target};
 use axum::http::StatusCode;
 

@@ -7,13 +7,13 @@ use aeterna_node_api::navigation::{
     DEFAULT_FILES, Lookup, MAX_FILES, Navigation, Place, PositionParameters,
 };
 use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::blocking;
+use aeterna_node_request::checked::CheckedRepository;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::in_process::{InProcess, Routes};
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::execute::{permit_of, within};
-use aeterna_node_search::request::access::Authorized;
-use aeterna_node_search::request::blocking;
-use aeterna_node_search::request::checked::CheckedRepository;
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::in_process::{InProcess, Routes};
-use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::telemetry::request::{current, for_request};
 use aeterna_syntax::navigation::FileId;

@@ -12,7 +12,7 @@ use aeterna_node_api::similar::{nearest, nearest_repository};
 
 use super::answer::Collected;
 use crate::execute::uncounted_page;
-use crate::request::parsed::ParsedRequest;
+use crate::parsed::ParsedRequest;
 use crate::state::ServerState;
 
 /// Total time limit for the extra searches.

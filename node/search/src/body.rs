@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_node_request::problem::Problem;
 use axum::body::{Body, Bytes};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
@@ -13,7 +14,6 @@ use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};
 
 use crate::execute::RunningSearch;
-use crate::request::problem::Problem;
 use crate::slots::Slot;
 
 const BLOCK_BYTES: usize = 256 << 10;

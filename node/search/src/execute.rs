@@ -11,6 +11,7 @@ use aeterna_index::search::{
     Alert, CONTENT_ELSEWHERE, Cancel, Limits, ParsedQuery, SearchRequest, SearchResponse,
 };
 use aeterna_node_api::search::{MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchParameters};
+use aeterna_node_request::problem::Problem;
 use aeterna_node_service::config::Config;
 use aeterna_node_service::telemetry::request::{current, for_request};
 use aeterna_node_service::telemetry::{Metrics, traces};
@@ -21,8 +22,7 @@ use tokio::time::timeout;
 
 use super::mixed;
 use super::restricted::{Restricted, finds_everything, restrict};
-use crate::request::parsed::ParsedRequest;
-use crate::request::problem::Problem;
+use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 use crate::state::ServerState;
 use crate::{file_order, gather, paging, predicates, saved};

@@ -8,13 +8,13 @@ use std::ops::ControlFlow;
 use aeterna_index::query::ErrorCode;
 use aeterna_index::search::{FilePosition, Progress, RankKey, Ranked, SearchError, SearchResponse};
 use aeterna_node_api::lines::FILE_ORDER;
+use aeterna_node_request::problem::Problem;
 use axum::http::HeaderMap;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::request::parsed::ParsedRequest;
-use crate::request::problem::Problem;
+use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 
 /// Prefix of these cursors. Its digit is the format's version.

@@ -1,13 +1,13 @@
-//! One search, on one node or many, and the parts that the handlers of all crates share.
+//! One search, on one node or many.
 //!
 //! - [`state::ServerState`] holds the components and limits of a server.
-//! - [`request`] has the permission check, the extractors, and the error type [`request::problem::Problem`].
 //! - [`routes()`] returns the routes of `/api/v1/search`.
 //! - A [`sink::Sink`] receives the results of a search, as JSON and in rank order.
 //!
 //! # How a search runs
 //!
-//! [`request::access::admit`] identifies the caller. [`execute`] validates the search and waits for a free slot, and
+//! [`aeterna_node_request::access::admit`] identifies the caller. [`execute`] validates the search and waits for a free
+//! slot. [`entry`] chooses between an exact search and a question.
 //! [`saved`] replaces the repository sets in its query. A single server searches its shards through the cache of
 //! [`first_pages`]. In a cluster, [`gather`] has other nodes do that too, and merges their results. `paging` makes
 //! the cursor of the next page. [`answer`] writes
@@ -19,7 +19,7 @@
 //! # use std::sync::Arc;
 //! # use aeterna_access::Caller;
 //! # use aeterna_node_search::first_pages::FirstPages;
-//! # use aeterna_node_search::request::{access::admit, in_process::InProcess};
+//! # use aeterna_node_request::{Server, access::admit, in_process::InProcess};
 //! # use aeterna_node_search::state::ServerState;
 //! # use aeterna_node_service::{access::Access, cache::Cache, config::Config};
 //! # use aeterna_node_service::{stop::Stop, telemetry::Metrics};
@@ -39,7 +39,7 @@
 //! let state = Arc::new(state);
 //!
 //! let (routes, _) = aeterna_node_search::routes(&state).split_for_parts();
-//! let routes = routes.layer(from_fn_with_state(Arc::clone(&state), admit));
+//! let routes = routes.layer(from_fn_with_state(state.clone() as Arc<dyn Server>, admit));
 //! let api = InProcess::new(routes, Arc::new(Caller::local()));
 //!
 //! let json = api.ask(Method::GET, "/api/v1/search?q=needle", None).await;
@@ -54,7 +54,9 @@
 mod advice;
 pub mod answer;
 pub mod body;
+mod compat;
 mod counts;
+pub mod entry;
 pub mod execute;
 mod file_order;
 pub mod first_pages;
@@ -63,9 +65,9 @@ pub mod lines;
 mod missing;
 mod mixed;
 mod paging;
+pub mod parsed;
 pub mod predicates;
 pub mod related;
-pub mod request;
 pub mod restricted;
 mod routes;
 pub mod saved;
@@ -74,4 +76,5 @@ mod slots;
 pub mod state;
 mod stream;
 
+pub use self::compat::request;
 pub use self::routes::routes;

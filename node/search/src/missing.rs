@@ -18,7 +18,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use crate::request::parsed::ParsedRequest;
+use crate::parsed::ParsedRequest;
 use crate::saved::searched_query;
 use crate::state::ServerState;
 

@@ -13,14 +13,14 @@ use aeterna_index::search::{
     Alert, Counts, Ending, FACET_VALUES, FacetValue, Gather, ParsedQuery, Place, Ranked,
     SearchError, SearchResponse,
 };
+use aeterna_node_request::problem::Problem;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::execute::of_one_kind;
-use crate::request::parsed::ParsedRequest;
-use crate::request::problem::Problem;
+use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 use crate::state::ServerState;
 

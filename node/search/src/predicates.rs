@@ -7,13 +7,13 @@ use aeterna_access::Caller;
 use aeterna_index::query::regex::escaped;
 use aeterna_index::query::{ErrorCode, in_slashes};
 use aeterna_index::search::{ParsedQuery, SearchError, SearchResponse};
+use aeterna_node_request::problem::Problem;
 use axum::http::StatusCode;
 
 use crate::advice::is_certain;
 use crate::answer::Collected;
 use crate::execute::of_one_kind;
-use crate::request::parsed::ParsedRequest;
-use crate::request::problem::Problem;
+use crate::parsed::ParsedRequest;
 use crate::state::ServerState;
 
 const MAX_PREDICATES: usize = 4;

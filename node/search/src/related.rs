@@ -11,21 +11,19 @@ use std::time::{Duration, Instant};
 use aeterna_access::Caller;
 use aeterna_index::RepositoryId;
 use aeterna_index::query::{ErrorCode, Together};
-use aeterna_index::search::{Intent, Progress, Ranked, SearchResponse, is_sentence, together};
+use aeterna_index::search::{Intent, Progress, Ranked, is_sentence, together};
 use aeterna_node_api::question::{QUESTION_PREFIX, RELATED_FAILED, RELATED_INCOMPLETE, SearchMode};
-use aeterna_node_api::search::{
-    Count, LISTED_ITEMS, Relation, SearchAnswer, SearchNotice, SearchResult, Skipped, Span,
-};
+use aeterna_node_api::search::{SearchAnswer, SearchNotice, SearchResult, Skipped, Span};
+use aeterna_node_request::problem::Problem;
 use axum::http::StatusCode;
 use serde::Deserialize;
 use uuid::Uuid;
 
-use super::advice::advise;
-use super::answer::Collected;
-use crate::execute::{of_one_kind, search_page};
-use crate::missing::name_repositories;
-use crate::request::parsed::ParsedRequest;
-use crate::request::problem::Problem;
+use crate::answer::Collected;
+pub use crate::compat::related::answer;
+use crate::entry::Search;
+use crate::execute::of_one_kind;
+use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 use crate::state::ServerState;
 
@@ -35,28 +33,6 @@ const ENOUGH_FILES: usize = 5;
 const MAX_RELATED: usize = 10;
 /// Time limit for the search that adds related results to exact matches. The request's deadline also applies.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
-
-/// Runs a search, and sends its matches to the sink. Returns the remaining fields of the answer, with advice and
-/// related results. Metrics and usage statistics count all of this as one search.
-pub fn answer(
-    state: &Arc<ServerState>,
-    caller: &Caller,
-    request: &ParsedRequest,
-    mode: SearchMode,
-    sink: &mut dyn Sink,
-) -> Result<SearchAnswer, Problem> {
-    let search = Search { state, caller, request, started: Instant::now() };
-    match mode.intent(&request.query) {
-        Intent::Question => search.question(mode),
-        Intent::Either if request.cursor.is_none() => search.exact_then_related(sink),
-        Intent::Either | Intent::Exact => search.exact(sink).map_err(|problem| {
-            match is_sentence_with_colon(request, mode, &problem) {
-                true => search.with_related(problem),
-                false => problem,
-            }
-        }),
-    }
-}
 
 /// Returns whether a query is a sentence that no file has as a phrase. Blocks.
 pub fn is_typed_question(
@@ -78,65 +54,8 @@ pub fn is_typed_question(
         && together(&request.query).is_none_or(is_absent)
 }
 
-struct Search<'a> {
-    state: &'a Arc<ServerState>,
-    caller: &'a Caller,
-    request: &'a ParsedRequest,
-    started: Instant,
-}
-
 impl Search<'_> {
-    fn exact(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
-        let response = search_page(self.state, self.caller, self.request, sink);
-        let mut answer = self.described(self.request, response)?;
-        advise(self.state, self.caller, self.request, &mut answer);
-        Ok(answer)
-    }
-
-    fn question(&self, mode: SearchMode) -> Result<SearchAnswer, Problem> {
-        let prefix = if mode == SearchMode::Question { QUESTION_PREFIX } else { "" };
-        let mut request = self.request.with_text(&format!("{prefix}{}", self.request.query));
-        // The page is held in memory, so `count:` must not make it larger than other pages.
-        let largest = usize::try_from(self.state.config.max_page_size).unwrap_or(usize::MAX);
-        request.limits.documents = request.limits.documents.min(largest);
-        let mut found = Collected::default();
-        let response =
-            search_page(self.state, self.caller, &request, &mut found).map_err(|problem| {
-                let mut problem = explain_older_node(&request, problem);
-                let body = problem.body_mut();
-                remove_prefix(prefix, &mut body.position, &mut body.rewrite);
-                problem
-            });
-        let mut answer = self.described(&request, response)?;
-        for alert in &mut answer.alerts {
-            remove_prefix(prefix, &mut alert.position, &mut alert.rewrite);
-        }
-        let not_counted = Count { value: 0, relation: Relation::Gte };
-        let stats = &mut answer.stats;
-        (stats.match_count, stats.line_count) = (not_counted, not_counted);
-        stats.document_count = not_counted;
-        answer.related = found.take();
-        self.count_usage(&answer.related, &[]);
-        Ok(answer)
-    }
-
-    /// Converts a response. It names the missing repositories, also in the refusal of an incomplete answer.
-    fn described(
-        &self,
-        request: &ParsedRequest,
-        response: Result<SearchResponse, Problem>,
-    ) -> Result<SearchAnswer, Problem> {
-        let response = response.map_err(|mut problem| {
-            name_repositories(self.state, self.caller, request, &mut problem.body_mut().skipped);
-            problem
-        })?;
-        let mut skipped: Vec<_> = response.skipped.iter().cloned().map(Skipped::from).collect();
-        name_repositories(self.state, self.caller, request, &mut skipped);
-        skipped.iter_mut().for_each(|one| one.items.truncate(LISTED_ITEMS));
-        Ok(SearchAnswer { skipped, ..SearchAnswer::new(response, self.shards()) })
-    }
-
-    fn exact_then_related(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
+    pub(crate) fn exact_then_related(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
         let mut observer = FewFiles { sink, files: Some(Vec::new()) };
         let mut answer = match self.exact(&mut observer) {
             Ok(answer) => answer,
@@ -162,7 +81,7 @@ impl Search<'_> {
     }
 
     /// Adds related results to a syntax error if the invalid query can be read as a question.
-    fn with_related(&self, mut problem: Problem) -> Problem {
+    pub(crate) fn with_related(&self, mut problem: Problem) -> Problem {
         if problem.status() != StatusCode::BAD_REQUEST {
             return problem;
         }
@@ -208,7 +127,7 @@ impl Search<'_> {
 
     /// Records usage for each repository that has related results but no matches. Repositories with matches were
     /// already counted by the nodes that searched them.
-    fn count_usage(&self, related: &[SearchResult], matched: &[FileKey]) {
+    pub(crate) fn count_usage(&self, related: &[SearchResult], matched: &[FileKey]) {
         let mut counted: HashSet<&str> = matched.iter().map(|file| &*file.repository_id).collect();
         for result in related {
             if counted.insert(&result.repository_id)
@@ -218,15 +137,15 @@ impl Search<'_> {
             }
         }
     }
-
-    fn shards(&self) -> u64 {
-        u64::from(self.state.manager.index().count())
-    }
 }
 
 /// Returns whether a query consists of plain words, one of which was refused as an unknown qualifier, as in `why is
 /// status:error returned twice`.
-fn is_sentence_with_colon(request: &ParsedRequest, mode: SearchMode, problem: &Problem) -> bool {
+pub(crate) fn is_sentence_with_colon(
+    request: &ParsedRequest,
+    mode: SearchMode,
+    problem: &Problem,
+) -> bool {
     let (query, body) = (&request.query, problem.body());
     let other_words = body.position.and_then(|Span { start, end }| {
         Some([query.get(..start as usize)?, query.get(end as usize..)?].join(" "))
@@ -238,7 +157,7 @@ fn is_sentence_with_colon(request: &ParsedRequest, mode: SearchMode, problem: &P
 
 /// Replaces the error of an older node that does not know `patterntype:question` with advice to upgrade. Such a node is
 /// recognised by refusing a value that this node accepts.
-fn explain_older_node(request: &ParsedRequest, problem: Problem) -> Problem {
+pub(crate) fn explain_older_node(request: &ParsedRequest, problem: Problem) -> Problem {
     if problem.body().code != ErrorCode::InvalidValue.as_str() || request.page().is_err() {
         return problem;
     }
@@ -262,21 +181,10 @@ fn alert(code: &str, message: String) -> SearchNotice {
     SearchNotice { code: code.to_owned(), message, rewrite: None, position: None }
 }
 
-/// Removes an internally added query prefix from an error's position and suggested rewrite.
-fn remove_prefix(prefix: &str, position: &mut Option<Span>, rewrite: &mut Option<String>) {
-    if let Some(Span { start, end }) = position {
-        *start = start.saturating_sub(prefix.len() as u64);
-        *end = end.saturating_sub(prefix.len() as u64);
-    }
-    if let Some(rewrite) = rewrite.as_mut().filter(|rewrite| rewrite.starts_with(prefix)) {
-        rewrite.replace_range(..prefix.len(), "");
-    }
-}
-
 /// The fields of a result that identify its file on any branch.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct FileKey {
+pub(crate) struct FileKey {
     repository_id: String,
     path: String,
 }

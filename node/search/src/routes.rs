@@ -8,6 +8,10 @@ use aeterna_index::search::Intent;
 use aeterna_node_api::lines::LINES_TYPE;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters};
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::in_process::WithoutDefaultSet;
+use aeterna_node_request::problem::Problem;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
@@ -20,12 +24,8 @@ use crate::answer::Answer;
 use crate::body::{self, Writer};
 use crate::execute::{request_of, start, within};
 use crate::lines::{self, Frames};
-use crate::request::access::Authorized;
-use crate::request::extract::{JsonBody, Parameters};
-use crate::request::in_process::WithoutDefaultSet;
-use crate::request::problem::Problem;
 use crate::state::ServerState;
-use crate::{counts, file_order, related, stream};
+use crate::{counts, entry, file_order, stream};
 
 pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
     OpenApiRouter::new()
@@ -98,11 +98,11 @@ async fn answer(
         let writer = Writer::new(sender.with_slot(&state.searches));
         if is_framed {
             let mut frames = Frames(writer);
-            let rest = related::answer(state, caller, request, mode, &mut frames)?;
+            let rest = entry::answer(state, caller, request, mode, &mut frames)?;
             frames.end(&rest);
         } else {
             let mut answer = Answer::new(writer);
-            let rest = related::answer(state, caller, request, mode, &mut answer)?;
+            let rest = entry::answer(state, caller, request, mode, &mut answer)?;
             answer.end(rest);
         }
         Ok(())

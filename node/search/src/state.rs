@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
+use aeterna_node_request::Server;
 use aeterna_node_service::access::Access;
 use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::config::Config;
@@ -90,5 +91,15 @@ impl ServerState {
             stop,
             started,
         }
+    }
+}
+
+impl Server for ServerState {
+    fn manager(&self) -> &RepoManager {
+        &self.manager
+    }
+
+    fn access(&self) -> &Access {
+        &self.access
     }
 }

@@ -8,6 +8,9 @@ use std::time::Duration;
 use aeterna_index::search::{Progress, Ranked};
 use aeterna_node_api::json as written;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters};
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::Problem;
 use axum::extract::State;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use futures_util::Stream;
@@ -17,9 +20,6 @@ use serde_json::json;
 use super::body::{self, Sender};
 use super::related;
 use crate::execute::{request_of, start};
-use crate::request::access::Authorized;
-use crate::request::extract::Parameters;
-use crate::request::problem::Problem;
 use crate::sink::Sink;
 use crate::state::ServerState;
 
@@ -50,7 +50,7 @@ pub async fn stream(
     // With `requireComplete`, the search may still be refused, so progress events must not start the response.
     let mut events = Events { sender, has_begun: !request.require_complete };
     let search = start(&state, caller, request, move |state, caller, request| {
-        let rest = related::answer(state, caller, request, mode, &mut events)?;
+        let rest = entry::answer(state, caller, request, mode, &mut events)?;
         // Errors are ignored, as they only mean that the client has disconnected.
         let _ = events.end(rest);
         Ok(())

@@ -1,8 +1,8 @@
 //! Tests of the joined routes and their layers.
 
 use aeterna_access::{Caller, SignIn};
+use aeterna_node_request::access::{self, Forwarded};
 use aeterna_node_search::first_pages::FirstPages;
-use aeterna_node_search::request::access::{self, Forwarded};
 use aeterna_node_service::access::{Access, SignInFailure};
 use aeterna_node_service::cache::Cache;
 use aeterna_node_service::config::Config;

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use axum::extract::Path;
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};

@@ -2,8 +2,8 @@
 
 use aeterna_access::audit::{Chain, Detail};
 use aeterna_node_api::access::{AuditEntry, AuditList};
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::response::Response;
 use serde::Deserialize;

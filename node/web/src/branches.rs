@@ -1,7 +1,7 @@
 //! The menu of a repository's indexed branches and tags.
 
 use aeterna_node_api::repos::Repository;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::response::Response;
 

@@ -3,8 +3,8 @@
 use aeterna_index::search::ParsedQuery;
 use aeterna_node_api::counts::{CountAnswer, CountedValue, TrendAnswer};
 use aeterna_node_api::search::{SearchNotice, Skipped};
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;

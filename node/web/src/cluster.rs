@@ -2,7 +2,7 @@
 
 use aeterna_node_api::cluster::{ClusterReport, ClusterStatus, Node, Restore, Shard, ShardList};
 use aeterna_node_api::cluster_events::{ClusterEvent, ClusterEventList};
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::response::Response;
 

@@ -3,7 +3,7 @@
 use aeterna_node_api::commits::{CommitDetails, CommitList, Divergence};
 use aeterna_node_api::query;
 use aeterna_node_api::repos::Repository;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;

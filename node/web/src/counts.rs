@@ -7,9 +7,9 @@ use aeterna_index::query::About;
 use aeterna_index::search::{about, history_kind, of_each_kind};
 use aeterna_node_api::query::Narrowed;
 use aeterna_node_api::search::{Count, SearchAnswer, SearchParameters};
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::Collected;
 use aeterna_node_search::execute::{request_of, search};
-use aeterna_node_search::request::problem::Problem;
 
 use super::facets::{Facets, List};
 use super::frame::render_part;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use aeterna_node_api::commits::{ChangedFile, Diff};
 use aeterna_node_api::repos::TreeEntry;
-use aeterna_node_search::request::blocking;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::blocking;
+use aeterna_node_request::problem::Problem;
 use aeterna_repo::ManagerError;
 
 use super::frame::{Html, Pages};

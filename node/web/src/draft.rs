@@ -1,6 +1,6 @@
 //! A rejected form submission: the entered values, and the error shown beside its field.
 
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use axum::http::StatusCode;
 
 use super::code::message;

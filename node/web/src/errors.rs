@@ -1,6 +1,6 @@
 //! Error pages for browsers, which replace the API's problem documents.
 
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::extract::Request;
 use axum::http::header;

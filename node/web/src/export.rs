@@ -8,11 +8,11 @@ use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::search::{
     Chunk, ResultType, SearchAnswer, SearchParameters, SearchResult, Skipped,
 };
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::read_results;
+use aeterna_node_search::entry;
 use aeterna_node_search::execute::request_of;
-use aeterna_node_search::related;
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::sink::Sink;
 use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
@@ -58,7 +58,7 @@ pub async fn csv(
     request.limits.documents = request.limits.documents.min(MAX_ROWS);
     request.page_size = request.limits.documents;
     let (text, is_complete) = within_limits(&visitor, request, move |state, caller, request| {
-        let answer = related::answer(state, caller, request, SearchMode::Exact, &mut table)?;
+        let answer = entry::answer(state, caller, request, SearchMode::Exact, &mut table)?;
         Ok(table.end(&answer))
     })
     .await?;

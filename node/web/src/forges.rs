@@ -8,7 +8,7 @@ use aeterna_node_api::connections::{
     ConnectRequest, Connection, ConnectionList, ConnectionPreview, FilterChange, Permissions,
 };
 use aeterna_node_api::repos::RepositoryList;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::http::{HeaderValue, Method, header};
 use axum::response::{IntoResponse, Redirect, Response};

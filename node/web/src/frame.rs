@@ -3,7 +3,7 @@
 use std::fmt;
 
 use aeterna_access::Action;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use askama::{FastWritable, Template, Values};
 use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};

@@ -12,7 +12,7 @@ use aeterna_node_api::query::filter;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchResult, Skipped};
 use aeterna_node_navigation::{family, symbol, word};
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use axum::response::Response;
 
 use super::code::plain;

@@ -9,7 +9,7 @@ use aeterna_index::search::together;
 use aeterna_node_api::search::Count;
 use aeterna_node_search::answer::Collected;
 use aeterna_node_search::execute::of_one_kind;
-use aeterna_node_search::request::parsed::ParsedRequest;
+use aeterna_node_search::parsed::ParsedRequest;
 use aeterna_node_search::state::ServerState;
 
 /// Counting of the files that contain all the words stops at this number.

@@ -1,8 +1,8 @@
 //! The page with the access policies in force and their versions.
 
 use aeterna_node_api::access::{Policies, PolicyVersion, PolicyVersionList};
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::saved::policy_warnings;
 use askama::Template;
 use axum::response::Response;

@@ -6,8 +6,8 @@ use aeterna_node_api::repos::{
     AddRequest, ChangeRequest, Event, EventList, NotIndexedFile, NotIndexedList, Repository,
     RepositoryList,
 };
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::Problem;
 use aeterna_repo::Stage;
 use askama::Template;
 use axum::extract::{FromRequest, Request};

@@ -2,8 +2,8 @@
 
 use aeterna_access::{Action, without_secrets};
 use aeterna_node_api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::extract::Path;
 use axum::response::{IntoResponse, Redirect, Response};

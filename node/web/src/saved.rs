@@ -7,8 +7,8 @@ use aeterna_node_api::saved::{
     DefaultSet, RepositorySet, RepositorySets, SavedSearch, SavedSearchRequest, SavedSearches,
     SavedSummary, SetDefinition, SetRequest, Sharing,
 };
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::http::Method;
 use axum::response::{IntoResponse, Redirect, Response};

@@ -6,7 +6,7 @@ use aeterna_node_api::query::filter;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters};
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 
 use super::visitor::Visitor;
 

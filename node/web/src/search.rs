@@ -13,13 +13,13 @@ use aeterna_node_api::search::{
     Corrected, Count, Relation, SearchAnswer, SearchNotice, SearchParameters, SearchResult,
     Skipped, Span,
 };
+use aeterna_node_request::blocking;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::Problem;
+use aeterna_node_request::visible::visible_repositories;
 use aeterna_node_search::answer::Collected;
+use aeterna_node_search::entry;
 use aeterna_node_search::execute::{of_one_kind, request_of};
-use aeterna_node_search::related;
-use aeterna_node_search::request::blocking;
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::problem::Problem;
-use aeterna_node_search::request::visible::visible_repositories;
 use aeterna_repo::ListFilter;
 use askama::Template;
 use axum::body::{Body, Bytes};
@@ -255,7 +255,7 @@ async fn found(visitor: &Visitor, search: &Search) -> Result<(SearchAnswer, Read
             let mut request = request.clone();
             request.page_size = PASSAGES;
             // If this fails, the exact search reports why.
-            let answer = related::answer(
+            let answer = entry::answer(
                 state,
                 caller,
                 &request,
@@ -269,7 +269,7 @@ async fn found(visitor: &Visitor, search: &Search) -> Result<(SearchAnswer, Read
         let query = phrase.as_ref().map_or(&request.query, |phrase| &phrase.queries.phrase);
         let request = request.with_text(query);
         let mut results = Collected::default();
-        let answer = related::answer(state, caller, &request, SearchMode::Auto, &mut results)?;
+        let answer = entry::answer(state, caller, &request, SearchMode::Auto, &mut results)?;
         Ok((
             SearchAnswer { results: results.take(), ..answer },
             phrase.map_or(Reading::AsTyped, Reading::Phrase),

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use aeterna_access::Caller;
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::execute::start;
-use aeterna_node_search::request::parsed::ParsedRequest;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_search::parsed::ParsedRequest;
 use aeterna_node_search::state::ServerState;
 
 use super::visitor::Visitor;

@@ -2,8 +2,8 @@
 
 use aeterna_access::Action;
 use aeterna_node_api::access::{CreatedToken, Token, TokenList, TokenRequest};
-use aeterna_node_search::request::extract::Parameters;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::extract::Path;
 use axum::http::Method;

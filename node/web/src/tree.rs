@@ -1,6 +1,6 @@
 //! The tree of files beside a file or folder.
 
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::response::Response;
 use futures_util::{StreamExt, TryStreamExt, stream};

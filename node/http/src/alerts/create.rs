@@ -9,9 +9,9 @@ use aeterna_node_alerts::delivery::channels::{self, ChannelSecrets, EMAIL, SLACK
 use aeterna_node_alerts::evaluation::check_query;
 use aeterna_node_api::alerts::{AlertChange, AlertRequest, CreatedAlert, SavedAlert};
 use aeterna_node_api::summary::one_line;
-use aeterna_node_search::request::access::{Authorized, check_scope};
-use aeterna_node_search::request::extract::{JsonBody, Parameters};
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::access::{Authorized, check_scope};
+use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::alerts::{self as stored, AlertLimits, AlertRefusal, Channel};

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use aeterna_access::Caller;
 use aeterna_index::search::{Relation, SkipReason};
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::extract::JsonBody;
+use aeterna_node_request::in_process::{InProcess, Routes};
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::Collected;
 use aeterna_node_search::execute::{search, start};
-use aeterna_node_search::request::access::Authorized;
-use aeterna_node_search::request::extract::JsonBody;
-use aeterna_node_search::request::in_process::{InProcess, Routes};
-use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use axum::extract::State;
 use axum::http::StatusCode;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use aeterna_node_search::request::access::Authorized;
-use aeterna_node_search::request::in_process::{InProcess, Routes};
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::in_process::{InProcess, Routes};
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_proto::zoekt::list_options::RepoListField;
 use aeterna_proto::zoekt::webserver_service_server::{WebserverService, WebserverServiceServer};

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aeterna_access::Caller;
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::execute::check_query;
-use aeterna_node_search::request::access::Authorized;
-use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use axum::body::Bytes;
 use axum::extract::State;

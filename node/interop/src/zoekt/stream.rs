@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use aeterna_index::search::Ranked;
 use aeterna_node_api::search::SearchResult;
+use aeterna_node_request::in_process::InProcess;
+use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::read_results;
 use aeterna_node_search::body::{self, Sender};
 use aeterna_node_search::execute::{search, start};
-use aeterna_node_search::request::in_process::InProcess;
-use aeterna_node_search::request::problem::Problem;
 use aeterna_node_search::sink::Sink;
 use aeterna_proto::Message;
 use aeterna_proto::zoekt::{FileMatch, Progress, SearchResponse, Stats, StreamSearchResponse};

@@ -5,10 +5,10 @@ use aeterna_index::query::{in_slashes, quoted};
 use aeterna_node_api::counts::{CountAnswer, CountParameters, CountedValue};
 use aeterna_node_api::query::filter;
 use aeterna_node_api::search::{FacetValue, SearchResult};
+use aeterna_node_request::problem::Problem;
 
 use super::tally::{MAX_VALUES, Tally, ValuesOf, matches_of, selected_values};
 use crate::execute::within;
-use crate::request::problem::Problem;
 
 const DEFAULT_LIMIT: i64 = 100;
 

@@ -10,13 +10,13 @@ mod trend;
 use std::sync::Arc;
 
 use aeterna_node_api::counts::{CountAnswer, CountParameters, TrendAnswer, TrendParameters};
+use aeterna_node_request::access::Authorized;
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::Problem;
 use axum::Json;
 use axum::extract::State;
 
 use crate::execute::start;
-use crate::request::access::Authorized;
-use crate::request::extract::Parameters;
-use crate::request::problem::Problem;
 use crate::state::ServerState;
 
 /// Counts the matches of a query by repository, folder, language, owner, group or variable.

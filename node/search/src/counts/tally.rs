@@ -13,12 +13,12 @@ use aeterna_node_api::search::{
     FacetValue, ResultType, SearchAnswer, SearchNotice, SearchParameters, SearchResult, Skipped,
     Span,
 };
+use aeterna_node_request::problem::Problem;
 use axum::http::StatusCode;
 
 use crate::answer::read_results;
 use crate::execute::{request_of, search};
-use crate::request::parsed::ParsedRequest;
-use crate::request::problem::Problem;
+use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 use crate::state::ServerState;
 

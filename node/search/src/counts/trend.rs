@@ -5,10 +5,10 @@
 use aeterna_index::query::tree::{Filter, Node};
 use aeterna_index::search::SkipReason;
 use aeterna_node_api::counts::{CountedValue, TrendAnswer, TrendParameters, TrendStep};
+use aeterna_node_request::problem::Problem;
 use time::{Date, Duration, Month, OffsetDateTime};
 
 use super::tally::{Tally, refused, selected_values};
-use crate::request::problem::Problem;
 
 /// Ten years of weeks.
 const MAX_POINTS: usize = 530;

@@ -4,7 +4,7 @@ use aeterna_index::search::{Limits, SearchRequest, Visible};
 use aeterna_node_service::cache::{Digester, Key, Kind, RepositorySets};
 use aeterna_repo::RepoManager;
 
-use crate::request::parsed::ParsedRequest;
+use crate::parsed::ParsedRequest;
 
 /// Each shard's number, with a value that identifies the state of its snapshot.
 pub type States = Vec<(u32, u64)>;

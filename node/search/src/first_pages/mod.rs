@@ -15,7 +15,7 @@ use aeterna_node_service::cache::Cache;
 use aeterna_repo::RepoManager;
 
 pub use self::search::{LocalSearch, Reader};
-use crate::request::parsed::ParsedRequest;
+use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 
 pub struct FirstPages {

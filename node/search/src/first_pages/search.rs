@@ -16,7 +16,7 @@ use super::FirstPages;
 use super::key::key_of;
 use super::page::{DecodedPage, Page};
 use super::recorder::Recorder;
-use crate::request::parsed::ParsedRequest;
+use crate::parsed::ParsedRequest;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reader {

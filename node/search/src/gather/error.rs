@@ -5,9 +5,7 @@ use std::time::Duration;
 use aeterna_cluster::name::NodeName;
 use aeterna_index::search::SearchError;
 use aeterna_node_api::problem::Refusal;
-
-/// Error code for an incomplete response to a request with `require_complete`.
-pub const INCOMPLETE: &str = "incomplete";
+use aeterna_node_request::problem::{INCOMPLETE, Problem};
 
 #[derive(Debug, thiserror::Error)]
 pub enum GatherError {
@@ -22,6 +20,17 @@ pub enum GatherError {
     },
     #[error("{}", .0.body.detail)]
     Refused(Refusal),
+}
+
+impl From<GatherError> for Problem {
+    fn from(error: GatherError) -> Self {
+        match error {
+            GatherError::Search(error) => error.into(),
+            GatherError::Busy { .. } => Self::too_many(error.to_string())
+                .retry_after(error.busy_for().map_or(1, |after| after.as_secs())),
+            GatherError::Refused(refusal) => refusal.into(),
+        }
+    }
 }
 
 impl GatherError {

@@ -33,7 +33,7 @@ use tokio::runtime::Handle;
 
 use self::calls::Call;
 use self::cursor::{ClusterCursor, NodeCursor};
-pub use self::error::{GatherError, INCOMPLETE};
+pub use self::error::GatherError;
 pub use self::part::{PartSlot, ShardEpochs, start as start_part};
 pub(crate) use self::plan::has_earlier_release;
 use self::plan::{Assignment, Plan, shard_names};
@@ -42,8 +42,9 @@ pub use self::remote::{
 };
 pub(crate) use self::scope::{NameLookups, shards_of};
 use self::shards::{UnservedShard, unserved_warnings};
+pub use crate::compat::gather::INCOMPLETE;
 use crate::first_pages::FirstPages;
-use crate::request::parsed::ParsedRequest;
+use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 
 const BATCH: usize = 64;

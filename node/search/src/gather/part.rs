@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use super::shards::{LocalShards, UnservedShard, searchable_shards};
 use super::{Begin, Message, PartFailure};
 use crate::first_pages::{FirstPages, LocalSearch, Reader};
-use crate::request::parsed::ParsedRequest;
+use crate::parsed::ParsedRequest;
 use crate::slots::Slot;
 
 /// Capacity of the channel, in messages.

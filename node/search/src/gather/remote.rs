@@ -27,7 +27,7 @@ use super::part::{CancelOnDrop, MessageStream};
 use super::plan::Assignment;
 use super::shards::UnservedShard;
 use super::{Begin, GatherError, Message, PartFailure};
-use crate::request::parsed::ParsedRequest;
+use crate::parsed::ParsedRequest;
 
 /// Error text for a node that would ignore the caller's permissions.
 pub const WITHOUT_ACCESS: &str =

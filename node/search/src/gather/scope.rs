@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use super::plan::has_earlier_release;
-use crate::request::parsed::ParsedRequest;
+use crate::parsed::ParsedRequest;
 use crate::restricted::finds_everything;
 use crate::state::ServerState;
 

@@ -5,10 +5,10 @@ use std::ops::ControlFlow;
 use std::time::Instant;
 
 use aeterna_index::search::{Progress, Ranked, SearchResponse};
+use aeterna_node_request::problem::Problem;
 
 use super::cursor::{Fingerprint, fingerprint, from_text, to_text};
-use crate::request::parsed::ParsedRequest;
-use crate::request::problem::Problem;
+use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 
 /// Maximum number of results that one search fetches only to skip them.

@@ -13,6 +13,7 @@ mod store;
 
 use aeterna_access::Caller;
 use aeterna_index::search::{SearchError, SearchResponse, SkipReason};
+use aeterna_node_request::problem::Problem;
 use aeterna_repo::catalog::PositionPage;
 use axum::http::StatusCode;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -22,8 +23,7 @@ use self::fill::{Page, Search, Shortcut};
 use self::store::Entry;
 pub(crate) use self::store::Positions;
 use crate::gather::has_earlier_release;
-use crate::request::parsed::ParsedRequest;
-use crate::request::problem::Problem;
+use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 use crate::state::ServerState;
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::search::SearchError;
+use aeterna_node_request::problem::Problem;
 use aeterna_repo::catalog::{Catalog, CatalogError, PositionPage, without_waiting};
 use aeterna_repo::{ManagerError, RepoManager};
 use parking_lot::Mutex;
@@ -13,7 +14,6 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::cursor::{Fingerprint, from_text};
-use crate::request::problem::Problem;
 
 const MAX_MEMORY_BYTES: usize = 16 << 20;
 /// Memory of an entry besides its texts.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
+use aeterna_node_request::problem::Problem;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::saved::{SavedItem, SavedKind};
 use aeterna_repo::catalog::{Catalog, without_waiting};
@@ -14,7 +15,6 @@ use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use super::items::candidates;
-use crate::request::problem::Problem;
 
 /// Maximum delay until a change made on another node takes effect here.
 const MAX_AGE: Duration = Duration::from_secs(1);

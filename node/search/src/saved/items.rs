@@ -8,6 +8,8 @@ use aeterna_access::{Action, Caller, Scope};
 use aeterna_index::query::GLOBAL_SET;
 use aeterna_node_api::saved::{SavedSummary, Sharing};
 use aeterna_node_api::time_of;
+use aeterna_node_request::access::check_scope;
+use aeterna_node_request::problem::Problem;
 use aeterna_node_service::sets::names::{
     MAX_NAME_BYTES, MAX_TEXT, Reference, full_name, is_name, is_text,
 };
@@ -19,8 +21,6 @@ use aeterna_repo::catalog::{Catalog, without_waiting};
 use axum::http::StatusCode;
 use time::OffsetDateTime;
 
-use crate::request::access::check_scope;
-use crate::request::problem::Problem;
 use crate::state::ServerState;
 
 /// Maximum number of people and groups that an item is shared with.

@@ -5,12 +5,12 @@
 
 use aeterna_access::policy::PolicyEvaluator;
 use aeterna_access::{Caller, Scope};
+use aeterna_node_request::access::check_scope;
+use aeterna_node_request::problem::Problem;
 use aeterna_node_service::sets::names::{MAX_NAME_BYTES, full_name};
 use aeterna_repo::catalog::saved::SavedKind;
 
 use super::items::{Items, candidates};
-use crate::request::access::check_scope;
-use crate::request::problem::Problem;
 use crate::state::ServerState;
 
 /// Maximum number of missing sets for which a similar name is looked for.

@@ -14,14 +14,14 @@ use aeterna_index::query::{
 use aeterna_index::search::{Alert, Linguist, ParsedQuery, SearchResponse};
 use aeterna_node_api::saved::DEFAULT_SET;
 use aeterna_node_api::search::Span;
+use aeterna_node_request::problem::Problem;
 use aeterna_node_service::sets::definition::filter_of;
 use aeterna_repo::catalog::saved::{SavedItem, SavedKind};
 use axum::http::StatusCode;
 
 use super::defaults::DefaultSet;
 use super::items::{candidates, choose};
-use crate::request::parsed::ParsedRequest;
-use crate::request::problem::Problem;
+use crate::parsed::ParsedRequest;
 use crate::state::ServerState;
 
 /// The start of a query that asks for all repositories, as the alert about a default set suggests it.

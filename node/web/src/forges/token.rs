@@ -7,8 +7,8 @@ use aeterna_access::{Action, without_secrets};
 use aeterna_node_api::credentials::{
     Credential, CredentialChanged, CredentialList, CredentialRequest, RotateRequest, SecretSource,
 };
-use aeterna_node_search::request::access::forbidden;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::access::forbidden;
+use aeterna_node_request::problem::Problem;
 use aeterna_repo::ManagerError;
 use serde::{Deserialize, Serialize};
 use time::{Duration, OffsetDateTime};

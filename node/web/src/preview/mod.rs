@@ -13,8 +13,8 @@ mod writer;
 
 use aeterna_index::languages::{Language, detect};
 use aeterna_node_api::repos::File;
-use aeterna_node_search::request::blocking;
-use aeterna_node_search::request::problem::Problem;
+use aeterna_node_request::blocking;
+use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::http::Uri;
 use axum::response::{IntoResponse, Redirect, Response};

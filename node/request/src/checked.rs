@@ -19,10 +19,10 @@ use aeterna_repo::{
 };
 use uuid::Uuid;
 
-use super::access::{Authorized, object_of, resource_of};
-use super::problem::Problem;
-use super::visible::may_find;
-use crate::state::ServerState;
+use crate::Server;
+use crate::access::{Authorized, object_of, resource_of};
+use crate::problem::Problem;
+use crate::visible::may_find;
 
 /// A repository that a caller may find, and on which the policies allow the caller the action of the route.
 ///
@@ -30,7 +30,7 @@ use crate::state::ServerState;
 pub struct CheckedRepository {
     repository: Repository,
     caller: Arc<Caller>,
-    state: Arc<ServerState>,
+    state: Arc<dyn Server>,
 }
 
 impl Authorized {
@@ -38,14 +38,14 @@ impl Authorized {
     /// that the caller may not find is reported as missing.
     pub async fn repository(
         &self,
-        state: &Arc<ServerState>,
+        state: &Arc<impl Server + 'static>,
         what: &str,
     ) -> Result<CheckedRepository, Problem> {
         let repository = match self.find(state, what).await {
             Ok(repository) => repository,
-            Err(error) if state.manager.catalog().is_available() => return Err(error.into()),
+            Err(error) if state.manager().catalog().is_available() => return Err(error.into()),
             // The owner's refusal must be final, as a replica may not have heard of a removal.
-            Err(_) if self.is_forwarded_read && state.manager.catalog().is_memory_complete() => {
+            Err(_) if self.is_forwarded_read && state.manager().catalog().is_memory_complete() => {
                 return Err(not_found(what).into());
             }
             // One answer for hidden, removed and unknown repositories, of which the last may exist.
@@ -57,15 +57,14 @@ impl Authorized {
         };
         let action = self.action.ok_or_else(Problem::internal)?;
         let resource = resource_of(&repository);
-        self.check(&state.access, action, &resource, &object_of(&repository)).await?;
-        let (caller, state) = (Arc::clone(&self.caller), Arc::clone(state));
-        Ok(CheckedRepository { repository, caller, state })
+        self.check(state.access(), action, &resource, &object_of(&repository)).await?;
+        Ok(CheckedRepository { repository, caller: Arc::clone(&self.caller), state: state.clone() })
     }
 
-    async fn find(&self, state: &ServerState, what: &str) -> Result<Repository, ManagerError> {
-        let repository = state.manager.for_caller(&self.caller).resolve(what).await?;
-        state.access.load_readers_of(&[repository.id]).await?;
-        match state.access.may_find(&self.caller, &repository) {
+    async fn find(&self, state: &dyn Server, what: &str) -> Result<Repository, ManagerError> {
+        let repository = state.manager().for_caller(&self.caller).resolve(what).await?;
+        state.access().load_readers_of(&[repository.id]).await?;
+        match state.access().may_find(&self.caller, &repository) {
             true => Ok(repository),
             false => Err(not_found(what)),
         }
@@ -88,15 +87,18 @@ impl CheckedRepository {
     /// Checks a repository that a search has led to. Returns `None` if the caller may not read its files; as the caller
     /// did not ask for it, that is not recorded in the audit log.
     pub async fn if_readable(
-        state: &Arc<ServerState>,
+        state: &Arc<impl Server + 'static>,
         caller: &Arc<Caller>,
         id: &str,
     ) -> Result<Option<Self>, ManagerError> {
-        let repository = state.manager.for_caller(caller).resolve(id).await?;
-        let is_readable = state.access.may_find(caller, &repository)
-            && state.access.allows(caller, Action::ReadRepository, &resource_of(&repository));
-        let (caller, state) = (Arc::clone(caller), Arc::clone(state));
-        Ok(is_readable.then_some(Self { repository, caller, state }))
+        let repository = state.manager().for_caller(caller).resolve(id).await?;
+        let is_readable = state.access().may_find(caller, &repository)
+            && state.access().allows(caller, Action::ReadRepository, &resource_of(&repository));
+        Ok(is_readable.then(|| Self {
+            repository,
+            caller: Arc::clone(caller),
+            state: state.clone(),
+        }))
     }
 
     pub fn into_inner(self) -> Repository {
@@ -104,7 +106,7 @@ impl CheckedRepository {
     }
 
     fn operations(&self) -> Operations<'_> {
-        self.state.manager.for_caller(&self.caller)
+        self.state.manager().for_caller(&self.caller)
     }
 
     /// Reads the repository's entry from the catalog again.
@@ -250,6 +252,6 @@ impl CheckedRepository {
 
     /// Lists the SCIP indexes, the newest first.
     pub async fn scip_uploads(&self) -> Result<Vec<Upload>, ManagerError> {
-        Ok(self.state.manager.catalog().scip_uploads(self.id).await?)
+        Ok(self.state.manager().catalog().scip_uploads(self.id).await?)
     }
 }

@@ -15,7 +15,8 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use utoipa::IntoResponses;
 
-use crate::gather::{GatherError, INCOMPLETE};
+/// Error code for an incomplete response to a request with `require_complete`.
+pub const INCOMPLETE: &str = "incomplete";
 
 /// An error response of a handler. [`finish`] turns it into a problem document once the request id is known.
 #[derive(Clone, Debug)]
@@ -152,7 +153,7 @@ pub fn finish(response: Response, request_id: &str) -> Response {
     let status = response.status();
     let problem = match response.extensions().get::<Problem>() {
         Some(problem) => problem.clone(),
-        None if is_plain_error(&response) => of_status(status),
+        None if is_plain_error(&response) => framework_error(status),
         None => return response,
     };
     let mut body = problem.body;
@@ -178,7 +179,7 @@ fn is_plain_error(response: &Response) -> bool {
     (status.is_client_error() || status.is_server_error()) && !has_own_body
 }
 
-fn of_status(status: StatusCode) -> Problem {
+fn framework_error(status: StatusCode) -> Problem {
     match status {
         StatusCode::NOT_FOUND => Problem::new(
             status,
@@ -245,23 +246,13 @@ impl From<SearchError> for Problem {
     }
 }
 
-impl From<GatherError> for Problem {
-    fn from(error: GatherError) -> Self {
-        match error {
-            GatherError::Search(error) => error.into(),
-            GatherError::Busy { .. } => {
-                let mut problem = Self::too_many(error.to_string());
-                problem.retry_after_seconds = error.busy_for().map(|after| after.as_secs());
-                problem
-            }
-            GatherError::Refused(Refusal { body, retry_after_seconds }) => {
-                match StatusCode::from_u16(body.status) {
-                    Ok(status) => Self { status, body, retry_after_seconds },
-                    Err(error) => {
-                        tracing::error!(%error, "another node answered with no valid status");
-                        Self::internal()
-                    }
-                }
+impl From<Refusal> for Problem {
+    fn from(Refusal { body, retry_after_seconds }: Refusal) -> Self {
+        match StatusCode::from_u16(body.status) {
+            Ok(status) => Self { status, body, retry_after_seconds },
+            Err(error) => {
+                tracing::error!(%error, "another node answered with no valid status");
+                Self::internal()
             }
         }
     }
@@ -297,7 +288,7 @@ impl From<ManagerError> for Problem {
         {
             return unfetched(error);
         }
-        let status = status_of(error.code());
+        let status = status_for_code(error.code());
         if status == StatusCode::INTERNAL_SERVER_ERROR {
             tracing::error!(%error, code = error.code(), "an operation on repositories failed");
             if let ManagerError::Catalog(CatalogError::BrokenAudit(_)) = error {
@@ -317,12 +308,12 @@ impl From<ExclusionError> for Problem {
     fn from(error: ExclusionError) -> Self {
         match error {
             ExclusionError::Manager(error) => error.into(),
-            _ => Self::new(status_of(error.code()), error.code(), error.to_string()),
+            _ => Self::new(status_for_code(error.code()), error.code(), error.to_string()),
         }
     }
 }
 
-fn status_of(code: &str) -> StatusCode {
+fn status_for_code(code: &str) -> StatusCode {
     match code {
         "invalid-name"
         | "invalid-branch-glob"

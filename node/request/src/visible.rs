@@ -4,11 +4,11 @@ use aeterna_access::Caller;
 use aeterna_index::RepositoryId;
 use aeterna_repo::{ListFilter, Stage};
 
-use super::problem::Problem;
-use crate::state::ServerState;
+use crate::Server;
+use crate::problem::Problem;
 
 pub async fn visible_repositories(
-    state: &ServerState,
+    state: &dyn Server,
     caller: &Caller,
     filter: ListFilter,
 ) -> Result<Vec<aeterna_repo::Repository>, Problem> {
@@ -16,19 +16,19 @@ pub async fn visible_repositories(
 }
 
 pub async fn visible_repositories_in(
-    state: &ServerState,
+    state: &dyn Server,
     caller: &Caller,
     mut filter: ListFilter,
     stage: Option<Stage>,
 ) -> Result<Vec<aeterna_repo::Repository>, Problem> {
-    let (repositories, wanted) = (state.manager.for_caller(caller), filter.limit as usize);
+    let (repositories, wanted) = (state.manager().for_caller(caller), filter.limit as usize);
     let mut found = Vec::new();
     loop {
         let page = repositories.list_in(filter.clone(), stage).await?;
         let is_last = page.len() < wanted;
         filter.after = page.last().map(|last| last.name.clone());
         let ids: Vec<RepositoryId> = page.iter().map(|one| one.id).collect();
-        state.access.load_readers_of(&ids).await?;
+        state.access().load_readers_of(&ids).await?;
         found.extend(page.into_iter().filter(may_find(state, caller)));
         if is_last || found.len() >= wanted {
             found.truncate(wanted);
@@ -37,9 +37,6 @@ pub async fn visible_repositories_in(
     }
 }
 
-pub fn may_find(
-    state: &ServerState,
-    caller: &Caller,
-) -> impl Fn(&aeterna_repo::Repository) -> bool {
-    move |repository| state.access.may_find(caller, repository)
+pub fn may_find(state: &dyn Server, caller: &Caller) -> impl Fn(&aeterna_repo::Repository) -> bool {
+    move |repository| state.access().may_find(caller, repository)
 }

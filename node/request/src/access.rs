@@ -21,10 +21,10 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-use super::limits::counted;
-use super::objects;
-use super::problem::Problem;
-use crate::state::ServerState;
+use crate::Server;
+use crate::limits::counted;
+use crate::objects;
+use crate::problem::Problem;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Requirement {
@@ -169,7 +169,7 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
 fn requirement(method: &Method, route: &str) -> Option<Requirement> {
     // Axum answers HEAD with the handler of GET.
     let method = if method == Method::HEAD { "GET" } else { method.as_str() };
-    let found = ROUTES.iter().find(|(of, path, _)| *of == method && *path == route);
+    let found = ROUTES.iter().find(|(listed, path, _)| *listed == method && *path == route);
     found.map(|(.., requirement)| *requirement)
 }
 
@@ -186,13 +186,13 @@ pub struct Uncounted;
 pub struct Authorized {
     pub caller: Arc<Caller>,
     /// The route's action, if it has exactly one.
-    pub(super) action: Option<Action>,
+    pub(crate) action: Option<Action>,
     /// The operation's name in the audit log.
     operation: &'static str,
     /// Whether the access decision is already in the audit log, or does not need to be recorded.
     is_recorded: Arc<AtomicBool>,
     /// Whether the request is a read that another node has checked and forwarded.
-    pub(super) is_forwarded_read: bool,
+    pub(crate) is_forwarded_read: bool,
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for Authorized {
@@ -248,11 +248,7 @@ pub fn object_of(repository: &Repository) -> Object {
 }
 
 /// Authenticates the caller, and checks the route's permission.
-pub async fn admit(
-    State(state): State<Arc<ServerState>>,
-    request: Request,
-    next: Next,
-) -> Response {
+pub async fn admit(State(state): State<Arc<dyn Server>>, request: Request, next: Next) -> Response {
     // There is no handler for this path.
     let Some(route) = request.extensions().get::<MatchedPath>().cloned() else {
         return next.run(request).await;
@@ -267,13 +263,14 @@ pub async fn admit(
     };
     // Searches and the agents' tools use POST, and have no action.
     let is_read = request.method().is_safe() || action.is_none();
-    let answer = Box::pin(check_and_run(state, (route, action), request, next));
+    let answer = Box::pin(check_and_run(state, route, action, request, next));
     if is_read { without_waiting(answer).await } else { answer.await }
 }
 
 async fn check_and_run(
-    state: Arc<ServerState>,
-    (route, action): (MatchedPath, Option<Action>),
+    state: Arc<dyn Server>,
+    route: MatchedPath,
+    action: Option<Action>,
     mut request: Request,
     next: Next,
 ) -> Response {
@@ -288,13 +285,13 @@ async fn check_and_run(
             let signed_in = request.extensions().get::<SignedIn>();
             let caller = match signed_in.map(|SignedIn(caller)| Arc::clone(caller)) {
                 Some(caller) => caller,
-                None => match sign_in(&state.access, request.headers()).await {
+                None => match sign_in(state.access(), request.headers()).await {
                     Ok(caller) => caller,
                     Err(failure) => return refused(&failure),
                 },
             };
             let is_counted = request.extensions().get::<Uncounted>().is_none();
-            match if is_counted { state.access.begin(&caller) } else { Ok(None) } {
+            match if is_counted { state.access().begin(&caller) } else { Ok(None) } {
                 Ok(in_progress) => (caller, in_progress),
                 Err(exceeded) => return Problem::from(exceeded).into_response(),
             }
@@ -312,15 +309,15 @@ async fn check_and_run(
         Some(ResourceKind::Repository | ResourceKind::Request) | None => None,
     };
     if let (Some(action), Some(resource)) = (action, resource) {
-        let is_allowed = state.access.allows(&by.caller, action, &resource);
+        let is_allowed = state.access().allows(&by.caller, action, &resource);
         // The token handlers record the decision themselves, because only they know which token is affected.
         let is_recorded_later = is_recorded
             || route.as_str().starts_with("/api/v1/tokens")
             || route.as_str() == "/api/v1/sign-out";
         if !(is_allowed && is_recorded_later) {
             let mut object = Object::default();
-            if state.access.records(&by.caller) {
-                let (whole, names) = objects::names(&state, request).await;
+            if state.access().records(&by.caller) {
+                let (whole, names) = objects::names(request).await;
                 request = whole;
                 let names = match names {
                     Err(problem) if is_allowed => return problem.into_response(),
@@ -328,7 +325,7 @@ async fn check_and_run(
                 };
                 object = objects::object(&state, &by.caller, &mut request, names).await;
             }
-            if let Err(problem) = by.check(&state.access, action, &resource, &object).await {
+            if let Err(problem) = by.check(state.access(), action, &resource, &object).await {
                 return problem.into_response();
             }
         }
@@ -338,12 +335,12 @@ async fn check_and_run(
 }
 
 pub async fn sign_in(access: &Access, headers: &HeaderMap) -> Result<Arc<Caller>, SignInFailure> {
-    access.sign_in(token_of(headers).as_deref(), current().request).await
+    access.sign_in(bearer_token(headers).as_deref(), current().request).await
 }
 
 /// Returns the token of a request. Sourcegraph's clients write `token` for `Bearer`; clients with
 /// only basic authentication send it as the user or the password.
-fn token_of(headers: &HeaderMap) -> Option<Cow<'_, str>> {
+fn bearer_token(headers: &HeaderMap) -> Option<Cow<'_, str>> {
     let value = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
     let (scheme, token) = value.split_once(' ')?;
     let token = token.trim();

@@ -14,10 +14,9 @@ use axum::extract::Request;
 use axum::http::{Method, StatusCode, header};
 use tower::ServiceExt;
 
-use super::access::{SignedIn, Uncounted};
-use super::blocking;
-use super::problem::Problem;
-use crate::gather::GatherError;
+use crate::access::{SignedIn, Uncounted};
+use crate::blocking;
+use crate::problem::Problem;
 
 /// The API's routes, for handlers that call other handlers.
 #[derive(Clone)]
@@ -131,7 +130,7 @@ impl InProcess {
                 Problem::internal()
             })?;
             let refusal = Refusal { body: Box::new(body), retry_after_seconds };
-            return Err(GatherError::Refused(refusal).into());
+            return Err(refusal.into());
         }
         if !status.is_success() {
             let detail = status.canonical_reason().unwrap_or("the request failed");

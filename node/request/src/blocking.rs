@@ -2,7 +2,7 @@
 
 use tokio::task::spawn_blocking;
 
-use super::problem::Problem;
+use crate::problem::Problem;
 
 /// Runs work on a blocking thread. A panic becomes a 500.
 pub async fn run<T: Send + 'static>(

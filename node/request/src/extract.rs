@@ -6,7 +6,7 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
 use serde::de::DeserializeOwned;
 
-use super::problem::Problem;
+use crate::problem::Problem;
 
 /// Extracts the URL's parameters. The type must refuse unknown names.
 pub struct Parameters<T>(pub T);

@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use hyper::body::{Frame, SizeHint};
 
-use super::problem::Problem;
+use crate::problem::Problem;
 
 impl From<Exceeded> for Problem {
     fn from(exceeded: Exceeded) -> Self {

@@ -15,9 +15,9 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use uuid::Uuid;
 
-use super::extract::unread;
-use super::problem::Problem;
-use crate::state::ServerState;
+use crate::Server;
+use crate::extract::unread;
+use crate::problem::Problem;
 
 /// The body fields that name an object. Secrets are never read here.
 #[derive(Default, Deserialize)]
@@ -47,7 +47,7 @@ impl Names {
 }
 
 /// Reads the names in a request's body, and returns the request intact.
-pub async fn names(state: &ServerState, request: Request) -> (Request, Result<Names, Problem>) {
+pub async fn names(request: Request) -> (Request, Result<Names, Problem>) {
     let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     // Handlers reject other content types without reading the body.
     if !kind.is_some_and(|kind| kind.to_ascii_lowercase().contains("json")) {
@@ -55,7 +55,7 @@ pub async fn names(state: &ServerState, request: Request) -> (Request, Result<Na
     }
     let (parts, body) = request.into_parts();
     let whole = Request::from_parts(parts.clone(), body);
-    match Bytes::from_request(whole, state).await {
+    match Bytes::from_request(whole, &()).await {
         Ok(body) => {
             // The handler reports errors in the body.
             let names = serde_json::from_slice(&body).unwrap_or_default();
@@ -105,7 +105,7 @@ pub fn operation(method: &Method, route: &str) -> &'static str {
 
 /// Describes the object of a request whose permission is checked on the tenant or the cluster.
 pub async fn object(
-    state: &ServerState,
+    state: &dyn Server,
     caller: &Caller,
     request: &mut Request,
     names: Names,
@@ -122,12 +122,16 @@ pub async fn object(
         },
         ("/api/v1/tokens", None) => {
             let roles = names.roles.clone().unwrap_or_else(|| caller.memberships().roles);
-            token(None, names.principal_or(caller), &roles)
+            let (tenant, principal) = names.principal_or(caller);
+            token(None, tenant, principal, &roles)
         }
-        ("/api/v1/sign-out", None) => sign_out(names.principal_or(caller)),
+        ("/api/v1/sign-out", None) => {
+            let (tenant, principal) = names.principal_or(caller);
+            sign_out(tenant, principal)
+        }
         ("/api/v1/tokens/{id}", Some(id)) => {
-            match state.manager.catalog().token(Uuid::parse_str(id).unwrap_or_default()).await {
-                Ok(Some(record)) if record.tenant == caller.tenant => of_token(&record),
+            match state.manager().catalog().token(Uuid::parse_str(id).unwrap_or_default()).await {
+                Ok(Some(record)) if record.tenant == caller.tenant => stored_token(&record),
                 _ => format!("token {id}").into(),
             }
         }
@@ -136,7 +140,7 @@ pub async fn object(
             None => path(),
         },
         (route, Some(id)) if route.starts_with("/api/v1/credentials/") => {
-            let all = match state.manager.identities() {
+            let all = match state.manager().identities() {
                 Some(store) => store.list(&caller.tenant).await.unwrap_or_default(),
                 None => Vec::new(),
             };
@@ -150,7 +154,7 @@ pub async fn object(
             None => path(),
         },
         (route, Some(id)) if route.starts_with("/api/v1/connections/") => {
-            let all = state.manager.catalog().connections(Some(&caller.tenant)).await;
+            let all = state.manager().catalog().connections(Some(&caller.tenant)).await;
             let all = all.unwrap_or_default();
             match all.into_iter().find(|one| Some(one.id) == Uuid::parse_str(id).ok()) {
                 Some(one) => format!("connection to {} ({id})", without_secrets(&one.url)).into(),
@@ -189,13 +193,13 @@ pub async fn object(
 }
 
 async fn repository(
-    state: &ServerState,
+    state: &dyn Server,
     caller: &Caller,
     url: &str,
     name: Option<String>,
 ) -> Object {
     let new = NewUrl { url: url.to_owned(), name: None, branches: Vec::new() };
-    match state.manager.for_caller(caller).check(&new).await {
+    match state.manager().for_caller(caller).check(&new).await {
         Ok(url) => Object {
             name: name.unwrap_or_else(|| url.default_name()),
             url: Some(url.to_string()),
@@ -209,20 +213,16 @@ async fn repository(
     }
 }
 
-pub fn sign_out((tenant, principal): (&str, &str)) -> Object {
+pub fn sign_out(tenant: &str, principal: &str) -> Object {
     format!("sessions, tokens and alerts of {principal} in the tenant {tenant}").into()
 }
 
-pub fn of_token(record: &TokenRecord) -> Object {
-    token(Some(record.id), (&record.tenant, &record.principal), &record.roles)
+pub fn stored_token(record: &TokenRecord) -> Object {
+    token(Some(record.id), &record.tenant, &record.principal, &record.roles)
 }
 
 /// Describes the API token with this id, or a token whose creation was refused.
-pub fn token(
-    id: Option<Uuid>,
-    (tenant, principal): (&str, &str),
-    roles: &BTreeSet<String>,
-) -> Object {
+pub fn token(id: Option<Uuid>, tenant: &str, principal: &str, roles: &BTreeSet<String>) -> Object {
     let id = id.map(|id| format!(" {id}")).unwrap_or_default();
     let roles: Vec<&str> = roles.iter().map(String::as_str).collect();
     let roles = if roles.is_empty() { "none".to_owned() } else { roles.join(", ") };

@@ -1,0 +1,20 @@
+//! An internal crate with the parts that the handlers of all routes share.
+//!
+//! - [`access`] has the table of the permission that each route needs, and [`access::admit`] checks it.
+//! - [`checked::CheckedRepository`] is the only way from a handler to a repository; [`visible`] lists repositories.
+//! - [`objects`] describes a request for the audit log, and [`limits`] counts it against the caller's limits.
+//! - [`extract`] reads parameters and bodies, and [`problem::Problem`] is the error of every handler.
+//! - [`in_process`] lets a handler call other routes, and [`blocking`] runs its long computations.
+
+pub mod access;
+pub mod blocking;
+pub mod checked;
+pub mod extract;
+pub mod in_process;
+pub mod limits;
+pub mod objects;
+pub mod problem;
+mod server;
+pub mod visible;
+
+pub use self::server::Server;
