@@ -18,6 +18,7 @@ fn a_node_works_with_one_connection_and_the_status_asks_for_more() {
     let url =
         database.url().replace(&format!("//{user}:{password}@"), &format!("//{name}:limited@"));
     let cluster = Cluster::start(1, &[NEVER_DEAD, &format!("database_url={url}")]);
+    cluster.settled(0, 1);
 
     // While one background task waits for the lock, the others ask for a second connection.
     let repositories = repositories(2);

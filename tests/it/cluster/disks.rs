@@ -1,6 +1,6 @@
 //! Tests that a node's disk returns to the size of what it holds.
 
-use super::{NEVER_DEAD, found, give, repositories};
+use super::{NEVER_DEAD, PATIENT_PEERS, found, give, repositories};
 use crate::harness::Cluster;
 
 /// Lists the mirrors and the files of shards on a node's disk.
@@ -14,7 +14,7 @@ fn stored(cluster: &Cluster, node: usize) -> Vec<String> {
 #[test]
 fn moved_shards_are_deleted() {
     let repositories = repositories(1);
-    let cluster = Cluster::start(2, &[NEVER_DEAD]);
+    let cluster = Cluster::start(2, &[NEVER_DEAD, PATIENT_PEERS, "rebalance.auto=false"]);
     cluster.settled(0, 2);
     cluster.add_whole(0, &repositories[0].url());
     let from = cluster.owner_of(0, "owner/repository0");

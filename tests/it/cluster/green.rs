@@ -81,6 +81,9 @@ fn a_shard_whose_replica_answers_is_yellow_without_its_owner() {
     if cluster.owner_of(leader, "owner/repository0") != leader {
         super::give(&cluster, leader, "owner/repository0", leader);
     }
+    // Without the leader, the other node would never learn of the move.
+    cluster.all_settled();
+    cluster.copied(2);
     cluster.wait_for(other, "green", |status| status["status"] == "green");
     cluster.kill(leader);
     let status = cluster.wait_for(other, "searched in replicas", |status| {

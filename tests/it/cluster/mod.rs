@@ -36,6 +36,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const SOON: &str = "cluster.heartbeat_timeout_seconds=3";
 /// Longer than any wait of a test, so that neither a paused node nor a busy one is declared dead.
 const NEVER_DEAD: &str = "cluster.heartbeat_timeout_seconds=600";
+/// For tests that pause no node, so that a busy one is not left out of a search. A killed one refuses calls at once.
+const PATIENT_PEERS: &str = "cluster.peer_timeout_ms=600000";
 
 fn repositories(count: usize) -> Vec<Git> {
     let repository = |number: usize| {

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::database::database;
 use super::replicas::{reads, shop};
-use super::{NEVER_DEAD, repositories};
+use super::{NEVER_DEAD, PATIENT_PEERS, repositories};
 use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::harness::{Cluster, Request, TcpProxy};
 
@@ -14,7 +14,7 @@ const FAILED_AT_ONCE: &str = "the database is unavailable";
 #[test]
 fn reads_go_on_and_every_node_reports_the_outage() {
     let (_database, proxy, setting) = database();
-    let cluster = Cluster::start(2, &[NEVER_DEAD, "cluster.shards=2", &setting]);
+    let cluster = Cluster::start(2, &[NEVER_DEAD, PATIENT_PEERS, "cluster.shards=2", &setting]);
     cluster.settled(0, 2);
     let ((git, first), removed) = (shop(), repositories(1));
     cluster.add(0, &removed[0].url());

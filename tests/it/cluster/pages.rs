@@ -1,13 +1,34 @@
 //! Later pages survive faults, and a search of named repositories needs only their holders.
 
 use std::collections::BTreeSet;
+use std::time::Instant;
 
 use serde_json::{Value, json};
 
-use super::{NEVER_DEAD, give, repositories};
-use crate::harness::{Cluster, Git, Request, escape};
+use super::{NEVER_DEAD, PATIENCE, PATIENT_PEERS, give, repositories};
+use crate::harness::{
+    Cluster, Git, Request, back_off, comparable_answer, escape, wait_until_whole,
+};
 
 const FILES: usize = 70;
+/// A node logs this if the catalog is too slow to name the shards of a search, as it may be on a busy machine.
+const SLOW_LOOKUP: &str = "the catalog is slow; searches of named repositories ask all nodes";
+
+/// Returns an answer that should be complete. Asks again only if a slow catalog may have made it incomplete.
+#[track_caller]
+fn answer_with_catalog(cluster: &Cluster, node: usize, target: &str) -> Value {
+    let begun = Instant::now();
+    loop {
+        let reply = cluster.get(node, target);
+        assert_eq!(reply.status, 200, "{target}: {}", reply.text());
+        let answer = reply.json();
+        if answer["complete"] == true || !cluster.log(node).contains(SLOW_LOOKUP) {
+            return answer;
+        }
+        assert!(begun.elapsed() < PATIENCE, "{target}: {answer}");
+        back_off(begun);
+    }
+}
 
 /// A client that reads the pages of one query.
 struct Reader {
@@ -28,9 +49,8 @@ impl Reader {
     fn read(&mut self, cluster: &Cluster, node: usize) -> bool {
         let cursor = self.cursor.as_ref().map(|cursor| format!("&cursor={cursor}"));
         let parameters = format!("&pageSize={}{}", self.size, cursor.unwrap_or_default());
-        let reply = cluster.search(node, self.query, &parameters);
-        assert_eq!(reply.status, 200, "{}: {}", self.query, reply.text());
-        let answer = reply.json();
+        let target = format!("/api/v1/search?q={}{parameters}", escape(self.query));
+        let answer = comparable_answer(&answer_with_catalog(cluster, node, &target));
         assert_eq!(answer["complete"], true, "{}: {}", self.query, answer["skipped"]);
         let results = answer["results"].as_array().unwrap();
         self.found
@@ -48,7 +68,7 @@ impl Reader {
 
 #[test]
 fn later_pages_survive_a_killed_node_a_push_and_a_removal() {
-    let settings = [NEVER_DEAD, "cluster.replicas=2", "rebalance.auto=false"];
+    let settings = [NEVER_DEAD, PATIENT_PEERS, "cluster.replicas=2", "rebalance.auto=false"];
     let mut cluster = Cluster::start(3, &settings);
     // The files are so large that a node ranks them in several windows.
     let repository = |name: &str| {
@@ -77,6 +97,7 @@ fn later_pages_survive_a_killed_node_a_push_and_a_removal() {
     gits[1].write("README", b"unrelated\n");
     gits[1].commit("second");
     assert_eq!(cluster.cli(0, &["repo", "sync", "owner/b", "--wait"]).code, 0);
+    wait_until_whole("owner%2Fb", |target| cluster.get(0, target));
     let removed = Request::new("DELETE", "/api/v1/repos/owner%2Fother").send(cluster.nodes[0].http);
     assert!(removed.status < 300, "{}", removed.text());
     assert!(readers[0].read(&cluster, 0) && readers[2].read(&cluster, 0));
@@ -138,14 +159,20 @@ fn a_search_of_named_repositories_needs_only_their_holders() {
         ("repo:repository0 needle", (false, true)),
         ("(repo:owner/repository0 needle) OR haystack", (false, true)),
     ] {
-        assert_eq!(outcome(search(&cluster, query)), expected, "{query}");
+        let target = format!("/api/v1/search?q={}&facets=true", escape(query));
+        let answer = match expected {
+            (true, _) => answer_with_catalog(&cluster, 0, &target),
+            (false, _) => search(&cluster, query),
+        };
+        assert_eq!(outcome(answer), expected, "{query}");
     }
     let query = "repo:owner/repository0 needle";
     let mut reader = Reader::begin(&cluster, query, 1);
     while reader.read(&cluster, 0) {}
     assert_eq!(reader.found.len(), 2);
     for route in ["counts?by=repo&", "trend?"] {
-        let answer = cluster.get(0, &format!("/api/v1/search/{route}q={}", escape(query))).json();
+        let target = format!("/api/v1/search/{route}q={}", escape(query));
+        let answer = answer_with_catalog(&cluster, 0, &target);
         assert_eq!(answer["complete"], true, "{route}: {answer}");
     }
 }

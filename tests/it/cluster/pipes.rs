@@ -1,13 +1,19 @@
 //! Tests of pipes that are read while nodes fail.
 
-use super::NEVER_DEAD;
+use super::{NEVER_DEAD, PATIENT_PEERS};
 use crate::forges::succeeded;
 use crate::harness::Cluster;
 use crate::long_pipes::{FILES, SMALL_PAGES, SlowPipe, lines, move_files, repository};
 
 #[test]
 fn a_pipe_survives_a_killed_node_and_fails_if_it_lacks_a_shard() {
-    let settings = [NEVER_DEAD, "cluster.replicas=2", "cluster.part_bytes=65536"];
+    let settings = [
+        NEVER_DEAD,
+        PATIENT_PEERS,
+        "cluster.replicas=2",
+        "cluster.part_bytes=65536",
+        "rebalance.auto=false",
+    ];
     let mut cluster = Cluster::start(3, &[&settings[..], &SMALL_PAGES[..]].concat());
     cluster.settled(0, 3);
     let gits = [repository("one"), repository("two")];

@@ -188,7 +188,7 @@ fn a_running_node_recovers_the_cluster_when_the_lost_voters_are_named() {
     assert_eq!(done.code, 0, "{done:?}");
     cluster.ended(0);
     (0..3).for_each(|node| cluster.start_again(node));
-    cluster.settled(0, 3);
+    cluster.all_settled();
     let status = cluster.wait_for(0, "of three voters", |status| {
         status["raft"]["voters"].as_array().unwrap().len() == 3
     });

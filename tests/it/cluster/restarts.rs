@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{NEVER_DEAD, SOON, repositories, results};
+use super::{NEVER_DEAD, PATIENT_PEERS, repositories, results};
 use crate::harness::{Cluster, Git, comparable_answer};
 
 const QUERY: &str = "haystack count:all";
@@ -32,6 +32,14 @@ fn placement(cluster: &Cluster, via: usize) -> Vec<Value> {
     shards.map(|shard| json!([shard["owner"], shard["replicas"]])).collect()
 }
 
+/// Counts the complete mirrors on all nodes.
+fn mirrors(cluster: &Cluster) -> usize {
+    let folders = (0..cluster.nodes.len()).map(|node| cluster.data(node).join("repositories"));
+    let entries = folders.flat_map(|folder| std::fs::read_dir(folder).into_iter().flatten());
+    let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    names.filter(|name| name.starts_with(|first: char| first.is_ascii_digit())).count()
+}
+
 fn is_green(status: &Value) -> bool {
     let nodes = status["nodes"].as_array().unwrap();
     status["status"] == "green" && nodes.iter().all(|node| node["state"] == "alive")
@@ -40,13 +48,17 @@ fn is_green(status: &Value) -> bool {
 #[test]
 fn a_restart_downloads_nothing_and_ends_with_the_same_placement() {
     let repositories: Vec<Git> = (0..4).map(repository).collect();
-    let mut cluster = Cluster::start(3, &[SOON, "cluster.replicas=2", "rebalance.auto=false"]);
+    // A node keeps its place for six heartbeat timeouts, which must suffice for its restart on a busy machine.
+    let settings = [PATIENT_PEERS, "cluster.replicas=2", "rebalance.auto=false"];
+    let mut cluster = Cluster::start(3, &settings);
     cluster.settled(0, 3);
     for git in &repositories {
         cluster.add_whole(0, &git.url());
     }
     cluster.wait_for_backups(repositories.len());
     cluster.copied(12);
+    // A copy counts as complete while it downloads a new mirror.
+    cluster.wait_until("mirrored twice", || mirrors(&cluster) >= 2 * repositories.len());
     let status = cluster.wait_for(0, "green with three voters", |status| {
         is_green(status) && status["raft"]["voters"].as_array().unwrap().len() == 3
     });
@@ -81,7 +93,7 @@ fn a_restart_downloads_nothing_and_ends_with_the_same_placement() {
 #[test]
 fn a_node_that_cannot_write_hands_over_its_shards_and_replicas() {
     let git = &repositories(1)[0];
-    let mut cluster = Cluster::start(3, &[NEVER_DEAD, "cluster.replicas=2"]);
+    let mut cluster = Cluster::start(3, &[NEVER_DEAD, PATIENT_PEERS, "cluster.replicas=2"]);
     cluster.settled(0, 3);
     cluster.add_whole(0, &git.url());
     cluster.copied(12);
@@ -92,10 +104,16 @@ fn a_node_that_cannot_write_hands_over_its_shards_and_replicas() {
     cluster.set_for_restarts("indexing.disk_critical_percent=1");
     cluster.start_again(full);
 
-    cluster.wait_for(via, "handed over", |status| {
-        let node = &status["nodes"][full];
-        node["state"] == "alive" && node["shardsOwned"] == 0 && node["shardsReplicated"] == 0
-    });
+    for asked in [via, full] {
+        cluster.wait_for(asked, "handed over", |status| {
+            let node = &status["nodes"][full];
+            let mut unhealthy = status["unhealthyShards"].as_array().unwrap().iter();
+            node["state"] == "alive"
+                && node["shardsOwned"] == 0
+                && node["shardsReplicated"] == 0
+                && unhealthy.all(|shard| shard["state"] == "serving")
+        });
+    }
     git.write("src/new.rs", b"fn pushed_later() {}\n");
     git.commit("second");
     let synced = cluster.cli(via, &["repo", "sync", "owner/repository0", "--wait"]);

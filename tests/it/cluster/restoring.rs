@@ -6,7 +6,7 @@ use std::fs;
 use aeterna_testkit::Random;
 use serde_json::{Value, json};
 
-use super::SOON;
+use super::PATIENT_PEERS;
 use super::replicas::{SHOP, assert_whole, get, reads_of_the_index, search, shop};
 use crate::harness::{Cluster, Git};
 
@@ -55,7 +55,7 @@ fn wait_until_searched(cluster: &Cluster, via: usize, owner: usize) -> Value {
         let held = holdings.find(|held| held["node"] == cluster.nodes[owner].name.as_str());
         held.is_some_and(|held| held["searchedWhileRestoring"] == json!([0]))
             && status["unhealthyShards"][0]["state"] == "restoring"
-            && status["restores"][0]["bytesTotal"].as_u64() > Some(0)
+            && status["restores"][0]["bytesDone"].as_u64() > Some(0)
     })
 }
 
@@ -81,7 +81,9 @@ fn assert_all_is_read(cluster: &Cluster, via: usize, expected: &[Value]) {
 #[test]
 fn a_shard_is_read_while_it_is_restored_also_after_a_kill() {
     let git = large_shop();
-    let mut cluster = Cluster::start(2, &[SOON, SLOW, "cluster.shards=1", "rebalance.auto=false"]);
+    // With a shorter heartbeat timeout, the first owner could lose the shard while it indexes on a busy machine.
+    let settings = [PATIENT_PEERS, SLOW, "cluster.shards=1", "rebalance.auto=false"];
+    let mut cluster = Cluster::start(2, &settings);
     let status = cluster.settled(0, 2);
     // The leader is the only voter, so it must outlive the first owner.
     let leader = usize::from(status["raft"]["leader"] == cluster.nodes[1].name.as_str());
@@ -89,7 +91,11 @@ fn a_shard_is_read_while_it_is_restored_also_after_a_kill() {
     if status["nodes"][first]["shardsOwned"] == 0 {
         let moved = cluster.cli(leader, &["shard", "move", "0", &name]);
         assert_eq!(moved.code, 0, "{moved:?}");
-        cluster.wait_for(leader, "moved", |status| status["nodes"][first]["shardsServing"] == 1);
+        cluster.wait_for(leader, "moved", |status| {
+            // The former owner keeps a copy at first, which it would not have to restore.
+            status["nodes"][first]["shardsServing"] == 1
+                && status["nodes"][leader]["shardsReplicated"] == 0
+        });
     }
     cluster.add_whole(first, &git.url());
     let history = || cluster.search(first, "type:commit discount", "").json();

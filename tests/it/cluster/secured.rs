@@ -72,7 +72,7 @@ fn nodes_refuse_certificates_of_another_authority() {
     assert_eq!(found(&cluster.search(0, "haystack count:all", "").json()), wanted);
     drop(extra_node);
     cluster.start_again(2);
-    cluster.settled(0, 3);
+    cluster.all_settled();
     cluster.wait_until("ready", || cluster.get(2, "/readyz").status == 200);
     assert_eq!(found(&cluster.search(2, "haystack count:all", "").json()), wanted);
 }
@@ -96,7 +96,7 @@ fn renewed_certificates_and_authorities_are_used_without_a_restart() {
     cluster.wait_until("loaded", || (0..3).all(|node| loaded(node) == 1));
     cluster.kill(2);
     cluster.start_again(2);
-    cluster.settled(0, 3);
+    cluster.all_settled();
     for node in 0..3 {
         cluster.wait_until("ready", || cluster.get(node, "/readyz").status == 200);
         assert_eq!(found(&cluster.search(node, "haystack count:all", "").json()), wanted);

@@ -335,6 +335,31 @@ impl Cluster {
         })
     }
 
+    /// Waits until every node is settled, and knows the newest shard map and the last start of each other node. What
+    /// one node has heard by gossip may be from before a move or a restart.
+    #[track_caller]
+    pub fn all_settled(&self) {
+        let count = self.nodes.len();
+        for (node, ClusterNode { name, .. }) in self.nodes.iter().enumerate() {
+            let known = |status: &Value| {
+                let mut nodes = status["nodes"].as_array().unwrap().iter();
+                let entry = nodes.find(|entry| entry["name"] == name.as_str());
+                (
+                    entry.and_then(|entry| entry["generation"].as_u64()),
+                    status["mapVersion"].as_u64(),
+                )
+            };
+            let own = known(&self.settled(node, count));
+            for other in 0..count {
+                self.wait_for(other, &format!("up to date with {name}"), |status| {
+                    let (generation, map_version) = known(status);
+                    generation >= own.0 && map_version >= own.1
+                });
+            }
+        }
+        (0..count).for_each(|node| _ = self.settled(node, count));
+    }
+
     pub fn signal(&self, node: usize, signal: &str) {
         send_signal(self.nodes[node].pid, signal);
     }
