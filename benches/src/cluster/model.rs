@@ -1,4 +1,4 @@
-//! Runs `aeterna-model` from `cluster/`, which models a large cluster.
+//! Runs `aeterna-model` from `benches/model/`, which models a large cluster.
 
 use std::path::Path;
 use std::process::Command;
@@ -23,7 +23,7 @@ pub(super) fn measure(binary: &Path, is_beside: bool) -> Result<Vec<Model>> {
             "--package",
             "aeterna-node",
             "--package",
-            "aeterna-cluster",
+            "aeterna-model",
             "--bins",
         ]))?;
     }
