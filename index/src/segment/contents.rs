@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::View;
 use super::compression::decompress;
-use super::sieve::Sieve;
+use super::sieve::Strip;
 use super::tables::{Layout, Unit, section};
 use super::zstd_units::ZstdDecompressor;
 use crate::IndexError;
@@ -15,7 +15,7 @@ use crate::rounds::fetch;
 /// Size limit of a unit in all versions, before compression.
 const LARGEST_UNIT: usize = 64 << 10;
 /// The depths of the sieves' rows that each round fetches. Each row of each sieve is a page to read, and the first few
-/// rows leave no unit in most sieves.
+/// rows leave no unit in most strips.
 const ROW_ROUNDS: [Range<usize>; 4] = [0..2, 2..5, 5..10, 10..usize::MAX];
 
 /// The unit that a reader of blobs decompressed last.
@@ -44,17 +44,17 @@ impl View<'_> {
             }
         }
         let mut held = Vec::new();
-        for (narrowing, sieve) in self.all_sieves() {
-            if units.any_in(sieve.first, sieve.first + sieve.units) {
-                units.copy_from(sieve.first, sieve.units, &mut held);
-                rows.narrow(&mut held, &|row, held| self.and_row(&sieve, narrowing, row, held))?;
-                units.keep_from(sieve.first, sieve.units, &held);
+        for strip in self.strips() {
+            if units.any_in(strip.first, strip.first + strip.units) {
+                units.copy_from(strip.first, strip.units, &mut held);
+                rows.narrow(&mut held, &|row, held| self.and_row(&strip, row, held))?;
+                units.keep_from(strip.first, strip.units, &held);
             }
         }
         Ok(())
     }
 
-    /// Returns the places of the rows at some depths, in the sieves whose units have passed the rows before them.
+    /// Returns the places of the rows at some depths, in the strips whose units have passed the rows before them.
     fn next_rows(
         &self,
         rows: &RowExpr,
@@ -62,39 +62,26 @@ impl View<'_> {
         units: &Bits,
     ) -> Result<Vec<Range<usize>>, IndexError> {
         let (mut held, mut wanted, mut places) = (Vec::new(), Vec::new(), Vec::new());
-        for (narrowing, sieve) in self.all_sieves() {
-            if units.any_in(sieve.first, sieve.first + sieve.units) {
-                units.copy_from(sieve.first, sieve.units, &mut held);
-                let and_row = |row, held: &mut [u64]| self.and_row(&sieve, narrowing, row, held);
+        for strip in self.strips() {
+            if units.any_in(strip.first, strip.first + strip.units) {
+                units.copy_from(strip.first, strip.units, &mut held);
+                let and_row = |row, held: &mut [u64]| self.and_row(&strip, row, held);
                 rows.look_ahead(&mut held, depths.clone(), &and_row, &mut wanted)?;
-                places
-                    .extend(wanted.drain(..).map(|row| self.place_of_row(&sieve, narrowing, row)));
+                places.extend(wanted.drain(..).map(|row| strip.place_of_row(row)));
             }
         }
         Ok(places)
     }
 
-    /// Returns each sieve with how many times its rows were halved.
-    fn all_sieves(&self) -> impl Iterator<Item = (usize, Sieve)> {
-        self.sieves.iter().enumerate().flat_map(|(narrowing, sieves)| {
-            (0..sieves.len()).map(move |number| (narrowing, sieves.get(number)))
+    fn strips(&self) -> impl Iterator<Item = Strip> {
+        let content = self.content.start;
+        self.sieves.iter().enumerate().flat_map(move |(narrowing, sieves)| {
+            (0..sieves.len()).flat_map(move |number| sieves.get(number).strips(narrowing, content))
         })
     }
 
-    fn place_of_row(&self, sieve: &Sieve, narrowing: usize, row: u32) -> Range<usize> {
-        let start = self.content.start + sieve.offset as usize;
-        let at = start + (row as usize >> narrowing) * sieve.stride();
-        at..at + sieve.stride()
-    }
-
-    fn and_row(
-        &self,
-        sieve: &Sieve,
-        narrowing: usize,
-        row: u32,
-        held: &mut [u64],
-    ) -> Result<(), IndexError> {
-        let bytes = self.segment.file.bytes(self.place_of_row(sieve, narrowing, row))?;
+    fn and_row(&self, strip: &Strip, row: u32, held: &mut [u64]) -> Result<(), IndexError> {
+        let bytes = self.segment.file.bytes(strip.place_of_row(row))?;
         for (held, word) in held.iter_mut().zip(bytes.as_chunks().0) {
             *held &= u64::from_le_bytes(*word);
         }

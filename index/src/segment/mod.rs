@@ -20,6 +20,7 @@ pub(crate) mod prefetch;
 pub(crate) mod read_symbols;
 pub(crate) mod recompress;
 pub(crate) mod sieve;
+mod sieve_join;
 mod sketch;
 pub(crate) mod source;
 mod summary;

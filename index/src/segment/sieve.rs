@@ -3,9 +3,11 @@
 //! Most units contain any common trigram, but few contain a text that consists of common trigrams, so four characters
 //! exclude more units. Each unit has a bit in the row of each four characters that it contains, with case folded. It
 //! also has bits for three and four characters in their original case if these include an upper-case letter. Rows are
-//! stored one after another, so one row covers all units of a block.
+//! stored one after another, so one row covers all units of one or several blocks.
 //!
 //! For small units, a *narrow* sieve has half as many rows or fewer: adjacent rows are combined.
+
+use std::ops::Range;
 
 use super::tables::Record;
 use crate::fourgram::{ROWS, folded_row, upper_case_bits, written_row};
@@ -15,6 +17,8 @@ const WORDS: usize = ROWS / 64;
 const LEAST_UNITS: usize = 48;
 /// How many times the number of rows may be halved.
 pub(crate) const NARROWEST: usize = 3;
+/// Number of units that are sifted together, and no further once none of them is left. A multiple of 64.
+const STRIP_UNITS: u32 = 40 * 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Sieve {
@@ -32,6 +36,34 @@ impl Sieve {
     /// Returns the size of all rows. `narrowing` is how many times their number was halved.
     pub(crate) fn bytes(&self, narrowing: usize) -> usize {
         (ROWS >> narrowing) * self.stride()
+    }
+
+    /// Divides the units into strips. `content` is the start of the content section in the file.
+    pub(super) fn strips(self, narrowing: usize, content: usize) -> impl Iterator<Item = Strip> {
+        (0..self.units).step_by(STRIP_UNITS as usize).map(move |skipped| Strip {
+            first: self.first + skipped,
+            units: STRIP_UNITS.min(self.units - skipped),
+            start: content + self.offset as usize + skipped as usize / 8,
+            stride: self.stride(),
+            narrowing,
+        })
+    }
+}
+
+/// Adjacent units of a sieve.
+pub(super) struct Strip {
+    pub(super) first: u32,
+    pub(super) units: u32,
+    /// Place of the strip's part of the first row in the file.
+    start: usize,
+    stride: usize,
+    narrowing: usize,
+}
+
+impl Strip {
+    pub(super) fn place_of_row(&self, row: u32) -> Range<usize> {
+        let at = self.start + (row as usize >> self.narrowing) * self.stride;
+        at..at + self.units.div_ceil(64) as usize * 8
     }
 }
 

@@ -9,7 +9,7 @@ use super::derived::Tables;
 use super::file::SectionWriter;
 use super::grams::{Collector, RUN_UNITS};
 use super::postings::{RunFile, little_endian};
-use super::sieve::{NARROWEST, Sieve};
+use super::sieve_join::{BlockSieve, SieveWriter};
 use super::tables::{
     Blob, CONTENT_LISTS, Document, Encoded, Layout, Meta, NO_LANGUAGE, PATH_BLOCK, PATH_LISTS,
     Piece, READING, Unit, encode, section,
@@ -67,8 +67,7 @@ pub(crate) struct OpenSegment {
     documents: Vec<(u32, Document)>,
     unlisted: Vec<u32>,
     encoded: Vec<Encoded>,
-    /// Indexed by how many times their rows were halved.
-    sieves: [Vec<Sieve>; NARROWEST + 1],
+    sieves: SieveWriter,
     languages: Vec<Language>,
     content_bytes: u64,
 }
@@ -91,7 +90,7 @@ impl OpenSegment {
             documents: Vec::new(),
             unlisted: Vec::new(),
             encoded: Vec::new(),
-            sieves: Default::default(),
+            sieves: SieveWriter::default(),
             languages: Vec::new(),
             content_bytes: 0,
         })
@@ -112,10 +111,13 @@ impl OpenSegment {
         let (unit, piece, blob) =
             (self.units.len() as u32, self.pieces.len() as u32, self.blobs.len() as u32);
         if !block.sieve.is_empty() {
-            let offset = self.writer.section_length();
-            let sieve = Sieve { first: unit, units: block.units.len() as u32, offset };
-            self.sieves[block.narrowing].push(sieve);
-            self.writer.append(&block.sieve)?;
+            let sieve = BlockSieve {
+                first: unit,
+                units: block.units.len() as u32,
+                narrowing: block.narrowing,
+                rows: block.sieve.clone(),
+            };
+            self.sieves.push(sieve, &mut self.writer)?;
         }
         for (base, run) in &block.runs {
             self.runs.push(run, unit + base)?;
@@ -179,6 +181,7 @@ impl OpenSegment {
         is_quick: bool,
     ) -> Result<Built, IndexError> {
         let units = self.units();
+        let sieves = self.sieves.finish(&mut self.writer)?;
         self.runs.merge(units, threads, &mut self.writer, CONTENT_LISTS)?;
         let languages = &self.languages;
         self.documents.sort_by(|a, b| {
@@ -222,7 +225,7 @@ impl OpenSegment {
         Tables::new(&meta, |number| tables[&number].as_slice()).write_derived(&mut self.writer)?;
         self.writer.section(section::UNLISTED, &little_endian(&self.unlisted))?;
         self.writer.section(section::ENCODED, &encode(&self.encoded))?;
-        for (number, sieves) in (section::SIEVES..).zip(&self.sieves) {
+        for (number, sieves) in (section::SIEVES..).zip(&sieves) {
             self.writer.section(number, &encode(sieves))?;
         }
         self.writer.section(section::META, &meta.encode(&self.path)?)?;

@@ -47,6 +47,21 @@ fn a_sieve_excludes_units_without_a_match() {
 }
 
 #[test]
+fn the_joined_sieves_of_several_blocks_keep_each_unit_in_its_place() {
+    let has_match = |number: usize| number.is_multiple_of(61) || (2_040..2_060).contains(&number);
+    let file = |number| with(number, if has_match(number) { "te_stati" } else { "" });
+    let files = Vec::from_iter((0..2_700).map(|number| (format!("{number:04}"), file(number))));
+    let files: Vec<(&str, &[u8])> = files.iter().map(|(path, text)| (&**path, &**text)).collect();
+    let (_folder, set) = indexed(&files);
+    let wanted = (0..2_700).filter(|number| has_match(*number));
+    let wanted = Vec::from_iter(wanted.map(|number| format!("{number:04}")));
+    assert_eq!(paths(&all(&set, "te_stati")), wanted);
+    let explained = SearchRequest { explain: true, ..request("te_stati") };
+    let candidates = search(&set, &explained).unwrap().explain.unwrap().candidates;
+    assert!(candidates < 2 * wanted.len() as u64, "{candidates} files are looked at");
+}
+
+#[test]
 fn a_regular_expression_reads_only_the_units_near_its_matches() {
     // Every unit is full, and has `struct` and all trigrams of the rarer words.
     let unit = |start: &str, end: &str| {
