@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{SOON, found, give, repositories};
-use crate::harness::{Cluster, ExtraNode, Request, run};
+use super::{PATIENT_PEERS, SOON, found, give, repositories};
+use crate::harness::{Cluster, ExtraNode, Request, comparable_answer, run};
 
 const QUERY: &str = "(needle_0 OR changed_meanwhile) count:all";
 
@@ -72,7 +72,7 @@ fn a_node_comes_back_with_its_old_disk_and_then_with_an_empty_one() {
 #[test]
 fn all_nodes_have_their_share_of_shards_after_a_rolling_restart() {
     let repositories = repositories(4);
-    let mut cluster = Cluster::start(3, &[SOON, "cluster.replicas=2"]);
+    let mut cluster = Cluster::start(3, &[SOON, PATIENT_PEERS, "cluster.replicas=2"]);
     cluster.settled(0, 3);
     for git in &repositories {
         cluster.add(0, &git.url());
@@ -92,7 +92,8 @@ fn all_nodes_have_their_share_of_shards_after_a_rolling_restart() {
     // No restart has waited for green. Searches stay complete while the shards go back.
     cluster.wait_for(1, "balanced", |status| {
         for node in 0..3 {
-            assert_eq!(found(&cluster.search(node, QUERY, "").json()), wanted);
+            let answer = comparable_answer(&cluster.search(node, QUERY, "").json());
+            assert_eq!(found(&answer), wanted);
         }
         owned(status).iter().all(|owned| (3..=5).contains(owned))
     });
@@ -101,7 +102,7 @@ fn all_nodes_have_their_share_of_shards_after_a_rolling_restart() {
 #[test]
 fn a_restarted_node_is_ready_once_it_can_route_searches() {
     let repositories = repositories(6);
-    let mut cluster = Cluster::start(3, &[SOON, "cluster.replicas=2"]);
+    let mut cluster = Cluster::start(3, &[SOON, PATIENT_PEERS, "cluster.replicas=2"]);
     cluster.settled(0, 3);
     for git in &repositories {
         cluster.add(0, &git.url());
@@ -113,7 +114,7 @@ fn a_restarted_node_is_ready_once_it_can_route_searches() {
     // The disk has an outdated shard map, in which this node owns most shards.
     cluster.start_again(1);
     cluster.wait_until("ready", || cluster.get(1, "/readyz").status == 200);
-    let answer = cluster.search(1, QUERY, "").json();
+    let answer = comparable_answer(&cluster.search(1, QUERY, "").json());
     assert_eq!(found(&answer), wanted);
 }
 
