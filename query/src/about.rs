@@ -9,7 +9,7 @@ use super::lex::{Name, Term, Token};
 use super::names::NameMatch;
 use super::qualifiers::Qualifier;
 use super::tree::{Case, Filter, Matcher, Node, Pattern, Scope};
-use crate::ticket::{Attribute, LATEST, TicketKind};
+use crate::ticket::{LATEST_TICKET_TIME, TicketAttribute as Attribute, TicketFilter, TicketKind};
 
 const WIKI: About = About::Tickets(TicketKind::WikiPage);
 
@@ -45,7 +45,7 @@ impl About {
         }
     }
 
-    pub(super) fn of(tokens: &[Token]) -> Self {
+    pub(super) fn asked_by(tokens: &[Token]) -> Self {
         let asked = |token: &Token| match token {
             Token::Term(Term {
                 name: Name::Known(Qualifier::Type | Qualifier::Is), value, ..
@@ -105,7 +105,8 @@ impl Interpreter<'_> {
             let message = format!("`{}` wants a value", &self.input[term.position.clone()]);
             return Err(QueryError::new(ErrorCode::InvalidValue, term.position.clone(), message));
         }
-        self.with_path(Matcher::Literal(attribute.text(value)), attribute, term)
+        let (value, seconds) = (Some(value.to_owned()), 0..=LATEST_TICKET_TIME);
+        Ok(self.ticket_filter(TicketFilter { attribute, value, seconds }, term))
     }
 
     pub(super) fn attribute_in(
@@ -114,12 +115,12 @@ impl Interpreter<'_> {
         range: DateRange,
         term: &Term,
     ) -> Result<Node, QueryError> {
-        let from = range.from.unwrap_or(0).clamp(0, LATEST);
-        let last = range.to.map_or(LATEST, |to| to - 1).clamp(0, LATEST);
+        let from = range.from.unwrap_or(0).clamp(0, LATEST_TICKET_TIME);
+        let last = range.to.map_or(LATEST_TICKET_TIME, |to| to - 1).clamp(0, LATEST_TICKET_TIME);
         if from > last {
             return Ok(Node::Nothing);
         }
-        self.with_path(Matcher::Regex(attribute.between(from, last)), attribute, term)
+        Ok(self.ticket_filter(TicketFilter { attribute, value: None, seconds: from..=last }, term))
     }
 
     pub(super) fn mentions(&mut self, name: &str, term: &Term) -> Result<Node, QueryError> {
@@ -133,18 +134,12 @@ impl Interpreter<'_> {
         })
     }
 
-    fn with_path(
-        &mut self,
-        matcher: Matcher,
-        attribute: Attribute,
-        term: &Term,
-    ) -> Result<Node, QueryError> {
+    fn ticket_filter(&mut self, filter: TicketFilter, term: &Term) -> Node {
         self.kind_qualifiers.of_tickets.push(term.position.clone());
-        if !matches!(attribute, Attribute::Author | Attribute::Updated) {
+        if !matches!(filter.attribute, Attribute::Author | Attribute::Updated) {
             self.kind_qualifiers.of_issues.push(term.position.clone());
         }
-        let (case, scope) = (Case::Insensitive, Scope::Path);
-        checked(Pattern { matcher, case, scope, position: term.position.clone() })
+        Node::Filter(Filter::Ticket(filter))
     }
 
     /// Returns an error for the first qualifier that does not apply to the kind of documents searched.

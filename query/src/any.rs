@@ -4,7 +4,7 @@ use super::about::About;
 use super::error::{ErrorCode, QueryError};
 use super::lex::{Name, Term, Token};
 use super::options::ParseOptions;
-use super::parse::{Query, Source, parse};
+use super::parse::{Source, Tree, parse};
 use super::qualifiers::Qualifier;
 use crate::ticket::TicketKind;
 
@@ -26,7 +26,7 @@ impl Source<'_> {
     /// `query` is the parse of this text. `if_valid` parses the text for one kind, and returns `None` if that fails.
     pub(crate) fn of_each_kind<T>(
         &self,
-        query: &Query,
+        query: &Tree,
         options: &ParseOptions<'_>,
         if_valid: impl Fn(String) -> Option<T>,
     ) -> Result<Vec<(About, T)>, QueryError> {

@@ -39,7 +39,7 @@ pub struct Condition {
 pub fn conditions(input: &str, options: &ParseOptions<'_>) -> Vec<Condition> {
     let read = find_pattern_type(input).map(|pattern_type| read(input, pattern_type, options));
     let Ok(Ok((tokens, _))) = read else { return Vec::new() };
-    if About::of(&tokens) != About::Code {
+    if About::asked_by(&tokens) != About::Code {
         return Vec::new();
     }
     let mut found = Vec::new();
@@ -84,12 +84,12 @@ fn condition(Term { position, name, value }: Term) -> Option<Condition> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::search::Linguist;
+    use crate::options::RustAndGo;
 
     #[test]
     fn conditions_hold_for_every_result() {
         let of = |query: &str| {
-            let all = conditions(query, &ParseOptions::new(&Linguist)).into_iter();
+            let all = conditions(query, &ParseOptions::new(&RustAndGo)).into_iter();
             all.map(|one| (one.on, one.value, query[one.position].to_owned())).collect::<Vec<_>>()
         };
         let repository = (ConditionOn::Repository, "a/b".to_owned(), "repo:\"a/b\"".to_owned());

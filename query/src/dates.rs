@@ -195,7 +195,8 @@ fn digits(text: &str, length: std::ops::RangeInclusive<usize>) -> Option<i64> {
         .flatten()
 }
 
-pub(crate) const DAY: i64 = 86_400;
+/// Seconds in a day.
+pub const DAY: i64 = 86_400;
 
 /// Returns the number of days from 1970-01-01 to a day of the Gregorian calendar, or `None` if that day does not exist.
 fn day_number(year: i64, month: i64, day: i64) -> Option<i64> {
@@ -221,14 +222,14 @@ fn day_number(year: i64, month: i64, day: i64) -> Option<i64> {
 }
 
 /// Formats a Unix time as a month, such as `2026-11`, which `updated:` accepts.
-pub(crate) fn month(seconds: i64) -> String {
+pub fn month(seconds: i64) -> String {
     let mut text = day(seconds);
     text.truncate(text.len() - "-31".len());
     text
 }
 
 /// Formats a Unix time as a day, such as `2026-11-21`.
-pub(crate) fn day(seconds: i64) -> String {
+pub fn day(seconds: i64) -> String {
     // Source of both conversions: howardhinnant.github.io/date_algorithms.html
     let shifted = seconds.div_euclid(DAY).saturating_add(719_468);
     let (era, day_of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));

@@ -3,9 +3,7 @@
 use std::fmt;
 
 use super::dates::DateRange;
-use super::history::Field;
 use super::names::NameMatch;
-use super::structure::Structure;
 use super::tree::{
     Case, Filter, Inclusion, Matcher, Node, Pattern, ResultType, Scope, Select, Visibility,
 };
@@ -34,20 +32,18 @@ fn write_list(f: &mut fmt::Formatter<'_>, name: &str, children: &[Node]) -> fmt:
 
 impl fmt::Display for Pattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let field = Field::of(&self.scope);
-        let structure = Structure::of(&self.scope).map(Structure::name);
-        let scope = match self.scope {
-            Scope::Either => "text",
-            Scope::Content => "content",
-            Scope::Path => "path",
-            Scope::Symbol { .. } => {
-                structure.as_deref().or(field.map(Field::as_str)).unwrap_or("symbol")
-            }
-        };
-        write!(f, "({scope} {}", self.matcher)?;
-        if let (Scope::Symbol { container: Some(container) }, None, None) =
-            (&self.scope, field, &structure)
-        {
+        match &self.scope {
+            Scope::Either => f.write_str("(text"),
+            Scope::Content => f.write_str("(content"),
+            Scope::Path => f.write_str("(path"),
+            Scope::Symbol { .. } => f.write_str("(symbol"),
+            Scope::Field(field) => write!(f, "({}", field.as_str()),
+            Scope::Regions(regions) => write!(f, "({}", Vec::from_iter(regions.names()).join("|")),
+            Scope::Shape => f.write_str("(ast"),
+            Scope::Owner => f.write_str("(owner"),
+        }?;
+        write!(f, " {}", self.matcher)?;
+        if let Scope::Symbol { container: Some(container) } = &self.scope {
             write!(f, " in {container:?}")?;
         }
         f.write_str(match self.case {
@@ -83,6 +79,17 @@ impl fmt::Display for Filter {
             Self::Topic(name) => write!(f, "(topic = {name:?})"),
             Self::Author(part) => write!(f, "(author ~ {part:?})"),
             Self::Updated(range) => write!(f, "(updated {range})"),
+            Self::PastRevision(name) => write!(f, "(revision = {name:?})"),
+            Self::Repositories(names) => write!(f, "(repository among {})", names.len()),
+            Self::Set(name) => write!(f, "(set = {name:?})"),
+            Self::Predicate(predicate) => write!(f, "(repository {predicate})"),
+            Self::Ticket(filter) => {
+                let (name, seconds) = (filter.attribute.as_str(), &filter.seconds);
+                match &filter.value {
+                    Some(value) => write!(f, "({name} = {value:?})"),
+                    None => write!(f, "({name} {}..={})", seconds.start(), seconds.end()),
+                }
+            }
         }
     }
 }

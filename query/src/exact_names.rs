@@ -25,6 +25,9 @@ impl Node {
                 Some(all)
             }),
             Self::Filter(Filter::Repository(name)) => name.repository_names(),
+            Self::Filter(Filter::Repositories(names)) if names.len() <= MAX_NAMES => {
+                Some(names.iter().map(str::to_owned).collect())
+            }
             Self::Nothing => Some(BTreeSet::new()),
             Self::All | Self::Not(_) | Self::Pattern(_) | Self::Filter(_) => None,
         }
@@ -53,7 +56,7 @@ impl NameMatch {
 
 #[cfg(test)]
 mod tests {
-    use crate::search::ParsedQuery;
+    use crate::{AnyLanguage, Query};
 
     #[test]
     fn only_exact_names_confine_a_query() {
@@ -64,6 +67,7 @@ mod tests {
             ("x repo:a/{b,c}", Some("a/b a/c")),
             (r"x repo:/^(?:a\/b|c\/d\.js)$/", Some("a/b c/d.js")),
             (r"x repo:/\A(?-i:a\/b)\z/", Some("a/b")),
+            (r"x repo:/\A(?:a\/b|c\/d)\z/", Some("a/b c/d")),
             ("(x repo:a/b) OR (y repo:c/d)", Some("a/b c/d")),
             ("type:diff x repo:a/b", Some("a/b")),
             ("(x repo:a/b) OR y", None),
@@ -76,7 +80,7 @@ mod tests {
             ("x repo:^a/b+$", None),
             (r"x repo:/^a\/b|c\/d$/", None),
         ] {
-            let names = ParsedQuery::new(query).query().unwrap().root.repository_names();
+            let names = Query::new(query, &AnyLanguage).tree().unwrap().root.repository_names();
             let names = names.map(|names| Vec::from_iter(names).join(" "));
             assert_eq!(names.as_deref(), expected, "{query}");
         }

@@ -25,7 +25,7 @@ impl FilePlace {
     /// Returns the place if a text has nothing else, except for qualifiers.
     ///
     /// ```
-    /// use aeterna_index::query::FilePlace;
+    /// use aeterna_query::FilePlace;
     ///
     /// let place = FilePlace::find("repo:shop src/app.py:12:5").unwrap();
     /// assert_eq!((place.path.as_str(), place.line), ("src/app.py", 12));

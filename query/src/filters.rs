@@ -8,12 +8,14 @@ use super::error::{Alert, AlertCode, ErrorCode, QueryError};
 use super::interpret::{Interpreter, Nesting};
 use super::lex::{Form, Term, is_predicate};
 use super::names::{NameMatch, is_glob};
-use super::past::{PastRevision, is_dated};
+use super::past::{PastRevision, is_dated, is_past};
+use super::predicates::Predicate;
 use super::qualifiers::Qualifier;
 use super::regex::compile_source;
+use super::repository_names::RepositoryNames;
 use super::rewrite::without;
 use super::tree::{Case, Filter, Inclusion, Node, Visibility};
-use crate::ticket::Attribute;
+use crate::ticket::TicketAttribute as Attribute;
 
 /// States of issues and pull requests, which are also valid values of `is:`.
 const STATES: [&str; 4] = ["open", "closed", "merged", "draft"];
@@ -96,6 +98,9 @@ impl Interpreter<'_> {
     }
 
     fn repository(&mut self, term: &Term) -> Result<Node, QueryError> {
+        if let Some(predicate) = Predicate::read(term) {
+            return Ok(Node::Filter(Filter::Predicate(predicate)));
+        }
         self.refuse_predicate(term)?;
         let value = &term.value;
         let (name, revision) = match value.form {
@@ -110,7 +115,10 @@ impl Interpreter<'_> {
         };
         let mut parts = Vec::new();
         if !name.is_empty() {
-            let filter = Filter::Repository(self.repository_name(name, term)?);
+            let filter = match RepositoryNames::read(term) {
+                Some(names) => Filter::Repositories(names),
+                None => Filter::Repository(self.repository_name(name, term)?),
+            };
             parts.push(self.written(filter, &term.position));
         }
         if let Some(revision) = revision {
@@ -183,8 +191,7 @@ impl Interpreter<'_> {
                     message,
                 ));
             }
-            let name = NameMatch::Exact(text.to_owned());
-            return Ok(self.written(Filter::Revision(name), &term.position));
+            return Ok(self.written(Filter::PastRevision(text.to_owned()), &term.position));
         }
         let mut nodes = Vec::new();
         for name in text.split(':').filter(|name| !name.is_empty()) {
@@ -192,11 +199,12 @@ impl Interpreter<'_> {
                 .strip_prefix("refs/heads/")
                 .or_else(|| name.strip_prefix("refs/tags/"))
                 .unwrap_or(name);
-            let name = match form {
-                Form::Bare if is_glob(name) => NameMatch::Glob(name.to_owned()),
-                _ => NameMatch::Exact(name.to_owned()),
+            let filter = match form {
+                Form::Bare if is_glob(name) => Filter::Revision(NameMatch::Glob(name.to_owned())),
+                _ if is_past(name) => Filter::PastRevision(name.to_owned()),
+                _ => Filter::Revision(NameMatch::Exact(name.to_owned())),
             };
-            nodes.push(self.written(Filter::Revision(name), &term.position));
+            nodes.push(self.written(filter, &term.position));
         }
         match nodes.len() {
             0 => Err(no_revision(term)),
@@ -388,7 +396,7 @@ impl Interpreter<'_> {
         })
     }
 
-    /// Rejects predicates of Sourcegraph, such as `repo:has.file(…)`.
+    /// Rejects predicates of Sourcegraph, such as `repo:has.topic(…)`.
     pub fn refuse_predicate(&self, term: &Term) -> Result<(), QueryError> {
         if term.value.form != Form::Bare || !is_predicate(&term.value.text) {
             return Ok(());
@@ -405,12 +413,7 @@ impl Interpreter<'_> {
                 QueryError::new(ErrorCode::NotSupportedHere, term.position.clone(), message);
             return Err(error.with_rewrite(self.replaced(&term.position, &instead)));
         }
-        Err(QueryError::new(
-            ErrorCode::NotSupportedHere,
-            term.position.clone(),
-            "this predicate is not supported here; search for what the documents \
-             themselves hold, with `path:`, `content:` or `select:repo`",
-        ))
+        Err(super::predicates::not_supported(term.position.clone()))
     }
 }
 

@@ -47,9 +47,8 @@ pub fn interpretations(input: &str, options: &ParseOptions<'_>) -> Interpretatio
         return interpretations;
     }
     let mut text = input.to_owned();
-    let is_ungrouped = |query: &super::Query| {
-        query.alerts.iter().any(|alert| alert.code == AlertCode::UngroupedOr)
-    };
+    let is_ungrouped =
+        |query: &super::Tree| query.alerts.iter().any(|alert| alert.code == AlertCode::UngroupedOr);
     let has_or = parse_once(input, options).is_ok_and(|query| is_ungrouped(&query));
     for _ in 0..MAX_STEPS {
         if let Some(correction) = phrase(&text).or_else(|| word(&text)) {
@@ -248,7 +247,7 @@ fn separate(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::search::Linguist;
+    use crate::options::RustAndGo;
 
     #[test]
     fn syntax_of_other_tools_is_translated() {
@@ -270,7 +269,7 @@ mod tests {
             ("foo.*bar or baz", "/foo.*bar/ OR baz"),
             ("lang:rust lang:go main", "(lang:rust OR lang:go) main"),
         ] {
-            let interpretations = interpretations(typed, &ParseOptions::new(&Linguist));
+            let interpretations = interpretations(typed, &ParseOptions::new(&RustAndGo));
             assert_eq!(interpretations.queries, [expected], "{typed}");
         }
     }
@@ -283,7 +282,7 @@ mod tests {
             ("foo( bar", &["\"foo( bar\"", "foo bar"]),
             ("a OR", &["\"a OR\"", "a"]),
         ] {
-            let interpretations = interpretations(typed, &ParseOptions::new(&Linguist));
+            let interpretations = interpretations(typed, &ParseOptions::new(&RustAndGo));
             assert_eq!(interpretations.queries, expected, "{typed}");
         }
     }
@@ -303,7 +302,7 @@ mod tests {
             "'",
             "“”",
         ] {
-            let interpretations = interpretations(typed, &ParseOptions::new(&Linguist));
+            let interpretations = interpretations(typed, &ParseOptions::new(&RustAndGo));
             assert_eq!(interpretations, Interpretations::default(), "{typed}");
         }
     }

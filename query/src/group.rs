@@ -164,7 +164,7 @@ fn broken(position: Range<usize>, reason: &'static str) -> Failure {
     Failure::Broken(Broken { position, reason })
 }
 
-fn position(token: &Token) -> Range<usize> {
+pub(super) fn position(token: &Token) -> Range<usize> {
     match token {
         Token::Open(at) | Token::Close(at) => *at..*at + 1,
         Token::And(range) | Token::Or(range) | Token::Not(range) => range.clone(),

@@ -35,7 +35,7 @@ impl HistoryKind {
         [Self::Diff, Self::Commit].into_iter().find(|kind| is_type && kind.as_str() == value)
     }
 
-    pub(super) fn of(tokens: &[Token]) -> Option<Self> {
+    pub(super) fn asked_by(tokens: &[Token]) -> Option<Self> {
         tokens.iter().find_map(|token| match token {
             Token::Term(term) => Self::of_term(term),
             _ => None,
@@ -54,7 +54,7 @@ impl Source<'_> {
         if !may_be_of_history(self.text()) {
             return None;
         }
-        HistoryKind::of(self.tokens(options))
+        HistoryKind::asked_by(self.tokens(options))
     }
 }
 
@@ -65,10 +65,10 @@ pub(super) fn may_be_of_history(input: &str) -> bool {
     lower.contains("type:diff") || lower.contains("type:commit")
 }
 
-/// The part of a commit that a pattern searches. Adding a variant to the public [`Scope`] would be a breaking change,
-/// so the tree encodes a field as the container of a [`Scope::Symbol`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Field {
+/// The part of a commit that a pattern searches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Field {
     Added,
     Removed,
     Message,
@@ -77,12 +77,11 @@ pub(crate) enum Field {
 }
 
 impl Field {
-    const ALL: [Self; 5] =
+    pub(super) const ALL: [Self; 5] =
         [Self::Added, Self::Removed, Self::Message, Self::Author, Self::Committer];
-    /// Marks a symbol container as an encoded field. It cannot collide with `sym:`, whose containers have no spaces.
-    const PREFIX: &str = "field ";
 
-    pub(crate) fn as_str(self) -> &'static str {
+    /// Returns the name of the field's qualifier.
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Added => "added",
             Self::Removed => "removed",
@@ -92,20 +91,13 @@ impl Field {
         }
     }
 
-    pub(super) fn named(name: &str) -> Option<Self> {
+    /// Finds a field by its name, ignoring case.
+    pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|field| field.as_str().eq_ignore_ascii_case(name))
     }
 
-    fn scope(self) -> Scope {
-        Scope::Symbol { container: Some(format!("{}{}", Self::PREFIX, self.as_str())) }
-    }
-
-    pub(crate) fn of(scope: &Scope) -> Option<Self> {
-        let Scope::Symbol { container: Some(container) } = scope else { return None };
-        Self::named(container.strip_prefix(Self::PREFIX)?)
-    }
-
-    pub(crate) fn is_person(self) -> bool {
+    /// Returns whether the field is the name and address of a person.
+    pub fn is_person(self) -> bool {
         matches!(self, Self::Author | Self::Committer)
     }
 
@@ -133,9 +125,9 @@ impl Interpreter<'_> {
             }
             // Names of people match in any case, as in searches of code.
             (_, Field::Author | Field::Committer) => {
-                self.pattern(term, is_regex, field.scope(), Case::Insensitive)
+                self.pattern(term, is_regex, Scope::Field(field), Case::Insensitive)
             }
-            _ => self.pattern(term, is_regex, field.scope(), case),
+            _ => self.pattern(term, is_regex, Scope::Field(field), case),
         }
     }
 

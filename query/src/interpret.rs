@@ -13,7 +13,7 @@ use super::lex::{Form, Name, Term};
 use super::options::ParseOptions;
 use super::qualifiers::{self, Qualifier};
 use super::regex::syntax;
-use super::structure::{Structure, owner_in};
+use super::structure::owner_in;
 use super::tree::{Case, Filter, Matcher, Node, Pattern, QueryOptions, Scope};
 
 /// The context for interpreting a query. It also collects the query's options, filters and alerts.
@@ -102,11 +102,11 @@ impl Interpreter<'_> {
             self.kind_qualifiers.of_repositories.push(term.position.clone());
         }
         if let Some(owner) = owner_in(term) {
-            return Ok(Some(Self::structural(Structure::Owner, owner, term)));
+            return Ok(Some(Self::structural(Scope::Owner, owner, term)));
         }
         match &term.name {
             Name::None if self.is_ast => {
-                Ok(Some(Self::structural(Structure::Shape, &term.value.text, term)))
+                Ok(Some(Self::structural(Scope::Shape, &term.value.text, term)))
             }
             // This applies to its whole scope, once that has been read.
             Name::Known(Qualifier::In) => Ok(None),

@@ -10,13 +10,28 @@ use super::qualifiers::{self, Qualifier};
 use super::structure::RegionSet;
 
 /// How unquoted words are interpreted, as set by `patterntype:`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum PatternType {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum PatternType {
+    #[default]
     Literal,
     Regexp,
     Phrase,
     Question,
     Ast,
+}
+
+impl PatternType {
+    /// Returns the value of `patterntype:`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Literal => "exact",
+            Self::Regexp => "regexp",
+            Self::Phrase => "phrase",
+            Self::Question => "question",
+            Self::Ast => "ast",
+        }
+    }
 }
 
 /// A syntax error in a query.
@@ -78,6 +93,21 @@ pub(super) fn tokens(input: &str, pattern_type: PatternType) -> Result<Vec<Token
     };
     while lexer.next()? {}
     Ok(lexer.tokens)
+}
+
+/// Like [`tokens`], for text that may be half typed: what has a syntax error becomes a term as it stands.
+pub(super) fn lenient_tokens(input: &str, pattern_type: PatternType) -> Vec<Token> {
+    let regexp = pattern_type == PatternType::Regexp;
+    let mut lexer = Lexer { input, at: 0, open: 0, regexp, tokens: Vec::new() };
+    loop {
+        let (start, count) =
+            (input.len() - input[lexer.at..].trim_start().len(), lexer.tokens.len());
+        match lexer.next() {
+            Ok(false) => return lexer.tokens,
+            Err(_) if lexer.tokens.len() == count => lexer.broken_term(start),
+            Ok(true) | Err(_) => {}
+        }
+    }
 }
 
 /// Reads the term at `start` if it has a known qualifier and a valid value. A `)` may follow it.
@@ -168,6 +198,32 @@ impl Lexer<'_> {
         };
         self.tokens.push(operator.unwrap_or(Token::Term(Term { position, name, value })));
         Ok(())
+    }
+
+    /// Reads a term that has a syntax error, up to a space outside of quotes and parentheses.
+    fn broken_term(&mut self, start: usize) {
+        let (mut is_quoted, mut is_escaped, mut depth) = (false, false, 0_usize);
+        let length = self.input[start..].find(|c: char| {
+            match c {
+                _ if c.is_whitespace() && !is_quoted && depth == 0 => return true,
+                _ if is_escaped => is_escaped = false,
+                '\\' => is_escaped = true,
+                '"' => is_quoted = !is_quoted,
+                '(' if !is_quoted => depth += 1,
+                ')' if !is_quoted => depth = depth.saturating_sub(1),
+                _ => {}
+            }
+            false
+        });
+        self.at = length.map_or(self.input.len(), |length| start + length);
+        let (name, value_start) = self.name(start);
+        let written = &self.input[value_start..self.at];
+        let (form, text) = match written.strip_prefix('"') {
+            Some(rest) => (Form::Quoted, rest.replace("\\\"", "\"").replace("\\\\", "\\")),
+            None => (Form::Bare, written.to_owned()),
+        };
+        let value = Value { form, text, position: value_start..self.at };
+        self.tokens.push(Token::Term(Term { position: start..self.at, name, value }));
     }
 
     /// Returns whether a bare value of the qualifier can be a regular expression.

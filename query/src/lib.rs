@@ -1,16 +1,30 @@
-//! The query language: parses text to a typed tree and simplifies the tree.
+//! The query language: reads text into a typed tree, answers questions about a query, changes it, and prints it.
 //!
-//! [`parse`] reads text, [`simplify`] reduces the tree, and [`crate::plan`] turns each of its patterns into a trigram
-//! expression. The result of each step can be printed.
+//! A [`Query`] is the text that a person typed together with its [`Tree`], which is parsed at most once. Its changes
+//! keep the rest of the text as it was typed, and can be taken out of the positions of errors again. Nodes exchange
+//! [`Query::text`]. [`simplify`] reduces a tree, and [`Tree::print`] writes one in a canonical form.
+//!
+//! ```
+//! use aeterna_query::{AnyLanguage, HistoryKind, Qualifier, Query};
+//!
+//! let typed = Query::new("retry OR backoff", &AnyLanguage);
+//! let narrowed = typed.with_filter(&Qualifier::Repository.with("shop/cart")).with_type("diff");
+//! assert_eq!(narrowed.text(), "type:diff repo:shop/cart (retry OR backoff)");
+//! assert_eq!(narrowed.tree()?.mode.history, Some(HistoryKind::Diff));
+//! assert!(narrowed.names_repositories());
+//! # Ok::<(), aeterna_query::QueryError>(())
+//! ```
 
 mod about;
 mod alternatives;
 mod any;
 mod case;
 mod caseless;
+mod changes;
+mod choices;
 mod command_line;
 mod conditions;
-pub(crate) mod dates;
+pub mod dates;
 mod display;
 mod error;
 mod exact_names;
@@ -28,36 +42,51 @@ mod line_ends;
 mod names;
 mod options;
 mod parse;
-pub(crate) mod past;
+pub mod past;
 mod paths;
+mod predicates;
+mod print;
 mod qualifiers;
-pub(crate) mod question;
+mod query;
+mod question;
 pub mod regex;
+mod repository_names;
 mod restate;
 mod rewrite;
 mod sets;
 mod settings;
 mod simplify;
 mod structure;
+mod symbol_kind;
+mod ticket;
 mod together;
+mod tokens;
 pub mod tree;
 
 pub use about::About;
 pub use any::of_each_kind;
+pub use choices::Choice;
 pub use conditions::{Condition, ConditionOn, conditions};
 pub use dates::DateRange;
 pub use error::{Alert, AlertCode, ErrorCode, QueryError};
 pub use file_place::FilePlace;
 pub use foreign_syntax::{Interpretations, interpretations};
-pub(crate) use history::Field;
-pub use history::{HistoryKind, history_kind};
+pub use history::{Field, HistoryKind, history_kind};
+pub use lex::PatternType;
 pub use names::{NameMatch, NameMatcher};
 pub use options::{AnyLanguage, LanguageNames, ParseOptions};
-pub(crate) use parse::Source;
-pub use parse::{Query, about, parse};
+pub use parse::{Tree, about, parse};
 pub use past::PastRevision;
+pub use predicates::{Predicate, file_conditions};
+pub use qualifiers::{Qualifier, term};
+pub use query::Query;
+pub use repository_names::{MAX_LIST_BYTES, RepositoryNames};
 pub use restate::{as_phrase, in_slashes, quoted, with_whole_words};
 pub use sets::{GLOBAL_SET, named_sets, names_repositories, restricted_to, with_groups};
 pub use simplify::simplify;
-pub(crate) use structure::{RegionSet, Structure, ValueOf, ValueTerm};
-pub use together::{Together, together};
+pub use structure::{Region, RegionSet, ValueOf, ValueTerm};
+pub use symbol_kind::SymbolKind;
+pub use ticket::{LATEST_TICKET_TIME, TicketAttribute, TicketFilter, TicketKind};
+pub use together::{Together, together, typed_phrase};
+pub use tokens::{Token, TokenKind, tokens};
+pub use tree::Mode;

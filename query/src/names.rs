@@ -1,5 +1,8 @@
 //! Matches names of repositories and revisions, and translates globs to regular expressions.
 
+use std::collections::HashSet;
+use std::sync::Arc;
+
 use regex_automata::meta::Regex;
 
 use super::error::QueryError;
@@ -21,13 +24,32 @@ pub enum NameMatch {
 
 /// A [`NameMatch`] that is compiled once to test many names.
 #[derive(Clone, Debug)]
-pub struct NameMatcher(Regex);
+pub struct NameMatcher(Compiled);
+
+#[derive(Clone, Debug)]
+enum Compiled {
+    Regex(Regex),
+    /// Whole names in lower case.
+    Listed(Arc<HashSet<String>>),
+}
 
 impl NameMatcher {
+    /// Returns a matcher for these whole names, ignoring case.
+    pub(super) fn listing<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
+        Self(Compiled::Listed(Arc::new(names.into_iter().map(str::to_lowercase).collect())))
+    }
+
+    fn compile(source: &str, case: Case) -> Result<Self, QueryError> {
+        Ok(Self(Compiled::Regex(compile_source(source, case, 0..0)?)))
+    }
+
     /// Returns whether the name matches.
     #[must_use]
     pub fn is_match(&self, name: &str) -> bool {
-        self.0.is_match(name.as_bytes())
+        match &self.0 {
+            Compiled::Regex(regex) => regex.is_match(name.as_bytes()),
+            Compiled::Listed(names) => names.contains(&name.to_lowercase()),
+        }
     }
 }
 
@@ -39,7 +61,7 @@ impl NameMatch {
     ///
     /// Returns an error if the regular expression is too large.
     pub fn for_repositories(&self) -> Result<NameMatcher, QueryError> {
-        compile_source(&self.repository_source(), Case::Insensitive, 0..0).map(NameMatcher)
+        NameMatcher::compile(&self.repository_source(), Case::Insensitive)
     }
 
     pub(super) fn repository_source(&self) -> String {
@@ -60,7 +82,7 @@ impl NameMatch {
             Self::Glob(glob) => format!(r"\A{}\z", glob_source(&glob.replace('*', "**"))),
             other => other.plain_source(),
         };
-        compile_source(&source, Case::Sensitive, 0..0).map(NameMatcher)
+        NameMatcher::compile(&source, Case::Sensitive)
     }
 
     fn plain_source(&self) -> String {

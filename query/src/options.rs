@@ -57,9 +57,24 @@ impl<'a> ParseOptions<'a> {
     }
 
     /// Returns [`Self::now`] in seconds since 1970, or 0 if it is earlier.
-    pub(crate) fn now_seconds(&self) -> i64 {
+    pub fn now_seconds(&self) -> i64 {
         self.now
             .duration_since(UNIX_EPOCH)
             .map_or(0, |age| i64::try_from(age.as_secs()).unwrap_or(i64::MAX))
+    }
+}
+
+/// The languages of the unit tests.
+#[cfg(test)]
+pub(crate) struct RustAndGo;
+
+#[cfg(test)]
+impl LanguageNames for RustAndGo {
+    fn canonical(&self, name: &str) -> Option<&'static str> {
+        ["Rust", "Go"].into_iter().find(|known| known.eq_ignore_ascii_case(name))
+    }
+
+    fn nearest(&self, _: &str) -> Vec<&'static str> {
+        Vec::new()
     }
 }

@@ -1,6 +1,7 @@
-//! Runs the lexer, the grouping and the interpreter to turn text into a [`Query`].
+//! Runs the lexer, the grouping and the interpreter to turn text into a [`Tree`].
 
 use std::borrow::Cow;
+use std::ops::Range;
 use std::sync::OnceLock;
 
 use super::about::{About, KindQualifiers};
@@ -13,23 +14,65 @@ use super::history::HistoryKind;
 use super::interpret::{Interpreter, quote};
 use super::lex::{Broken, Form, Name, PatternType, Term, Token, Value, split_name, tokens};
 use super::options::ParseOptions;
+use super::predicates;
 use super::qualifiers::{self, Qualifier};
 use super::question;
+use super::repository_names::{MAX_LIST_BYTES, RepositoryNames};
 use super::rewrite::{complete_alerts, complete_error};
 use super::simplify::simplify;
-use super::tree::{Case, Filter, Matcher, Node, Pattern, QueryOptions, Scope};
+use super::structure::{ValueTerm, terms};
+use super::tree::{Case, Filter, Matcher, Mode, Node, Pattern, QueryOptions, Scope};
 
-/// A parsed query.
+/// The meaning of a query.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Query {
+#[non_exhaustive]
+pub struct Tree {
     /// The condition on documents, not simplified yet: see [`simplify`].
     pub root: Node,
     /// Options such as the number of results.
     pub options: QueryOptions,
+    /// How the words are read, and what is searched.
+    pub mode: Mode,
+    /// The words of a question, without its qualifiers.
+    pub question: Option<String>,
+    /// The terms `select:value.…`.
+    pub values: Vec<ValueTerm>,
     /// Hints about parts that may have been meant differently.
     pub alerts: Vec<Alert>,
     /// Filters on attributes that only forges report, each with the alert to show if no repository has the attribute.
     pub unknown_attributes: Vec<(Filter, Alert)>,
+}
+
+impl Tree {
+    /// Returns a tree with the default mode and options, for example to [print](Self::print) it.
+    pub fn new(root: Node) -> Self {
+        Self {
+            root,
+            options: QueryOptions::default(),
+            mode: Mode::default(),
+            question: None,
+            values: Vec::new(),
+            alerts: Vec::new(),
+            unknown_attributes: Vec::new(),
+        }
+    }
+
+    /// Returns whether the text lacks the structure of a query, so that all of it is searched for.
+    pub fn is_literal(&self) -> bool {
+        self.alerts.iter().any(|alert| alert.code == AlertCode::LiteralQuery)
+    }
+
+    /// Checks that the tree can be evaluated document by document.
+    ///
+    /// # Errors
+    /// Returns an error at the first `repo:has…`, which needs a search of its own.
+    pub fn refuse_predicates(&self) -> Result<(), QueryError> {
+        let first = self.root.filters().into_iter().find_map(|filter| match filter {
+            Filter::Predicate(predicate) => Some(predicate.position.clone()),
+            _ => None,
+        });
+        first.map(predicates::not_supported).map_or(Ok(()), Err)
+    }
 }
 
 /// Parses a query.
@@ -40,7 +83,7 @@ pub struct Query {
 /// # Errors
 ///
 /// Returns an error if the query exceeds a limit of `options`, or contains an invalid qualifier or regular expression.
-pub fn parse(input: &str, options: &ParseOptions<'_>) -> Result<Query, QueryError> {
+pub fn parse(input: &str, options: &ParseOptions<'_>) -> Result<Tree, QueryError> {
     Source::new(input).parse(options)
 }
 
@@ -50,7 +93,7 @@ pub fn about(input: &str, options: &ParseOptions<'_>) -> About {
 }
 
 /// Like [`parse`], but leaves the suggested rewrites unchecked, since checking them would parse again.
-pub(super) fn parse_once(input: &str, options: &ParseOptions<'_>) -> Result<Query, QueryError> {
+pub(super) fn parse_once(input: &str, options: &ParseOptions<'_>) -> Result<Tree, QueryError> {
     Source::new(input).parse_once(options)
 }
 
@@ -92,8 +135,12 @@ impl<'a> Source<'a> {
         }
     }
 
+    pub(crate) fn pattern_type(&self, options: &ParseOptions<'_>) -> PatternType {
+        self.lexed(options).map(|lexed| lexed.pattern_type).unwrap_or_default()
+    }
+
     pub(crate) fn is_question(&self, options: &ParseOptions<'_>) -> bool {
-        self.lexed(options).is_ok_and(|lexed| lexed.pattern_type == PatternType::Question)
+        self.pattern_type(options) == PatternType::Question
     }
 
     pub(crate) fn about(&self, options: &ParseOptions<'_>) -> About {
@@ -101,12 +148,12 @@ impl<'a> Source<'a> {
         let lower = self.text.to_ascii_lowercase();
         let may_name_kind = lower.contains("type:") || lower.contains("is:");
         match may_name_kind && !self.is_question(options) {
-            true => About::of(self.tokens(options)),
+            true => About::asked_by(self.tokens(options)),
             false => About::Code,
         }
     }
 
-    pub(crate) fn parse(&self, options: &ParseOptions<'_>) -> Result<Query, QueryError> {
+    pub(crate) fn parse(&self, options: &ParseOptions<'_>) -> Result<Tree, QueryError> {
         match self.parse_once(options) {
             Ok(mut query) => {
                 complete_alerts(&mut query, options);
@@ -116,9 +163,21 @@ impl<'a> Source<'a> {
         }
     }
 
-    fn parse_once(&self, options: &ParseOptions<'_>) -> Result<Query, QueryError> {
+    /// Returns whether the text exceeds the limit, towards which lists of repositories do not count.
+    fn is_too_long(&self, options: &ParseOptions<'_>) -> bool {
+        let excess = self.text.len().saturating_sub(options.max_length);
+        let listed = || {
+            let lists = terms(self.tokens(options));
+            let lists = lists.filter(|term| RepositoryNames::read(term).is_some());
+            lists.map(|term| term.value.position.len()).sum::<usize>()
+        };
+        excess > MAX_LIST_BYTES
+            || excess > 0 && (!RepositoryNames::may_be_in(&self.text) || excess > listed())
+    }
+
+    fn parse_once(&self, options: &ParseOptions<'_>) -> Result<Tree, QueryError> {
         let input = self.text();
-        if input.len() > options.max_length {
+        if self.is_too_long(options) {
             return Err(QueryError::new(
                 ErrorCode::QueryTooLong,
                 options.max_length..input.len(),
@@ -166,7 +225,7 @@ fn interpret(
     (tokens, raw): (&[Token], &Raw),
     pattern_type: PatternType,
     options: &ParseOptions<'_>,
-) -> Result<Query, QueryError> {
+) -> Result<Tree, QueryError> {
     if pattern_type == PatternType::Question {
         question::check(input, tokens)?;
     }
@@ -175,8 +234,8 @@ fn interpret(
         options,
         regexp: pattern_type == PatternType::Regexp,
         is_ast: pattern_type == PatternType::Ast,
-        about: About::of(tokens),
-        history: HistoryKind::of(tokens),
+        about: About::asked_by(tokens),
+        history: HistoryKind::asked_by(tokens),
         kind_qualifiers: KindQualifiers::default(),
         query_options: QueryOptions::default(),
         alerts: Vec::new(),
@@ -197,8 +256,16 @@ fn interpret(
     if let Some(filter) = interpreter.about.filter() {
         root = Node::And(vec![root, filter]);
     }
-    let Interpreter { query_options, alerts, unknown_attributes, .. } = interpreter;
-    Ok(Query { root, options: query_options, alerts, unknown_attributes })
+    let Interpreter { query_options, alerts, unknown_attributes, about, history, .. } = interpreter;
+    Ok(Tree {
+        root,
+        options: query_options,
+        mode: Mode { pattern_type, about, history },
+        question: question::question_text(input),
+        values: terms(tokens).filter_map(ValueTerm::read).flatten().collect(),
+        alerts,
+        unknown_attributes,
+    })
 }
 
 /// Returns the value of the first `patterntype:`, which decides how the rest is read.
@@ -290,7 +357,7 @@ fn phrase(input: &str) -> Vec<Token> {
 }
 
 pub(super) fn shifted(token: Token, by: usize) -> Token {
-    let shift = |range: std::ops::Range<usize>| range.start + by..range.end + by;
+    let shift = |range: Range<usize>| range.start + by..range.end + by;
     match token {
         Token::Open(at) => Token::Open(at + by),
         Token::Close(at) => Token::Close(at + by),
@@ -306,7 +373,7 @@ pub(super) fn shifted(token: Token, by: usize) -> Token {
 }
 
 /// Builds a query that searches for the whole input literally, for input with a syntax error.
-fn whole_literal(input: &str, broken: &Broken) -> Query {
+fn whole_literal(input: &str, broken: &Broken) -> Tree {
     // Clients may add `patterntype:exact` to either end of any query, so it is not part of the literal.
     let is_exact = |word: &str| word.eq_ignore_ascii_case("patterntype:exact");
     let mut text = input.trim();
@@ -321,14 +388,10 @@ fn whole_literal(input: &str, broken: &Broken) -> Query {
     {
         text = rest.trim_start();
     }
-    Query {
-        root: Node::Pattern(Pattern {
-            matcher: Matcher::Literal(text.to_owned()),
-            case: Case::Insensitive,
-            scope: Scope::Either,
-            position: end - text.len()..end,
-        }),
-        options: QueryOptions::default(),
+    let position = end - text.len()..end;
+    let matcher = Matcher::Literal(text.to_owned());
+    let pattern = Pattern::new(matcher, Case::Insensitive, Scope::Either, position);
+    Tree {
         alerts: vec![Alert {
             code: AlertCode::LiteralQuery,
             message: format!(
@@ -338,7 +401,7 @@ fn whole_literal(input: &str, broken: &Broken) -> Query {
             position: broken.position.clone(),
             rewrite: Some(quoted_phrase(input)),
         }],
-        unknown_attributes: Vec::new(),
+        ..Tree::new(Node::Pattern(pattern))
     }
 }
 

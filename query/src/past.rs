@@ -20,6 +20,11 @@ pub struct PastRevision {
 }
 
 impl PastRevision {
+    /// Returns the commit that `start` itself names.
+    pub fn new(start: String) -> Self {
+        Self { start, before: None }
+    }
+
     /// Returns whether `start` begins with a name that can only be that of a branch or tag.
     pub fn starts_at_name(&self) -> bool {
         !is_past(self.start.split(['~', '^']).next().unwrap_or_default())
@@ -27,13 +32,13 @@ impl PastRevision {
 
     /// Returns the meanings of a value of `rev:`, in the order in which they are tried. As in git, a tag comes before
     /// the date that it is named after.
-    pub(crate) fn meanings(name: &str, now: i64) -> impl Iterator<Item = Self> {
+    pub fn meanings(name: &str, now: i64) -> impl Iterator<Item = Self> {
         let tag = end_of_day(name).map(|_| Self { start: name.to_owned(), before: None });
         tag.into_iter().chain(Self::parse(name, now))
     }
 
     /// Returns `None` for an `at.time(…)` without a valid date. Ages count from `now`, in seconds since 1970.
-    pub(crate) fn parse(name: &str, now: i64) -> Option<Self> {
+    pub fn parse(name: &str, now: i64) -> Option<Self> {
         let Some(call) = name.strip_prefix(AT_TIME) else {
             let before = end_of_day(name);
             let start = if before.is_some() { "HEAD" } else { name };
@@ -48,15 +53,17 @@ impl PastRevision {
 }
 
 /// Returns whether a value of `rev:` has the form of a commit id, an ancestor or a date.
-pub(crate) fn is_past(name: &str) -> bool {
+pub fn is_past(name: &str) -> bool {
     is_commit_id(name) || name.contains(['~', '^']) || is_dated(name)
 }
 
-pub(crate) fn is_commit_id(text: &str) -> bool {
+/// Returns whether a text has the form of a commit id, abbreviated or not.
+pub fn is_commit_id(text: &str) -> bool {
     ID_DIGITS.contains(&text.len()) && text.bytes().all(|c| c.is_ascii_hexdigit())
 }
 
-pub(crate) fn is_dated(name: &str) -> bool {
+/// Returns whether a value of `rev:` is a date or `at.time(…)`.
+pub fn is_dated(name: &str) -> bool {
     name.starts_with(AT_TIME) || end_of_day(name).is_some()
 }
 

@@ -1,9 +1,12 @@
 //! Names of the qualifiers, and corrections of misspelled ones.
 
 use super::history::Field;
+use super::interpret::quote;
 
+/// The meaning of the name before a colon. Most qualifiers have several names, such as `lang:` and `l:`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Qualifier {
+#[non_exhaustive]
+pub enum Qualifier {
     Repository,
     Organisation,
     Set,
@@ -40,6 +43,55 @@ pub(super) enum Qualifier {
 }
 
 impl Qualifier {
+    /// Finds a qualifier by any of its names, ignoring case. `in:` and the fields of commits are not found, as they
+    /// are text in most queries.
+    pub fn named(name: &str) -> Option<Self> {
+        find(name)
+    }
+
+    /// Lists the names of all qualifiers but `in:`, which is one only before the name of a region.
+    pub fn all_names() -> impl Iterator<Item = &'static str> {
+        let fields = Field::ALL.into_iter().map(Field::as_str).filter(|name| find(name).is_none());
+        NAMES.into_iter().map(|(name, _)| name).chain(["set", "context"]).chain(fields)
+    }
+
+    /// Returns the usual name, such as `lang`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Set => "set",
+            Self::In => "in",
+            Self::Field(field) => field.as_str(),
+            _ => NAMES.iter().find(|(_, known)| *known == self).map_or("", |(name, _)| *name),
+        }
+    }
+
+    /// Prints a term with this qualifier, and quotes its value if necessary.
+    pub fn with(self, value: &str) -> String {
+        term(self.name(), value)
+    }
+
+    /// Returns whether a term with this qualifier can be offered for removal, as it only narrows or shapes a search.
+    pub fn is_removable(self) -> bool {
+        self.is_of_repositories()
+            || matches!(
+                self,
+                Self::Language
+                    | Self::Path
+                    | Self::File
+                    | Self::Revision
+                    | Self::Author
+                    | Self::Updated
+                    | Self::Before
+                    | Self::After
+                    | Self::Type
+                    | Self::Select
+                    | Self::License
+                    | Self::Topic
+                    | Self::Case
+                    | Self::PatternType
+            )
+    }
+
     pub(super) fn is_of_files(self) -> bool {
         matches!(
             self,
@@ -66,6 +118,16 @@ impl Qualifier {
     }
 }
 
+/// Prints a term with the qualifier `name`, and quotes its value if necessary.
+pub fn term(name: &str, value: &str) -> String {
+    let is_plain = |c: char| c.is_alphanumeric() || "+#._-/".contains(c);
+    match value.chars().all(is_plain) && !value.starts_with('/') {
+        true => format!("{name}:{value}"),
+        false => format!("{name}:{}", quote(value)),
+    }
+}
+
+/// The usual name of a qualifier comes first.
 const NAMES: [(&str, Qualifier); 38] = [
     ("repo", Qualifier::Repository),
     ("r", Qualifier::Repository),

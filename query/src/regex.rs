@@ -55,15 +55,18 @@ pub(super) fn compile_source(
 }
 
 /// Compiles the syntax tree of a pattern; `position` is its place in the query, for errors.
-pub(crate) fn compile_syntax(syntax: &Hir, position: Range<usize>) -> Result<Regex, QueryError> {
+///
+/// # Errors
+/// Returns an error if the expression needs more than [`COMPILED_SIZE_LIMIT`].
+pub fn compile_syntax(syntax: &Hir, position: Range<usize>) -> Result<Regex, QueryError> {
     build(syntax, position, WhichCaptures::Implicit)
 }
 
 /// Like [`compile_syntax`], for a search that needs the groups.
-pub(crate) fn compile_with_groups(
-    syntax: &Hir,
-    position: Range<usize>,
-) -> Result<Regex, QueryError> {
+///
+/// # Errors
+/// Returns an error if the expression needs more than [`COMPILED_SIZE_LIMIT`].
+pub fn compile_with_groups(syntax: &Hir, position: Range<usize>) -> Result<Regex, QueryError> {
     build(syntax, position, WhichCaptures::All)
 }
 

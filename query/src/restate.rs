@@ -60,14 +60,14 @@ pub fn with_whole_words(input: &str, options: &ParseOptions<'_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::query::parse;
-    use crate::query::regex::compile;
-    use crate::query::tree::Node;
-    use crate::search::Linguist;
+    use crate::options::RustAndGo;
+    use crate::parse;
+    use crate::regex::compile;
+    use crate::tree::Node;
 
     #[test]
     fn words_are_whole() {
-        let options = ParseOptions::new(&Linguist);
+        let options = ParseOptions::new(&RustAndGo);
         let matches = |query: &str, text: &str| {
             let Node::Pattern(pattern) =
                 parse(&with_whole_words(query, &options), &options).unwrap().root

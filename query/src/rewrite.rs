@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::error::{Alert, AlertCode, QueryError};
 use super::options::ParseOptions;
-use super::parse::{Query, parse_once};
+use super::parse::{Tree, parse_once};
 
 /// Maximum number of times that a rewrite is parsed and corrected.
 pub(super) const MAX_STEPS: usize = 8;
@@ -13,7 +13,7 @@ pub(super) const MAX_STEPS: usize = 8;
 const MAX_ALERTS: usize = 8;
 
 /// Completes the rewrites of a query's alerts, and removes duplicate alerts.
-pub(super) fn complete_alerts(query: &mut Query, options: &ParseOptions<'_>) {
+pub(super) fn complete_alerts(query: &mut Tree, options: &ParseOptions<'_>) {
     let unknown = query.unknown_attributes.iter_mut().map(|(_, alert)| alert);
     for alert in query.alerts.iter_mut().chain(unknown).take(MAX_ALERTS) {
         let code = alert.code;

@@ -7,7 +7,6 @@ use super::about::About;
 use super::error::{ErrorCode, QueryError};
 use super::interpret::quote;
 use super::lex::{Form, Name, PatternType, Term, Token};
-use super::names::NameMatch;
 use super::options::ParseOptions;
 use super::parse::{Source, find_pattern_type, parse, quoted_phrase, read};
 use super::qualifiers::Qualifier;
@@ -27,8 +26,7 @@ pub(super) fn node(term: &Term) -> Result<Node, QueryError> {
     }
     Ok(match name.eq_ignore_ascii_case(GLOBAL_SET) {
         true => Node::All,
-        // This filter matches nothing, because repository names contain no colon.
-        false => Node::Filter(Filter::Repository(NameMatch::Substring(format!("set:{name}")))),
+        false => Node::Filter(Filter::Set(name.clone())),
     })
 }
 

@@ -10,7 +10,7 @@ use super::lex::Term;
 use super::qualifiers::Qualifier;
 use super::structure::ValueTerm;
 use super::tree::{Count, ResultType, Select};
-use crate::symbols::SymbolKind;
+use crate::symbol_kind::SymbolKind;
 
 const TYPES: &str = "`file`, `path`, `repo`, `symbol`, `diff`, `commit`, `issue`, `pr`, `wiki`, `user`, `org` or `any`";
 const SELECTS: &str = "`repo`, `file`, `content`, `symbol`, or a kind of symbol such as \

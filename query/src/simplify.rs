@@ -81,5 +81,5 @@ fn negate(node: Node) -> Node {
 
 fn is_everywhere(matcher: &Matcher, scope: &Scope) -> bool {
     matches!(matcher, Matcher::Literal(text) if text.is_empty())
-        && !matches!(scope, Scope::Symbol { .. })
+        && matches!(scope, Scope::Either | Scope::Content | Scope::Path)
 }

@@ -3,8 +3,6 @@
 
 use std::ops::Range;
 
-use aeterna_syntax::structure::Region;
-
 use super::about::About;
 use super::error::{ErrorCode, QueryError};
 use super::group::Raw;
@@ -20,12 +18,22 @@ const REGIONS: [(&str, Region); 3] =
     [("code", Region::Code), ("comment", Region::Comment), ("string", Region::String)];
 const VALUE_PREFIX: &str = "value.";
 
-/// A set of [`REGIONS`], with a bit for each.
+/// A kind of text in source code. Delimiters belong to their comment or string, and an expression that is interpolated
+/// into a string is code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RegionSet(u8);
+pub enum Region {
+    Code,
+    Comment,
+    /// Also a character, a docstring, a here-document or the literal of a regular expression.
+    String,
+}
+
+/// A set of regions, which is never empty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct RegionSet(u8);
 
 impl RegionSet {
-    const ALL: Self = Self(0b111);
+    pub(super) const ALL: Self = Self(0b111);
 
     /// Reads a value of `in:`.
     pub(super) fn named(name: &str) -> Option<Self> {
@@ -40,56 +48,25 @@ impl RegionSet {
             .filter_map(move |(place, one)| (self.0 & (1 << place) != 0).then_some(one))
     }
 
-    pub(crate) fn contains(self, region: Region) -> bool {
+    pub fn contains(self, region: Region) -> bool {
         self.members().any(|(_, member)| member == region)
     }
-}
 
-/// What a pattern is matched against, beyond text. Like a [`Field`](super::Field), it is encoded as the container of a
-/// [`Scope::Symbol`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Structure {
-    /// The content, in some regions.
-    Within(RegionSet),
-    /// The syntax tree.
-    Shape,
-    /// The file's owners.
-    Owner,
-}
-
-impl Structure {
-    const PREFIX: &str = "structure ";
-
-    pub(crate) fn name(self) -> String {
-        match self {
-            Self::Within(regions) => {
-                Vec::from_iter(regions.members().map(|(name, _)| name)).join("|")
-            }
-            Self::Shape => "ast".to_owned(),
-            Self::Owner => "owner".to_owned(),
-        }
+    /// Returns the regions as values of `in:`.
+    pub fn names(self) -> impl Iterator<Item = &'static str> {
+        self.members().map(|(name, _)| name)
     }
 
-    pub(super) fn scope(self) -> Scope {
-        Scope::Symbol { container: Some(format!("{}{}", Self::PREFIX, self.name())) }
-    }
-
-    pub(crate) fn of(scope: &Scope) -> Option<Self> {
-        let Scope::Symbol { container: Some(container) } = scope else { return None };
-        Some(match container.strip_prefix(Self::PREFIX)? {
-            "ast" => Self::Shape,
-            "owner" => Self::Owner,
-            names => {
-                let sets = names.split('|').filter_map(RegionSet::named);
-                Self::Within(RegionSet(sets.fold(0, |all, one| all | one.0)))
-            }
-        })
+    /// Returns the set of the regions with these names, if there are any.
+    pub fn from_names<'a>(names: impl IntoIterator<Item = &'a str>) -> Option<Self> {
+        names.into_iter().filter_map(Self::named).reduce(|all, one| Self(all.0 | one.0))
     }
 }
 
 /// The value that `select:value.…` names.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum ValueOf {
+#[non_exhaustive]
+pub enum ValueOf {
     /// A group of a regular expression; 0 is the whole match.
     Group(usize),
     /// A variable of a structural pattern, or a named group.
@@ -101,11 +78,12 @@ pub(crate) enum ValueOf {
 
 /// A term `select:value.…`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ValueTerm {
-    pub(crate) of: ValueOf,
+#[non_exhaustive]
+pub struct ValueTerm {
+    pub of: ValueOf,
     /// If set, only matches with this value count. Otherwise each result lists its values.
-    pub(crate) equal: Option<String>,
-    pub(crate) position: Range<usize>,
+    pub equal: Option<String>,
+    pub position: Range<usize>,
 }
 
 impl ValueTerm {
@@ -148,7 +126,7 @@ fn is_of_structure(term: &Term) -> bool {
     }
 }
 
-fn terms(tokens: &[Token]) -> impl Iterator<Item = &Term> {
+pub(super) fn terms(tokens: &[Token]) -> impl Iterator<Item = &Term> {
     tokens.iter().filter_map(|token| match token {
         Token::Term(term) => Some(term),
         _ => None,
@@ -161,10 +139,6 @@ impl Source<'_> {
         let lower = self.text().to_ascii_lowercase();
         ["in:", ":ast", "has.owner(", VALUE_PREFIX].iter().any(|part| lower.contains(part))
             && terms(self.tokens(options)).any(is_of_structure)
-    }
-
-    pub(crate) fn value_terms(&self, options: &ParseOptions<'_>) -> Vec<ValueTerm> {
-        terms(self.tokens(options)).filter_map(ValueTerm::read).flatten().collect()
     }
 }
 
@@ -196,11 +170,11 @@ pub(super) fn with_shape(input: &str) -> Vec<Token> {
 
 impl Interpreter<'_> {
     /// Returns the node for the pattern of `patterntype:ast`, or for the argument of `has.owner`.
-    pub(super) fn structural(structure: Structure, text: &str, term: &Term) -> Node {
+    pub(super) fn structural(scope: Scope, text: &str, term: &Term) -> Node {
         Node::Pattern(Pattern {
             matcher: Matcher::Literal(text.to_owned()),
             case: Case::Sensitive,
-            scope: structure.scope(),
+            scope,
             position: term.value.position.clone(),
         })
     }
@@ -270,23 +244,21 @@ fn restrict(node: &mut Node, regions: RegionSet) -> bool {
         }
         Node::Not(child) => restrict(child, regions),
         Node::Pattern(Pattern { scope: scope @ (Scope::Either | Scope::Content), .. }) => {
-            *scope = Structure::Within(regions).scope();
+            *scope = Scope::Regions(regions);
             true
         }
-        Node::Pattern(pattern) => {
-            matches!(Structure::of(&pattern.scope), Some(Structure::Within(_)))
-        }
+        Node::Pattern(pattern) => matches!(pattern.scope, Scope::Regions(_)),
         Node::All | Node::Nothing | Node::Filter(_) => false,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::query::{ParseOptions, parse, simplify};
-    use crate::search::Linguist;
+    use crate::options::RustAndGo;
+    use crate::{ParseOptions, parse, simplify};
 
     fn tree(query: &str) -> String {
-        match parse(query, &ParseOptions::new(&Linguist)) {
+        match parse(query, &ParseOptions::new(&RustAndGo)) {
             Ok(query) => simplify(query.root).to_string(),
             Err(error) => error.code.as_str().to_owned(),
         }

@@ -60,14 +60,43 @@ pub fn together(input: &str, options: &ParseOptions<'_>) -> Option<Together> {
     })
 }
 
+/// Returns the words of a query as they were typed, if it consists only of several words and of qualifiers.
+#[must_use]
+pub fn typed_phrase(query: &str) -> Option<String> {
+    let is_qualifier = |word: &&str| {
+        let Some((name, value)) = word.trim_start_matches('-').split_once(':') else {
+            return false;
+        };
+        // `std::io` is a name, not a qualifier.
+        let is_name = value.starts_with(':');
+        !is_name && !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_lowercase())
+    };
+    let is_plain = |word: &&str| {
+        let is_operator = matches!(*word, "AND" | "OR" | "NOT") || word.starts_with(['-', '/']);
+        !is_operator && !word.contains(['"', '(', ')'])
+    };
+    let words: Vec<&str> = query.split_whitespace().filter(|word| !is_qualifier(word)).collect();
+    (words.len() > 1 && words.iter().all(is_plain)).then(|| words.join(" "))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::search::Linguist;
+    use crate::options::RustAndGo;
+
+    #[test]
+    fn a_phrase_keeps_the_typed_text() {
+        let found = |query| typed_phrase(query).unwrap_or_default();
+        assert_eq!(found("start a  runtime lang:rust a runtime"), "start a runtime a runtime");
+        assert_eq!(found("use std::io"), "use std::io");
+        for query in ["one", "lang:go one", "a OR b", "a -b", "\"a b\" c", "(a b)", "a /b/"] {
+            assert_eq!(found(query), "", "{query}");
+        }
+    }
 
     #[test]
     fn words_in_a_row_have_two_meanings() {
-        let of = |query| together(query, &ParseOptions::new(&Linguist));
+        let of = |query| together(query, &ParseOptions::new(&RustAndGo));
         let found = of("repo:a/b return nil, ErrGone -path:x").map(|one| (one.phrase, one.apart));
         let expected = (
             "repo:a/b \"return nil, ErrGone\" -path:x".to_owned(),

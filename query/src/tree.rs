@@ -3,9 +3,17 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use super::about::About;
 use super::dates::DateRange;
-use super::names::NameMatch;
-use crate::symbols::SymbolKind;
+use super::error::QueryError;
+use super::history::{Field, HistoryKind};
+use super::lex::PatternType;
+use super::names::{NameMatch, NameMatcher};
+use super::predicates::Predicate;
+use super::repository_names::RepositoryNames;
+use super::structure::RegionSet;
+use crate::symbol_kind::SymbolKind;
+use crate::ticket::TicketFilter;
 
 /// A condition on documents.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -26,8 +34,39 @@ pub enum Node {
     Filter(Filter),
 }
 
+impl Node {
+    /// Returns whether any filter in the tree passes the test, negated or not.
+    pub fn any_filter(&self, test: &dyn Fn(&Filter) -> bool) -> bool {
+        self.filters().into_iter().any(test)
+    }
+
+    pub(super) fn filters(&self) -> Vec<&Filter> {
+        match self {
+            Self::And(children) | Self::Or(children) => {
+                children.iter().flat_map(Self::filters).collect()
+            }
+            Self::Not(child) => child.filters(),
+            Self::Filter(filter) => vec![filter],
+            Self::All | Self::Nothing | Self::Pattern(_) => Vec::new(),
+        }
+    }
+}
+
+/// How the words of a query are read, and what it searches.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Mode {
+    /// Set by `patterntype:`.
+    pub pattern_type: PatternType,
+    /// The kind of documents. It is code for a search of the history.
+    pub about: About,
+    /// Set by `type:diff` and `type:commit`.
+    pub history: Option<HistoryKind>,
+}
+
 /// Text to search for, and where.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Pattern {
     /// The text or regular expression.
     pub matcher: Matcher,
@@ -37,6 +76,18 @@ pub struct Pattern {
     pub scope: Scope,
     /// Byte range of the pattern in the query. It is ignored when patterns are compared.
     pub position: Range<usize>,
+}
+
+impl Pattern {
+    pub fn new(matcher: Matcher, case: Case, scope: Scope, position: Range<usize>) -> Self {
+        Self { matcher, case, scope, position }
+    }
+
+    /// Returns the same pattern for other parts of a document.
+    #[must_use]
+    pub fn with_scope(self, scope: Scope) -> Self {
+        Self { scope, ..self }
+    }
 }
 
 impl PartialEq for Pattern {
@@ -73,6 +124,7 @@ pub enum Case {
 
 /// The parts of a document that a [`Pattern`] searches.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum Scope {
     /// The content and the path.
     Either,
@@ -84,13 +136,22 @@ pub enum Scope {
     Symbol {
         /// The qualifying name before the last `::`, `.`, `#`, `->` or `\`. It must equal the symbol's full scope
         /// (package, namespace or module, then enclosing definitions) or the last names of that scope, with the
-        /// pattern's case sensitivity. In a history query, it names a part of a commit instead, such as `field added`.
+        /// pattern's case sensitivity.
         container: Option<String>,
     },
+    /// A part of a commit, as in `added:`.
+    Field(Field),
+    /// Some regions of the content, as set by `in:`.
+    Regions(RegionSet),
+    /// The syntax tree. The text is a structural pattern.
+    Shape,
+    /// The owners of the file, as in `file:has.owner(…)`.
+    Owner,
 }
 
 /// An attribute that a document must have.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum Filter {
     /// The repository's name matches, ignoring case.
     Repository(NameMatch),
@@ -118,6 +179,39 @@ pub enum Filter {
     Author(String),
     /// The document's last change is in this range.
     Updated(DateRange),
+    /// A commit id, an ancestor such as `v1~2`, or a date, as written. A branch or tag with this name comes first.
+    PastRevision(String),
+    /// The repository has one of these names, ignoring case.
+    Repositories(RepositoryNames),
+    /// The repository is in a stored set. Nothing matches until [`Query::with_sets`](crate::Query::with_sets) has
+    /// replaced it.
+    Set(String),
+    /// The repository has certain files. [`Query::with_repositories`](crate::Query::with_repositories) must replace it
+    /// before a search.
+    Predicate(Predicate),
+    /// An attribute of an issue, a pull request or a wiki page.
+    Ticket(TicketFilter),
+}
+
+impl Filter {
+    /// Returns the condition on the names of revisions, if this is a `rev:`.
+    pub fn revision(&self) -> Option<NameMatch> {
+        match self {
+            Self::Revision(name) => Some(name.clone()),
+            Self::PastRevision(name) => Some(NameMatch::Exact(name.clone())),
+            _ => None,
+        }
+    }
+
+    /// Compiles the condition on the names of repositories, if this is one. It fails if an expression is too large.
+    pub fn repository_matcher(&self) -> Option<Result<NameMatcher, QueryError>> {
+        match self {
+            Self::Repository(name) => Some(name.for_repositories()),
+            Self::Repositories(names) => Some(Ok(NameMatcher::listing(names.iter()))),
+            Self::Set(_) => Some(Ok(NameMatcher::listing([]))),
+            _ => None,
+        }
+    }
 }
 
 /// How a search treats forks or archived repositories.

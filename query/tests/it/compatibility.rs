@@ -2,14 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
-use aeterna_index::query::parse;
+use aeterna_query::parse;
 
-use crate::query_support::{Section, meaning, options};
-use crate::{query_rows_habits, query_rows_language};
+use crate::support::{Section, meaning, options};
+use crate::{rows_habits, rows_language};
 
 fn sections() -> impl Iterator<Item = &'static Section> {
-    let language = query_rows_language::SECTIONS.iter();
-    language.chain(query_rows_habits::SECTIONS)
+    let language = rows_language::SECTIONS.iter();
+    language.chain(rows_habits::SECTIONS)
 }
 
 #[test]

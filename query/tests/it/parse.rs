@@ -1,12 +1,11 @@
 //! Tests for the parser's limits and messages, and for properties of all queries.
 
-use aeterna_index::plan::plan;
-use aeterna_index::query::regex::compile;
-use aeterna_index::query::tree::{Matcher, Node, Pattern};
-use aeterna_index::query::{AlertCode, ErrorCode, QueryError, parse, simplify};
+use aeterna_query::regex::compile;
+use aeterna_query::tree::{Case, Matcher, Node, Pattern, Scope};
+use aeterna_query::{AlertCode, ErrorCode, QueryError, parse, simplify};
 use proptest::prelude::*;
 
-use crate::query_support::{meaning, options};
+use crate::support::{meaning, options};
 
 fn error(input: &str) -> QueryError {
     parse(input, &options()).unwrap_err()
@@ -234,13 +233,23 @@ proptest! {
                 }
                 for pattern in patterns(&query.root) {
                     prop_assert!(input.get(pattern.position.clone()).is_some(), "{pattern:?}");
-                    prop_assert!(plan(pattern).is_ok(), "{pattern}");
                     prop_assert!(compile(pattern).is_ok(), "{pattern}");
                 }
                 let once = simplify(query.root);
                 prop_assert_eq!(simplify(once.clone()), once);
             }
         }
+    }
+
+    #[test]
+    fn tokens_cover_any_text_but_its_spaces(input in queries()) {
+        let mut end = 0;
+        for token in aeterna_query::tokens(&input) {
+            prop_assert!(input[end..token.position.start].trim().is_empty(), "{token:?}");
+            prop_assert_eq!(token.text, &input[token.position.clone()]);
+            end = token.position.end;
+        }
+        prop_assert!(input[end..].trim().is_empty());
     }
 
     #[test]
@@ -264,10 +273,6 @@ proptest! {
 }
 
 fn literal(text: &str) -> Node {
-    Node::Pattern(Pattern {
-        matcher: Matcher::Literal(text.to_owned()),
-        case: aeterna_index::query::tree::Case::Insensitive,
-        scope: aeterna_index::query::tree::Scope::Either,
-        position: 0..0,
-    })
+    let matcher = Matcher::Literal(text.to_owned());
+    Node::Pattern(Pattern::new(matcher, Case::Insensitive, Scope::Either, 0..0))
 }

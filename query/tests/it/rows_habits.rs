@@ -1,6 +1,6 @@
 //! Queries in the style of other search engines, with their meaning here.
 
-use crate::query_support::Section;
+use crate::support::Section;
 
 #[rustfmt::skip]
 pub const SECTIONS: &[Section] = &[
@@ -84,8 +84,9 @@ pub const SECTIONS: &[Section] = &[
         ("rev:v1.0 repo:a/b foo", r#"(and (revision = "v1.0") (repository = "a/b") (text "foo"))"#),
         ("repo:has.topic(cli) foo", "error not-supported-here at 0..19, write topic:cli foo"),
         ("-repo:has.topic(cli) foo", "error not-supported-here at 1..20, write -topic:cli foo"),
-        ("repo:has.file(path:go.mod) foo", "error not-supported-here at 0..26"),
-        ("repo:contains.path(README) foo", "error not-supported-here at 0..26"),
+        ("repo:has.file(path:go.mod) foo", r#"(and (repository has.file(path:go.mod)) (text "foo"))"#),
+        ("repo:contains.path(README) foo", r#"(and (repository has.file(path:README)) (text "foo"))"#),
+        ("repo:has.description(x) foo", "error not-supported-here at 0..23"),
         ("file:has.owner(x) foo", r#"(and (owner "x" case) (text "foo"))"#),
         ("context:global foo", "(text \"foo\")"),
         ("fork:yes archived:yes foo", r#"(text "foo")"#),

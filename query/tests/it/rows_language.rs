@@ -1,6 +1,6 @@
 //! Queries for each row of the language reference, with their meaning.
 
-use crate::query_support::Section;
+use crate::support::Section;
 
 #[rustfmt::skip]
 pub const SECTIONS: &[Section] = &[
@@ -178,10 +178,10 @@ pub const SECTIONS: &[Section] = &[
         ("type:symbol new", r#"(text "new"); type symbol"#),
         ("type:issue bug", r#"(and (content "bug") (revision = "issues"))"#),
         ("type:pr a", r#"(and (content "a") (revision = "pulls"))"#),
-        ("is:pr is:merged", r#"(and (path ";state:merged;") (revision = "pulls"))"#),
-        ("type:issue -label:bug", r#"(and (not (path ";label:bug;")) (revision = "issues"))"#),
-        ("type:issue milestone:1.0", r#"(and (path ";milestone:1.0;") (revision = "issues"))"#),
-        ("type:issue author:@ann", r#"(and (path ";author:ann;") (revision = "issues"))"#),
+        ("is:pr is:merged", r#"(and (state = "merged") (revision = "pulls"))"#),
+        ("type:issue -label:bug", r#"(and (not (label = "bug")) (revision = "issues"))"#),
+        ("type:issue milestone:1.0", r#"(and (milestone = "1.0") (revision = "issues"))"#),
+        ("type:issue author:@ann", r#"(and (author = "ann") (revision = "issues"))"#),
         (r"type:issue mentions:ann", r#"(and (content /@ann(?:[^\w-]|$)/) (revision = "issues"))"#),
         ("type:issue path:src", "error not-supported-here at 11..19, write type:issue"),
         ("type:issue type:pr", "error misplaced at 0..10"),
@@ -190,7 +190,7 @@ pub const SECTIONS: &[Section] = &[
         ("type:wiki state:open", "error not-supported-here at 10..20, write type:wiki"),
         ("type:user a", "(and (content \"a\") (revision = \"users\"))"),
         ("type:org a", "(and (content \"a\") (revision = \"orgs\"))"),
-        ("type:any a label:x", r#"(and (text "a") (path ";label:x;"))"#),
+        ("type:any a label:x", r#"(and (text "a") (label = "x"))"#),
         ("type:any type:issue a", "error misplaced at 0..8"),
         ("type:user org:acme", "error not-supported-here at 10..18, write type:user"),
         ("type:user author:ann", "error not-supported-here at 10..20, write type:user"),

@@ -2,19 +2,13 @@
 
 use std::collections::HashMap;
 
-use aeterna_index::query::simplify;
-use aeterna_index::query::tree::{
-    Case, Filter, Inclusion, Matcher, Node, Pattern, Scope, Visibility,
-};
+use aeterna_query::simplify;
+use aeterna_query::tree::{Case, Filter, Inclusion, Matcher, Node, Pattern, Scope, Visibility};
 use proptest::prelude::*;
 
 fn word(name: &str) -> Node {
-    Node::Pattern(Pattern {
-        matcher: Matcher::Literal(name.to_owned()),
-        case: Case::Insensitive,
-        scope: Scope::Either,
-        position: 0..0,
-    })
+    let matcher = Matcher::Literal(name.to_owned());
+    Node::Pattern(Pattern::new(matcher, Case::Insensitive, Scope::Either, 0..0))
 }
 
 /// Returns conditions that are independent of each other.

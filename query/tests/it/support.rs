@@ -3,8 +3,8 @@
 use std::fmt::Write;
 use std::time::{Duration, SystemTime};
 
-use aeterna_index::query::tree::{Count, QueryOptions};
-use aeterna_index::query::{LanguageNames, ParseOptions, parse, simplify};
+use aeterna_query::tree::{Count, QueryOptions};
+use aeterna_query::{LanguageNames, ParseOptions, parse, simplify};
 
 /// A title with queries and their meanings.
 pub type Section = (&'static str, &'static [(&'static str, &'static str)]);

@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+pub use aeterna_query::Region;
 use tree_sitter::Node;
 
 use super::parse::{parse, walk};
@@ -13,16 +14,6 @@ use crate::grammar::Grammar;
 use crate::grammars;
 use crate::highlight::{self, Style};
 use crate::languages::Language;
-
-/// A kind of text in source code. Delimiters belong to their comment or string, and an expression that is interpolated
-/// into a string is code.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Region {
-    Code,
-    Comment,
-    /// Also a character, a docstring, a here-document or the literal of a regular expression.
-    String,
-}
 
 /// The regions of a file.
 #[derive(Debug, Default)]

@@ -1,12 +1,11 @@
 //! Definitions, and the rules that find them in syntax trees.
 
-mod kind;
 pub(crate) mod rules;
 pub(crate) mod visitor;
 
 use std::ops::Range;
 
-pub use kind::SymbolKind;
+pub use aeterna_query::SymbolKind;
 
 /// A definition in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,10 +4,10 @@
 
 use std::collections::HashSet;
 
-use aeterna_index::plan::{MAX_GRAMS, plan};
-use aeterna_index::query::regex::compile;
-use aeterna_index::query::tree::{Case, Matcher, Pattern, Scope};
+use aeterna_index::plan::{MAX_GRAMS, plan_pattern};
 use aeterna_index::trigram::{Gram, fold_text, gram};
+use aeterna_query::regex::compile;
+use aeterna_query::tree::{Case, Matcher, Pattern, Scope};
 
 use crate::fields;
 
@@ -37,8 +37,8 @@ pub fn run(input: &[u8]) {
         true => Case::Sensitive,
         false => Case::Insensitive,
     };
-    let pattern = Pattern { matcher, case, scope: Scope::Content, position: 0..source.len() };
-    let Ok(plan) = plan(&pattern) else { return };
+    let pattern = Pattern::new(matcher, case, Scope::Content, 0..source.len());
+    let Ok(plan) = plan_pattern(&pattern) else { return };
     assert!(plan.expr.gram_count() <= MAX_GRAMS);
     let Ok(regex) = compile(&pattern) else { return };
     // A pattern matches its own text more often than random input.

@@ -3,9 +3,9 @@
 
 use std::time::{Duration, SystemTime};
 
-use aeterna_index::plan::plan;
-use aeterna_index::query::tree::{Node, Pattern};
-use aeterna_index::query::{LanguageNames, ParseOptions, parse, simplify};
+use aeterna_index::plan::plan_pattern;
+use aeterna_query::tree::{Node, Pattern};
+use aeterna_query::{LanguageNames, ParseOptions, parse, simplify};
 
 struct OneLanguage;
 
@@ -53,7 +53,7 @@ pub fn run(input: &[u8]) {
             patterns(&query.root, &mut found);
             for pattern in found {
                 assert!(input.get(pattern.position.clone()).is_some());
-                assert!(plan(pattern).is_ok());
+                assert!(plan_pattern(pattern).is_ok());
             }
             let simple = simplify(query.root);
             assert_eq!(simplify(simple.clone()), simple);

@@ -1,0 +1,276 @@
+//! A query as it passes through the program, and the questions that it answers.
+
+use std::fmt;
+use std::ops::Range;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, SystemTime};
+
+use super::about::About;
+use super::changes::Change;
+use super::conditions::{Condition, conditions};
+use super::error::QueryError;
+use super::foreign_syntax::{Interpretations, interpretations};
+use super::history::HistoryKind;
+use super::lex::{self, Name};
+use super::options::{LanguageNames, ParseOptions};
+use super::parse::{Source, Tree};
+use super::predicates::Predicate;
+use super::qualifiers::Qualifier;
+use super::question::{plain_words, question_text};
+use super::structure::terms;
+use super::together::{Together, together};
+use super::tokens::{Token, tokens};
+use super::tree::{Filter, Mode, QueryOptions};
+
+const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
+
+/// The text of a query with its tree, which is parsed at most once, on first use. Clones share the parse. Relative
+/// dates count from the time at which the query was created.
+///
+/// An invalid query can be asked and changed too; only [`Self::tree`] fails.
+#[derive(Clone)]
+pub struct Query(Arc<Shared>);
+
+struct Shared {
+    source: Source<'static>,
+    languages: &'static (dyn LanguageNames + Sync),
+    created: SystemTime,
+    tree: OnceLock<Result<Tree, QueryError>>,
+    /// Whether an appended filter would apply to one side of an `OR` only.
+    is_or: OnceLock<bool>,
+    /// The changes that led from the typed text to this one, in order.
+    changes: Vec<Change>,
+}
+
+// The names of languages are constant, and a `OnceLock` stays empty after a panic.
+impl std::panic::RefUnwindSafe for Shared {}
+
+impl Query {
+    /// Wraps the text of a query. This does not parse it yet.
+    pub fn new(text: impl Into<String>, languages: &'static (dyn LanguageNames + Sync)) -> Self {
+        let text: String = text.into();
+        Self(Arc::new(Shared {
+            source: Source::new(text),
+            languages,
+            created: SystemTime::now(),
+            tree: OnceLock::new(),
+            is_or: OnceLock::new(),
+            changes: Vec::new(),
+        }))
+    }
+
+    /// Returns this query if it has exactly this text, and a new query otherwise.
+    #[must_use]
+    pub fn for_text(&self, text: &str) -> Self {
+        if self.text() == text { self.clone() } else { Self::new(text, self.0.languages) }
+    }
+
+    /// Returns the query that results from more changes.
+    pub(super) fn after(&self, text: String, changes: Vec<Change>) -> Self {
+        Self(Arc::new(Shared {
+            source: Source::new(text),
+            languages: self.0.languages,
+            created: self.0.created,
+            tree: OnceLock::new(),
+            is_or: OnceLock::new(),
+            changes: self.0.changes.iter().cloned().chain(changes).collect(),
+        }))
+    }
+
+    pub(super) fn is_or(&self, find_out: impl FnOnce() -> bool) -> bool {
+        *self.0.is_or.get_or_init(find_out)
+    }
+
+    pub(super) fn changes(&self) -> &[Change] {
+        &self.0.changes
+    }
+
+    /// Returns no tokens if the structure of the query is invalid.
+    pub(super) fn parsed_tokens(&self) -> &[lex::Token] {
+        self.0.source.tokens(&self.parse_options())
+    }
+
+    /// Returns the printed query: the text as typed, but for the changes.
+    pub fn text(&self) -> &str {
+        self.0.source.text()
+    }
+
+    /// Returns the limits, the languages and the time with which the query is parsed.
+    pub fn parse_options(&self) -> ParseOptions<'static> {
+        ParseOptions { now: self.0.created, ..ParseOptions::new(self.0.languages) }
+    }
+
+    fn outcome(&self) -> &Result<Tree, QueryError> {
+        self.0.tree.get_or_init(|| self.0.source.parse(&self.parse_options()))
+    }
+
+    /// Returns the meaning of the query. Its positions refer to [`Self::text`].
+    ///
+    /// # Errors
+    /// Returns an error if the query is invalid.
+    pub fn tree(&self) -> Result<&Tree, QueryError> {
+        self.outcome().as_ref().map_err(QueryError::clone)
+    }
+
+    /// Returns how the words are read, and what is searched.
+    pub fn mode(&self) -> Mode {
+        let pattern_type = self.0.source.pattern_type(&self.parse_options());
+        Mode { pattern_type, about: self.about(), history: self.history_kind() }
+    }
+
+    /// Returns the kind of documents that the query searches; code by default.
+    pub fn about(&self) -> About {
+        self.0.source.about(&self.parse_options())
+    }
+
+    /// Returns the kind of results if the query searches the history.
+    pub fn history_kind(&self) -> Option<HistoryKind> {
+        self.0.source.history_kind(&self.parse_options())
+    }
+
+    /// Returns whether the query has `patterntype:question`.
+    pub fn is_question(&self) -> bool {
+        self.0.source.is_question(&self.parse_options())
+    }
+
+    /// Returns `None` if the query is invalid.
+    pub fn options(&self) -> Option<&QueryOptions> {
+        self.outcome().as_ref().ok().map(|tree| &tree.options)
+    }
+
+    /// Returns whether the text lacks the structure of a query, so that all of it is searched for.
+    pub fn is_literal(&self) -> bool {
+        self.outcome().as_ref().is_ok_and(Tree::is_literal)
+    }
+
+    /// Returns whether the query has `in:`, `patterntype:ast`, `file:has.owner(…)` or `select:value.…`.
+    pub fn has_structure(&self) -> bool {
+        self.0.source.has_structure(&self.parse_options())
+    }
+
+    /// Returns whether the results change with time alone, as those of `updated:<30d` do.
+    pub fn depends_on_time(&self) -> bool {
+        let later = ParseOptions { now: self.0.created + YEAR, ..self.parse_options() };
+        self.may_have_qualifiers() && *self.outcome() != self.0.source.parse(&later)
+    }
+
+    /// A check of the text alone, so that most queries whose results are cached are never interpreted.
+    fn may_have_qualifiers(&self) -> bool {
+        self.text().contains(':')
+    }
+
+    /// Returns whether a term has this qualifier under any of its names, negated or not.
+    pub fn has(&self, qualifier: Qualifier) -> bool {
+        self.may_have_qualifiers()
+            && terms(self.parsed_tokens()).any(|term| term.name == Name::Known(qualifier))
+    }
+
+    /// Returns whether the query has `repo:` or `org:` without a negation directly before it.
+    pub fn names_repositories(&self) -> bool {
+        self.0.source.names_repositories(&self.parse_options())
+    }
+
+    /// Returns whether the query has a `rev:` with a commit id, an ancestor or a date.
+    pub fn names_past_revision(&self) -> bool {
+        self.has_filter(&|filter| matches!(filter, Filter::PastRevision(_)))
+    }
+
+    /// Returns whether the query names a revision, with `rev:` or as in `repo:a/b@main`.
+    pub fn names_revision(&self) -> bool {
+        // The tree of a search for tickets has their internal branch.
+        self.about().branch().is_none() && self.has_filter(&|filter| filter.revision().is_some())
+    }
+
+    fn has_filter(&self, test: &dyn Fn(&Filter) -> bool) -> bool {
+        self.may_have_qualifiers()
+            && self.outcome().as_ref().is_ok_and(|tree| tree.root.any_filter(test))
+    }
+
+    /// Returns the name of each set in the query, with the position of its term.
+    pub fn named_sets(&self) -> Vec<(String, Range<usize>)> {
+        self.0.source.named_sets(&self.parse_options())
+    }
+
+    /// Returns the distinct predicates of a valid query, in order.
+    pub fn predicates(&self) -> Vec<Predicate> {
+        let mut distinct = Vec::new();
+        if self.may_have_qualifiers() {
+            for predicate in terms(self.parsed_tokens()).filter_map(Predicate::read) {
+                if self.outcome().is_ok() && !distinct.contains(&predicate) {
+                    distinct.push(predicate);
+                }
+            }
+        }
+        distinct
+    }
+
+    /// Returns the qualifiers that every result of a search of code must satisfy, apart from predicates.
+    pub fn conditions(&self) -> Vec<Condition> {
+        let predicates = terms(self.parsed_tokens()).filter_map(Predicate::read);
+        let predicates = Vec::from_iter(predicates.map(|predicate| predicate.position));
+        let mut all = conditions(self.text(), &self.parse_options());
+        all.retain(|condition| !predicates.contains(&condition.position));
+        all
+    }
+
+    /// Translates the query from the syntax of other search tools. Use this when it has no results as typed.
+    pub fn interpretations(&self) -> Interpretations {
+        interpretations(self.text(), &self.parse_options())
+    }
+
+    /// Returns both readings of several words in a row: as one text, and as words anywhere in a file.
+    pub fn together(&self) -> Option<Together> {
+        together(self.text(), &self.parse_options())
+    }
+
+    /// Returns the words without their punctuation, unless the query uses syntax that only an exact search has.
+    pub fn plain_words(&self) -> Vec<&str> {
+        plain_words(self.text(), &self.parse_options())
+    }
+
+    /// Returns the words of a query with `patterntype:question`, without its qualifiers.
+    pub fn question_text(&self) -> Option<String> {
+        question_text(self.text())
+    }
+
+    /// Splits a `type:any` query into one query for each kind of document that supports its qualifiers.
+    ///
+    /// # Errors
+    /// Returns an error if the query is invalid, or if no kind supports all of its qualifiers.
+    pub fn of_each_kind(&self) -> Result<Vec<(About, Self)>, QueryError> {
+        let if_valid = |text: String| Some(self.changed(&text)).filter(|one| one.outcome().is_ok());
+        self.0.source.of_each_kind(self.tree()?, &self.parse_options(), if_valid)
+    }
+
+    /// Splits the text into tokens, even if it is half typed.
+    pub fn tokens(&self) -> Vec<Token<'_>> {
+        tokens(self.text())
+    }
+}
+
+impl fmt::Display for Query {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.text())
+    }
+}
+
+impl fmt::Debug for Query {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Query").field(&self.text()).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::options::RustAndGo;
+
+    #[test]
+    fn classifying_a_query_does_not_interpret_it() {
+        let query = Query::new("/ne+dle/", &RustAndGo);
+        assert_eq!(query.mode(), Mode::default());
+        assert!(!query.depends_on_time() && !query.has(Qualifier::Count));
+        assert!(!query.names_past_revision() && !query.names_repositories());
+        assert!(query.predicates().is_empty() && query.0.tree.get().is_none());
+    }
+}

@@ -1,0 +1,12 @@
+//! Tests of the query language through its public interface.
+
+#![allow(clippy::unwrap_used, clippy::expect_used)]
+
+mod changes;
+mod compatibility;
+mod parse;
+mod print;
+mod rows_habits;
+mod rows_language;
+mod simplify;
+mod support;
