@@ -6,6 +6,7 @@
 mod analysis;
 mod borders;
 mod classes;
+mod compat;
 mod expr;
 mod fours;
 mod lines;
@@ -13,16 +14,16 @@ mod rows;
 mod runs;
 mod strings;
 
+use aeterna_query::QueryError;
+use aeterna_query::regex::{needle, syntax};
+use aeterna_query::tree::Pattern;
 use regex_syntax::hir::Hir;
 
 pub(crate) use borders::{Borders, States};
+pub use compat::*;
 pub use expr::{GramExpr, MAX_GRAMS};
 pub(crate) use rows::RowExpr;
 pub(crate) use runs::{RunExpr, RunSet, Runs};
-
-use crate::query::QueryError;
-use crate::query::regex::{needle, syntax};
-use crate::query::tree::Pattern;
 
 /// The properties of a pattern that a search uses to select candidate units and to scan them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,8 +51,8 @@ pub struct Plan {
 ///
 /// # Errors
 ///
-/// Returns an error if the regular expression is invalid, which cannot happen after [`crate::query::parse`].
-pub fn plan(pattern: &Pattern) -> Result<Plan, QueryError> {
+/// Returns an error if the regular expression is invalid, which cannot happen after [`aeterna_query::parse`].
+pub fn plan_pattern(pattern: &Pattern) -> Result<Plan, QueryError> {
     Ok(plan_with_rows(pattern, &syntax(pattern)?).0)
 }
 

@@ -2,21 +2,21 @@
 
 use std::collections::HashSet;
 
+use aeterna_query::regex::compile;
+use aeterna_query::tree::{Case, Matcher, Scope};
 use proptest::prelude::*;
 use regex_syntax::hir::{Class, HirKind};
 
 use super::*;
 use crate::fourgram::{folded_row, folded_slots, written_row};
-use crate::query::regex::compile;
-use crate::query::tree::{Case, Matcher, Scope};
 use crate::trigram::{Gram, fold_text, forms, gram};
 
 fn pattern(matcher: Matcher, case: Case) -> Pattern {
-    Pattern { matcher, case, scope: Scope::Either, position: 0..0 }
+    Pattern::new(matcher, case, Scope::Either, 0..0)
 }
 
 fn plan_regex(source: &str) -> Plan {
-    plan(&pattern(Matcher::Regex(source.into()), Case::Insensitive)).unwrap()
+    plan_pattern(&pattern(Matcher::Regex(source.into()), Case::Insensitive)).unwrap()
 }
 
 /// Returns the grams of a unit as the index stores them.
@@ -81,7 +81,7 @@ fn assert_sifted_soundly(pattern: &Pattern, text: &[u8], found: std::ops::Range<
 
 #[track_caller]
 fn assert_sound(pattern: &Pattern, text: &[u8]) {
-    let Ok(plan) = plan(pattern) else { return };
+    let Ok(plan) = plan_pattern(pattern) else { return };
     let Ok(regex) = compile(pattern) else { return };
     let Some(found) = regex.find(text) else {
         return;
@@ -270,7 +270,7 @@ fn which_patterns_cross_lines() {
 
 #[test]
 fn lengths_and_literals() {
-    let plan_of = |matcher, case| plan(&pattern(matcher, case)).unwrap();
+    let plan_of = |matcher, case| plan_pattern(&pattern(matcher, case)).unwrap();
     let bounded = plan_regex("ab{2,3}é?");
     assert_eq!((bounded.min_len, bounded.max_len), (3, Some(6)));
     assert_eq!(plan_regex("a+").max_len, None);

@@ -4,6 +4,7 @@
 //! `running` drives a search through them. `history` and `question` have the steps in which those searches differ.
 
 mod candidates;
+mod compat;
 mod compile;
 mod gaps;
 mod history;
@@ -16,37 +17,34 @@ mod snapshots;
 mod verify;
 
 pub use candidates::possible::PossibleFiles;
-pub use compile::mode::page_of;
-pub use compile::parsed::ParsedQuery;
+pub use compat::*;
+pub use compile::mode::results_per_page;
 pub use compile::prepared::PreparedQuery;
-pub use compile::query::{
-    EachKind, Linguist, about, conditions, depends_on_time, history_kind, interpretations,
-    of_each_kind, together,
-};
+pub use compile::query::{Linguist, new_query};
 pub use gaps::files_left_out::CONTENT_ELSEWHERE;
-pub use gaps::parts::SearchedPart;
+pub use gaps::gap::{Gap, GapItem, GapReason};
+pub use gaps::parts::{CoveredPart, PartSelection};
 pub use history::{FoundChange, FoundHunk, FoundLine};
 pub use paging::cursor::{cursor_at, place_of, states_of};
-pub use paging::gather::{Ending, Gather, Gathered, Place, Step};
+pub use paging::gather::{GatheredPage, Gatherer, Place, SourceEnd, Step};
 pub use paging::position::FilePosition;
-pub use question::{Intent, intent, is_sentence};
+pub use question::{Intent, reads_as_sentence};
 pub use rank::key::RankKey;
 pub use rank::weights::Weights;
 pub use results::event::{Ranked, SearchEvent};
+pub use results::finding::Finding;
 pub use results::held::Held;
 pub use results::lines::{FileLines, WriteLines};
-pub use results::output::Output;
 pub use results::response::{
     Alert, Chunk, Count, Counts, Decoded, EVERY_ACCOUNT, Explain, FACET_VALUES, FacetValue, Facets,
-    Limits, Match, MatchKind, MatchRange, NotInIndex, Position, Progress, Relation, SearchError,
-    SearchRequest, SearchResponse, SkipReason, Skipped, StepTime, SymbolHit, UnindexedRepository,
-    Visible,
+    Limits, MatchKind, MatchRange, NotInIndex, Position, Progress, Relation, SearchFailure,
+    SearchOutcome, SearchRequest, StepTime, SymbolHit, UnindexedRepository, Visible,
 };
-pub use results::serializer::WriteResult;
-pub use results::summary::Summary;
+pub use results::serializer::WriteFinding;
+pub(crate) use results::serializer::Writer;
+pub use results::summary::SourceSummary;
 pub use running::budget::Cancel;
-pub use running::execute::Search;
+pub use running::execute::SearchRun;
 pub(crate) use running::execute::Searcher;
-pub use snapshots::past::{NO_COMMIT_THAT_OLD, names_past_revision};
-pub use snapshots::pin::is_cursor_of;
-pub use verify::structure::values_of;
+pub use snapshots::pin::cursor_fits;
+pub use verify::structure::captures;

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use aeterna_query::PastRevision;
 use parking_lot::Mutex;
 use roaring::RoaringBitmap;
 use uuid::Uuid;
@@ -27,7 +28,6 @@ use crate::document::{
     ContentSource, FileEntry, RepositoryId, RepositoryInfo, RevisionChange, RevisionName,
 };
 use crate::options::{ProgressSink, ShardOptions};
-use crate::query::PastRevision;
 use crate::search::Cancel;
 use crate::segment::Segment;
 use crate::segment::build::{Builder, NewDocument};

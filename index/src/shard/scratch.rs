@@ -8,7 +8,7 @@ use super::Shard;
 use super::past::PastRevisions;
 use crate::IndexError;
 use crate::options::ShardOptions;
-use crate::search::{PreparedQuery, SearchError, SearchRequest, SearchResponse, Searcher};
+use crate::search::{PreparedQuery, SearchFailure, SearchOutcome, SearchRequest, Searcher};
 
 /// A shard that searches of its [`ShardSet`](super::ShardSet) do not see. Its folder is removed on drop, or after a
 /// crash when the set is opened.
@@ -34,7 +34,7 @@ impl Scratch {
     ///
     /// # Errors
     /// When the index cannot be read.
-    pub fn may_match(&self, query: &PreparedQuery) -> Result<bool, SearchError> {
+    pub fn has_candidates(&self, query: &PreparedQuery) -> Result<bool, SearchFailure> {
         match query.history() {
             Some(_) => query.has_candidates(&self.shard.commit_view()),
             None => query.has_candidates(&self.shard.snapshot()),
@@ -45,7 +45,7 @@ impl Scratch {
     ///
     /// # Errors
     /// When the query is invalid, or the index cannot be read.
-    pub fn search(&self, request: &SearchRequest) -> Result<SearchResponse, SearchError> {
+    pub fn find(&self, request: &SearchRequest) -> Result<SearchOutcome, SearchFailure> {
         self.searcher.start(vec![Arc::clone(&self.shard)], 1, request, None).response()
     }
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aeterna_query::Query;
 use parking_lot::{Condvar, Mutex, RwLock};
 use uuid::Uuid;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -17,7 +18,7 @@ use crate::document::RepositoryId;
 use crate::options::ShardOptions;
 use crate::remote::RemoteFiles;
 use crate::search::{
-    Output, Search, SearchError, SearchRequest, SearchResponse, Searcher, WriteResult,
+    SearchFailure, SearchOutcome, SearchRequest, SearchRun, Searcher, WriteFinding, Writer,
 };
 
 const LOCK_FILE: &str = "lock";
@@ -256,28 +257,37 @@ impl ShardSet {
     ///
     /// # Errors
     /// When the query or cursor is invalid, or no shard could be read.
-    pub fn search(&self, request: &SearchRequest) -> Result<SearchResponse, SearchError> {
-        self.searcher.start(self.shards(), self.count, request, None).response()
+    pub fn find(&self, request: &SearchRequest) -> Result<SearchOutcome, SearchFailure> {
+        self.run_with(request, None).response()
     }
 
-    /// Like [`Self::search`], but the caller pulls the results, which `write` has serialized. If a page is larger than
+    /// Like [`Self::find`], for a query that the caller has parsed already. If that is not of the request's text, it is
+    /// ignored.
+    ///
+    /// # Errors
+    /// As [`Self::find`].
+    pub fn find_with_query(
+        &self,
+        request: &SearchRequest,
+        query: &Query,
+    ) -> Result<SearchOutcome, SearchFailure> {
+        self.run_with(request, None).with_query(query).response()
+    }
+
+    /// Like [`Self::find`], but the caller pulls the results, which `write` has serialized. If a page is larger than
     /// [`Limits::held_bytes`], only a part of it is in memory at a time.
     ///
     /// [`Limits::held_bytes`]: crate::search::Limits::held_bytes
-    pub fn start<'a>(&'a self, request: &SearchRequest, write: WriteResult<'a>) -> Search<'a> {
-        self.searcher.start(self.shards(), self.count, request, Some(write))
+    pub fn run<'a>(&'a self, request: &SearchRequest, write: WriteFinding<'a>) -> SearchRun<'a> {
+        self.run_with(request, Some(Writer::Findings(write)))
     }
 
-    /// Like [`Self::start`], but pushes the results to `output`; the response has everything else.
-    ///
-    /// # Errors
-    /// As [`Self::search`], possibly after some results were sent.
-    pub fn search_into(
-        &self,
+    pub(crate) fn run_with<'a>(
+        &'a self,
         request: &SearchRequest,
-        output: &dyn Output,
-    ) -> Result<SearchResponse, SearchError> {
-        self.start(request, &|found, into| output.write(found, into)).send_to(output)
+        writer: Option<Writer<'a>>,
+    ) -> SearchRun<'a> {
+        self.searcher.start(self.shards(), self.count, request, writer)
     }
 }
 

@@ -1,11 +1,11 @@
 //! Evaluates a query naively: every pattern on every document, with the `regex` crate.
 
 use aeterna_index::languages::Language;
-use aeterna_index::query::tree::{
+use aeterna_query::tree::{
     Case, Filter, Inclusion, Matcher, Node, Pattern, QueryOptions, ResultType, Scope, Select,
     Visibility,
 };
-use aeterna_index::query::{LanguageNames, ParseOptions, QueryError, parse, simplify};
+use aeterna_query::{LanguageNames, ParseOptions, QueryError, parse, simplify};
 use regex::bytes::{Regex, RegexBuilder};
 
 use crate::world::Doc;
@@ -177,11 +177,14 @@ fn passes(filter: &Filter, doc: &Doc) -> bool {
     };
     match filter {
         Filter::Repository(name) => name.for_repositories().unwrap().is_match(&doc.info.name),
+        Filter::Repositories(names) => {
+            names.iter().any(|one| one.eq_ignore_ascii_case(&doc.info.name))
+        }
         Filter::Organisation(name) => {
             doc.info.name.split('/').next().unwrap().eq_ignore_ascii_case(name)
         }
-        Filter::Revision(name) => {
-            let matcher = name.for_revisions().unwrap();
+        Filter::Revision(_) | Filter::PastRevision(_) => {
+            let matcher = filter.revision().unwrap().for_revisions().unwrap();
             doc.branches.iter().any(|branch| {
                 let is_default = doc.info.default_branch.as_ref() == Some(branch);
                 matcher.is_match(branch) || is_default && matcher.is_match("HEAD")
@@ -199,6 +202,6 @@ fn passes(filter: &Filter, doc: &Doc) -> bool {
             doc.info.license.as_ref().is_some_and(|own| own.eq_ignore_ascii_case(name))
         }
         Filter::Topic(name) => doc.texts.topics.contains(name),
-        Filter::Author(_) | Filter::Updated(_) => panic!("not generated"),
+        _ => panic!("not generated: {filter:?}"),
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use aeterna_query::{About, Query};
 use self_cell::self_cell;
 
 use super::file_order::FileOrder;
@@ -10,17 +11,16 @@ use super::order::Order;
 use super::segment::{SegmentCandidates, candidates};
 use super::units::{is_visible, rarest_first, request_tables};
 use crate::IndexError;
-use crate::query::About;
 use crate::search::compile::mode::Mode;
-use crate::search::compile::parsed::ParsedQuery;
 use crate::search::compile::query::{Compiled, Expr, compile};
 use crate::search::gaps::definitions;
 use crate::search::gaps::files_left_out;
+use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::gaps::unindexed;
 use crate::search::paging::cursor::Cursor;
 use crate::search::paging::position::FilePosition;
 use crate::search::question::Shortlist;
-use crate::search::results::response::{SearchError, SearchRequest, SkipReason, Skipped};
+use crate::search::results::response::{SearchFailure, SearchRequest};
 use crate::search::results::serializer::Serializer;
 use crate::search::results::unit_cache::UnitCache;
 use crate::search::running::budget::Budget;
@@ -72,7 +72,7 @@ pub(crate) struct Planned {
 pub(crate) struct Report {
     /// Position at which the results begin.
     pub(crate) cursor: Cursor,
-    pub(crate) skipped: Vec<Skipped>,
+    pub(crate) skipped: Vec<Gap>,
     pub(crate) archived: Vec<String>,
     /// The trigram expressions, if an explanation is requested.
     pub(crate) plan: String,
@@ -106,13 +106,13 @@ impl Planned {
         open: &[Arc<Shard>],
         count: u32,
         task: &Task,
-        parsed: &ParsedQuery,
+        parsed: &Query,
         past: &PastRevisions,
-    ) -> Result<Self, SearchError> {
+    ) -> Result<Self, SearchFailure> {
         let request = &task.request;
         let after = task.after.as_ref().filter(|_| FilePosition::suits(parsed));
         if after.is_some() && request.cursor.is_some() {
-            return Err(SearchError::BadCursor);
+            return Err(SearchFailure::BadCursor);
         }
         let mut steps = Steps::start();
         let mut query = compile(parsed)?;
@@ -120,15 +120,14 @@ impl Planned {
         let budget = Budget::start(&request.limits, query.options.timeout, request.cancel.clone());
         let budget = task.fetches.limit_by(budget);
         past.evict();
-        let mut pinned = pin(open, count, request, &query, past)?;
-        let rewound =
-            after.map(|after| rewind(past, (&query, request), after, (&mut pinned, count)));
+        let mut pinned = pin(open, count, request, parsed, past)?;
+        let rewound = after.map(|after| rewind(past, &query, request, after, &mut pinned, count));
         let not_rewound = rewound.transpose()?.unwrap_or_default();
         let without_commits = add_commits(past, &query, request, &mut pinned);
         let unfetched = (!task.unfetched.is_empty()).then(|| not_fetched(&task.unfetched));
         let has_failed_lookups = !without_commits.is_empty() || unfetched.is_some();
         let file_order = after.cloned().map(FileOrder::new);
-        let mode = Mode { file_order, ..Mode::of(&query, request, &pinned) };
+        let mode = Mode { file_order, ..Mode::new(&query, request, &pinned) };
         steps.end("plan");
 
         let is_searched = |id| {
@@ -153,7 +152,7 @@ impl Planned {
     pub(crate) fn find_candidates(
         self,
         task: &Task,
-    ) -> Result<(Context, Order, Report), SearchError> {
+    ) -> Result<(Context, Order, Report), SearchFailure> {
         let Self { mut query, mut mode, budget, pinned, mut report, has_failed_lookups } = self;
         let Pinned { shards, snapshots, closed, is_enlarged, .. } = pinned;
         let Task { request, workers, .. } = task;
@@ -174,7 +173,7 @@ impl Planned {
         let (order, shortlist) = match (&query.question, after) {
             (Some(question), _) => {
                 let shortlist = Shortlist::new(&query, question, found, workers)?;
-                (Order::of(found, shortlist.candidates()), Some(shortlist))
+                (Order::by_document(found, shortlist.candidates()), Some(shortlist))
             }
             (None, Some(after)) => {
                 let mut order = Order::by_file(found, after);
@@ -186,8 +185,8 @@ impl Planned {
                     None => Widening::ByCandidates { is_merged: task.is_merged },
                     Some(_) => Widening::AsBefore { is_enlarged },
                 };
-                let window = (&mut mode, &mut report.cursor, widening);
-                (order_and_widen(&query, window, found, workers)?, None)
+                let cursor = &mut report.cursor;
+                (order_and_widen(&query, &mut mode, cursor, widening, found, workers)?, None)
             }
         };
         report.steps.end("candidates");
@@ -223,8 +222,8 @@ fn all_candidates<'a>(
     (shards, snapshots): (&[Arc<Shard>], &'a [Arc<Snapshot>]),
     request: &SearchRequest,
     (workers, budget): (&Workers, &Budget),
-    skipped: &mut Vec<Skipped>,
-) -> Result<Vec<SegmentCandidates<'a>>, SearchError> {
+    skipped: &mut Vec<Gap>,
+) -> Result<Vec<SegmentCandidates<'a>>, SearchFailure> {
     let parts: Vec<(usize, &Snapshot, &Loaded)> = snapshots
         .iter()
         .enumerate()
@@ -254,10 +253,10 @@ fn all_candidates<'a>(
     for (shard, result) in found {
         match result {
             Ok(candidates) => segments.push(candidates),
-            Err(SearchError::Index(error @ IndexError::Damaged { .. })) => {
+            Err(SearchFailure::Index(error @ IndexError::Damaged { .. })) => {
                 shards[shard].report(&error);
-                skipped.push(Skipped {
-                    reason: SkipReason::ShardRestoring,
+                skipped.push(Gap {
+                    reason: GapReason::ShardRestoring,
                     message: "a part of the index was damaged and is being rebuilt".to_owned(),
                     items: Vec::new(),
                 });

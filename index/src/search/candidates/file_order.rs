@@ -36,7 +36,7 @@ impl FileOrder {
     pub(crate) fn position_of(&self, running: &Running, verified: &Verified) -> FilePosition {
         let segment = &running.segments[verified.segment as usize];
         let id = running.repository_of(verified);
-        let encode = || Commits::of(running.query, segment.snapshot, id).encode();
+        let encode = || Commits::searched_in(running.query, segment.snapshot, id).encode();
         let commits = Arc::clone(self.commits.lock().entry(id).or_insert_with(encode));
         let (content, attributes) = version(segment, verified.document);
         let path = segment.view.path(verified.document).to_vec();

@@ -3,15 +3,16 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use aeterna_query::tree::Filter;
+
 use super::segment::Finder;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::RepositoryId;
 use crate::languages::Language;
-use crate::query::tree::Filter;
 use crate::search::compile::query::{Compiled, CompiledFilter};
 use crate::search::results::repositories::info_passes;
-use crate::search::results::response::{SearchError, Visible};
+use crate::search::results::response::{SearchFailure, Visible};
 use crate::segment::tables::flag;
 use crate::shard::manifest::RepositoryState;
 use crate::shard::{Changed, History, Snapshot};
@@ -32,8 +33,9 @@ impl Finder<'_, '_> {
 
     fn remove_other_folders(&self, allowed: &mut Bits) {
         let is_revision = |filter: &CompiledFilter| matches!(filter, CompiledFilter::Revision(..));
-        if self.snapshot.has_folders && !self.query.filters.iter().any(is_revision) {
-            let mut kept = self.of_repositories(|state| !state.info.is_on_disk());
+        let folders = &self.snapshot.folders;
+        if !folders.is_empty() && !self.query.filters.iter().any(is_revision) {
+            let mut kept = self.of_repositories(|state| !folders.contains(&state.info.id));
             kept.or(&self.of_revisions(|default, revision| default == Some(revision)));
             allowed.and(&kept);
         }
@@ -60,7 +62,7 @@ impl Finder<'_, '_> {
         set
     }
 
-    pub(crate) fn filter(&self, filter: &CompiledFilter) -> Result<Bits, SearchError> {
+    pub(crate) fn filter(&self, filter: &CompiledFilter) -> Result<Bits, SearchFailure> {
         Ok(match filter {
             CompiledFilter::Repository(name) => {
                 self.of_repositories(|state| name.is_match(&state.info.name))
@@ -99,8 +101,8 @@ impl Finder<'_, '_> {
             Filter::Updated(range) => {
                 return self.of_changes(|_, change| range.contains(change.seconds));
             }
-            // Compiling turned these into `CompiledFilter::Repository` and `CompiledFilter::Revision`.
-            Filter::Repository(_) | Filter::Revision(_) => Bits::none(self.documents()),
+            // Compiling turned the others into variants of `CompiledFilter`, or refused them.
+            _ => Bits::none(self.documents()),
         })
     }
 

@@ -38,7 +38,9 @@ pub(crate) enum Widening {
 /// it has the size that it has on a single server.
 pub(crate) fn order_and_widen(
     query: &Compiled,
-    (mode, cursor, widening): (&mut Mode, &mut Cursor, Widening),
+    mode: &mut Mode,
+    cursor: &mut Cursor,
+    widening: Widening,
     segments: &[SegmentCandidates],
     workers: &Workers,
 ) -> Result<Order, IndexError> {

@@ -8,11 +8,12 @@
 
 use std::cmp::Reverse;
 
+use aeterna_query::About;
+
 use super::file_order::ByFile;
 use super::segment::SegmentCandidates;
 use crate::IndexError;
 use crate::bits::Bits;
-use crate::query::About;
 use crate::rounds;
 use crate::search::compile::query::Compiled;
 use crate::search::history::NewestFirst;
@@ -90,7 +91,7 @@ impl Order {
     }
 
     /// Orders the given candidates by segment and document.
-    pub(crate) fn of(
+    pub(crate) fn by_document(
         segments: &[SegmentCandidates],
         candidates: impl Iterator<Item = Candidate>,
     ) -> Self {

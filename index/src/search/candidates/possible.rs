@@ -1,5 +1,6 @@
 //! Lists the files that may have a match, for a caller that searches the files itself.
 
+use aeterna_query::regex::NEST_LIMIT;
 use regex_syntax::ParserBuilder;
 use regex_syntax::hir::Hir;
 
@@ -7,7 +8,6 @@ use super::units::{Lookup, gram_sorter, grams_of, largest_segment, units_of};
 use crate::IndexError;
 use crate::document::RepositoryId;
 use crate::plan::{GramExpr, Runs, plan_syntax};
-use crate::query::regex::NEST_LIMIT;
 use crate::rounds;
 use crate::search::results::response::Visible;
 use crate::shard::snapshot::Loaded;

@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::OnceLock;
 
+use aeterna_query::Field;
+use aeterna_query::tree::{Filter, Scope};
 use aeterna_syntax::structure::Unparsed;
 use parking_lot::Mutex;
 
@@ -16,14 +18,12 @@ use crate::bits::Bits;
 use crate::document::{OmitReason, RepositoryId};
 use crate::languages::Language;
 use crate::plan::{Plan, RunSet};
-use crate::query::Field;
-use crate::query::tree::{Filter, Scope};
 use crate::rounds::{self, Pause};
 use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr};
 use crate::search::gaps::definitions::languages_of;
 use crate::search::gaps::files_left_out::FilesLeftOut;
 use crate::search::history::ScannedUnits;
-use crate::search::results::response::{SKIPPED_ITEMS, SearchError, Visible};
+use crate::search::results::response::{SKIPPED_ITEMS, SearchFailure, Visible};
 use crate::search::running::pace::{Pace, Stopped};
 use crate::search::running::workers::Workers;
 use crate::segment::View;
@@ -189,7 +189,7 @@ pub(crate) async fn candidates<'a>(
     loaded: &'a Loaded,
     visible: &Visible,
     pace: Pace<'_>,
-) -> Result<SegmentCandidates<'a>, SearchError> {
+) -> Result<SegmentCandidates<'a>, SearchFailure> {
     let finder = Finder { query, snapshot, loaded, view: loaded.segment.paged_view()? };
     finder.fetch_attributes().await;
     let mut allowed = finder.visible(visible);
@@ -456,7 +456,7 @@ impl Finder<'_, '_> {
                 }
             }
         }
-        self.query.add_former_paths((atom, &self.view), allowed, &mut found, pace)?;
+        self.query.add_former_paths(atom, &self.view, allowed, &mut found, pace)?;
         Ok(self.query.of_files(&self.view, found))
     }
 

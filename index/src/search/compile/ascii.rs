@@ -60,7 +60,7 @@ mod tests {
     use regex_syntax::parse;
 
     use super::*;
-    use crate::query::regex::compile_syntax;
+    use aeterna_query::regex::compile_syntax;
 
     #[test]
     fn matches_in_ascii_stay_the_same() {

@@ -2,7 +2,6 @@
 
 pub(super) mod ascii;
 pub(super) mod mode;
-pub(super) mod parsed;
 pub(super) mod prepared;
 pub(super) mod query;
 pub(super) mod wording;

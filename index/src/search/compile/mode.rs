@@ -1,10 +1,11 @@
 //! Settings of a search that follow from its query and its request.
 
-use super::parsed::ParsedQuery;
+use aeterna_query::Query;
+use aeterna_query::tree::{Count as Wanted, QueryOptions, ResultType, Select};
+
 use super::query::Compiled;
-use crate::query::tree::{Count as Wanted, QueryOptions, ResultType, Select};
 use crate::search::candidates::file_order::FileOrder;
-use crate::search::results::response::{SearchError, SearchRequest};
+use crate::search::results::response::{SearchFailure, SearchRequest};
 use crate::search::snapshots::pin::Pinned;
 use crate::search::verify::window_size::WindowSize;
 
@@ -22,7 +23,7 @@ pub(crate) struct Mode {
 }
 
 impl Mode {
-    pub(crate) fn of(query: &Compiled, request: &SearchRequest, pinned: &Pinned) -> Self {
+    pub(crate) fn new(query: &Compiled, request: &SearchRequest, pinned: &Pinned) -> Self {
         let all = query.options.count == Some(Wanted::All);
         let repositories = query.options.result_type == ResultType::Repository
             || query.options.select == Some(Select::Repository);
@@ -42,11 +43,11 @@ impl Mode {
 ///
 /// # Errors
 /// Returns an error if the query is invalid.
-pub fn page_of(request: &SearchRequest) -> Result<usize, SearchError> {
-    ParsedQuery::new(&request.query).page_of(request)
+pub fn results_per_page(request: &SearchRequest, query: &Query) -> Result<usize, SearchFailure> {
+    Ok(page(&query.for_text(&request.query).tree()?.options, request))
 }
 
-pub(crate) fn page(options: &QueryOptions, request: &SearchRequest) -> usize {
+fn page(options: &QueryOptions, request: &SearchRequest) -> usize {
     match options.count {
         Some(Wanted::Limit(count)) => count.min(request.limits.documents),
         Some(Wanted::All) => request.limits.documents,

@@ -1,24 +1,26 @@
 //! Queries that are compiled once and tested against many small indexes.
 
-use super::parsed::ParsedQuery;
+use aeterna_query::tree::QueryOptions;
+use aeterna_query::{About, Field, HistoryKind, Query};
+
 use super::query::{Compiled, Expr, compile};
 use crate::document::{ForgeTexts, RepositoryInfo};
 use crate::plan::GramExpr;
-use crate::query::tree::QueryOptions;
-use crate::query::{About, Field, HistoryKind};
 use crate::rounds::complete;
 use crate::search::candidates::segment::candidates;
+use crate::search::compat::query::ReleasedParse;
 use crate::search::gaps::unindexed::may_match;
-use crate::search::results::response::{Limits, SearchError, Visible};
+use crate::search::results::response::{Limits, SearchFailure, Visible};
 use crate::search::running::budget::{Budget, Cancel};
 use crate::search::running::pace::Pace;
 use crate::segment::postings::ListReader;
 use crate::shard::Snapshot;
 
-/// A compiled query. Relative dates in it count from the time of its compilation.
+/// A compiled query. Relative dates in it count from the time at which its [`Query`] was made.
 pub struct PreparedQuery {
     compiled: Compiled,
-    parsed: ParsedQuery,
+    query: Query,
+    pub(crate) released: ReleasedParse,
 }
 
 impl PreparedQuery {
@@ -26,14 +28,17 @@ impl PreparedQuery {
     ///
     /// # Errors
     /// When the query is invalid.
-    pub fn new(text: &str) -> Result<Self, SearchError> {
-        let parsed = ParsedQuery::new(text);
-        Ok(Self { compiled: compile(&parsed)?, parsed })
+    pub fn compile(query: &Query) -> Result<Self, SearchFailure> {
+        Ok(Self {
+            compiled: compile(query)?,
+            query: query.clone(),
+            released: ReleasedParse::default(),
+        })
     }
 
-    /// The parse from which the query was compiled.
-    pub fn parsed(&self) -> &ParsedQuery {
-        &self.parsed
+    /// The query that was compiled.
+    pub fn query(&self) -> &Query {
+        &self.query
     }
 
     /// The kind of documents that the query searches.
@@ -77,7 +82,7 @@ impl PreparedQuery {
     }
 
     /// Returns false if filters and trigrams rule out every document. It reads no content.
-    pub(crate) fn has_candidates(&self, snapshot: &Snapshot) -> Result<bool, SearchError> {
+    pub(crate) fn has_candidates(&self, snapshot: &Snapshot) -> Result<bool, SearchFailure> {
         let budget = Budget::start(&Limits::default(), None, Cancel::default());
         for loaded in &snapshot.segments {
             let (contents, paths) = (loaded.segment.content_lists()?, loaded.segment.path_lists()?);

@@ -1,29 +1,27 @@
 //! Compiles a parsed query: plans and compiles its patterns, and prepares its filters.
 
+use aeterna_query::regex::syntax;
+use aeterna_query::tree::{
+    Case, Filter, Matcher, Node, Pattern, QueryOptions, ResultType, Scope, Select,
+};
+use aeterna_query::{
+    About, Field, HistoryKind, LanguageNames, NameMatch, NameMatcher, Query, QueryError, ValueOf,
+    simplify,
+};
 use aeterna_syntax::structure::Shape;
 use memchr::memmem::Finder;
 
 use crate::languages::Language;
 use crate::plan::{GramExpr, Plan, RowExpr, Runs, plan_with_rows};
-use crate::query::question::question_text;
-use crate::query::regex::syntax;
-use crate::query::tree::{
-    Case, Filter, Matcher, Node, Pattern, QueryOptions, ResultType, Scope, Select,
-};
-use crate::query::{
-    self, About, Condition, Field, HistoryKind, Interpretations, LanguageNames, NameMatcher,
-    ParseOptions, QueryError, Structure, Together, ValueOf, simplify,
-};
 use crate::symbols::SymbolKind;
 use crate::symbols::package::components;
 use crate::ticket::Test;
 use crate::trigram::fold;
 
-use super::parsed::ParsedQuery;
 use super::wording::Wording;
 use crate::search::question::Question;
 use crate::search::rank::weights::Weights;
-use crate::search::results::response::{Alert, SearchError};
+use crate::search::results::response::{Alert, SearchFailure};
 use crate::search::running::pace::{Pace, Stopped};
 use crate::search::verify::expression::Expression;
 use crate::search::verify::structure::Refinement;
@@ -48,54 +46,20 @@ impl LanguageNames for Linguist {
     }
 }
 
-/// Returns the kind of documents that a query searches; code by default.
-pub fn about(query: &str) -> About {
-    query::about(query, &ParseOptions::new(&Linguist))
-}
-
-/// Returns the kind of results if a query searches the history.
-pub fn history_kind(query: &str) -> Option<HistoryKind> {
-    query::history_kind(query, &ParseOptions::new(&Linguist))
-}
-
-/// Translates a query from the syntax of other search tools. Use this when the query as typed has no results.
-pub fn interpretations(query: &str) -> Interpretations {
-    query::interpretations(query, &ParseOptions::new(&Linguist))
-}
-
-/// Returns the qualifiers that every result must satisfy.
-pub fn conditions(query: &str) -> Vec<Condition> {
-    query::conditions(query, &ParseOptions::new(&Linguist))
-}
-
-/// Returns both readings of several words in a row: as one text, and as words anywhere in a file.
-pub fn together(query: &str) -> Option<Together> {
-    query::together(query, &ParseOptions::new(&Linguist))
-}
-
-/// Queries that together search every kind of document.
-pub struct EachKind {
-    /// One query for each kind.
-    pub queries: Vec<(About, String)>,
-    /// Hints about the original query.
-    pub alerts: Vec<Alert>,
-}
-
-/// Splits a `type:any` query into one query for each kind of document.
+/// Returns a query that knows the languages of the index. It is parsed on first use. Pass it to
+/// [`SearchRun::with_query`](crate::search::SearchRun::with_query), so that the search does not parse it again.
 ///
-/// # Errors
-/// Returns an error if the query is invalid.
-pub fn of_each_kind(text: &str) -> Result<EachKind, SearchError> {
-    let parsed = ParsedQuery::new(text);
-    let queries = parsed.of_each_kind()?.into_iter();
-    let queries = queries.map(|(about, query)| (about, query.text().to_owned())).collect();
-    let alerts = parsed.query()?.alerts.iter().cloned().map(Alert::from).collect();
-    Ok(EachKind { queries, alerts })
-}
-
-/// Returns whether the results of a query change with time alone, as those of `updated:<30d` do.
-pub fn depends_on_time(query: &str) -> bool {
-    ParsedQuery::new(query).depends_on_time()
+/// ```
+/// use aeterna_index::search::new_query;
+/// use aeterna_query::HistoryKind;
+///
+/// let query = new_query("type:diff retry timeout:5s");
+/// assert_eq!(query.history_kind(), Some(HistoryKind::Diff));
+/// assert_eq!(query.tree()?.options.timeout, Some(std::time::Duration::from_secs(5)));
+/// # Ok::<(), aeterna_query::QueryError>(())
+/// ```
+pub fn new_query(text: impl Into<String>) -> Query {
+    Query::new(text, &Linguist)
 }
 
 /// Searcher for the matches of one pattern.
@@ -225,7 +189,7 @@ pub(crate) struct Compiled {
     languages: Vec<Language>,
 }
 
-impl From<QueryError> for SearchError {
+impl From<QueryError> for SearchFailure {
     fn from(error: QueryError) -> Self {
         Self::Query {
             code: error.code.as_str().to_owned(),
@@ -236,8 +200,8 @@ impl From<QueryError> for SearchError {
     }
 }
 
-impl From<crate::query::Alert> for Alert {
-    fn from(alert: crate::query::Alert) -> Self {
+impl From<aeterna_query::Alert> for Alert {
+    fn from(alert: aeterna_query::Alert) -> Self {
         Self {
             code: alert.code.as_str().to_owned(),
             message: alert.message,
@@ -248,15 +212,15 @@ impl From<crate::query::Alert> for Alert {
 }
 
 #[cfg(test)]
-pub(crate) fn compile_query(text: &str) -> Result<Compiled, SearchError> {
-    compile(&ParsedQuery::new(text))
+pub(crate) fn compile_query(text: &str) -> Result<Compiled, SearchFailure> {
+    compile(&new_query(text))
 }
 
-pub(crate) fn compile(parsed: &ParsedQuery) -> Result<Compiled, SearchError> {
-    let (text, query) = (parsed.text(), parsed.query()?.clone());
-    let root = simplify(query.root);
-    let words = question_text(text).filter(|words| !words.is_empty());
-    let question = words.map(|words| Question::new(&words));
+pub(crate) fn compile(query: &Query) -> Result<Compiled, SearchFailure> {
+    let parsed = query.tree()?;
+    parsed.refuse_predicates()?;
+    let root = simplify(parsed.root.clone());
+    let question = parsed.question.as_deref().filter(|words| !words.is_empty()).map(Question::new);
     let tree = match &question {
         Some(question) if root == Node::All => question.to_string(),
         Some(question) => format!("(and {question} {root})"),
@@ -266,14 +230,14 @@ pub(crate) fn compile(parsed: &ParsedQuery) -> Result<Compiled, SearchError> {
         expr: Expr::All,
         atoms: Vec::new(),
         filters: Vec::new(),
-        options: query.options,
-        about: parsed.about(),
-        history: parsed.history_kind(),
-        alerts: query.alerts.into_iter().map(Alert::from).collect(),
-        unknown_attributes: query
+        options: parsed.options.clone(),
+        about: query.about(),
+        history: parsed.mode.history,
+        alerts: parsed.alerts.iter().cloned().map(Alert::from).collect(),
+        unknown_attributes: parsed
             .unknown_attributes
-            .into_iter()
-            .map(|(filter, alert)| (filter, alert.into()))
+            .iter()
+            .map(|(filter, alert)| (filter.clone(), alert.clone().into()))
             .collect(),
         tree,
         wording: Wording::default(),
@@ -283,10 +247,10 @@ pub(crate) fn compile(parsed: &ParsedQuery) -> Result<Compiled, SearchError> {
         languages: required_languages(&root).unwrap_or_default(),
     };
     compiled.expr = compiled.lower(root, true)?;
-    compiled.wording = Wording::of(&compiled.expr, &compiled.atoms, text);
+    compiled.wording = Wording::new(&compiled.expr, &compiled.atoms, query);
     compiled.every_symbol()?;
     compiled.select_kind();
-    compiled.select_values(parsed.value_terms())?;
+    compiled.select_values(&parsed.values)?;
     Ok(compiled)
 }
 
@@ -320,17 +284,13 @@ impl Compiled {
     }
 
     /// Adds an atom that matches every definition, for queries that select definitions by qualifiers alone.
-    fn every_symbol(&mut self) -> Result<(), SearchError> {
+    fn every_symbol(&mut self) -> Result<(), SearchFailure> {
         let is_named = |atom: &Atom| atom.positive && atom.symbol.is_some();
         if !self.wants_symbols() || self.atoms.iter().any(is_named) {
             return Ok(());
         }
-        let every = Pattern {
-            matcher: Matcher::Regex(String::new()),
-            case: Case::Sensitive,
-            scope: Scope::Symbol { container: None },
-            position: 0..0,
-        };
+        let scope = Scope::Symbol { container: None };
+        let every = Pattern::new(Matcher::Regex(String::new()), Case::Sensitive, scope, 0..0);
         let atom = self.atom(every, true)?;
         self.atoms.push(atom);
         let selected = std::mem::replace(&mut self.expr, Expr::All);
@@ -348,25 +308,16 @@ impl Compiled {
         }
     }
 
-    fn lower(&mut self, node: Node, positive: bool) -> Result<Expr, SearchError> {
+    fn lower(&mut self, node: Node, positive: bool) -> Result<Expr, SearchFailure> {
         Ok(match node {
             Node::All => Expr::All,
             Node::Nothing => Expr::Nothing,
             Node::And(children) => Expr::And(self.lower_all(children, positive)?),
             Node::Or(children) => Expr::Or(self.lower_all(children, positive)?),
             Node::Not(child) => Expr::Not(Box::new(self.lower(*child, !positive)?)),
-            Node::Pattern(pattern) => {
-                if let Some(test) = self.test(&pattern) {
-                    self.filters.push(CompiledFilter::Ticket(test));
-                    return Ok(Expr::Filter(self.filters.len() - 1));
-                }
-                if let Some(structure) = Structure::of(&pattern.scope) {
-                    return self.lower_structure(structure, pattern, positive);
-                }
-                self.add(self.atom(pattern, positive)?)
-            }
+            Node::Pattern(pattern) => self.lower_pattern(pattern, positive)?,
             Node::Filter(filter) => {
-                self.filters.push(ready(filter)?);
+                self.filters.push(compile_filter(filter)?);
                 Expr::Filter(self.filters.len() - 1)
             }
         })
@@ -377,68 +328,53 @@ impl Compiled {
         Expr::Atom(self.atoms.len() - 1)
     }
 
-    fn lower_structure(
-        &mut self,
-        structure: Structure,
-        pattern: Pattern,
-        positive: bool,
-    ) -> Result<Expr, SearchError> {
-        let (Matcher::Literal(text) | Matcher::Regex(text)) = &pattern.matcher;
-        let in_content = |text: &str| Pattern {
-            matcher: Matcher::Literal(text.to_owned()),
-            scope: Scope::Content,
-            ..pattern.clone()
-        };
-        let mut refinement = Box::<Refinement>::default();
-        match structure {
-            Structure::Owner => {
-                let (atom, owner) = (self.atom(in_content(text), false)?, Some(text.clone()));
-                Ok(self.add(Atom { in_content: false, symbol: None, owner, ..atom }))
+    fn lower_pattern(&mut self, pattern: Pattern, positive: bool) -> Result<Expr, SearchFailure> {
+        let atom = match pattern.scope {
+            Scope::Shape => return self.lower_shape(&pattern, positive),
+            Scope::Owner => {
+                let (Matcher::Literal(owner) | Matcher::Regex(owner)) = &pattern.matcher;
+                let atom = self.atom(in_content(&pattern, owner), false)?;
+                Atom { in_content: false, symbol: None, owner: Some(owner.clone()), ..atom }
             }
-            Structure::Within(regions) => {
+            Scope::Regions(regions) => {
+                let mut refinement = Box::<Refinement>::default();
                 refinement.regions = Some(regions);
-                let atom = self.atom(Pattern { scope: Scope::Content, ..pattern }, positive)?;
-                Ok(self.add(Atom { refinement: Some(refinement), ..atom }))
+                let atom = self.atom(pattern.with_scope(Scope::Content), positive)?;
+                Atom { refinement: Some(refinement), ..atom }
             }
-            Structure::Shape => {
-                let start = pattern.position.start;
-                let shape =
-                    Shape::new(text, &self.languages).map_err(|error| SearchError::Query {
-                        code: "invalid-pattern".to_owned(),
-                        message: error.message,
-                        position: Some((start + error.position.start, start + error.position.end)),
-                        rewrite: None,
-                    })?;
-                // Only files with the pattern's literals are parsed.
-                let mut all = Vec::new();
-                for literal in shape.literals().iter().take(MAX_SHAPE_LITERALS) {
-                    all.push(self.add(self.atom(in_content(literal), false)?));
-                }
-                let longest = shape.literals().first().map_or("", String::as_str);
-                let mut atom = self.atom(in_content(longest), positive)?;
-                refinement.shape = Some(shape);
-                (atom.plan.crosses_lines, atom.folded, atom.refinement) =
-                    (true, None, Some(refinement));
-                all.push(self.add(atom));
-                Ok(Expr::And(all))
-            }
-        }
+            _ => self.atom(pattern, positive)?,
+        };
+        Ok(self.add(atom))
     }
 
-    fn lower_all(&mut self, nodes: Vec<Node>, positive: bool) -> Result<Vec<Expr>, SearchError> {
+    fn lower_shape(&mut self, pattern: &Pattern, positive: bool) -> Result<Expr, SearchFailure> {
+        let (Matcher::Literal(text) | Matcher::Regex(text)) = &pattern.matcher;
+        let start = pattern.position.start;
+        let shape = Shape::new(text, &self.languages).map_err(|error| SearchFailure::Query {
+            code: "invalid-pattern".to_owned(),
+            message: error.message,
+            position: Some((start + error.position.start, start + error.position.end)),
+            rewrite: None,
+        })?;
+        // Only files with the pattern's literals are parsed.
+        let mut all = Vec::new();
+        for literal in shape.literals().iter().take(MAX_SHAPE_LITERALS) {
+            all.push(self.add(self.atom(in_content(pattern, literal), false)?));
+        }
+        let longest = shape.literals().first().map_or("", String::as_str);
+        let mut atom = self.atom(in_content(pattern, longest), positive)?;
+        let mut refinement = Box::<Refinement>::default();
+        refinement.shape = Some(shape);
+        (atom.plan.crosses_lines, atom.folded, atom.refinement) = (true, None, Some(refinement));
+        all.push(self.add(atom));
+        Ok(Expr::And(all))
+    }
+
+    fn lower_all(&mut self, nodes: Vec<Node>, positive: bool) -> Result<Vec<Expr>, SearchFailure> {
         nodes.into_iter().map(|node| self.lower(node, positive)).collect()
     }
 
-    /// Returns the test of an attribute that the parser has encoded as a path pattern.
-    fn test(&self, pattern: &Pattern) -> Option<Test> {
-        match &pattern.matcher {
-            _ if self.about == About::Code || pattern.scope != Scope::Path => None,
-            Matcher::Literal(text) => Test::of_text(text),
-            Matcher::Regex(source) => Test::of_regex(source),
-        }
-    }
-
-    fn atom(&self, pattern: Pattern, positive: bool) -> Result<Atom, SearchError> {
+    fn atom(&self, pattern: Pattern, positive: bool) -> Result<Atom, SearchFailure> {
         let syntax = syntax(&pattern)?;
         let (plan, rows) = plan_with_rows(&pattern, &syntax);
         let runs = if plan.crosses_lines { Runs::new(&syntax) } else { None };
@@ -447,9 +383,11 @@ impl Compiled {
             None => Finds::Regex(Box::new(Expression::new(&pattern, syntax)?)),
         };
         let wants_symbols = self.wants_symbols();
-        let field = Field::of(&pattern.scope);
+        let field = match pattern.scope {
+            Scope::Field(field) => Some(field),
+            _ => None,
+        };
         let symbol = match &pattern.scope {
-            _ if field.is_some() => None,
             Scope::Symbol { container } => {
                 let names = container.as_deref().map(components).unwrap_or_default();
                 let in_case = |name: String| in_case(&pattern, &name);
@@ -530,19 +468,26 @@ fn required_languages(node: &Node) -> Option<Vec<Language>> {
     }
 }
 
-fn ready(filter: Filter) -> Result<CompiledFilter, SearchError> {
+/// Returns a pattern for `text` in the content, with the case and position of another one.
+fn in_content(pattern: &Pattern, text: &str) -> Pattern {
+    let matcher = Matcher::Literal(text.to_owned());
+    Pattern::new(matcher, pattern.case, Scope::Content, pattern.position.clone())
+}
+
+fn compile_filter(filter: Filter) -> Result<CompiledFilter, SearchFailure> {
+    if let Some(matcher) = filter.repository_matcher() {
+        return Ok(CompiledFilter::Repository(matcher?));
+    }
+    if let Some(name) = filter.revision() {
+        let matcher = name.for_revisions()?;
+        let (NameMatch::Exact(written)
+        | NameMatch::Substring(written)
+        | NameMatch::Glob(written)
+        | NameMatch::Regex(written)) = name;
+        return Ok(CompiledFilter::Revision(matcher, written));
+    }
     Ok(match filter {
-        Filter::Repository(name) => CompiledFilter::Repository(name.for_repositories()?),
-        Filter::Revision(name) => {
-            let matcher = name.for_revisions()?;
-            let written = match name {
-                crate::query::NameMatch::Exact(text)
-                | crate::query::NameMatch::Substring(text)
-                | crate::query::NameMatch::Glob(text)
-                | crate::query::NameMatch::Regex(text) => text,
-            };
-            CompiledFilter::Revision(matcher, written)
-        }
+        Filter::Ticket(attribute) => CompiledFilter::Ticket(Test::new(&attribute)),
         other => CompiledFilter::Other(other),
     })
 }

@@ -1,9 +1,11 @@
 //! Finds relations between the words of a query: `fn connect` asks for a kind of definition, and `read full` may be the
 //! name `ReadFull`.
 
+use aeterna_query::tree::{Case, Matcher, Pattern, Scope};
+use aeterna_query::{Query, typed_phrase};
+
 use super::query::{Atom, Expr};
-use crate::plan::{Plan, plan};
-use crate::query::tree::{Case, Matcher, Pattern, Scope};
+use crate::plan::{Plan, plan_pattern};
 use crate::symbols::SymbolKind;
 
 /// Maximum number of words in a query whose relations are examined.
@@ -106,7 +108,7 @@ fn kinds(keyword: &str) -> &'static [SymbolKind] {
 
 impl Wording {
     /// Examines a query whose expression is not sorted yet.
-    pub(crate) fn of(expr: &Expr, atoms: &[Atom], query: &str) -> Self {
+    pub(crate) fn new(expr: &Expr, atoms: &[Atom], query: &Query) -> Self {
         let Expr::And(children) = expr else { return Self::default() };
         let is_word = |atom: &Atom| {
             let in_text = matches!(atom.pattern.scope, Scope::Either | Scope::Content);
@@ -144,12 +146,13 @@ impl Wording {
         } else {
             words.clone()
         };
-        let mut texts = Vec::from_iter(phrase(query));
+        // The atoms do not give the phrase, since simplification drops a word that is a substring of another.
+        let mut texts = Vec::from_iter(typed_phrase(query.text()));
         if names.len() <= MAX_NAME_WORDS {
             wording.joined = joined(&names, text);
             texts.extend(wording.joined.last().into_iter().flat_map(|joined| joined.names.clone()));
         }
-        wording.texts = texts.iter().filter_map(|text| plan(&pattern(text)).ok()).collect();
+        wording.texts = texts.iter().filter_map(|text| plan_pattern(&pattern(text)).ok()).collect();
         wording
     }
 
@@ -164,32 +167,8 @@ impl Wording {
     }
 }
 
-/// Returns the words of a query as they were typed, if it consists only of words and qualifiers. The atoms do not
-/// suffice, since simplification drops a word that is a substring of another.
-fn phrase(query: &str) -> Option<String> {
-    let is_qualifier = |word: &&str| {
-        let Some((name, value)) = word.trim_start_matches('-').split_once(':') else {
-            return false;
-        };
-        // `std::io` is a name, not a qualifier.
-        let is_name = value.starts_with(':');
-        !is_name && !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_lowercase())
-    };
-    let is_plain = |word: &&str| {
-        let is_operator = matches!(*word, "AND" | "OR" | "NOT") || word.starts_with(['-', '/']);
-        !is_operator && !word.contains(['"', '(', ')'])
-    };
-    let words: Vec<&str> = query.split_whitespace().filter(|word| !is_qualifier(word)).collect();
-    (words.len() > 1 && words.iter().all(is_plain)).then(|| words.join(" "))
-}
-
 fn pattern(text: &str) -> Pattern {
-    Pattern {
-        matcher: Matcher::Literal(text.to_owned()),
-        case: Case::Insensitive,
-        scope: Scope::Content,
-        position: 0..0,
-    }
+    Pattern::new(Matcher::Literal(text.to_owned()), Case::Insensitive, Scope::Content, 0..0)
 }
 
 fn joined<'a>(words: &[usize], text: impl Fn(&usize) -> &'a str) -> Vec<Joined> {
@@ -220,16 +199,6 @@ mod tests {
         assert_eq!(names("pub fn read full"), ["read_full"]);
         for query in ["read", "read OR full", "read -full", "read /full/", "sym:read full"] {
             assert_eq!(names(query), [""; 0], "{query}");
-        }
-    }
-
-    #[test]
-    fn a_phrase_keeps_the_typed_text() {
-        let found = |query| phrase(query).unwrap_or_default();
-        assert_eq!(found("start a  runtime lang:rust a runtime"), "start a runtime a runtime");
-        assert_eq!(found("use std::io"), "use std::io");
-        for query in ["one", "lang:go one", "a OR b", "a -b", "\"a b\" c", "(a b)", "a /b/"] {
-            assert_eq!(found(query), "", "{query}");
         }
     }
 

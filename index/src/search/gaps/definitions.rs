@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use aeterna_query::tree::Filter;
+
 use crate::languages::{Language, LanguageType};
-use crate::query::tree::Filter;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
 use crate::search::results::response::{Alert, SKIPPED_ITEMS};

@@ -4,14 +4,16 @@
 //! Many repositories have submodules or use Git LFS. These make an answer incomplete only if `path:` selects them;
 //! otherwise an alert counts them.
 
+use aeterna_query::About;
+use aeterna_query::tree::{Filter, Matcher, Scope};
+
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{OmitReason, RepositoryId};
-use crate::query::About;
-use crate::query::tree::{Filter, Matcher, Scope};
 use crate::search::candidates::segment::{Finder, SegmentCandidates};
 use crate::search::compile::query::{Atom, CompiledFilter};
-use crate::search::results::response::{Alert, SkipReason, Skipped};
+use crate::search::gaps::gap::{Gap, GapItem, GapReason};
+use crate::search::results::response::Alert;
 use crate::search::running::pace::Pace;
 use crate::segment::has_binary_name;
 
@@ -154,10 +156,10 @@ fn leads_into(atom: &Atom, folder: &[u8]) -> bool {
     text.match_indices(&folder).any(|(at, _)| !text[..at].ends_with(continues_name))
 }
 
-pub(crate) fn reasons(segments: &[SegmentCandidates]) -> impl Iterator<Item = Skipped> {
+pub(crate) fn reasons(segments: &[SegmentCandidates]) -> impl Iterator<Item = Gap> {
     let item = |count: fn(&FilesLeftOut) -> u64, why: &str| {
         let count: u64 = segments.iter().map(|segment| count(&segment.left_out)).sum();
-        (count > 0).then(|| format!("{count}: {why}"))
+        (count > 0).then(|| GapItem::Files { count, cause: why.to_owned() })
     };
     let elsewhere = vec![
         item(|files| files.submodules, OmitReason::Submodule.explain()),
@@ -168,16 +170,21 @@ pub(crate) fn reasons(segments: &[SegmentCandidates]) -> impl Iterator<Item = Sk
     let all =
         [(SELECTED_ELSEWHERE, elsewhere), (UNKNOWN_CHANGE, unknown)].map(|(message, items)| {
             let items = items.into_iter().flatten().collect();
-            Skipped { reason: SkipReason::FileNotIndexed, message: message.to_owned(), items }
+            Gap { reason: GapReason::FileNotIndexed, message: message.to_owned(), items }
         });
     all.into_iter().filter(|skipped| !skipped.items.is_empty())
 }
 
 pub(crate) fn alert(segments: &[SegmentCandidates]) -> Option<Alert> {
-    alert_of(segments.iter().map(|segment| segment.left_out.others).sum())
+    alert_of(content_elsewhere(segments))
 }
 
-const ALERT_START: &str = "submodules and files in Git LFS are not searched; there are ";
+/// Counts the submodules and the files in Git LFS that do not make the answer incomplete.
+pub(crate) fn content_elsewhere(segments: &[SegmentCandidates]) -> u64 {
+    segments.iter().map(|segment| segment.left_out.others).sum()
+}
+
+pub(crate) const ALERT_START: &str = "submodules and files in Git LFS are not searched; there are ";
 
 pub(crate) fn alert_of(count: u64) -> Option<Alert> {
     (count > 0).then(|| Alert {
@@ -186,9 +193,4 @@ pub(crate) fn alert_of(count: u64) -> Option<Alert> {
         rewrite: None,
         position: None,
     })
-}
-
-/// Returns the number in an alert of [`alert_of`], or `None` for any other alert.
-pub(crate) fn count_in(alert: &Alert) -> Option<u64> {
-    alert.message.strip_prefix(ALERT_START)?.split(',').next()?.parse().ok()
 }

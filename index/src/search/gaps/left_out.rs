@@ -2,15 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use aeterna_query::About;
+use aeterna_query::past::{is_dated, is_past};
+
 use super::files_left_out;
 use crate::document::{OmitReason, RepositoryId};
-use crate::query::About;
-use crate::query::past::{is_dated, is_past};
 use crate::search::candidates::filters::unknown_revisions;
 use crate::search::candidates::owners;
 use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::gaps::gap::{Gap, GapItem, GapReason};
 use crate::search::history;
-use crate::search::results::response::{Alert, SKIPPED_ITEMS, SearchError, SkipReason, Skipped};
+use crate::search::results::response::{Alert, SKIPPED_ITEMS, SearchFailure};
 use crate::search::running::budget::Stop;
 use crate::search::running::shared::Running;
 use crate::search::snapshots::past::{NO_COMMIT_THAT_OLD, NOT_IN_HISTORY, NOT_INDEXED};
@@ -18,43 +20,43 @@ use crate::search::snapshots::selection::{Selected, selected};
 use crate::search::verify::structure;
 
 /// Returns an error if the search was cancelled, or if it lacks results although it must be complete.
-pub(crate) fn refuse_incomplete(running: Running, skipped: &[Skipped]) -> Result<(), SearchError> {
+pub(crate) fn refuse_incomplete(running: Running, skipped: &[Gap]) -> Result<(), SearchFailure> {
     if running.request.cancel.is_cancelled() {
-        return Err(SearchError::Cancelled);
+        return Err(SearchFailure::Cancelled);
     }
     if !running.request.require_complete {
         return Ok(());
     }
-    let skipped: Vec<Skipped> = skipped.iter().cloned().chain(reasons(running)).collect();
-    let may_be_elsewhere = |skipped: &Skipped| {
-        running.request.share > 1 && skipped.reason == SkipReason::RevisionNotIndexed
+    let skipped: Vec<Gap> = skipped.iter().cloned().chain(reasons(running)).collect();
+    let may_be_elsewhere = |skipped: &Gap| {
+        running.request.share > 1 && skipped.reason.broad() == GapReason::RevisionNotIndexed
     };
     match skipped.iter().all(may_be_elsewhere) {
         true => Ok(()),
-        false => Err(SearchError::Incomplete(skipped)),
+        false => Err(SearchFailure::Incomplete(skipped)),
     }
 }
 
-pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
+pub(crate) fn reasons(running: Running) -> Vec<Gap> {
     let Running { query, request, snapshots, segments, budget, .. } = running;
     let mut skipped = Vec::new();
-    let mut skip = |reason, message: String, mut items: Vec<String>| {
+    let mut skip = |reason, message: String, mut items: Vec<GapItem>| {
         items.truncate(SKIPPED_ITEMS);
-        skipped.push(Skipped { reason, message, items });
+        skipped.push(Gap { reason, message, items });
     };
     match budget.stopped() {
         Some(Stop::Time) => skip(
-            SkipReason::ShardTimeout,
+            GapReason::ShardTimeout,
             "the time ran out before every candidate was looked at; narrow the query, or raise `timeout:`".to_owned(),
             Vec::new(),
         ),
         Some(Stop::Bytes) => skip(
-            SkipReason::MatchLimit,
+            GapReason::MatchLimit,
             "the limit on bytes read was reached; narrow the query".to_owned(),
             Vec::new(),
         ),
         Some(Stop::Matches) => skip(
-            SkipReason::MatchLimit,
+            GapReason::MatchLimit,
             "the limit on matches was reached; narrow the query".to_owned(),
             Vec::new(),
         ),
@@ -71,23 +73,26 @@ pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
     };
     let (commits, names): (Vec<_>, Vec<_>) = unknown.into_iter().partition(|name| is_past(name));
     let (dates, commits): (Vec<_>, Vec<_>) = commits.into_iter().partition(|name| is_dated(name));
-    for (message, unknown) in
-        [(NOT_INDEXED, names), (NOT_IN_HISTORY, commits), (NO_COMMIT_THAT_OLD, dates)]
-    {
+    for (reason, message, unknown) in [
+        (GapReason::RevisionNotIndexed, NOT_INDEXED, names),
+        (GapReason::RevisionNotIndexed, NOT_IN_HISTORY, commits),
+        (GapReason::NoCommitThatOld, NO_COMMIT_THAT_OLD, dates),
+    ] {
         if !unknown.is_empty() {
-            skip(SkipReason::RevisionNotIndexed, message.to_owned(), unknown);
+            skip(reason, message.to_owned(), unknown.into_iter().map(GapItem::Name).collect());
         }
     }
-    let names = |keep: &dyn Fn(&Selected) -> bool| -> Vec<String> {
+    let names = |keep: &dyn Fn(&Selected) -> bool| -> Vec<GapItem> {
         let found = selected(query, &request.visible, snapshots, keep);
-        found.iter().map(|one| one.state.info.name.clone()).collect()
+        found.iter().map(|one| GapItem::Name(one.state.info.name.clone())).collect()
     };
     let mut damaged = names(&|one| one.state.damaged);
     let lost = snapshots.iter().flat_map(|snapshot| &snapshot.manifest.lost);
-    damaged.extend(lost.filter(|id| request.visible.contains(id)).map(RepositoryId::to_string));
+    let lost = lost.filter(|id| request.visible.contains(id));
+    damaged.extend(lost.map(RepositoryId::to_string).map(GapItem::Name));
     if !damaged.is_empty() {
         skip(
-            SkipReason::ShardRestoring,
+            GapReason::ShardRestoring,
             "a part of the index was damaged and these repositories are being indexed again"
                 .to_owned(),
             damaged,
@@ -97,7 +102,7 @@ pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
     let omitted = counted(all.filter(|(reason, _)| reason.may_hide_text()));
     if !omitted.is_empty() {
         skip(
-            SkipReason::FileNotIndexed,
+            GapReason::FileNotIndexed,
             "the text of some files is not in the index; `repo not-indexed` lists them".to_owned(),
             omitted,
         );
@@ -106,7 +111,7 @@ pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
     let undefined = counted(read.flat_map(|read| &read.undefined));
     if !undefined.is_empty() {
         skip(
-            SkipReason::FileNotIndexed,
+            GapReason::FileNotIndexed,
             "the definitions of some files that may match are not in the index; `repo not-indexed` \
              lists them"
                 .to_owned(),
@@ -117,7 +122,7 @@ pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
         let pending = names(&|one| one.snapshot.history_pending(one.state.info.id));
         if !pending.is_empty() {
             skip(
-                SkipReason::IndexStale,
+                GapReason::IndexStale,
                 "who changed the files of these repositories last is still being read; ask again \
                  in a moment"
                     .to_owned(),
@@ -130,7 +135,7 @@ pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
         segments.iter().filter(|segment| wants_symbols && segment.has_candidates());
     if candidates.any(|segment| segment.loaded.symbols.is_none()) {
         skip(
-            SkipReason::IndexStale,
+            GapReason::IndexStale,
             "symbols of some files are still being read; ask again in a moment".to_owned(),
             Vec::new(),
         );
@@ -159,10 +164,13 @@ pub(crate) fn outdated_symbols(running: Running) -> Option<Alert> {
     })
 }
 
-fn counted<'a>(all: impl Iterator<Item = &'a (OmitReason, u64)>) -> Vec<String> {
+fn counted<'a>(all: impl Iterator<Item = &'a (OmitReason, u64)>) -> Vec<GapItem> {
     let mut counts: BTreeMap<OmitReason, u64> = BTreeMap::new();
     for (reason, count) in all {
         *counts.entry(*reason).or_default() += count;
     }
-    counts.iter().map(|(reason, count)| format!("{count}: {}", reason.explain())).collect()
+    let counts = counts.into_iter();
+    counts
+        .map(|(reason, count)| GapItem::Files { count, cause: reason.explain().to_owned() })
+        .collect()
 }

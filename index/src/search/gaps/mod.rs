@@ -2,6 +2,7 @@
 
 pub(super) mod definitions;
 pub(super) mod files_left_out;
+pub(super) mod gap;
 pub(super) mod left_out;
 pub(super) mod parts;
 pub(super) mod unindexed;

@@ -5,32 +5,48 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::document::{Part, RepositoryId};
 use crate::search::compile::query::Compiled;
-use crate::search::results::response::{SkipReason, Skipped};
+use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::snapshots::selection::selects;
 use crate::shard::manifest::RepositoryState;
 
+pub(crate) const UNEVEN_PARTS: &str =
+    "these repositories are indexed in parts, of which some are missing or of another commit";
+
 /// A part of a repository, with the revisions that were searched.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SearchedPart {
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CoveredPart {
     /// Id of the part, not of the whole repository.
     pub id: RepositoryId,
     /// Number of the part, and the whole that it belongs to.
     pub part: Part,
-    /// Name of the repository; empty if the query excludes it. Such parts are still listed, because a node of an
-    /// earlier release would report them as missing.
-    pub name: String,
+    /// Whether the query selects the repository.
+    pub selection: PartSelection,
     /// Hash of the names and commits of all revisions.
     pub revisions: u64,
 }
 
-impl SearchedPart {
+/// Whether a query selects the repository of a [`CoveredPart`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum PartSelection {
+    /// The query selects it.
+    Selected {
+        /// Name of the repository.
+        name: String,
+    },
+    /// The query excludes it. Its parts are still listed, because a node of an earlier release would report them as
+    /// missing.
+    Excluded,
+}
+
+impl CoveredPart {
     /// Describes a repository in the index, or returns `None` if it is not a part.
-    pub(crate) fn of(state: &RepositoryState, query: &Compiled) -> Option<Self> {
+    pub(crate) fn describe(state: &RepositoryState, query: &Compiled) -> Option<Self> {
         let part = state.info.part?;
         let mut hash = Xxh3::new();
         for (name, revision) in &state.revisions {
@@ -39,18 +55,28 @@ impl SearchedPart {
                 hash.update(text.as_bytes());
             }
         }
-        let name = if selects(query, state) { state.info.name.clone() } else { String::new() };
-        Some(Self { id: state.info.id, part, name, revisions: hash.digest() })
+        let selection = match selects(query, state) {
+            true => PartSelection::Selected { name: state.info.name.clone() },
+            false => PartSelection::Excluded,
+        };
+        Some(Self { id: state.info.id, part, selection, revisions: hash.digest() })
+    }
+
+    fn selected_name(&self) -> Option<&str> {
+        match &self.selection {
+            PartSelection::Selected { name } => Some(name),
+            PartSelection::Excluded => None,
+        }
     }
 }
 
 /// Reports the selected repositories of which parts are missing or were searched at different commits.
-pub(crate) fn uneven(parts: &[SearchedPart]) -> Option<Skipped> {
-    let mut wholes: BTreeMap<RepositoryId, Vec<&SearchedPart>> = BTreeMap::new();
+pub(crate) fn uneven(parts: &[CoveredPart]) -> Option<Gap> {
+    let mut wholes: BTreeMap<RepositoryId, Vec<&CoveredPart>> = BTreeMap::new();
     for part in parts {
         wholes.entry(part.part.whole).or_default().push(part);
     }
-    let is_uneven = |parts: &Vec<&SearchedPart>| {
+    let is_uneven = |parts: &Vec<&CoveredPart>| {
         let first = parts[0];
         let mut numbers: Vec<u32> = parts.iter().map(|part| part.part.number).collect();
         numbers.sort_unstable();
@@ -60,14 +86,9 @@ pub(crate) fn uneven(parts: &[SearchedPart]) -> Option<Skipped> {
                 .any(|part| (part.part.of, part.revisions) != (first.part.of, first.revisions))
     };
     let uneven = wholes.values().filter(|parts| is_uneven(parts));
-    let named = uneven.filter_map(|parts| parts.iter().find(|part| !part.name.is_empty()));
-    let mut items: Vec<String> = named.map(|part| part.name.clone()).collect();
-    items.sort_unstable();
-    items.dedup();
-    (!items.is_empty()).then(|| Skipped {
-        reason: SkipReason::IndexStale,
-        message: "these repositories are indexed in parts, of which some are missing or of another commit"
-            .to_owned(),
-        items,
-    })
+    let named = uneven.filter_map(|parts| parts.iter().find_map(|part| part.selected_name()));
+    let mut names: Vec<&str> = named.collect();
+    names.sort_unstable();
+    names.dedup();
+    (!names.is_empty()).then(|| Gap::new(GapReason::UnevenParts, UNEVEN_PARTS).with_names(names))
 }

@@ -2,19 +2,19 @@
 
 use std::sync::Arc;
 
+use aeterna_query::tree::Filter;
+
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo};
-use crate::query::tree::Filter;
 use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
+use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::results::repositories::info_passes;
-use crate::search::results::response::{
-    Alert, NotInIndex, SKIPPED_ITEMS, SearchRequest, SkipReason, Skipped,
-};
+use crate::search::results::response::{Alert, NotInIndex, SKIPPED_ITEMS, SearchRequest};
 use crate::shard::Snapshot;
 
 /// Repositories that are not in the index and may have matches.
 pub(crate) struct Missed {
     /// Reasons why the answer is incomplete: repositories that wait to be indexed.
-    pub(crate) skipped: Vec<Skipped>,
+    pub(crate) skipped: Vec<Gap>,
     /// Names of archived repositories, at most one more than an alert lists.
     pub(crate) archived: Vec<String>,
 }
@@ -50,10 +50,8 @@ pub(crate) fn missed(
             "these repositories could not be indexed; `aeterna repo show` says why",
         ),
     ];
-    let skipped = kinds.into_iter().map(|(why, message)| Skipped {
-        reason: SkipReason::RepositoryNotIndexed,
-        message: message.to_owned(),
-        items: names(why, SKIPPED_ITEMS),
+    let skipped = kinds.into_iter().map(|(why, message)| {
+        Gap::new(GapReason::RepositoryNotIndexed, message).with_names(names(why, SKIPPED_ITEMS))
     });
     Missed {
         skipped: skipped.filter(|skipped| !skipped.items.is_empty()).collect(),

@@ -1,44 +1,48 @@
 //! Reports which parts of the history a search could not cover.
 
+use aeterna_query::HistoryKind;
+use aeterna_query::dates::day;
+use aeterna_query::tree::Filter;
+
 use crate::commit::file_path;
-use crate::query::HistoryKind;
-use crate::query::dates::day;
-use crate::query::tree::Filter;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
-use crate::search::results::response::{SKIPPED_ITEMS, SkipReason, Skipped};
+use crate::search::gaps::gap::{Gap, GapItem, GapReason};
+use crate::search::results::response::SKIPPED_ITEMS;
 use crate::search::running::shared::Running;
 use crate::search::snapshots::selection::selects;
-use crate::shard::{Gap, HistoryCut};
+use crate::shard::{Gap as HistoryGap, HistoryCut};
 
 const READING: &str =
     "the history of these repositories is still being read; ask again in a moment";
-const LIMITED: &str =
+pub(crate) const LIMITED: &str =
     "these repositories have more commits than are indexed (`history.max_commits`); add `after:`";
-const MISSING: &str = "the server lacks older commits of these repositories, as in a shallow clone";
+pub(crate) const MISSING: &str =
+    "the server lacks older commits of these repositories, as in a shallow clone";
 const OUTDATED: &str = "the history of these repositories is being read again, as this version also \
     indexes the changes of merges and lock files; ask again later";
 const OMITTED: &str = "some changes that may match are not indexed, as they are too large or cannot be \
     read; `repo not-indexed --history` lists them, and `-is:generated` or `path:` may exclude them";
 
-pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
+pub(crate) fn reasons(running: Running) -> Vec<Gap> {
     let Running { query, request, snapshots, segments, .. } = running;
-    let mut lists = [READING, LIMITED, MISSING, OUTDATED].map(|message| Skipped {
-        reason: SkipReason::IndexStale,
-        message: message.to_owned(),
-        items: Vec::new(),
-    });
+    let mut lists = [
+        Gap::new(GapReason::IndexStale, READING),
+        Gap::new(GapReason::HistoryCut, LIMITED),
+        Gap::new(GapReason::HistoryCut, MISSING),
+        Gap::new(GapReason::IndexStale, OUTDATED),
+    ];
     let earliest = earliest(query, &query.expr);
     for snapshot in snapshots {
         for (id, gap) in snapshot.gaps.iter().filter(|(id, _)| request.visible.contains(id)) {
             let Some(state) = snapshot.manifest.repositories.get(id) else { continue };
             let (list, until) = match *gap {
-                Gap::Behind => (0, None),
-                Gap::Unread(until) => (0, Some(until)),
-                Gap::Cut(HistoryCut::Limit(until)) => (1, Some(until)),
-                Gap::Cut(HistoryCut::Missing(until)) => (2, Some(until)),
-                Gap::Outdated if depends_on_changes(query) => (3, None),
-                Gap::Outdated => continue,
+                HistoryGap::Behind => (0, None),
+                HistoryGap::Unread(until) => (0, Some(until)),
+                HistoryGap::Cut(HistoryCut::Limit(until)) => (1, Some(until)),
+                HistoryGap::Cut(HistoryCut::Missing(until)) => (2, Some(until)),
+                HistoryGap::Outdated if depends_on_changes(query) => (3, None),
+                HistoryGap::Outdated => continue,
             };
             let items = &mut lists[list].items;
             if items.len() < SKIPPED_ITEMS
@@ -46,18 +50,16 @@ pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
                 && selects(query, state)
             {
                 let reach = until.map(|until| format!(" (searched back to {})", day(until)));
-                items.push(format!("{}{}", state.info.name, reach.unwrap_or_default()));
+                let name = format!("{}{}", state.info.name, reach.unwrap_or_default());
+                items.push(GapItem::Name(name));
             }
         }
     }
     let omitted = segments.iter().flat_map(|segment| {
         segment.unsearched.iter().filter_map(|document| change(segment, *document))
     });
-    let omitted = Skipped {
-        reason: SkipReason::FileNotIndexed,
-        message: OMITTED.to_owned(),
-        items: omitted.take(SKIPPED_ITEMS).collect(),
-    };
+    let omitted =
+        Gap::new(GapReason::FileNotIndexed, OMITTED).with_names(omitted.take(SKIPPED_ITEMS));
     lists.into_iter().chain([omitted]).filter(|skipped| !skipped.items.is_empty()).collect()
 }
 

@@ -1,11 +1,12 @@
 //! Matches patterns with the people, paths, messages and changed lines of commits.
 
+use aeterna_query::past::is_commit_id;
+use aeterna_query::tree::Matcher;
+use aeterna_query::{Field, HistoryKind};
+
 use crate::bits::Bits;
 use crate::commit::{LATEST, StoredDiff};
 use crate::document::{ContentId, RepositoryId};
-use crate::query::past::is_commit_id;
-use crate::query::tree::Matcher;
-use crate::query::{Field, HistoryKind};
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, Compiled};
 use crate::search::running::pace::Pace;
@@ -33,7 +34,8 @@ impl Compiled {
     /// the new path, so that `-path:vendor` keeps a file that has left this folder.
     pub(crate) fn add_former_paths(
         &self,
-        (atom, view): (&Atom, &View),
+        atom: &Atom,
+        view: &View,
         allowed: &Bits,
         found: &mut Bits,
         pace: &Pace,

@@ -1,6 +1,6 @@
 //! The steps in which searches of the history differ from searches of code. [`crate::commit`] describes their documents.
 
-mod gaps;
+pub(super) mod gaps;
 mod matches;
 mod order;
 mod result;

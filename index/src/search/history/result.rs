@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::commit::{FileStatus, People, Run, commit_subject, file_path};
-use crate::search::results::response::{Match, MatchKind};
+use crate::search::results::finding::Finding;
 use crate::search::running::shared::Running;
 use crate::search::verify::verifier::{Hit, Interrupted, Verified, Verifier};
 
@@ -14,7 +14,7 @@ const FIRST_LINES: usize = 12;
 /// Bytes of a commit message that a result has.
 const MESSAGE_BYTES: u32 = 16 << 10;
 
-/// The commit details and changed lines that belong to a [`Match`] of `type:diff` or `type:commit`.
+/// The commit details and changed lines that belong to a [`Finding`] of `type:diff` or `type:commit`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct FoundChange {
@@ -67,22 +67,13 @@ pub struct FoundLine {
     pub is_cut: bool,
 }
 
-impl FoundChange {
-    /// Returns the change of a result of the history, and `None` for other results. [`Match`] cannot gain a field
-    /// without breaking its users, so the change is stored as JSON in [`Match::description`].
-    pub fn of(found: &Match) -> Option<Self> {
-        let is_one = found.kind != MatchKind::Repository && !found.description.is_empty();
-        is_one.then(|| serde_json::from_str(&found.description).ok()).flatten()
-    }
-}
-
 impl Running<'_> {
     /// Adds the commit and the changed lines to a result, and replaces its stored path by the file's path.
     pub(crate) fn describe_change(
         &self,
         verifier: &mut Verifier,
         verified: &Verified,
-        result: &mut Match,
+        result: &mut Finding,
     ) -> Result<(), Interrupted> {
         let segment = &self.segments[verified.segment as usize];
         let commit = segment.commit_of(verified.document)?;
@@ -117,8 +108,7 @@ impl Running<'_> {
         result.commit = commit.id(view)?.to_string();
         result.path = file_path(&result.path).unwrap_or_default().to_vec();
         (result.content, result.score) = (None, commit.seconds as f32);
-        // Serialising strings and numbers cannot fail.
-        result.description = serde_json::to_string(&change).unwrap_or_default();
+        result.change = Some(Box::new(change));
         Ok(())
     }
 

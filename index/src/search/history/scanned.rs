@@ -5,9 +5,9 @@
 
 use std::collections::HashMap;
 
+use aeterna_query::tree::Matcher;
 use parking_lot::Mutex;
 
-use crate::query::tree::Matcher;
 use crate::search::verify::verifier::{Interrupted, Verifier};
 
 /// Maximum number of scans that a search remembers for one segment.

@@ -1,7 +1,7 @@
 //! Merges the answers of several searches, each over a part of an index, into the answer that one search over all of it
 //! would give.
 //!
-//! A *source*, such as another node, searches one part. It sends results in rank order, and then an [`Ending`]. This
+//! A *source*, such as another node, searches one part. It sends results in rank order, and then a [`SourceEnd`]. This
 //! module neither waits nor communicates: its caller asks for the next [`Step`].
 //!
 //! Sources return every value of a facet. Reasons for missing results are judged once all sources have ended, since one
@@ -21,9 +21,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::cursor::{cursor_at, place_of, states_of};
+use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::results::event::Ranked;
-use crate::search::results::response::{Progress, SearchResponse, SkipReason, Skipped};
-use crate::search::results::summary::{Summary, Together};
+use crate::search::results::response::{Progress, SearchOutcome};
+use crate::search::results::summary::{SourceSummary, Together};
 
 /// Position of a source's cursor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,17 +37,18 @@ pub struct Place {
 
 /// The last message of a source.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Ending {
+#[non_exhaustive]
+pub struct SourceEnd {
     /// Counts, facets and everything else besides the results.
-    pub summary: Summary,
-    /// See [`SearchResponse::pinned`]. It is empty if the search cannot continue after its results.
+    pub summary: SourceSummary,
+    /// See [`SearchOutcome::pinned`]. It is empty if the search cannot continue after its results.
     pub pinned: String,
     /// Position from which further results follow, if there are any.
     pub next: Option<Place>,
 }
 
-impl From<SearchResponse> for Ending {
-    fn from(response: SearchResponse) -> Self {
+impl From<SearchOutcome> for SourceEnd {
+    fn from(response: SearchOutcome) -> Self {
         let next = response.next.as_deref().and_then(place_of);
         Self {
             pinned: response.pinned.clone(),
@@ -56,11 +58,16 @@ impl From<SearchResponse> for Ending {
     }
 }
 
-impl Ending {
+impl SourceEnd {
+    /// Assembles the ending that a source has sent.
+    pub fn new(summary: SourceSummary, pinned: String, next: Option<Place>) -> Self {
+        Self { summary, pinned, next }
+    }
+
     /// Converts the ending to a response without results and steps.
-    pub fn into_response(self, elapsed: Duration) -> SearchResponse {
+    pub fn into_response(self, elapsed: Duration) -> SearchOutcome {
         let next = self.next.and_then(|next| cursor_at(&self.pinned, next.window, next.within));
-        SearchResponse { next, pinned: self.pinned, ..self.summary.into_response(elapsed) }
+        SearchOutcome { next, pinned: self.pinned, ..self.summary.into_response(elapsed) }
     }
 }
 
@@ -80,7 +87,7 @@ pub enum Step {
 
 /// Merges the results of all sources in rank order.
 #[derive(Debug)]
-pub struct Gather {
+pub struct Gatherer {
     sources: Vec<Source>,
     /// Number of results still needed for the page.
     wanted: usize,
@@ -111,7 +118,7 @@ struct Source {
     at: Place,
     progress: Progress,
     /// The ending of a paused source, which applies unless more results are requested.
-    paused: Option<Ending>,
+    paused: Option<SourceEnd>,
     end: Option<End>,
 }
 
@@ -125,18 +132,19 @@ enum End {
 
 /// The merged answer.
 #[derive(Debug)]
-pub struct Gathered {
+#[non_exhaustive]
+pub struct GatheredPage {
     /// The answer without its results and without a cursor, which the caller makes from the other fields.
-    pub response: SearchResponse,
+    pub response: SearchOutcome,
     /// Whether there is a next page.
     pub more: bool,
     /// Cursor of each source for the next page. Sources without further results are included, since every page reports
     /// their counts and missing results. `None` stands for a source that failed or stopped early, whose further results
     /// are not known.
     pub cursors: Vec<Option<(String, Place)>>,
-    /// Results taken so far that will arrive again on later pages, for [`Gather::pass_over`].
+    /// Results taken so far that will arrive again on later pages, for [`Gatherer::pass_over`].
     pub repeats: Vec<u128>,
-    /// Number of multi-part repositories taken so far, for [`Gather::pass_over_united`].
+    /// Number of multi-part repositories taken so far, for [`Gatherer::pass_over_united`].
     pub united: usize,
 }
 
@@ -156,7 +164,7 @@ impl Source {
     }
 }
 
-impl Gather {
+impl Gatherer {
     /// Creates a merger for sources that begin at these places; the default place is the beginning. `page` is the
     /// number of results wanted, from [`page_of`](crate::search::page_of). The sources must be asked with
     /// [`SearchRequest::first`](crate::search::SearchRequest::first), so that they pause instead of ending with a page.
@@ -172,12 +180,12 @@ impl Gather {
         }
     }
 
-    /// Skips results that will arrive again, as [`Gathered::repeats`] of the previous page lists them.
+    /// Skips results that will arrive again, as [`GatheredPage::repeats`] of the previous page lists them.
     pub fn pass_over(&mut self, repeats: impl IntoIterator<Item = u128>) {
         self.repeats.extend(repeats);
     }
 
-    /// Skips the multi-part repositories that earlier pages took, as counted by [`Gathered::united`].
+    /// Skips the multi-part repositories that earlier pages took, as counted by [`GatheredPage::united`].
     pub fn pass_over_united(&mut self, taken: usize) {
         self.united_taken = taken;
     }
@@ -217,7 +225,7 @@ impl Gather {
     }
 
     /// Marks a source as paused. `so_far` is its ending unless more results are requested.
-    pub fn pause(&mut self, source: usize, so_far: Ending) {
+    pub fn pause(&mut self, source: usize, so_far: SourceEnd) {
         self.sources[source].paused = Some(so_far);
     }
 
@@ -233,8 +241,8 @@ impl Gather {
     }
 
     /// Ends a source.
-    pub fn end(&mut self, source: usize, ending: Ending) {
-        let Ending { summary, pinned, next } = ending;
+    pub fn end(&mut self, source: usize, ending: SourceEnd) {
+        let SourceEnd { summary, pinned, next } = ending;
         self.together.add(summary);
         let source = &mut self.sources[source];
         source.taken = Vec::new();
@@ -244,24 +252,21 @@ impl Gather {
             |(shard, state): &(u32, u64)| self.before.get(shard).is_some_and(|was| was != state);
         let other: Vec<_> = states.iter().filter(|state| is_other(state)).collect();
         if !other.is_empty() {
-            self.together.skip(Skipped {
-                reason: SkipReason::IndexStale,
-                message: "a node failed, and the copy that went on for it is of another commit"
-                    .to_owned(),
-                items: other.into_iter().map(|(shard, _)| format!("shard {shard}")).collect(),
-            });
+            let message = "a node failed, and the copy that went on for it is of another commit";
+            let shards = other.into_iter().map(|(shard, _)| *shard);
+            self.together.skip(Gap::new(GapReason::IndexStale, message).with_shards(shards));
         }
         source.end = Some(if pinned.is_empty() { End::Lost } else { End::Whole { next, pinned } });
     }
 
     /// Ends a source that has failed, and reports `why`. Its earlier results remain valid.
-    pub fn fail(&mut self, source: usize, why: Skipped) {
+    pub fn fail(&mut self, source: usize, why: Gap) {
         self.together.miss(why);
         self.sources[source].end = Some(End::Lost);
     }
 
     /// Reports a part of the index that no source could search.
-    pub fn miss(&mut self, why: Skipped) {
+    pub fn miss(&mut self, why: Gap) {
         self.together.miss(why);
     }
 
@@ -371,8 +376,8 @@ impl Gather {
     }
 
     /// Returns the answer. A source that has not ended counts as lost; the caller gives the reason with
-    /// [`Gather::fail`]. `elapsed` is the duration of the whole search.
-    pub fn finish(mut self, elapsed: Duration) -> Gathered {
+    /// [`Gatherer::fail`]. `elapsed` is the duration of the whole search.
+    pub fn finish(mut self, elapsed: Duration) -> GatheredPage {
         if !self.is_over() {
             self.together.mark_incomplete();
         }
@@ -389,6 +394,6 @@ impl Gather {
         let cursors = cursors.collect();
         let repeats = self.repeats.into_iter().collect();
         let united = self.united_taken;
-        Gathered { response: self.together.response(elapsed), more, cursors, repeats, united }
+        GatheredPage { response: self.together.response(elapsed), more, cursors, repeats, united }
     }
 }

@@ -4,20 +4,22 @@ use std::collections::VecDeque;
 use std::mem;
 use std::time::{Duration, Instant};
 
+use aeterna_query::tree::ResultType;
+
 use super::cursor::Cursor;
-use crate::query::tree::ResultType;
 use crate::search::candidates::context::Report;
 use crate::search::candidates::order::Order;
 use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::gaps::files_left_out::content_elsewhere;
+use crate::search::gaps::gap::Gap;
 use crate::search::gaps::left_out::{outdated_symbols, reasons, refuse_incomplete};
 use crate::search::gaps::unindexed;
 use crate::search::rank::collect::Collector;
 use crate::search::results::deliver::{Pending, written_repositories};
 use crate::search::results::event::{Ranked, SearchEvent};
+use crate::search::results::finding::Finding;
 use crate::search::results::repositories::{count_repositories, unknown_attributes};
-use crate::search::results::response::{
-    Count, Explain, Match, Progress, SearchError, SearchResponse, Skipped,
-};
+use crate::search::results::response::{Count, Explain, Progress, SearchFailure, SearchOutcome};
 use crate::search::running::shared::Running;
 use crate::search::running::turns::Turn;
 use crate::search::verify::windows::{Page, Windows};
@@ -41,7 +43,7 @@ pub(crate) struct Pager {
     returned: usize,
     events: VecDeque<SearchEvent>,
     /// The results, if they are not serialized.
-    matches: Vec<Match>,
+    matches: Vec<Finding>,
     /// Number of repositories found, for `type:repository`.
     repositories: Option<Count>,
 }
@@ -55,7 +57,11 @@ enum Phase {
 }
 
 impl Pager {
-    pub(crate) fn new(running: Running, order: Order, report: Report) -> Result<Self, SearchError> {
+    pub(crate) fn new(
+        running: Running,
+        order: Order,
+        report: Report,
+    ) -> Result<Self, SearchFailure> {
         let Running { mode, request, .. } = running;
         let windows = Windows::new(running, order, &report.cursor)?;
         // An exhaustive search has only one window, so it cannot report progress in between.
@@ -80,7 +86,7 @@ impl Pager {
         &mut self,
         running: Running<'a>,
         mut turn: Option<Turn<'a>>,
-    ) -> Result<Option<SearchEvent>, SearchError> {
+    ) -> Result<Option<SearchEvent>, SearchFailure> {
         let mut take_turn = || _ = turn.get_or_insert_with(|| running.workers.turn());
         while self.events.is_empty() {
             match &self.phase {
@@ -109,7 +115,7 @@ impl Pager {
     }
 
     /// Verifies windows until progress is due, or until the page is full and its first results are made.
-    fn verify(&mut self, running: Running) -> Result<(), SearchError> {
+    fn verify(&mut self, running: Running) -> Result<(), SearchFailure> {
         let started = Instant::now();
         // All repositories were found for the first page.
         let mut is_full = running.mode.repositories && self.returned > 0;
@@ -139,7 +145,7 @@ impl Pager {
     }
 
     /// Makes the next batch of results, or all of them if they are not serialized.
-    fn make_results(&mut self, running: Running) -> Result<(), SearchError> {
+    fn make_results(&mut self, running: Running) -> Result<(), SearchFailure> {
         let Phase::Writing(pending) = &mut self.phase else { return Ok(()) };
         match running.serializer {
             Some(serializer) => {
@@ -212,17 +218,17 @@ impl Pager {
         (self.page, self.phase) = (Page::default(), Phase::Verifying);
     }
 
-    pub(crate) fn response(&mut self, running: Running) -> SearchResponse {
+    pub(crate) fn response(&mut self, running: Running) -> SearchOutcome {
         let Running { query, request, segments, budget, shortlist, .. } = running;
         let Report { cursor, skipped, archived, plan, steps } = &self.report;
-        let skipped: Vec<Skipped> = skipped.iter().cloned().chain(reasons(running)).collect();
+        let skipped: Vec<Gap> = skipped.iter().cloned().chain(reasons(running)).collect();
         let Progress { verified, candidates } = self.windows.progress();
         let stopped = budget.stopped().is_some();
         let is_cut = shortlist.is_some_and(|shortlist| shortlist.is_cut);
         let all_verified = verified == candidates
             && !stopped
             && !is_cut
-            && !skipped.iter().any(Skipped::hides_documents);
+            && !skipped.iter().any(Gap::hides_documents);
         let at = |(window, within)| Cursor { window, within, ..cursor.clone() }.encode();
         let explain = request.explain.then(|| Explain {
             tree: query.tree.clone(),
@@ -242,7 +248,7 @@ impl Pager {
         }
         let alerts = query.alerts.iter().cloned().chain(unknown_attributes(running));
         let alerts = alerts.chain(outdated_symbols(running));
-        SearchResponse {
+        SearchOutcome {
             counts,
             facets: request.facets.then(|| self.collector.facets(running, all_verified)),
             results: mem::take(&mut self.matches),
@@ -250,6 +256,7 @@ impl Pager {
             skipped,
             alerts: alerts.chain(unindexed::archived_alert(archived)).collect(),
             archived: archived.clone(),
+            content_elsewhere: content_elsewhere(segments),
             next: self.page.next.filter(|_| !stopped).map(at),
             pinned: if stopped { String::new() } else { at((0, 0)) },
             explain,

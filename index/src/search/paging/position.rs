@@ -4,14 +4,13 @@ use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use aeterna_query::tree::{ResultType, Select};
+use aeterna_query::{About, Query};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::document::{ContentId, RepositoryId, RevisionName};
-use crate::query::About;
-use crate::query::tree::{ResultType, Select};
-use crate::search::compile::parsed::ParsedQuery;
 use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
 use crate::shard::Snapshot;
 use crate::shard::manifest::RevisionState;
@@ -42,15 +41,15 @@ impl Default for FilePosition {
 
 impl FilePosition {
     /// Returns whether the results of a query are files of code, which can be listed in this order.
-    pub fn suits(parsed: &ParsedQuery) -> bool {
-        let finds_files = parsed.query().is_ok_and(|query| {
-            query.options.result_type != ResultType::Repository
-                && query.options.select != Some(Select::Repository)
+    pub fn suits(query: &Query) -> bool {
+        let finds_files = query.options().is_some_and(|options| {
+            options.result_type != ResultType::Repository
+                && options.select != Some(Select::Repository)
         });
         finds_files
-            && parsed.about() == About::Code
-            && parsed.history_kind().is_none()
-            && !parsed.is_question()
+            && query.about() == About::Code
+            && query.history_kind().is_none()
+            && !query.is_question()
     }
 
     /// Returns the repository of the file, or `None` for the default position.
@@ -104,7 +103,7 @@ pub(crate) struct Commits {
 }
 
 impl Commits {
-    pub(crate) fn of(query: &Compiled, snapshot: &Snapshot, id: RepositoryId) -> Self {
+    pub(crate) fn searched_in(query: &Compiled, snapshot: &Snapshot, id: RepositoryId) -> Self {
         let mut revisions = searched_revisions(query, snapshot, id);
         let digest = digest(revisions.iter().map(|(name, revision)| (*name, &revision.commit)));
         let main = snapshot.main_revision(id);

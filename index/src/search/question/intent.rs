@@ -1,9 +1,8 @@
 //! Decides whether a query is a question, an exact search, or may be either.
 
+use aeterna_query::Query;
+
 use super::terms::is_stop_word;
-use crate::query::ParseOptions;
-use crate::query::question::{plain_words, question_text};
-use crate::search::compile::query::Linguist;
 
 /// Common English words that nearly every long file contains, at least as parts of words.
 const COMMON_WORDS: [&str; 15] =
@@ -27,34 +26,37 @@ pub enum Intent {
 /// Classifies a query by its syntax alone: no pattern is compiled, and the values of qualifiers are not checked.
 ///
 /// ```
-/// use aeterna_index::search::{Intent, intent};
+/// use aeterna_index::search::{Intent, new_query};
 ///
+/// let intent = |text: &str| Intent::from(&new_query(text));
 /// assert_eq!(intent("how are retries delayed? lang:go"), Intent::Either);
 /// assert_eq!(intent("patterntype:question retries"), Intent::Question);
 /// assert_eq!(intent("/retr(y|ies)/ delay"), Intent::Exact);
 /// ```
-pub fn intent(query: &str) -> Intent {
-    if question_text(query).is_some() {
-        return Intent::Question;
-    }
-    let words = plain_words(query, &ParseOptions::new(&Linguist));
-    match words.iter().filter(|word| !is_stop_word(word)).count() {
-        0 => Intent::Exact,
-        // "How does paging work" has only one word that is searched for.
-        1 if words.len() < 3 => Intent::Exact,
-        _ => Intent::Either,
+impl From<&Query> for Intent {
+    fn from(query: &Query) -> Self {
+        if query.is_question() {
+            return Self::Question;
+        }
+        let words = query.plain_words();
+        match words.iter().filter(|word| !is_stop_word(word)).count() {
+            0 => Self::Exact,
+            // "How does paging work" has only one word that is searched for.
+            1 if words.len() < 3 => Self::Exact,
+            _ => Self::Either,
+        }
     }
 }
 
 /// Returns whether a query reads like English rather than like a list of names. Unless a file has it as a phrase, the
 /// files with all of its words are then mostly just long.
-pub fn is_sentence(query: &str) -> bool {
-    let words = plain_words(query, &ParseOptions::new(&Linguist));
+pub fn reads_as_sentence(query: &Query) -> bool {
+    let words = query.plain_words();
     let is_in = |list: &[&str], word: &str| list.iter().any(|one| one.eq_ignore_ascii_case(word));
     let is_common = |word: &&str| is_in(&COMMON_WORDS, word) || is_in(&QUESTION_WORDS, word);
     let is_english = match words.as_slice() {
         [first, _, _, ..] if is_in(&QUESTION_WORDS, first) => true,
         all => all.len() >= SENTENCE_WORDS && all.iter().any(is_common),
     };
-    is_english && intent(query) == Intent::Either
+    is_english && Intent::from(query) == Intent::Either
 }

@@ -26,6 +26,6 @@ mod stem;
 mod terms;
 mod weights;
 
-pub use intent::{Intent, intent, is_sentence};
+pub use intent::{Intent, reads_as_sentence};
 pub(super) use shortlist::Shortlist;
 pub(super) use terms::Question;

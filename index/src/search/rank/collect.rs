@@ -3,10 +3,11 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap};
 
+use aeterna_query::dates::{DAY, month};
+
 use super::facets::{most_frequent, newest};
 use crate::IndexError;
 use crate::document::RepositoryId;
-use crate::query::dates::{DAY, month};
 use crate::search::candidates::file_order;
 use crate::search::results::response::{Count, Counts, Facets, Relation};
 use crate::search::running::shared::Running;

@@ -1,9 +1,10 @@
 //! Scores verified documents by their path, their kind of file and their matches: definitions, whole words, terms close
 //! together. The weights were tuned only on the first halves of the labelled sets in `benches/relevance/`.
 
+use aeterna_query::About;
+
 use super::weights::Weights;
 use crate::languages::is_example;
-use crate::query::About;
 use crate::search::compile::query::Atom;
 use crate::search::compile::wording::Joined;
 use crate::search::verify::verifier::{AtomMatches, Hit, Interrupted, Verified, Verifier};

@@ -1,8 +1,8 @@
 //! Makes the results of a page, one batch at a time.
 
 use super::event::Ranked;
+use super::finding::Finding;
 use super::held::Held;
-use super::response::Match;
 use super::serializer::Serializer;
 use crate::IndexError;
 use crate::search::rank::key::RankKey;
@@ -40,7 +40,7 @@ impl Pending {
     }
 
     /// Makes all results without serializing them. Call it during the search's turn.
-    pub(crate) fn make_all(&mut self, running: Running) -> Result<Vec<Match>, IndexError> {
+    pub(crate) fn make_all(&mut self, running: Running) -> Result<Vec<Finding>, IndexError> {
         let documents = self.documents.by_ref().collect();
         let made = running.map_documents(documents, |verifier, verified| {
             running.results_of(verifier, &verified)
@@ -104,7 +104,7 @@ fn write_document(
 /// Serializes repository results; `first` is the index of the first one among all results.
 pub(crate) fn written_repositories(
     serializer: &Serializer,
-    found: Vec<(RankKey, Match)>,
+    found: Vec<(RankKey, Finding)>,
     first: usize,
 ) -> Vec<Ranked> {
     let ranked = found.into_iter().zip(first as u64 + 1..);

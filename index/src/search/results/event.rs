@@ -3,7 +3,7 @@
 use super::response::Progress;
 use crate::search::rank::key::RankKey;
 
-/// An item of a [`Search`](crate::search::Search).
+/// An item of a [`SearchRun`](crate::search::SearchRun).
 #[derive(Debug)]
 pub enum SearchEvent {
     /// The search has chosen its snapshots. This comes first, and again if an unreadable file makes the search start over.
@@ -14,7 +14,7 @@ pub enum SearchEvent {
         closed: Vec<u32>,
     },
     /// The repositories found that are indexed in parts, in rank order. This precedes all results of a search for
-    /// repositories. They are among the results too, unless the search is [`merged`](crate::search::Search::merged).
+    /// repositories. They are among the results too, unless the search is [`merged`](crate::search::SearchRun::merged).
     InParts(Vec<Ranked>),
     /// The next results in rank order; never empty.
     Results(Vec<Ranked>),
@@ -27,7 +27,7 @@ pub enum SearchEvent {
 pub struct Ranked {
     /// Sort key of the result.
     pub key: RankKey,
-    /// The document or repository, or the document's definitions, as serialized by [`WriteResult`](crate::search::WriteResult).
+    /// The document or repository, or the document's definitions, as serialized by [`WriteFinding`](crate::search::WriteFinding).
     /// Empty if no definition is of the requested kind, or if time ran out.
     pub results: Vec<Vec<u8>>,
     /// Number of candidates before the window of the next result, for [`cursor_at`](crate::search::cursor_at).

@@ -3,9 +3,9 @@
 //! This is a shortcut for the common case. A file that needs more, such as decoding or the cutting of a long line, gets
 //! a result with chunks instead.
 
+use aeterna_query::About;
 use memchr::{memchr, memrchr};
 
-use crate::query::About;
 use crate::search::running::shared::Running;
 use crate::search::verify::verifier::{Hit, Interrupted, Verified, Verifier};
 
@@ -24,7 +24,7 @@ pub struct FileLines<'a> {
     pub text: &'a [u8],
 }
 
-/// Function that appends the lines of a file to a buffer. It is called like a [`WriteResult`](crate::search::WriteResult), and
+/// Function that appends the lines of a file to a buffer. It is called like a [`WriteFinding`](crate::search::WriteFinding), and
 /// also for some files that turn out not to be on the page.
 pub type WriteLines<'a> = &'a (dyn Fn(FileLines<'_>, &mut Vec<u8>) + Sync);
 

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use super::response::{Alert, Count, Match, MatchKind, Relation};
+use aeterna_query::tree::{Filter, Inclusion, ResultType, Scope, Visibility};
+
+use super::finding::Finding;
+use super::response::{Alert, Count, MatchKind, Relation};
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo};
-use crate::query::tree::{Filter, Inclusion, ResultType, Scope, Visibility};
 use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
 use crate::search::rank::collect::Collector;
 use crate::search::rank::key::{RankKey, RepositoryKey};
@@ -33,7 +35,7 @@ impl Collector {
     /// Returns every repository found. Those whose name satisfies the query come first, then those with the most
     /// matching documents. A matching description does not count as a document. Repositories are missing if time runs
     /// out; the answer reports that.
-    pub(crate) fn repository_results(&self, running: Running) -> Vec<(RankKey, Match)> {
+    pub(crate) fn repository_results(&self, running: Running) -> Vec<(RankKey, Finding)> {
         let mut found: BTreeMap<RepositoryId, Evidence> = BTreeMap::new();
         for (id, documents) in &self.repositories {
             found.entry(running.whole(*id)).or_default().add(*id, *documents);
@@ -63,37 +65,28 @@ impl Collector {
             let key = RepositoryKey { named, documents, name, repository };
             Some((RankKey::from(key), found))
         });
-        let mut ranked: Vec<(RankKey, Match)> = ranked.collect();
+        let mut ranked: Vec<(RankKey, Finding)> = ranked.collect();
         ranked.sort_by(|(a, _), (b, _)| a.cmp(b));
         ranked
     }
 }
 
 impl Running<'_> {
-    fn repository_result(&self, id: RepositoryId, documents: u64) -> Option<Match> {
+    fn repository_result(&self, id: RepositoryId, documents: u64) -> Option<Finding> {
         let repository = Arc::clone(self.info(id)?);
         let mut states = self.snapshots.iter();
         let state = states.find_map(|snapshot| snapshot.manifest.repositories.get(&id))?;
         let mut branches: Vec<String> = state.revisions.keys().cloned().collect();
         branches.sort_by_key(|name| Some(name) != repository.default_branch.as_ref());
         let revision = branches.first().and_then(|name| state.revisions.get(name));
-        Some(Match {
-            kind: MatchKind::Repository,
+        Some(Finding {
             commit: revision.map(|revision| revision.commit.clone()).unwrap_or_default(),
             indexed_at: SystemTime::UNIX_EPOCH
                 + Duration::from_millis(revision.map_or(0, |revision| revision.indexed_at)),
-            repository,
             description: state.texts.description.clone(),
             branches,
-            path: Vec::new(),
-            path_ranges: Vec::new(),
-            content: None,
-            language: None,
-            chunks: Vec::new(),
-            ranges_cut: false,
             match_count: documents,
-            symbol: None,
-            score: 0.0,
+            ..Finding::new(MatchKind::Repository, repository)
         })
     }
 }
@@ -102,12 +95,12 @@ impl Running<'_> {
 /// part is: that part is always found if the name matches. If only documents match, the first part may not be found, so
 /// the count is a lower bound.
 pub(crate) fn count_repositories(
-    whole: &[(RankKey, Match)],
-    parts: &[(RankKey, Match)],
+    whole: &[(RankKey, Finding)],
+    parts: &[(RankKey, Finding)],
     parts_elsewhere: bool,
 ) -> Count {
     let is_first =
-        |found: &Match| !parts_elsewhere || found.repository.part.is_some_and(|p| p.number == 0);
+        |found: &Finding| !parts_elsewhere || found.repository.part.is_some_and(|p| p.number == 0);
     let counted = parts.iter().filter(|(_, found)| is_first(found)).count();
     let exact = parts.iter().all(|(key, found)| is_first(found) || key.is_named());
     let relation = if exact { Relation::Equal } else { Relation::GreaterOrEqual };

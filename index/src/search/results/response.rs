@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::document::{ContentId, ForgeTexts, RepositoryId, RepositoryInfo};
-use crate::search::gaps::parts::SearchedPart;
+use super::finding::Finding;
+use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo};
+use crate::search::gaps::gap::Gap;
+use crate::search::gaps::parts::CoveredPart;
 use crate::search::rank::weights::Weights;
 use crate::search::running::budget::Cancel;
 
@@ -131,9 +133,9 @@ pub struct SearchRequest {
     /// searches smaller windows of candidates accordingly. With more than one, a revision that this search does not
     /// find is no error, since another search may find it.
     pub share: u32,
-    /// Number of results after which a [`Search`](crate::search::Search) pauses, for callers that merge several searches. To avoid
+    /// Number of results after which a [`SearchRun`](crate::search::SearchRun) pauses, for callers that merge several searches. To avoid
     /// verifying another window, it pauses with as few as half of them. After each pause it looks for as many results
-    /// again as it has sent; the page size does not end it. See [`Search::resume`](crate::search::Search::resume).
+    /// again as it has sent; the page size does not end it. See [`SearchRun::resume`](crate::search::SearchRun::resume).
     pub first: Option<usize>,
     /// Cursor of the previous page. The search continues on the same shards and with the same `share`. The cursor has
     /// expired unless all of those shards are still open and in `shards`.
@@ -199,7 +201,7 @@ pub struct Count {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Counts {
-    /// Match ranges: the sum of [`Match::match_count`] over all documents.
+    /// Finding ranges: the sum of [`Finding::match_count`] over all documents.
     pub matches: Count,
     /// Lines of content with at least one match.
     pub lines: Count,
@@ -279,43 +281,6 @@ pub enum MatchKind {
     Repository,
 }
 
-/// One result.
-#[derive(Clone, Debug)]
-pub struct Match {
-    /// Kind of the result.
-    pub kind: MatchKind,
-    /// Repository that contains the result.
-    pub repository: Arc<RepositoryInfo>,
-    /// Description of the repository on its forge, for [`MatchKind::Repository`].
-    pub description: String,
-    /// Commit, in hexadecimal, of the first of `branches`; empty for a repository without branches.
-    pub commit: String,
-    /// Indexed branches and tags that hold the document, sorted, the default branch first. A commit that is not
-    /// indexed precedes them, as its abbreviated id.
-    pub branches: Vec<String>,
-    /// File path; empty for [`MatchKind::Repository`].
-    pub path: Vec<u8>,
-    /// Matched byte ranges of the path.
-    pub path_ranges: Vec<(u32, u32)>,
-    /// Content id; `None` for [`MatchKind::Repository`].
-    pub content: Option<ContentId>,
-    /// Language, by linguist's name.
-    pub language: Option<&'static str>,
-    /// Time at which the revision was indexed.
-    pub indexed_at: SystemTime,
-    /// Lines around the matches, ascending.
-    pub chunks: Vec<Chunk>,
-    /// Whether the content has more matches than `chunks` have ranges.
-    pub ranges_cut: bool,
-    /// Number of match ranges in the whole content, returned or not. For [`MatchKind::Path`], it counts those in the
-    /// path.
-    pub match_count: u64,
-    /// The definition, for [`MatchKind::Symbol`].
-    pub symbol: Option<SymbolHit>,
-    /// Score by which results are sorted, highest first.
-    pub score: f32,
-}
-
 /// A value of a facet with its count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -352,56 +317,6 @@ pub struct Facets {
     pub exact: bool,
 }
 
-/// Reason why an answer may lack results.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub enum SkipReason {
-    /// A part of the index is being restored, or was damaged and is being rebuilt.
-    ShardRestoring,
-    /// A part of the index cannot be read.
-    ShardUnavailable,
-    /// The deadline passed.
-    ShardTimeout,
-    /// A limit on matches, bytes or results was reached.
-    MatchLimit,
-    /// A revision named in the query is not indexed.
-    RevisionNotIndexed,
-    /// The text or the definitions of some files are not in the index. Binary files do not count.
-    FileNotIndexed,
-    /// The index lags behind: symbols, for example, are still being read.
-    IndexStale,
-    /// A repository is not in the index.
-    RepositoryNotIndexed,
-}
-
-impl SkipReason {
-    /// Returns the name of the reason in the API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::ShardRestoring => "shardRestoring",
-            Self::ShardUnavailable => "shardUnavailable",
-            Self::ShardTimeout => "shardTimeout",
-            Self::MatchLimit => "matchLimit",
-            Self::RevisionNotIndexed => "revisionNotIndexed",
-            Self::FileNotIndexed => "fileNotIndexed",
-            Self::IndexStale => "indexStale",
-            Self::RepositoryNotIndexed => "repositoryNotIndexed",
-        }
-    }
-}
-
-/// Something that is missing from an answer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Skipped {
-    /// Reason why it is missing.
-    pub reason: SkipReason,
-    /// Explanation for people.
-    pub message: String,
-    /// Names of what is missing: all shards, or at most ten other items.
-    pub items: Vec<String>,
-}
-
 /// A hint about a query that does not stop the search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -414,23 +329,6 @@ pub struct Alert {
     pub rewrite: Option<String>,
     /// Byte range in the query.
     pub position: Option<(usize, usize)>,
-}
-
-impl Skipped {
-    /// Returns whether the answer lacks an unknown number of documents even if every candidate was verified.
-    pub(crate) fn hides_documents(&self) -> bool {
-        match self.reason {
-            SkipReason::ShardRestoring
-            | SkipReason::ShardUnavailable
-            | SkipReason::RepositoryNotIndexed => true,
-            // Either the number of verified candidates shows these, or they concern text that is not in the index.
-            SkipReason::ShardTimeout
-            | SkipReason::MatchLimit
-            | SkipReason::RevisionNotIndexed
-            | SkipReason::FileNotIndexed
-            | SkipReason::IndexStale => false,
-        }
-    }
 }
 
 /// Maximum number of names listed for one reason.
@@ -469,19 +367,22 @@ pub struct Explain {
 
 /// The answer to a search.
 #[derive(Clone, Debug)]
-pub struct SearchResponse {
-    /// Results in rank order; none when they were sent to an output.
-    pub results: Vec<Match>,
+#[non_exhaustive]
+pub struct SearchOutcome {
+    /// Results in rank order; none if the search serialized them.
+    pub results: Vec<Finding>,
     /// Counts.
     pub counts: Counts,
     /// Whether every document that may match was verified or is on a later page.
     pub complete: bool,
     /// Reasons why results may be missing.
-    pub skipped: Vec<Skipped>,
+    pub skipped: Vec<Gap>,
     /// Hints about the query.
     pub alerts: Vec<Alert>,
     /// Archived repositories that may have matches, the first few by id. An alert names them.
     pub archived: Vec<String>,
+    /// Number of submodules and files in Git LFS that were not searched. An alert reports it.
+    pub content_elsewhere: u64,
     /// Facets, if requested.
     pub facets: Option<Facets>,
     /// Cursor of the next page, if there is one.
@@ -497,9 +398,32 @@ pub struct SearchResponse {
     /// Duration of each step, for metrics.
     pub steps: Vec<StepTime>,
     /// Searched parts of the repositories that are indexed in parts.
-    pub parts: Vec<SearchedPart>,
+    pub parts: Vec<CoveredPart>,
     /// Wall-clock time.
     pub elapsed: Duration,
+}
+
+/// A complete answer without results.
+impl Default for SearchOutcome {
+    fn default() -> Self {
+        let none = Count { value: 0, relation: Relation::Equal };
+        Self {
+            results: Vec::new(),
+            counts: Counts { matches: none, lines: none, documents: none },
+            complete: true,
+            skipped: Vec::new(),
+            alerts: Vec::new(),
+            archived: Vec::new(),
+            content_elsewhere: 0,
+            facets: None,
+            next: None,
+            pinned: String::new(),
+            explain: None,
+            steps: Vec::new(),
+            parts: Vec::new(),
+            elapsed: Duration::ZERO,
+        }
+    }
 }
 
 /// Progress of a search, for streams.
@@ -513,7 +437,8 @@ pub struct Progress {
 
 /// Reason why a search has no answer.
 #[derive(Debug, thiserror::Error)]
-pub enum SearchError {
+#[non_exhaustive]
+pub enum SearchFailure {
     /// The query is invalid.
     #[error("{message}")]
     Query {
@@ -536,7 +461,7 @@ pub enum SearchError {
     ExpiredCursor,
     /// The answer would be incomplete, which [`SearchRequest::require_complete`] forbids.
     #[error("the answer would be incomplete")]
-    Incomplete(Vec<Skipped>),
+    Incomplete(Vec<Gap>),
     /// The caller cancelled the search with [`Cancel::cancel`].
     #[error("the search was cancelled")]
     Cancelled,

@@ -5,30 +5,39 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use super::finding::Finding;
 use super::lines::WriteLines;
-use super::response::Match;
 use crate::document::{RepositoryId, RepositoryInfo};
+use crate::search::compat::run::MatchWriter;
 
 /// Function that appends a result to a buffer. The search's threads call it as soon as a result's lines are cut,
 /// concurrently and in any order.
-pub type WriteResult<'a> = &'a (dyn Fn(Match, &mut Vec<u8>) + Sync);
+pub type WriteFinding<'a> = &'a (dyn Fn(Finding, &mut Vec<u8>) + Sync);
+
+pub(crate) enum Writer<'a> {
+    Findings(WriteFinding<'a>),
+    Matches(MatchWriter<'a>),
+}
 
 pub(crate) struct Serializer<'a> {
-    write: WriteResult<'a>,
+    write: Writer<'a>,
     pub(crate) write_lines: Option<WriteLines<'a>>,
     /// Repositories of the results so far. One part stands for a repository that is indexed in parts.
     repositories: Mutex<HashMap<RepositoryId, Arc<RepositoryInfo>>>,
 }
 
 impl<'a> Serializer<'a> {
-    pub(crate) fn new(write: WriteResult<'a>) -> Self {
+    pub(crate) fn new(write: Writer<'a>) -> Self {
         Self { write, write_lines: None, repositories: Mutex::default() }
     }
 
-    pub(crate) fn bytes_of(&self, result: Match) -> Vec<u8> {
+    pub(crate) fn bytes_of(&self, result: Finding) -> Vec<u8> {
         self.add_repository(&result.repository);
         let mut bytes = Vec::new();
-        (self.write)(result, &mut bytes);
+        match &self.write {
+            Writer::Findings(write) => write(result, &mut bytes),
+            Writer::Matches(writer) => writer.write(result, &mut bytes),
+        }
         bytes
     }
 

@@ -3,75 +3,58 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use aeterna_query::AlertCode;
 
 use super::response::{
     Alert, Count, Counts, Explain, FACET_VALUES, FacetValue, Facets, Relation, SKIPPED_ITEMS,
-    STEPS, SearchResponse, SkipReason, Skipped, StepTime,
+    STEPS, SearchOutcome, StepTime,
 };
-use crate::document::OmitReason;
-use crate::query::AlertCode;
-use crate::query::past::is_past;
-use crate::search::gaps::files_left_out::{self, SELECTED_ELSEWHERE};
-use crate::search::gaps::parts::{SearchedPart, uneven};
+use crate::search::compat::wire::{is_unsupported_commit, without_binary_files};
+use crate::search::gaps::files_left_out::{self, CONTENT_ELSEWHERE};
+use crate::search::gaps::gap::{Gap, GapItem, GapReason};
+use crate::search::gaps::parts::{CoveredPart, uneven};
 use crate::search::gaps::unindexed::{ARCHIVED, archived_alert};
 use crate::search::rank::facets::{most_frequent, newest};
-use crate::search::snapshots::past::NOT_INDEXED;
 
 /// A response without its results, serialisable for other nodes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Summary {
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SourceSummary {
     /// Numbers of matches, lines and documents found.
     pub counts: Counts,
-    /// See [`SearchResponse::complete`].
+    /// See [`SearchOutcome::complete`].
     pub complete: bool,
     /// Reasons why results may be missing.
-    pub skipped: Vec<Skipped>,
-    /// Indexes into `skipped` of the entries with [`SkipReason::RepositoryNotIndexed`]. These entries are sent as
-    /// [`SkipReason::IndexStale`], since earlier versions cannot decode the newer reason.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unindexed: Vec<usize>,
+    pub skipped: Vec<Gap>,
     /// Hints about the query, except for the alert that follows from `archived`.
     pub alerts: Vec<Alert>,
-    /// See [`SearchResponse::archived`].
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    /// See [`SearchOutcome::archived`].
     pub archived: Vec<String>,
+    /// See [`SearchOutcome::content_elsewhere`].
+    pub content_elsewhere: u64,
     /// Facets with every value, if requested.
-    #[serde(default)]
     pub facets: Option<Facets>,
     /// Explanation of how the results were found, if requested.
-    #[serde(default)]
     pub explain: Option<Explain>,
     /// Duration of each step, in microseconds.
-    #[serde(default)]
     pub steps: Vec<(String, u64)>,
     /// Searched parts of the repositories that are indexed in parts.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub parts: Vec<SearchedPart>,
+    pub parts: Vec<CoveredPart>,
 }
 
-impl From<SearchResponse> for Summary {
-    fn from(response: SearchResponse) -> Self {
+impl From<SearchOutcome> for SourceSummary {
+    fn from(response: SearchOutcome) -> Self {
         let microseconds = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         let steps = response.steps.iter();
-        let mut skipped = response.skipped;
-        let mut unindexed = Vec::new();
-        for (place, one) in skipped.iter_mut().enumerate() {
-            if one.reason == SkipReason::RepositoryNotIndexed {
-                one.reason = SkipReason::IndexStale;
-                unindexed.push(place);
-            }
-        }
         let mut alerts = response.alerts;
         alerts.retain(|alert| alert.code != ARCHIVED);
         Self {
             counts: response.counts,
             complete: response.complete,
-            skipped,
-            unindexed,
+            skipped: response.skipped,
             alerts,
             archived: response.archived,
+            content_elsewhere: response.content_elsewhere,
             facets: response.facets,
             explain: response.explain,
             steps: steps.map(|step| (step.step.to_owned(), microseconds(step.elapsed))).collect(),
@@ -80,19 +63,19 @@ impl From<SearchResponse> for Summary {
     }
 }
 
-impl Summary {
+impl SourceSummary {
     /// Returns the answer without its results, steps and cursors.
-    pub(crate) fn into_response(mut self, elapsed: Duration) -> SearchResponse {
-        restore_reasons(&mut self.skipped, &self.unindexed);
+    pub(crate) fn into_response(self, elapsed: Duration) -> SearchOutcome {
         let mut alerts = self.alerts;
         alerts.extend(archived_alert(&self.archived));
-        SearchResponse {
+        SearchOutcome {
             results: Vec::new(),
             counts: self.counts,
             complete: self.complete,
             skipped: self.skipped,
             alerts,
             archived: self.archived,
+            content_elsewhere: self.content_elsewhere,
             facets: self.facets,
             next: None,
             pinned: String::new(),
@@ -104,24 +87,15 @@ impl Summary {
     }
 }
 
-/// Restores [`SkipReason::RepositoryNotIndexed`], which [`Summary::skipped`] replaces by another reason.
-fn restore_reasons(skipped: &mut [Skipped], unindexed: &[usize]) {
-    for place in unindexed {
-        if let Some(one) = skipped.get_mut(*place) {
-            one.reason = SkipReason::RepositoryNotIndexed;
-        }
-    }
-}
-
 /// Merged summaries of several sources.
 #[derive(Debug)]
 pub(crate) struct Together {
     counts: Counts,
     complete: bool,
     summaries: usize,
-    skipped: Vec<Skipped>,
+    skipped: Vec<Gap>,
     /// Revisions that sources lack, each with the number of these sources.
-    unknown: Vec<(Skipped, usize)>,
+    unknown: Vec<(Gap, usize)>,
     /// Alerts, each with the number of sources that raised it.
     alerts: Vec<(Alert, usize)>,
     /// Number of submodules and files in Git LFS.
@@ -130,7 +104,7 @@ pub(crate) struct Together {
     facets: Option<AllFacets>,
     explain: Option<Explain>,
     steps: [Option<Duration>; STEPS.len()],
-    parts: Vec<SearchedPart>,
+    parts: Vec<CoveredPart>,
 }
 
 impl Default for Together {
@@ -154,10 +128,9 @@ impl Default for Together {
 }
 
 impl Together {
-    pub(crate) fn add(&mut self, summary: Summary) {
-        let Summary { counts, complete, mut skipped, unindexed, alerts, .. } = summary;
-        let Summary { archived, facets, explain, steps, parts, .. } = summary;
-        restore_reasons(&mut skipped, &unindexed);
+    pub(crate) fn add(&mut self, summary: SourceSummary) {
+        let SourceSummary { counts, complete, skipped, alerts, content_elsewhere, .. } = summary;
+        let SourceSummary { archived, facets, explain, steps, parts, .. } = summary;
         self.parts.extend(parts);
         self.archived.extend(archived);
         self.archived.truncate(SKIPPED_ITEMS + 1);
@@ -169,8 +142,8 @@ impl Together {
         self.summaries += 1;
         skipped.into_iter().for_each(|skipped| self.skip(skipped));
         for alert in alerts {
-            if let Some(count) = files_left_out::count_in(&alert) {
-                self.elsewhere = self.elsewhere.saturating_add(count);
+            if alert.code == CONTENT_ELSEWHERE {
+                self.elsewhere = self.elsewhere.saturating_add(content_elsewhere);
                 continue;
             }
             match self.alerts.iter_mut().find(|(known, _)| *known == alert) {
@@ -195,7 +168,7 @@ impl Together {
         }
     }
 
-    pub(crate) fn miss(&mut self, why: Skipped) {
+    pub(crate) fn miss(&mut self, why: Gap) {
         self.mark_incomplete();
         self.skip(why);
     }
@@ -210,25 +183,17 @@ impl Together {
         self.complete = false;
     }
 
-    pub(crate) fn skip(&mut self, mut skipped: Skipped) {
-        if skipped.reason == SkipReason::FileNotIndexed && skipped.message != SELECTED_ELSEWHERE {
-            // Nodes of an earlier version also report binary files.
-            let no_text = OmitReason::ALL.into_iter().filter(|reason| !reason.may_hide_text());
-            let no_text: Vec<&str> = no_text.map(OmitReason::explain).collect();
-            skipped.items.retain(|item| !no_text.iter().any(|reason| item.ends_with(reason)));
-            if skipped.items.is_empty() {
-                return;
-            }
-        }
-        if skipped.reason == SkipReason::RevisionNotIndexed {
-            let Skipped { reason, message, items } = skipped;
+    pub(crate) fn skip(&mut self, skipped: Gap) {
+        let Some(skipped) = without_binary_files(skipped) else { return };
+        if skipped.reason.broad() == GapReason::RevisionNotIndexed {
+            let Gap { reason, message, items } = skipped;
             for item in items {
-                if message == NOT_INDEXED && is_past(&item) {
+                if is_unsupported_commit(&message, &item) {
                     let message = "a node of an earlier version cannot search this commit".into();
-                    unite(&mut self.skipped, Skipped { reason, message, items: vec![item] });
+                    unite(&mut self.skipped, Gap { reason, message, items: vec![item] });
                     continue;
                 }
-                let one = Skipped { reason, message: message.clone(), items: vec![item] };
+                let one = Gap { reason, message: message.clone(), items: vec![item] };
                 match self.unknown.iter_mut().find(|(known, _)| *known == one) {
                     Some((_, times)) => *times += 1,
                     None => self.unknown.push((one, 1)),
@@ -239,10 +204,10 @@ impl Together {
         }
     }
 
-    pub(crate) fn response(mut self, elapsed: Duration) -> SearchResponse {
+    pub(crate) fn response(mut self, elapsed: Duration) -> SearchOutcome {
         // A revision is missing only if every shard was searched, and every source lacks it.
         let lacks_shard = self.skipped.iter().any(|one| {
-            matches!(one.reason, SkipReason::ShardUnavailable | SkipReason::ShardRestoring)
+            matches!(one.reason, GapReason::ShardUnavailable | GapReason::ShardRestoring)
         });
         for (unknown, times) in std::mem::take(&mut self.unknown) {
             if times >= self.summaries && !lacks_shard {
@@ -252,7 +217,7 @@ impl Together {
         if let Some(uneven) = uneven(&self.parts) {
             unite(&mut self.skipped, uneven);
         }
-        if self.skipped.iter().any(Skipped::hides_documents) {
+        if self.skipped.iter().any(Gap::hides_documents) {
             self.mark_incomplete();
         }
         // An alert about an unknown attribute is wrong if one source has a repository with the attribute.
@@ -263,13 +228,14 @@ impl Together {
         let alerts = alerts.chain(files_left_out::alert_of(self.elsewhere));
         let alerts = alerts.chain(archived_alert(&self.archived)).collect();
         let steps = STEPS.iter().zip(self.steps);
-        SearchResponse {
+        SearchOutcome {
             results: Vec::new(),
             counts: self.counts,
             complete: self.complete && self.skipped.is_empty(),
             skipped: self.skipped,
             alerts,
             archived: self.archived,
+            content_elsewhere: self.elsewhere,
             facets: self.facets.and_then(AllFacets::listed),
             next: None,
             pinned: String::new(),
@@ -284,36 +250,33 @@ impl Together {
 }
 
 /// Adds an entry to the list, or its items to an entry with the same reason and message.
-fn unite(all: &mut Vec<Skipped>, skipped: Skipped) {
+fn unite(all: &mut Vec<Gap>, skipped: Gap) {
     let same =
-        |known: &&mut Skipped| known.reason == skipped.reason && known.message == skipped.message;
+        |known: &&mut Gap| known.reason == skipped.reason && known.message == skipped.message;
     let Some(known) = all.iter_mut().find(same) else { return all.push(skipped) };
     for item in skipped.items {
         match skipped.reason {
-            SkipReason::FileNotIndexed => add_counted(&mut known.items, item),
+            GapReason::FileNotIndexed => add_counted(&mut known.items, item),
             _ if !known.items.contains(&item) => known.items.push(item),
             _ => {}
         }
     }
     // Missing shards are counted later, so all are listed.
-    if !known.items.iter().all(|item| item.starts_with("shard ")) {
+    if !known.items.iter().all(|item| matches!(item, GapItem::Shard(_))) {
         known.items.truncate(SKIPPED_ITEMS);
     }
 }
 
-/// Adds `3: too large` to `2: too large`, which gives `5: too large`.
-fn add_counted(items: &mut Vec<String>, item: String) {
-    let parse = |item: &str| {
-        let (count, what) = item.split_once(": ")?;
-        Some((count.parse::<u64>().ok()?, what.to_owned()))
-    };
-    let Some((count, what)) = parse(&item) else { return items.push(item) };
-    for known in items.iter_mut() {
-        if let Some((before, of)) = parse(known)
-            && of == what
-        {
-            *known = format!("{}: {what}", before.saturating_add(count));
-            return;
+/// Adds an item to the list, or its number of files to the item with the same cause.
+fn add_counted(items: &mut Vec<GapItem>, item: GapItem) {
+    if let GapItem::Files { count, cause } = &item {
+        for known in items.iter_mut() {
+            if let GapItem::Files { count: sum, cause: known } = known
+                && *known == *cause
+            {
+                *sum = sum.saturating_add(*count);
+                return;
+            }
         }
     }
     items.push(item);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use std::{fmt, mem};
 
+use aeterna_query::Query;
 use rayon::{ThreadPool, ThreadPoolBuilder};
 
 use super::fetches::{Fetches, cut_short, not_fetched};
@@ -14,15 +15,14 @@ use crate::IndexError;
 use crate::document::RepositoryInfo;
 use crate::remote::wait::{self, Entered};
 use crate::search::candidates::context::{Context, Planned, Task};
-use crate::search::compile::parsed::ParsedQuery;
+use crate::search::compile::query::new_query;
 use crate::search::paging::cursor::Cursor;
 use crate::search::paging::pager::Pager;
 use crate::search::paging::position::FilePosition;
 use crate::search::results::event::SearchEvent;
 use crate::search::results::lines::WriteLines;
-use crate::search::results::response::{SearchError, SearchRequest, SearchResponse};
-use crate::search::results::serializer::{Serializer, WriteResult};
-use crate::search::results::summary::Together;
+use crate::search::results::response::{SearchFailure, SearchOutcome, SearchRequest};
+use crate::search::results::serializer::{Serializer, Writer};
 use crate::shard::Shard;
 use crate::shard::past::PastRevisions;
 
@@ -55,8 +55,8 @@ impl Searcher {
         shards: Vec<Arc<Shard>>,
         count: u32,
         request: &SearchRequest,
-        write: Option<WriteResult<'a>>,
-    ) -> Search<'a> {
+        write: Option<Writer<'a>>,
+    ) -> SearchRun<'a> {
         let task = Task {
             request: request.clone(),
             serializer: write.map(Serializer::new),
@@ -69,9 +69,9 @@ impl Searcher {
             unfetched: Vec::new(),
         };
         let now = Instant::now();
-        Search {
+        SearchRun {
             task,
-            parsed: ParsedQuery::new(&request.query),
+            parsed: new_query(&request.query),
             past: &self.past,
             shards,
             count,
@@ -89,11 +89,11 @@ impl Searcher {
 /// facets and the next cursor.
 ///
 /// ```
-/// use aeterna_index::search::{Match, SearchError, SearchEvent, SearchRequest, Visible};
+/// use aeterna_index::search::{Finding, SearchFailure, SearchEvent, SearchRequest, Visible};
 ///
-/// fn paths(index: &aeterna_index::ShardSet) -> Result<Vec<Vec<u8>>, SearchError> {
-///     let write = |found: Match, into: &mut Vec<u8>| into.extend(found.path);
-///     let mut search = index.start(&SearchRequest::new("needle", Visible::All), &write);
+/// fn paths(index: &aeterna_index::ShardSet) -> Result<Vec<Vec<u8>>, SearchFailure> {
+///     let write = |found: Finding, into: &mut Vec<u8>| into.extend(found.path);
+///     let mut search = index.run(&SearchRequest::new("needle", Visible::All), &write);
 ///     let mut paths = Vec::new();
 ///     for event in &mut search {
 ///         if let SearchEvent::Results(ranked) = event? {
@@ -105,10 +105,10 @@ impl Searcher {
 /// }
 /// ```
 #[must_use = "a search does nothing until it is iterated"]
-pub struct Search<'a> {
+pub struct SearchRun<'a> {
     pub(crate) task: Task<'a>,
     /// Always of the text of the task's request.
-    parsed: ParsedQuery,
+    parsed: Query,
     past: &'a PastRevisions,
     shards: Vec<Arc<Shard>>,
     count: u32,
@@ -126,13 +126,13 @@ enum Stage {
     Planned(Box<Planned>),
     Paging(Box<(Context, Pager)>),
     /// The events have ended at a page that did not arrive.
-    Cut(Box<SearchResponse>),
+    Cut(Box<SearchOutcome>),
     Failed,
 }
 
-impl<'a> Search<'a> {
+impl<'a> SearchRun<'a> {
     /// Serializes files with `write` if their matching lines are all there is to show, which takes much less time than
-    /// making a [`Match`](crate::search::Match). Other results are serialized as usual, and the order is the same.
+    /// making a [`Finding`](crate::search::Finding). Other results are serialized as usual, and the order is the same.
     pub fn with_lines(mut self, write: WriteLines<'a>) -> Self {
         if let Some(serializer) = &mut self.task.serializer {
             serializer.write_lines = Some(write);
@@ -159,8 +159,8 @@ impl<'a> Search<'a> {
     }
 
     /// Uses a query that the caller has parsed already. If it is not of the request's text, it is ignored.
-    pub fn with_parsed(mut self, parsed: &ParsedQuery) -> Self {
-        self.parsed = parsed.for_text(&self.task.request.query);
+    pub fn with_query(mut self, query: &Query) -> Self {
+        self.parsed = query.for_text(&self.task.request.query);
         self
     }
 
@@ -169,12 +169,12 @@ impl<'a> Search<'a> {
     ///
     /// # Errors
     /// When the search fails, or has failed before.
-    pub fn response(&mut self) -> Result<SearchResponse, SearchError> {
+    pub fn response(&mut self) -> Result<SearchOutcome, SearchFailure> {
         self.try_for_each(|event| event.map(drop))?;
         if let Stage::Cut(response) = &self.stage {
             return Ok((**response).clone());
         }
-        let response = self.response_so_far().ok_or(SearchError::Cancelled)?;
+        let response = self.response_so_far().ok_or(SearchFailure::Cancelled)?;
         if let Some(path) = self.task.fetches.failure() {
             return self.cut(response, &path);
         }
@@ -188,7 +188,7 @@ impl<'a> Search<'a> {
         Ok(response)
     }
 
-    fn response_so_far(&mut self) -> Option<SearchResponse> {
+    fn response_so_far(&mut self) -> Option<SearchOutcome> {
         let _waiter = self.enter();
         let Stage::Paging(paging) = &mut self.stage else { return None };
         let (context, pager) = &mut **paging;
@@ -222,7 +222,7 @@ impl<'a> Search<'a> {
         self.task.serializer.as_ref().map(Serializer::repositories).unwrap_or_default()
     }
 
-    fn advance(&mut self) -> Result<Option<SearchEvent>, SearchError> {
+    fn advance(&mut self) -> Result<Option<SearchEvent>, SearchFailure> {
         let _waiter = self.enter();
         let task = &self.task;
         let (mut paging, turn) = match mem::replace(&mut self.stage, Stage::Failed) {
@@ -260,7 +260,7 @@ impl<'a> Search<'a> {
     }
 
     /// Restarts the search without the shard of a file that could not be fetched, or ends it if it cannot restart.
-    fn leave_out(&mut self, path: &Path) -> Result<(), SearchError> {
+    fn leave_out(&mut self, path: &Path) -> Result<(), SearchFailure> {
         // Waiting for each shard in turn would leave no time for those that are whole.
         let is_first = self.task.unfetched.is_empty();
         let is_failing =
@@ -273,13 +273,13 @@ impl<'a> Search<'a> {
         if request.cursor.is_some() && !self.has_results && !request.cancel.is_cancelled() {
             self.stage = Stage::Failed;
             self.task.fetches.forget_failure();
-            return Err(SearchError::ExpiredCursor);
+            return Err(SearchFailure::ExpiredCursor);
         }
         if self.has_results || failing.is_empty() || request.cancel.is_cancelled() {
             let response = self.response_so_far();
-            let response =
-                response.unwrap_or_else(|| Together::default().response(self.started.elapsed()));
-            return self.cut(SearchResponse { results: Vec::new(), ..response }, path).map(drop);
+            let elapsed = self.started.elapsed();
+            let response = response.unwrap_or(SearchOutcome { elapsed, ..Default::default() });
+            return self.cut(SearchOutcome { results: Vec::new(), ..response }, path).map(drop);
         }
         self.shards.retain(|shard| !failing.contains(&shard.number()));
         let task = &mut self.task;
@@ -296,31 +296,31 @@ impl<'a> Search<'a> {
     /// Ends the search at a file that could not be fetched, with an incomplete response.
     fn cut(
         &mut self,
-        response: SearchResponse,
+        response: SearchOutcome,
         path: &Path,
-    ) -> Result<SearchResponse, SearchError> {
+    ) -> Result<SearchOutcome, SearchFailure> {
         self.stage = Stage::Failed;
         self.task.fetches.forget_failure();
         let shards = self.shards.iter().filter(|shard| shard.has_file(path));
         let shards: Vec<u32> = shards.map(|shard| shard.number()).collect();
         let response = cut_short(response, not_fetched(&shards));
         if self.task.request.cancel.is_cancelled() {
-            return Err(SearchError::Cancelled);
+            return Err(SearchFailure::Cancelled);
         }
         if self.task.request.require_complete {
-            return Err(SearchError::Incomplete(response.skipped));
+            return Err(SearchFailure::Incomplete(response.skipped));
         }
         self.stage = Stage::Cut(Box::new(response.clone()));
         Ok(response)
     }
 
     /// Reports a damaged file to the shards, which set it aside, and restarts the search without it if possible.
-    fn recover(&mut self, error: IndexError) -> Result<(), SearchError> {
+    fn recover(&mut self, error: IndexError) -> Result<(), SearchFailure> {
         self.shards.iter().for_each(|shard| shard.report(&error));
         self.damaged_files += 1;
         let request = &self.task.request;
         if request.cursor.is_some() {
-            return Err(SearchError::ExpiredCursor);
+            return Err(SearchFailure::ExpiredCursor);
         }
         let is_late = self.started.elapsed() >= request.limits.deadline;
         if self.damaged_files == DAMAGE_TRIES || is_late || self.has_results {
@@ -331,8 +331,8 @@ impl<'a> Search<'a> {
     }
 }
 
-impl Iterator for Search<'_> {
-    type Item = Result<SearchEvent, SearchError>;
+impl Iterator for SearchRun<'_> {
+    type Item = Result<SearchEvent, SearchFailure>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let event = self.advance();
@@ -341,7 +341,7 @@ impl Iterator for Search<'_> {
             return self.leave_out(&path).map_or_else(|error| Some(Err(error)), |()| self.next());
         }
         let event = match event {
-            Err(SearchError::Index(error @ IndexError::Damaged { .. })) => {
+            Err(SearchFailure::Index(error @ IndexError::Damaged { .. })) => {
                 return self.recover(error).map_or_else(|error| Some(Err(error)), |()| self.next());
             }
             event => event.transpose(),
@@ -352,8 +352,8 @@ impl Iterator for Search<'_> {
     }
 }
 
-impl fmt::Debug for Search<'_> {
+impl fmt::Debug for SearchRun<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Search").finish_non_exhaustive()
+        formatter.debug_struct("SearchRun").finish_non_exhaustive()
     }
 }

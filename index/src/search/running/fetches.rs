@@ -9,7 +9,8 @@ use parking_lot::Mutex;
 use super::budget::Budget;
 use super::turns::Turns;
 use crate::remote::wait::Waiter;
-use crate::search::results::response::{Relation, SearchResponse, SkipReason, Skipped};
+use crate::search::gaps::gap::{Gap, GapReason};
+use crate::search::results::response::{Relation, SearchOutcome};
 
 /// A search ends with the results that it has once its time is too short for this many waits like the last one.
 const RESERVED_WAITS: u32 = 4;
@@ -75,22 +76,18 @@ impl Waiter for Fetches {
     }
 }
 
-pub(crate) fn not_fetched(shards: &[u32]) -> Skipped {
-    Skipped {
-        reason: SkipReason::ShardRestoring,
-        message: "parts of the index are being restored, and cold storage did not deliver them \
-                  intact and in time; ask again in a moment"
-            .to_owned(),
-        items: shards.iter().map(|number| format!("shard {number}")).collect(),
-    }
+pub(crate) fn not_fetched(shards: &[u32]) -> Gap {
+    let message = "parts of the index are being restored, and cold storage did not deliver them \
+                   intact and in time; ask again in a moment";
+    Gap::new(GapReason::ShardRestoring, message).with_shards(shards.iter().copied())
 }
 
 /// Marks the response of a search that has ended at a failed read. The order of further results is not known.
-pub(crate) fn cut_short(mut response: SearchResponse, why: Skipped) -> SearchResponse {
+pub(crate) fn cut_short(mut response: SearchOutcome, why: Gap) -> SearchOutcome {
     let counts = &mut response.counts;
     for count in [&mut counts.matches, &mut counts.lines, &mut counts.documents] {
         count.relation = Relation::GreaterOrEqual;
     }
     response.skipped.push(why);
-    SearchResponse { complete: false, facets: None, next: None, pinned: String::new(), ..response }
+    SearchOutcome { complete: false, facets: None, next: None, pinned: String::new(), ..response }
 }

@@ -3,21 +3,24 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use aeterna_query::About;
+use aeterna_query::HistoryKind;
+use aeterna_query::tree::{ResultType, Select};
+
 use super::budget::Budget;
 use super::pace::Pace;
 use super::workers::Workers;
 use crate::IndexError;
 use crate::document::{RepositoryId, RepositoryInfo};
-use crate::query::HistoryKind;
-use crate::query::tree::{ResultType, Select};
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::mode::Mode;
 use crate::search::compile::query::Compiled;
-use crate::search::gaps::parts::SearchedPart;
+use crate::search::gaps::parts::CoveredPart;
 use crate::search::question::Shortlist;
 use crate::search::rank::key::{DocumentKey, RankKey};
 use crate::search::results::chunks::ChunkOptions;
-use crate::search::results::response::{Chunk, Match, MatchKind, SearchRequest, SymbolHit};
+use crate::search::results::finding::Finding;
+use crate::search::results::response::{Chunk, MatchKind, SearchRequest, SymbolHit};
 use crate::search::results::serializer::Serializer;
 use crate::search::results::unit_cache::UnitCache;
 use crate::search::verify::read_ahead::fetch_results;
@@ -80,11 +83,11 @@ impl<'a> Running<'a> {
     }
 
     /// Returns the visible parts of repositories, each with the revisions that are searched.
-    pub(crate) fn parts(&self) -> Vec<SearchedPart> {
+    pub(crate) fn parts(&self) -> Vec<CoveredPart> {
         let of = |snapshot: &'a Arc<Snapshot>| {
             let visible = snapshot.parts.iter().filter(|id| self.request.visible.contains(id));
             let states = visible.filter_map(|id| snapshot.manifest.repositories.get(id));
-            states.filter_map(|state| SearchedPart::of(state, self.query))
+            states.filter_map(|state| CoveredPart::describe(state, self.query))
         };
         self.snapshots.iter().flat_map(of).collect()
     }
@@ -171,7 +174,7 @@ impl<'a> Running<'a> {
         &self,
         verifier: &mut Verifier,
         verified: &Verified,
-    ) -> Result<Vec<Match>, Interrupted> {
+    ) -> Result<Vec<Finding>, Interrupted> {
         let Some(mut result) = self.describe(verified)? else { return Ok(Vec::new()) };
         let kept = verified.hits.len() as u64;
         let needs_hits = self.request.chunks || self.mode.symbols || self.query.history.is_some();
@@ -195,6 +198,9 @@ impl<'a> Running<'a> {
             let ranges: usize = result.chunks.iter().map(|chunk| chunk.ranges.len()).sum();
             result.ranges_cut = (ranges as u64) < verified.count;
         }
+        if matches!(self.query.about, About::Tickets(_)) {
+            result.decode_ticket();
+        }
         if self.mode.symbols {
             return Ok(self.symbol_results(&result));
         }
@@ -212,7 +218,7 @@ impl<'a> Running<'a> {
     }
 
     /// Returns a result without its content, or `None` if the repository no longer exists.
-    fn describe(&self, verified: &Verified) -> Result<Option<Match>, IndexError> {
+    fn describe(&self, verified: &Verified) -> Result<Option<Finding>, IndexError> {
         let segment = &self.segments[verified.segment as usize];
         let document = segment.view.documents.get(verified.document);
         let id = self.repository_of(verified);
@@ -244,10 +250,8 @@ impl<'a> Running<'a> {
             }
         }
         let is_content = verified.count > 0 && self.query.options.result_type != ResultType::Path;
-        Ok(Some(Match {
-            kind: if is_content { MatchKind::Content } else { MatchKind::Path },
-            repository,
-            description: String::new(),
+        let kind = if is_content { MatchKind::Content } else { MatchKind::Path };
+        Ok(Some(Finding {
             commit: revision.map(|revision| revision.commit.clone()).unwrap_or_default(),
             branches,
             path: segment.view.path(verified.document).to_vec(),
@@ -256,16 +260,14 @@ impl<'a> Running<'a> {
             language: self.language_of(verified),
             indexed_at: SystemTime::UNIX_EPOCH
                 + Duration::from_millis(revision.map_or(0, |revision| revision.indexed_at)),
-            chunks: Vec::new(),
-            ranges_cut: false,
             match_count: verified.matches(),
-            symbol: None,
             score: verified.score,
+            ..Finding::new(kind, repository)
         }))
     }
 
     /// Returns a result for each definition in a document's result.
-    fn symbol_results(&self, result: &Match) -> Vec<Match> {
+    fn symbol_results(&self, result: &Finding) -> Vec<Finding> {
         let wanted_kind = match &self.query.options.select {
             Some(Select::Symbol(kind)) => kind.map(SymbolKind::as_str),
             _ => None,
@@ -277,7 +279,7 @@ impl<'a> Running<'a> {
                 .map(|symbol| {
                     let chunks = if self.request.chunks { vec![chunk.clone()] } else { Vec::new() };
                     let symbol = Some(symbol.clone());
-                    Match {
+                    Finding {
                         kind: MatchKind::Symbol,
                         chunks,
                         symbol,

@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
+use aeterna_query::past::is_past;
+use aeterna_query::{About, ParseOptions, PastRevision, ValueOf};
+
 use super::pin::Pinned;
 use super::selection::{Selected, selected};
 use crate::document::RepositoryInfo;
-use crate::query::past::is_past;
-use crate::query::tree::{Filter, Node};
-use crate::query::{About, NameMatch, ParseOptions, PastRevision, ValueOf};
-use crate::search::compile::parsed::ParsedQuery;
 use crate::search::compile::query::{Compiled, CompiledFilter, Linguist};
-use crate::search::results::response::{SKIPPED_ITEMS, SearchRequest, SkipReason, Skipped};
+use crate::search::gaps::gap::{Gap, GapItem, GapReason};
+use crate::search::results::response::{SKIPPED_ITEMS, SearchRequest};
 use crate::shard::Snapshot;
 use crate::shard::past::{Allowance, MAX_SEARCH_BYTES, Needs, PastRevisions, Refusal, Wanted};
 
@@ -33,25 +33,10 @@ pub(crate) const NOT_INDEXED: &str =
 pub(crate) const NOT_IN_HISTORY: &str =
     "this commit was not found in the history of an indexed branch or tag that you may see";
 /// The message for a date before the first commit of every selected repository.
-pub const NO_COMMIT_THAT_OLD: &str =
+pub(crate) const NO_COMMIT_THAT_OLD: &str =
     "no commit of this branch is that old in the selected repositories; choose a later date";
 const TURNED_OFF: &str = "this server searches only indexed branches and tags, as \
     `history.max_commits` is 0";
-
-/// Returns whether a query has a `rev:` with a commit id, an ancestor or a date. Only a node with the repository's
-/// history can answer it.
-pub fn names_past_revision(query: &str) -> bool {
-    ParsedQuery::new(query).names_past_revision()
-}
-
-pub(crate) fn has_past_revision(node: &Node) -> bool {
-    match node {
-        Node::And(children) | Node::Or(children) => children.iter().any(has_past_revision),
-        Node::Not(child) => has_past_revision(child),
-        Node::Filter(Filter::Revision(NameMatch::Exact(name))) => is_past(name),
-        Node::All | Node::Nothing | Node::Pattern(_) | Node::Filter(_) => false,
-    }
-}
 
 /// The result of looking for revisions in one repository.
 #[must_use]
@@ -69,7 +54,7 @@ pub(crate) fn add_commits(
     query: &Compiled,
     request: &SearchRequest,
     pinned: &mut Pinned,
-) -> Vec<Skipped> {
+) -> Vec<Gap> {
     let allowance = allowance(query, request);
     let mut lookup = Lookup { past, query, allowance: &allowance, gaps: Gaps::default() };
     let wanted = lookup.commits(request, &pinned.snapshots);
@@ -83,7 +68,7 @@ pub(crate) fn add_commits(
         if request.cursor.is_some() {
             let message = "the first page lacked this commit of these repositories; search again";
             for one in &wanted {
-                gaps.add(SkipReason::IndexStale, message.to_owned(), &one.repository.name);
+                gaps.add(GapReason::IndexStale, message.to_owned(), &one.repository.name);
             }
             continue;
         }
@@ -133,7 +118,7 @@ impl Lookup<'_> {
         }
         if self.past.source.get().is_some_and(|source| !source.is_enabled()) {
             for name in names.iter().filter(|name| is_past(name)) {
-                self.gaps.add(SkipReason::RevisionNotIndexed, TURNED_OFF.to_owned(), name);
+                self.gaps.add(GapReason::RevisionNotIndexed, TURNED_OFF.to_owned(), name);
             }
             return all;
         }
@@ -175,7 +160,7 @@ impl Lookup<'_> {
     }
 
     fn refuse(&mut self, message: String, names: &BTreeSet<&str>) -> BTreeMap<usize, Vec<Wanted>> {
-        names.iter().for_each(|name| self.gaps.add(SkipReason::MatchLimit, message.clone(), name));
+        names.iter().for_each(|name| self.gaps.add(GapReason::MatchLimit, message.clone(), name));
         BTreeMap::new()
     }
 
@@ -232,25 +217,27 @@ fn names(query: &Compiled) -> BTreeSet<&str> {
 }
 
 #[derive(Default)]
-pub(crate) struct Gaps(pub(crate) Vec<Skipped>);
+pub(crate) struct Gaps(pub(crate) Vec<Gap>);
 
 impl Gaps {
-    fn add(&mut self, reason: SkipReason, message: String, item: &str) {
+    fn add(&mut self, reason: GapReason, message: String, item: &str) {
         match self.0.iter_mut().find(|known| known.message == message) {
             Some(known) if known.items.len() >= SKIPPED_ITEMS => {}
-            Some(known) => known.items.push(item.to_owned()),
-            None => self.0.push(Skipped { reason, message, items: vec![item.to_owned()] }),
+            Some(known) => known.items.push(GapItem::Name(item.to_owned())),
+            None => {
+                self.0.push(Gap { reason, message, items: vec![GapItem::Name(item.to_owned())] })
+            }
         }
     }
 
     pub(crate) fn refuse(&mut self, query: &Compiled, repository: &RepositoryInfo, why: Refusal) {
         let (reason, message) = match why {
             Refusal::Late if query.history.is_some() => {
-                (SkipReason::ShardTimeout, LONG_HISTORY.to_owned())
+                (GapReason::ShardTimeout, LONG_HISTORY.to_owned())
             }
-            Refusal::Late => (SkipReason::ShardTimeout, PENDING.to_owned()),
+            Refusal::Late => (GapReason::ShardTimeout, PENDING.to_owned()),
             Refusal::TooLarge => (
-                SkipReason::MatchLimit,
+                GapReason::MatchLimit,
                 format!(
                     "more than {} MiB of the files at this commit are in no indexed revision; \
                      select fewer repositories, or index a tag near the commit",
@@ -258,7 +245,7 @@ impl Gaps {
                 ),
             ),
             Refusal::Unreadable(why) => (
-                SkipReason::ShardUnavailable,
+                GapReason::ShardUnavailable,
                 format!("this revision cannot be searched in these repositories: {why}"),
             ),
         };

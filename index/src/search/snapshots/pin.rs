@@ -2,17 +2,14 @@
 
 use std::sync::Arc;
 
+use aeterna_query::tree::{Filter, Node};
+use aeterna_query::{About, Query};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::document::RepositoryId;
-use crate::query::About;
-use crate::query::tree::{Filter, Node};
-use crate::search::compile::parsed::ParsedQuery;
-use crate::search::compile::query::{Compiled, history_kind};
+use crate::search::gaps::gap::{Gap, GapItem, GapReason};
 use crate::search::paging::cursor::Cursor;
-use crate::search::results::response::{
-    EVERY_ACCOUNT, SearchError, SearchRequest, SkipReason, Skipped, Visible,
-};
+use crate::search::results::response::{EVERY_ACCOUNT, SearchFailure, SearchRequest, Visible};
 use crate::search::verify::window_size::Growth;
 use crate::shard::past::PastRevisions;
 use crate::shard::{Shard, Snapshot};
@@ -39,22 +36,21 @@ pub(crate) fn pin(
     open: &[Arc<Shard>],
     count: u32,
     request: &SearchRequest,
-    query: &Compiled,
+    query: &Query,
     past: &PastRevisions,
-) -> Result<Pinned, SearchError> {
-    let is_of_history = query.history.is_some();
+) -> Result<Pinned, SearchFailure> {
     let is_asked = |number: u32| match &request.shards {
         Some(asked) => asked.contains(&number),
         None => true,
     };
     let shards: Vec<_> = open.iter().filter(|shard| is_asked(shard.number())).cloned().collect();
     let mut pinned = match &request.cursor {
-        Some(text) => at_cursor(&shards, text, request, is_of_history, count, past)?,
-        None => at_current_states(shards, count, request, is_of_history),
+        Some(text) => at_cursor(&shards, text, request, query, count, past)?,
+        None => at_current_states(shards, count, request, query),
     };
-    let visible = hash_of_visible(&request.visible, query.about, &pinned.snapshots);
+    let visible = hash_of_visible(&request.visible, query.about(), &pinned.snapshots);
     if pinned.cursor.visible.is_some_and(|before| Some(before) != visible) {
-        return Err(SearchError::ExpiredCursor);
+        return Err(SearchFailure::ExpiredCursor);
     }
     pinned.cursor.visible = visible;
     Ok(pinned)
@@ -77,8 +73,9 @@ fn at_current_states(
     shards: Vec<Arc<Shard>>,
     count: u32,
     request: &SearchRequest,
-    is_of_history: bool,
+    query: &Query,
 ) -> Pinned {
+    let is_of_history = query.history_kind().is_some();
     let current = if is_of_history { Shard::commit_view } else { Shard::snapshot };
     let snapshots: Vec<_> = shards.iter().map(|shard| current(shard)).collect();
     let states = shards.iter().zip(&snapshots);
@@ -87,7 +84,7 @@ fn at_current_states(
     let doubles = request.share > 1 || is_of_history;
     let growth = if doubles { Growth::Double } else { Growth::Quarter };
     let cursor = Cursor {
-        request: hash(request, is_of_history, count, growth),
+        request: hash(request, query, count, growth),
         share: request.share.max(1),
         window: 0,
         within: 0,
@@ -102,11 +99,11 @@ fn at_current_states(
     Pinned { shards, snapshots, cursor, closed, growth, is_enlarged: false }
 }
 
-pub(crate) fn not_open(closed: &[u32]) -> Skipped {
-    Skipped {
-        reason: SkipReason::ShardUnavailable,
+pub(crate) fn not_open(closed: &[u32]) -> Gap {
+    Gap {
+        reason: GapReason::ShardUnavailable,
         message: "parts of the index are not held by the node that was asked for them".to_owned(),
-        items: closed.iter().map(|number| format!("shard {number}")).collect(),
+        items: closed.iter().copied().map(GapItem::Shard).collect(),
     }
 }
 
@@ -115,12 +112,13 @@ fn at_cursor(
     shards: &[Arc<Shard>],
     text: &str,
     request: &SearchRequest,
-    is_of_history: bool,
+    query: &Query,
     count: u32,
     past: &PastRevisions,
-) -> Result<Pinned, SearchError> {
-    let cursor = Cursor::decode(text).ok_or(SearchError::BadCursor)?;
-    let growth = growth_of(&cursor, request, is_of_history, count).ok_or(SearchError::BadCursor)?;
+) -> Result<Pinned, SearchFailure> {
+    let cursor = Cursor::decode(text).ok_or(SearchFailure::BadCursor)?;
+    let growth = growth_of(&cursor, request, query, count).ok_or(SearchFailure::BadCursor)?;
+    let is_of_history = query.history_kind().is_some();
     let found = cursor.shards.iter().map(|(number, state)| {
         let shard = shards.iter().find(|shard| shard.number() == *number)?;
         let snapshot = match is_of_history {
@@ -131,18 +129,18 @@ fn at_cursor(
         Some((Arc::clone(shard), snapshot?))
     });
     let found: Option<Vec<_>> = found.collect();
-    let (shards, snapshots) = found.ok_or(SearchError::ExpiredCursor)?.into_iter().unzip();
-    let is_enlarged = cursor.request != hash(request, is_of_history, count, growth);
+    let (shards, snapshots) = found.ok_or(SearchFailure::ExpiredCursor)?.into_iter().unzip();
+    let is_enlarged = cursor.request != hash(request, query, count, growth);
     Ok(Pinned { shards, snapshots, cursor, closed: Vec::new(), growth, is_enlarged })
 }
 
 /// Returns a hash of the settings that the results depend on.
-fn hash(request: &SearchRequest, is_of_history: bool, count: u32, growth: Growth) -> u64 {
+fn hash(request: &SearchRequest, query: &Query, count: u32, growth: Growth) -> u64 {
     // Nodes compare this hash, so one of an earlier release is not asked for a query that it would misread.
-    let history = match is_of_history {
-        true if needs_ancestry(&request.query) => "\0history\0ancestry",
+    let history = match query.history_kind().is_some() {
+        true if needs_ancestry(query) => "\0history\0ancestry",
         true => "\0history",
-        false if ParsedQuery::new(&request.query).has_structure() => "\0structure",
+        false if query.has_structure() => "\0structure",
         false => "",
     };
     let growth = if growth == Growth::Quarter { "\0quarter" } else { "" };
@@ -151,7 +149,7 @@ fn hash(request: &SearchRequest, is_of_history: bool, count: u32, growth: Growth
 
 /// Returns whether a query names a past commit, or excludes what may be a tag that is not indexed. Earlier releases
 /// treat such a revision as empty.
-fn needs_ancestry(query: &str) -> bool {
+fn needs_ancestry(query: &Query) -> bool {
     fn needs(node: &Node, is_negated: bool) -> bool {
         match node {
             Node::And(children) | Node::Or(children) => {
@@ -162,29 +160,26 @@ fn needs_ancestry(query: &str) -> bool {
             Node::All | Node::Nothing | Node::Pattern(_) | Node::Filter(_) => false,
         }
     }
-    let parsed = ParsedQuery::new(query);
-    parsed.names_past_revision()
-        || parsed.names_repositories()
-            && parsed.query().is_ok_and(|query| needs(&query.root, false))
+    query.names_past_revision()
+        || query.names_repositories() && query.tree().is_ok_and(|tree| needs(&tree.root, false))
 }
 
 /// Returns how the windows of a cursor's search grow, or `None` if the cursor is of another request.
 fn growth_of(
     cursor: &Cursor,
     request: &SearchRequest,
-    is_of_history: bool,
+    query: &Query,
     count: u32,
 ) -> Option<Growth> {
     let fits = |growth: &Growth| {
-        [0, ENLARGED].contains(&(cursor.request ^ hash(request, is_of_history, count, *growth)))
+        [0, ENLARGED].contains(&(cursor.request ^ hash(request, query, count, *growth)))
     };
     [Growth::Quarter, Growth::Double].into_iter().find(fits)
 }
 
 /// Returns whether a search for this request in `count` shards made the cursor. This is false for the cursor of an
 /// earlier version that ran a history query as a code search.
-pub fn is_cursor_of(cursor: &str, request: &SearchRequest, count: u32) -> bool {
-    let is_of_history = history_kind(&request.query).is_some();
-    Cursor::decode(cursor)
-        .is_some_and(|cursor| growth_of(&cursor, request, is_of_history, count).is_some())
+pub fn cursor_fits(cursor: &str, request: &SearchRequest, query: &Query, count: u32) -> bool {
+    let query = &query.for_text(&request.query);
+    Cursor::decode(cursor).is_some_and(|cursor| growth_of(&cursor, request, query, count).is_some())
 }

@@ -4,13 +4,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use aeterna_query::PastRevision;
+
 use super::past::{Gaps, allowance};
 use super::pin::Pinned;
 use crate::document::{RepositoryInfo, RevisionName};
-use crate::query::PastRevision;
 use crate::search::compile::query::Compiled;
+use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::paging::position::{Commits, FilePosition, digest, searched_revisions};
-use crate::search::results::response::{SearchError, SearchRequest, SkipReason, Skipped};
+use crate::search::results::response::{SearchFailure, SearchRequest};
 use crate::shard::past::{Allowance, PastRevisions, Refusal, Wanted};
 use crate::shard::{Snapshot, shard_number};
 
@@ -24,12 +26,14 @@ const COMMIT_GONE: &str = "they changed while their files were listed, and the e
 /// is the total number of shards.
 pub(crate) fn rewind(
     past: &PastRevisions,
-    (query, request): (&Compiled, &SearchRequest),
+    query: &Compiled,
+    request: &SearchRequest,
     after: &FilePosition,
-    (pinned, count): (&mut Pinned, u32),
-) -> Result<Vec<Skipped>, SearchError> {
+    pinned: &mut Pinned,
+    count: u32,
+) -> Result<Vec<Gap>, SearchFailure> {
     let Some(whole) = after.repository() else { return Ok(Vec::new()) };
-    let commits = Commits::decode(&after.commits).ok_or(SearchError::BadCursor)?;
+    let commits = Commits::decode(&after.commits).ok_or(SearchFailure::BadCursor)?;
     let allowance = allowance(query, request);
     let mut gaps = Gaps::default();
     for (shard, snapshot) in pinned.shards.iter().zip(&mut pinned.snapshots) {
@@ -37,12 +41,13 @@ pub(crate) fn rewind(
         let found = ids.filter_map(|id| snapshot.infos.get(id)).find(|info| info.whole() == whole);
         let Some(info) = found.cloned() else {
             if shard.number() == shard_number(whole, count) {
-                let (reason, message) = (SkipReason::RepositoryNotIndexed, REMOVED.to_owned());
-                gaps.0.push(Skipped { reason, message, items: Vec::new() });
+                let (reason, message) = (GapReason::RepositoryNotIndexed, REMOVED.to_owned());
+                gaps.0.push(Gap { reason, message, items: Vec::new() });
             }
             continue;
         };
-        let is_same = |one: &Snapshot| Commits::of(query, one, info.id).digest == commits.digest;
+        let is_same =
+            |one: &Snapshot| Commits::searched_in(query, one, info.id).digest == commits.digest;
         if is_same(snapshot) {
             continue;
         }
@@ -50,7 +55,7 @@ pub(crate) fn rewind(
         let fits = |one: &Snapshot| is_same(one) && one.infos.keys().eq(snapshot.infos.keys());
         let rewound = match shard.recent_snapshot(fits) {
             Some(recent) => Ok(recent),
-            None => from_history(past, query, (&**snapshot, &info), &commits, &allowance),
+            None => from_history(past, query, snapshot, &info, &commits, &allowance),
         };
         match rewound {
             Ok(rewound) => *snapshot = rewound,
@@ -63,7 +68,8 @@ pub(crate) fn rewind(
 fn from_history(
     past: &PastRevisions,
     query: &Compiled,
-    (snapshot, info): (&Snapshot, &Arc<RepositoryInfo>),
+    snapshot: &Snapshot,
+    info: &Arc<RepositoryInfo>,
     commits: &Commits,
     allowance: &Allowance,
 ) -> Result<Arc<Snapshot>, Refusal> {
@@ -87,7 +93,7 @@ fn from_history(
     moved.retain(|name, commit| state.revisions.get(name).is_none_or(|now| now.commit != *commit));
     for commit in moved.values() {
         // The position comes from a client. Only a commit that `rev:` could name may be read.
-        let wanted = PastRevision { start: commit.clone(), before: None };
+        let wanted = PastRevision::new(commit.clone());
         let found = source.resolve(&wanted, &|| allowance.is_late()).map_err(failed)?;
         if found.as_ref() != Some(commit) {
             return Err(gone());

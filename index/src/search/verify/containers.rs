@@ -1,7 +1,8 @@
 //! Finds the definitions and packages that contain a definition, such as `com.acme.Ledger` for `com.acme.Ledger.post`.
 
+use aeterna_query::tree::Pattern;
+
 use super::verifier::{Interrupted, SYMBOL_STEPS, Verifier};
-use crate::query::tree::Pattern;
 use crate::search::compile::query::in_case;
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::Blob;
@@ -25,7 +26,8 @@ impl<'a> Containers<'a> {
     pub(crate) fn new(
         pattern: &'a Pattern,
         symbols: &'a [StoredSymbol],
-        (segment, document): (u32, u32),
+        segment: u32,
+        document: u32,
     ) -> Self {
         Self { pattern, symbols, segment, document, packages: None }
     }

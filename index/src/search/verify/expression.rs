@@ -2,14 +2,14 @@
 
 use std::sync::OnceLock;
 
+use aeterna_query::QueryError;
+use aeterna_query::regex::compile_syntax;
+use aeterna_query::tree::Pattern;
 use regex_automata::Input;
 use regex_automata::meta::Regex;
 use regex_syntax::hir::{Hir, HirKind};
 
 use super::interruptible::Interruptible;
-use crate::query::QueryError;
-use crate::query::regex::compile_syntax;
-use crate::query::tree::Pattern;
 use crate::search::compile::ascii::for_ascii_texts;
 use crate::search::running::pace::{Pace, Stopped};
 

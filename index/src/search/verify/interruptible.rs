@@ -3,6 +3,7 @@
 //! A search by `regex-automata` runs to its end, which can take minutes in one text. This module steps through the same
 //! automata and finds the same matches. It uses lazily built DFAs while they are fast, and otherwise simulates the NFA.
 
+use aeterna_query::regex::DFA_SIZE_LIMIT;
 use regex_automata::hybrid::LazyStateID;
 use regex_automata::hybrid::dfa::{Cache, Config, DFA};
 use regex_automata::nfa::thompson::{self, NFA, WhichCaptures};
@@ -12,7 +13,6 @@ use regex_automata::{Anchored, Input, MatchKind, Span};
 use regex_syntax::hir::Hir;
 
 use super::simulation::Simulation;
-use crate::query::regex::DFA_SIZE_LIMIT;
 use crate::search::running::pace::{Pace, Stopped};
 
 /// Number of cache resets after which a slow DFA is abandoned, as in `regex-automata`.
@@ -139,7 +139,7 @@ impl Interruptible {
                 let Some(end) = self.end(&automata.forward, forward, text, from, pace)? else {
                     return Ok(None);
                 };
-                let start = start(&automata.reverse, reverse, text, (from, end), pace)?;
+                let start = start(&automata.reverse, reverse, text, from, end, pace)?;
                 Ok(start.map(|start| (start, end)))
             };
             match find() {
@@ -192,7 +192,7 @@ impl Interruptible {
             if passed == bytes.len() {
                 continue;
             }
-            state = step(dfa, cache, state, (text[at], at), pace)?;
+            state = step(dfa, cache, state, text[at], at, pace)?;
             // A DFA reports a match one byte after its end.
             if state.is_match() {
                 end = Some(at);
@@ -213,7 +213,8 @@ fn start(
     dfa: &DFA,
     cache: &mut Cache,
     text: &[u8],
-    (from, end): (usize, usize),
+    from: usize,
+    end: usize,
     pace: &Pace,
 ) -> Result<Option<usize>, Halt> {
     let input = Input::new(text).range(from..end).anchored(Anchored::Yes);
@@ -232,7 +233,7 @@ fn start(
         if passed == bytes.len() {
             continue;
         }
-        state = step(dfa, cache, state, (text[at - 1], at), pace)?;
+        state = step(dfa, cache, state, text[at - 1], at, pace)?;
         if state.is_match() {
             start = Some(at);
         } else if state.is_dead() {
@@ -279,7 +280,8 @@ fn step(
     dfa: &DFA,
     cache: &mut Cache,
     state: LazyStateID,
-    (byte, at): (u8, usize),
+    byte: u8,
+    at: usize,
     pace: &Pace,
 ) -> Result<LazyStateID, Halt> {
     pace.take(1 + dfa.get_nfa().states().len() / STATES_PER_STEP)?;
@@ -294,10 +296,10 @@ mod tests {
     use aeterna_testkit::Random;
 
     use super::*;
-    use crate::query::regex::{compile, syntax};
     use crate::search::compile::query::compile_query;
     use crate::search::running::budget::{Budget, Stop};
     use crate::search::{Cancel, Limits};
+    use aeterna_query::regex::{compile, syntax};
 
     fn budget(deadline: Duration) -> Budget {
         Budget::start(&Limits { deadline, ..Limits::default() }, None, Cancel::default())

@@ -2,9 +2,10 @@
 
 use std::ops::Range;
 
+use aeterna_query::Field;
+
 use super::verifier::Verified;
 use crate::IndexError;
-use crate::query::Field;
 use crate::rounds::{self, Pause};
 use crate::search::candidates::order::Candidate;
 use crate::search::candidates::segment::SegmentCandidates;

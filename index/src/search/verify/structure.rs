@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use aeterna_query::regex::{compile_with_groups, syntax};
+use aeterna_query::{Query, RegionSet, ValueOf, ValueTerm};
 use aeterna_syntax::structure::{Regions, Shape, Unparsed};
 use regex_automata::meta::Regex;
 use regex_automata::{Anchored, Input, PatternID};
@@ -10,13 +12,11 @@ use regex_automata::{Anchored, Input, PatternID};
 use super::matches::Matches;
 use super::scan::Scan;
 use super::verifier::{AtomMatches, Interrupted, Verified, Verifier};
-use crate::query::regex::{compile_with_groups, syntax};
-use crate::query::{RegionSet, ValueOf, ValueTerm};
 use crate::search::candidates::segment::SegmentCandidates;
-use crate::search::compile::query::{Atom, Compiled, CompiledFilter};
-use crate::search::results::response::{
-    FacetValue, Match, MatchKind, SearchError, SkipReason, Skipped,
-};
+use crate::search::compile::query::{Atom, Compiled, CompiledFilter, compile};
+use crate::search::gaps::gap::{Gap, GapItem, GapReason};
+use crate::search::results::finding::Finding;
+use crate::search::results::response::{FacetValue, SearchFailure};
 use crate::search::running::shared::Running;
 use crate::shard::owners::Owners;
 
@@ -46,18 +46,11 @@ impl Refinement {
     }
 }
 
-/// Returns the values of a result of a query with `select:value.…`, each with its number of matches. [`Match`] cannot
-/// gain a field without breaking its users, so they are stored as JSON in [`Match::description`].
-pub fn values_of(found: &Match) -> Option<Vec<FacetValue>> {
-    let has_values = found.kind != MatchKind::Repository && found.description.starts_with('[');
-    has_values.then(|| serde_json::from_str(&found.description).ok()).flatten()
-}
-
 impl Compiled {
     /// Attaches each group or variable to the first pattern that has it.
-    pub(crate) fn select_values(&mut self, terms: Vec<ValueTerm>) -> Result<(), SearchError> {
-        for ValueTerm { of, equal, position } in terms {
-            let refused = |message: String| SearchError::Query {
+    pub(crate) fn select_values(&mut self, terms: &[ValueTerm]) -> Result<(), SearchFailure> {
+        for ValueTerm { of, equal, position, .. } in terms {
+            let refused = |message: String| SearchFailure::Query {
                 code: "no-such-value".to_owned(),
                 message,
                 position: Some((position.start, position.end)),
@@ -66,16 +59,17 @@ impl Compiled {
             if equal.is_none() && self.counted.replace(of.clone()).is_some() {
                 return Err(refused("matches are counted by one value at a time".to_owned()));
             }
-            let what = match &of {
-                ValueOf::Owner | ValueOf::Revision => continue,
+            let what = match of {
                 ValueOf::Group(number) => {
                     format!("group {number}; put parentheses in a /regular expression/")
                 }
                 ValueOf::Name(name) => format!("variable or named group `{name}`"),
+                // Owners and revisions belong to the file, not to a pattern.
+                _ => continue,
             };
             let mut atoms = self.atoms.iter_mut().filter(|atom| atom.positive && atom.in_content);
             let is_attached = atoms.try_fold(false, |is_done, atom| {
-                Ok::<_, SearchError>(is_done || attach(atom, &of, equal.as_ref())?)
+                Ok::<_, SearchFailure>(is_done || attach(atom, of, equal.as_ref())?)
             })?;
             if !is_attached {
                 return Err(refused(format!("the query has no {what}")));
@@ -89,8 +83,15 @@ impl Compiled {
     }
 }
 
+/// Returns the groups or variables by which the matches of a query can be counted, such as `1` and `$NAME`.
+pub fn captures(query: &Query) -> Vec<String> {
+    let atoms = compile(query).map(|compiled| compiled.atoms).unwrap_or_default();
+    let counted = atoms.iter().filter(|atom| atom.positive && atom.in_content);
+    counted.map(captures_of_atom).find(|all| !all.is_empty()).unwrap_or_default()
+}
+
 /// Returns the variables or groups of an atom, as `select:value.` names them.
-pub(crate) fn captures(atom: &Atom) -> Vec<String> {
+fn captures_of_atom(atom: &Atom) -> Vec<String> {
     match atom.refinement.as_ref().and_then(|refinement| refinement.shape.as_ref()) {
         Some(shape) => shape.variables().map(|name| format!("${name}")).collect(),
         None => {
@@ -101,7 +102,7 @@ pub(crate) fn captures(atom: &Atom) -> Vec<String> {
 }
 
 /// Returns whether the atom has the value.
-fn attach(atom: &mut Atom, of: &ValueOf, equal: Option<&String>) -> Result<bool, SearchError> {
+fn attach(atom: &mut Atom, of: &ValueOf, equal: Option<&String>) -> Result<bool, SearchFailure> {
     let shape = atom.refinement.as_ref().and_then(|refinement| refinement.shape.as_ref());
     let (mut of, mut groups) = (of.clone(), None);
     let has_value = match (shape, &of) {
@@ -134,10 +135,10 @@ impl Verifier<'_> {
     pub(crate) fn narrowed(
         &mut self,
         number: usize,
-        (segment, document): (u32, u32),
+        segment: u32,
+        document: u32,
     ) -> Result<AtomMatches, Interrupted> {
-        let ranges =
-            self.captured(number, (segment, document))?.into_iter().map(|(range, _)| range);
+        let ranges = self.captured(number, segment, document)?.into_iter().map(|(range, _)| range);
         let mut found = AtomMatches::default();
         let scan = Scan { atom: &self.query.atoms[number], number, offset: 0, line: 0, last: true };
         scan.record(
@@ -154,7 +155,8 @@ impl Verifier<'_> {
     fn captured(
         &mut self,
         number: usize,
-        (segment, document): (u32, u32),
+        segment: u32,
+        document: u32,
     ) -> Result<Vec<Captured>, Interrupted> {
         let (atom, candidates) = (&self.query.atoms[number], &self.segments[segment as usize]);
         let record = candidates.view.documents.get(document);
@@ -166,7 +168,9 @@ impl Verifier<'_> {
         let language = language.copied().flatten();
         let is_of_lines = refinement.shape.is_none() && !atom.plan.crosses_lines;
         let end = self.load_start(
-            (number, segment, record.blob),
+            number,
+            segment,
+            record.blob,
             is_of_lines && Regions::are_sequential(language),
         )?;
         let text = self.whole.as_slice();
@@ -237,7 +241,9 @@ impl Verifier<'_> {
     /// text ends one piece after that offset, so that no match touches its end.
     fn load_start(
         &mut self,
-        (number, segment, blob): (usize, u32, u32),
+        number: usize,
+        segment: u32,
+        blob: u32,
         may_stop: bool,
     ) -> Result<usize, Interrupted> {
         let candidates = &self.segments[segment as usize];
@@ -253,12 +259,16 @@ impl Verifier<'_> {
     }
 
     /// Counts the matches in a document by the group or variable that the query selects.
-    fn count_captured(&mut self, place: (u32, u32)) -> Result<BTreeMap<String, u64>, Interrupted> {
+    fn count_captured(
+        &mut self,
+        segment: u32,
+        document: u32,
+    ) -> Result<BTreeMap<String, u64>, Interrupted> {
         let mut counts = BTreeMap::new();
         for (number, atom) in self.query.atoms.iter().enumerate() {
             let mut values = atom.refinement.iter().flat_map(|refinement| &refinement.values);
             let Some(counted) = values.position(|(_, equal)| equal.is_none()) else { continue };
-            for (_, values) in self.captured(number, place)? {
+            for (_, values) in self.captured(number, segment, document)? {
                 *counts.entry(value_of(&self.whole[values[counted].clone()])).or_default() += 1;
             }
         }
@@ -272,7 +282,7 @@ impl Running<'_> {
         &self,
         verifier: &mut Verifier,
         verified: &Verified,
-        result: &mut Match,
+        result: &mut Finding,
     ) -> Result<(), Interrupted> {
         let segment = &self.segments[verified.segment as usize];
         // A file that its path or the qualifiers select counts once.
@@ -298,12 +308,10 @@ impl Running<'_> {
                 });
                 names.collect()
             }
-            Some(_) => verifier.count_captured((verified.segment, verified.document))?,
+            Some(_) => verifier.count_captured(verified.segment, verified.document)?,
         };
-        let values =
-            Vec::from_iter(counts.into_iter().map(|(value, count)| FacetValue { value, count }));
-        // Serialising strings and numbers cannot fail.
-        result.description = serde_json::to_string(&values).unwrap_or_default();
+        let values = counts.into_iter().map(|(value, count)| FacetValue { value, count });
+        result.values = Some(values.collect());
         Ok(())
     }
 }
@@ -340,17 +348,21 @@ fn side_by_side(ranges: Vec<Range<usize>>) -> Vec<(usize, usize)> {
 }
 
 /// Counts the files that could not be parsed, by reason.
-pub(crate) fn reason(segments: &[SegmentCandidates]) -> Option<Skipped> {
+pub(crate) fn reason(segments: &[SegmentCandidates]) -> Option<Gap> {
     let mut counts = BTreeMap::<Unparsed, u64>::new();
     for segment in segments {
         segment.unparsed.lock().iter().for_each(|(why, _)| *counts.entry(*why).or_default() += 1);
     }
-    (!counts.is_empty()).then(|| Skipped {
-        reason: SkipReason::FileNotIndexed,
+    let item = |(why, count): (&Unparsed, &u64)| GapItem::Unparsed {
+        count: *count,
+        cause: why.explain().to_owned(),
+    };
+    (!counts.is_empty()).then(|| Gap {
+        reason: GapReason::FileNotIndexed,
         message:
             "some files that may match could not be parsed; `lang:` or `-path:` leaves them out"
                 .to_owned(),
-        items: counts.iter().map(|(why, count)| format!("{count} {}", why.explain())).collect(),
+        items: counts.iter().map(item).collect(),
     })
 }
 

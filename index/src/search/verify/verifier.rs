@@ -3,12 +3,13 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use aeterna_query::HistoryKind;
+use aeterna_query::tree::Case;
+
 use super::containers::Containers;
 use super::line_feeds::count_line_feeds;
 use super::scan::Scan;
 use crate::IndexError;
-use crate::query::HistoryKind;
-use crate::query::tree::Case;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Compiled, Expr, SymbolScope};
 use crate::search::results::unit_cache::{Key, UnitCache};
@@ -239,7 +240,7 @@ impl<'a> Verifier<'a> {
             None if atom.in_content && self.query.history == Some(HistoryKind::Diff) => {
                 self.changed_lines(number, segment, document)?
             }
-            None if atom.is_narrowed() => self.narrowed(number, (segment, document))?,
+            None if atom.is_narrowed() => self.narrowed(number, segment, document)?,
             None if atom.in_content => self.content_once(number, segment, blob)?,
             None => AtomMatches::default(),
         };
@@ -452,7 +453,7 @@ impl<'a> Verifier<'a> {
         let mut pieces = record.piece_range().peekable();
         let mut offset = 0;
         let mut counted = (0, 0);
-        let mut containers = Containers::new(&atom.pattern, &symbols, (segment, document));
+        let mut containers = Containers::new(&atom.pattern, &symbols, segment, document);
         // Letters that differ only in case can differ in length.
         let name = scope.name.as_ref().filter(|_| atom.pattern.case == Case::Sensitive);
         for symbol in &symbols {

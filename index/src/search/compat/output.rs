@@ -2,13 +2,14 @@
 
 use std::ops::ControlFlow;
 
-use super::event::{Ranked, SearchEvent};
-use super::response::{Match, Progress, SearchError, SearchResponse};
-use crate::search::running::execute::Search;
+use super::results::{Match, SearchError, SearchResponse};
+use super::run::Search;
+use crate::search::{Progress, Ranked, SearchEvent};
 
 /// Receiver of the results of a search, in rank order, while later ones are still being made.
 ///
 /// ```
+/// # #![allow(deprecated)]
 /// use std::ops::ControlFlow;
 /// use std::sync::Mutex;
 ///
@@ -31,6 +32,7 @@ use crate::search::running::execute::Search;
 ///     }
 /// }
 /// ```
+#[deprecated(note = "iterate over a `SearchRun`")]
 pub trait Output: Sync {
     /// Serializes one result. The search's threads call this as soon as a result's lines are cut, concurrently and in
     /// any order.
@@ -80,14 +82,14 @@ impl Search<'_> {
         loop {
             match self.next().transpose()? {
                 Some(SearchEvent::Pinned { cursor, closed }) => {
-                    self.task.closed_elsewhere = output.pinned(&cursor, &closed);
+                    self.0.task.closed_elsewhere = output.pinned(&cursor, &closed);
                 }
                 Some(SearchEvent::InParts(found)) => {
-                    self.task.parts_elsewhere = output.in_parts(found);
+                    self.0.task.parts_elsewhere = output.in_parts(found);
                 }
                 Some(SearchEvent::Results(ranked)) => {
                     if output.send(ranked).is_break() {
-                        self.task.request.cancel.cancel();
+                        self.0.task.request.cancel.cancel();
                         return Err(SearchError::Cancelled);
                     }
                 }

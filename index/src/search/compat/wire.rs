@@ -1,0 +1,310 @@
+//! The released encoding of gaps and summaries, which nodes exchange and caches store.
+//!
+//! It has eight reasons, and only text for items. Decoding recovers the finer reasons from their messages.
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::convert_all;
+use super::results::SearchResponse;
+use crate::document::{OmitReason, Part, RepositoryId};
+use crate::search::candidates::owners::OWNERS_UNKNOWN;
+use crate::search::gaps::files_left_out::{ALERT_START, SELECTED_ELSEWHERE};
+use crate::search::gaps::parts::UNEVEN_PARTS;
+use crate::search::history::gaps::{LIMITED, MISSING};
+use crate::search::snapshots::past::{self, NOT_INDEXED};
+use crate::search::{
+    Alert, Counts, CoveredPart, Explain, Facets, Gap, GapItem, GapReason, PartSelection,
+    SearchOutcome, SourceSummary,
+};
+use aeterna_query::past::is_past;
+
+/// The message for a date before the first commit of every selected repository.
+#[deprecated(note = "use `GapReason::NoCommitThatOld`")]
+pub const NO_COMMIT_THAT_OLD: &str = past::NO_COMMIT_THAT_OLD;
+
+/// Reason why an answer may lack results.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[deprecated(note = "use `GapReason`")]
+pub enum SkipReason {
+    /// A part of the index is being restored, or was damaged and is being rebuilt.
+    ShardRestoring,
+    /// A part of the index cannot be read.
+    ShardUnavailable,
+    /// The deadline passed.
+    ShardTimeout,
+    /// A limit on matches, bytes or results was reached.
+    MatchLimit,
+    /// A revision named in the query is not indexed.
+    RevisionNotIndexed,
+    /// The text or the definitions of some files are not in the index. Binary files do not count.
+    FileNotIndexed,
+    /// The index lags behind: symbols, for example, are still being read.
+    IndexStale,
+    /// A repository is not in the index.
+    RepositoryNotIndexed,
+}
+
+impl SkipReason {
+    /// Returns the name of the reason in the API.
+    pub fn as_str(self) -> &'static str {
+        GapReason::from(self).as_str()
+    }
+}
+
+impl From<SkipReason> for GapReason {
+    fn from(reason: SkipReason) -> Self {
+        match reason {
+            SkipReason::ShardRestoring => Self::ShardRestoring,
+            SkipReason::ShardUnavailable => Self::ShardUnavailable,
+            SkipReason::ShardTimeout => Self::ShardTimeout,
+            SkipReason::MatchLimit => Self::MatchLimit,
+            SkipReason::RevisionNotIndexed => Self::RevisionNotIndexed,
+            SkipReason::FileNotIndexed => Self::FileNotIndexed,
+            SkipReason::IndexStale => Self::IndexStale,
+            SkipReason::RepositoryNotIndexed => Self::RepositoryNotIndexed,
+        }
+    }
+}
+
+impl From<GapReason> for SkipReason {
+    fn from(reason: GapReason) -> Self {
+        match reason {
+            GapReason::ShardRestoring => Self::ShardRestoring,
+            GapReason::ShardUnavailable => Self::ShardUnavailable,
+            GapReason::ShardTimeout => Self::ShardTimeout,
+            GapReason::MatchLimit => Self::MatchLimit,
+            GapReason::RevisionNotIndexed | GapReason::NoCommitThatOld => Self::RevisionNotIndexed,
+            GapReason::FileNotIndexed => Self::FileNotIndexed,
+            GapReason::IndexStale
+            | GapReason::OwnersUnknown
+            | GapReason::HistoryCut
+            | GapReason::UnevenParts => Self::IndexStale,
+            GapReason::RepositoryNotIndexed => Self::RepositoryNotIndexed,
+        }
+    }
+}
+
+/// Something that is missing from an answer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[deprecated(note = "use `Gap`")]
+pub struct Skipped {
+    /// Reason why it is missing.
+    pub reason: SkipReason,
+    /// Explanation for people.
+    pub message: String,
+    /// Names of what is missing: all shards, or at most ten other items.
+    pub items: Vec<String>,
+}
+
+impl From<Gap> for Skipped {
+    fn from(gap: Gap) -> Self {
+        let items = gap.items.iter().map(GapItem::to_string).collect();
+        Self { reason: gap.reason.into(), message: gap.message, items }
+    }
+}
+
+impl From<Skipped> for Gap {
+    fn from(skipped: Skipped) -> Self {
+        let Skipped { reason, message, items } = skipped;
+        let reason = match (reason, message.as_str()) {
+            (SkipReason::RevisionNotIndexed, past::NO_COMMIT_THAT_OLD) => {
+                GapReason::NoCommitThatOld
+            }
+            (SkipReason::IndexStale, OWNERS_UNKNOWN) => GapReason::OwnersUnknown,
+            (SkipReason::IndexStale, LIMITED | MISSING) => GapReason::HistoryCut,
+            (SkipReason::IndexStale, UNEVEN_PARTS) => GapReason::UnevenParts,
+            _ => reason.into(),
+        };
+        let decode = |text: String| {
+            let item = decode_item(reason, &text).filter(|item| item.to_string() == text);
+            item.unwrap_or(GapItem::Name(text))
+        };
+        Self { reason, message, items: items.into_iter().map(decode).collect() }
+    }
+}
+
+/// Returns `None` for a name.
+fn decode_item(reason: GapReason, text: &str) -> Option<GapItem> {
+    let (first, rest) = text.split_once(' ')?;
+    match reason.broad() {
+        GapReason::RevisionNotIndexed => None,
+        GapReason::FileNotIndexed => Some(match first.strip_suffix(':') {
+            Some(count) => GapItem::Files { count: count.parse().ok()?, cause: rest.to_owned() },
+            None => GapItem::Unparsed { count: first.parse().ok()?, cause: rest.to_owned() },
+        }),
+        _ => rest.parse().ok().filter(|_| first == "shard").map(GapItem::Shard),
+    }
+}
+
+/// Removes the binary files, which nodes of an earlier version also report. Returns `None` if nothing else is missing.
+pub(crate) fn without_binary_files(mut gap: Gap) -> Option<Gap> {
+    if gap.reason != GapReason::FileNotIndexed || gap.message == SELECTED_ELSEWHERE {
+        return Some(gap);
+    }
+    let is_binary = |cause: &str| {
+        let mut reasons = OmitReason::ALL.into_iter();
+        reasons.any(|reason| !reason.may_hide_text() && cause == reason.explain())
+    };
+    gap.items.retain(|item| !matches!(item, GapItem::Files { cause, .. } if is_binary(cause)));
+    (!gap.items.is_empty()).then_some(gap)
+}
+
+/// Returns whether a node of an earlier version has taken a commit for the name of a revision.
+pub(crate) fn is_unsupported_commit(message: &str, item: &GapItem) -> bool {
+    message == NOT_INDEXED && matches!(item, GapItem::Name(name) if is_past(name))
+}
+
+/// Reads [`SearchOutcome::content_elsewhere`] from the message of its alert.
+pub(super) fn content_elsewhere(alerts: &[Alert]) -> u64 {
+    let count = |alert: &Alert| -> Option<u64> {
+        alert.message.strip_prefix(ALERT_START)?.split(',').next()?.parse().ok()
+    };
+    alerts.iter().find_map(count).unwrap_or(0)
+}
+
+/// A part of a repository, with the revisions that were searched.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[deprecated(note = "use `CoveredPart`")]
+pub struct SearchedPart {
+    /// Id of the part, not of the whole repository.
+    pub id: RepositoryId,
+    /// Number of the part, and the whole that it belongs to.
+    pub part: Part,
+    /// Name of the repository; empty if the query excludes it. Such parts are still listed, because a node of an
+    /// earlier release would report them as missing.
+    pub name: String,
+    /// Hash of the names and commits of all revisions.
+    pub revisions: u64,
+}
+
+impl From<CoveredPart> for SearchedPart {
+    fn from(covered: CoveredPart) -> Self {
+        let CoveredPart { id, part, selection, revisions } = covered;
+        let name = match selection {
+            PartSelection::Selected { name } => name,
+            PartSelection::Excluded => String::new(),
+        };
+        Self { id, part, name, revisions }
+    }
+}
+
+impl From<SearchedPart> for CoveredPart {
+    fn from(searched: SearchedPart) -> Self {
+        let SearchedPart { id, part, name, revisions } = searched;
+        let selection = match name.is_empty() {
+            true => PartSelection::Excluded,
+            false => PartSelection::Selected { name },
+        };
+        Self { id, part, selection, revisions }
+    }
+}
+
+/// A response without its results, serialisable for other nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[deprecated(note = "use `SourceSummary`")]
+pub struct Summary {
+    /// Numbers of matches, lines and documents found.
+    pub counts: Counts,
+    /// See [`SearchResponse::complete`].
+    pub complete: bool,
+    /// Reasons why results may be missing.
+    pub skipped: Vec<Skipped>,
+    /// Indexes into `skipped` of the entries with [`SkipReason::RepositoryNotIndexed`]. These entries are sent as
+    /// [`SkipReason::IndexStale`], since earlier versions cannot decode the newer reason.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unindexed: Vec<usize>,
+    /// Hints about the query, except for the alert that follows from `archived`.
+    pub alerts: Vec<Alert>,
+    /// See [`SearchResponse::archived`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub archived: Vec<String>,
+    /// Facets with every value, if requested.
+    #[serde(default)]
+    pub facets: Option<Facets>,
+    /// Explanation of how the results were found, if requested.
+    #[serde(default)]
+    pub explain: Option<Explain>,
+    /// Duration of each step, in microseconds.
+    #[serde(default)]
+    pub steps: Vec<(String, u64)>,
+    /// Searched parts of the repositories that are indexed in parts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<SearchedPart>,
+}
+
+impl From<SearchResponse> for Summary {
+    fn from(response: SearchResponse) -> Self {
+        SourceSummary::from(SearchOutcome::from(response)).into()
+    }
+}
+
+impl From<SourceSummary> for Summary {
+    fn from(summary: SourceSummary) -> Self {
+        let mut skipped: Vec<Skipped> = convert_all(summary.skipped);
+        let mut unindexed = Vec::new();
+        for (place, one) in skipped.iter_mut().enumerate() {
+            if one.reason == SkipReason::RepositoryNotIndexed {
+                one.reason = SkipReason::IndexStale;
+                unindexed.push(place);
+            }
+        }
+        Self {
+            counts: summary.counts,
+            complete: summary.complete,
+            skipped,
+            unindexed,
+            alerts: summary.alerts,
+            archived: summary.archived,
+            facets: summary.facets,
+            explain: summary.explain,
+            steps: summary.steps,
+            parts: convert_all(summary.parts),
+        }
+    }
+}
+
+impl From<Summary> for SourceSummary {
+    fn from(mut summary: Summary) -> Self {
+        for place in summary.unindexed {
+            if let Some(one) = summary.skipped.get_mut(place) {
+                one.reason = SkipReason::RepositoryNotIndexed;
+            }
+        }
+        Self {
+            counts: summary.counts,
+            complete: summary.complete,
+            skipped: convert_all(summary.skipped),
+            content_elsewhere: content_elsewhere(&summary.alerts),
+            alerts: summary.alerts,
+            archived: summary.archived,
+            facets: summary.facets,
+            explain: summary.explain,
+            steps: summary.steps,
+            parts: convert_all(summary.parts),
+        }
+    }
+}
+
+impl Serialize for SourceSummary {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        Summary::from(self.clone()).serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for SourceSummary {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Summary::deserialize(deserializer).map(Self::from)
+    }
+}
+
+impl Gap {
+    /// Decodes a gap from its form in the API. Returns `None` if `code` names no [`GapReason`].
+    pub fn decode(code: &str, message: &str, items: &[String]) -> Option<Self> {
+        let code = serde::de::value::StrDeserializer::<serde::de::value::Error>::new(code);
+        let reason = SkipReason::deserialize(code).ok()?;
+        Some(Skipped { reason, message: message.to_owned(), items: items.to_vec() }.into())
+    }
+}
