@@ -8,7 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use aeterna_index::{Applied, ForgeTexts, ProgressSink, RepositoryId, RepositoryUpdate, Updates};
+use aeterna_index::{
+    Applied, BranchKind, ForgeTexts, ProgressSink, RepositoryId, RepositoryUpdate, Updates,
+};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::Instant;
@@ -164,6 +166,8 @@ fn apply_all(
     let mut updates = Updates::default();
     for (one, source) in batch.iter().zip(&sources) {
         updates.insert(&one.update, Some(&one.texts), source);
+        // Folders are never batched.
+        updates.set_branch_kind(one.id(), BranchKind::Revisions);
     }
     Ok(inner.index.shard_of(first.id())?.apply_all(&updates, &CancelledByAny(batch))?)
 }

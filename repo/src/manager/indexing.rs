@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use aeterna_index::{
-    Applied, ExclusionRules, IndexError, OmitReason, OmittedContent, Part, ProgressSink,
-    RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange, Shard,
+    Applied, BranchKind, ExclusionRules, IndexError, OmitReason, OmittedContent, Part,
+    ProgressSink, RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange, Shard, Updates,
 };
 use gix::hash::ObjectId;
 use gix::objs::Kind;
@@ -379,7 +379,14 @@ impl Pending<'_> {
         let id = update.repository.id;
         let sink = Sink { inner: self.indexing.inner, id, cancel: self.indexing.cancel };
         let (texts, source) = (self.indexing.record.texts(), MirrorSource::new(self.objects));
-        let applied = self.shard.apply_described(&update, Some(&texts), &source, &sink)?;
+        let kind = match self.indexing.record.repository.url.starts_with(super::folders::SHARED) {
+            true => BranchKind::WorkingFolders,
+            false => BranchKind::Revisions,
+        };
+        let mut updates = Updates::default();
+        updates.insert(&update, Some(&texts), &source);
+        updates.set_branch_kind(id, kind);
+        let applied = self.shard.apply_all(&updates, &sink)?.remove(&id).unwrap_or_default();
         self.applied.documents_added += applied.documents_added;
         self.applied.documents_removed += applied.documents_removed;
         self.applied.contents += applied.contents;
