@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::policy::{
-    DEFAULT_DOCUMENT, DEFAULT_POLICIES, PerCaller, PolicyEvaluator, RepositoryAttributes, Resource,
+    DEFAULT_DOCUMENT, DEFAULT_POLICIES, PerActor, PolicyEvaluator, RepositoryAttributes, Resource,
 };
-use aeterna_access::{Action, Caller, SignIn};
+use aeterna_access::{Action, Actor, SignIn};
 use serde_json::json;
 use uuid::Uuid;
 
@@ -21,15 +21,9 @@ const POLICIES: usize = 50;
 const TIME: Duration = Duration::from_secs(1);
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let caller = Caller {
-        principal: "ada".to_owned(),
-        tenant: "tenant-7".to_owned(),
-        roles: ["developer".to_owned()].into(),
-        groups: ["owner-3".to_owned(), "owner-4".to_owned()].into(),
-        sign_in: SignIn::OpenId,
-        scopes: None,
-        request_id: String::new(),
-    };
+    let caller = Actor::new("tenant-7", "ada", SignIn::OpenId)
+        .with_roles(["developer".to_owned()].into())
+        .with_groups(["owner-3".to_owned(), "owner-4".to_owned()].into());
     let names: Vec<_> = (0..REPOSITORIES)
         .map(|number| {
             let owner = number / TENANTS % OWNERS;
@@ -61,7 +55,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 fn measure(
     policies: &PolicyEvaluator,
     number: usize,
-    caller: &Caller,
+    caller: &Actor,
     repositories: &[RepositoryAttributes<'_>],
 ) {
     let (start, mut decisions) = (Instant::now(), 0_u32);
@@ -75,7 +69,7 @@ fn measure(
     }
     let rate = f64::from(decisions) / start.elapsed().as_secs_f64();
 
-    let sets = PerCaller::default();
+    let sets = PerActor::default();
     let find = || {
         let start = Instant::now();
         let visible: Arc<Vec<_>> = sets.get(caller, policies.fingerprint(), |caller, _| {

@@ -189,10 +189,10 @@ mod tests {
 
     use super::*;
     use crate::action::Action;
-    use crate::caller::Caller;
+    use crate::caller::Actor;
 
     fn event(detail: &str) -> AuditEvent {
-        AuditEvent::new(&Caller::local(), Action::SearchRepository, "a/b", true).with_detail(detail)
+        AuditEvent::new(&Actor::local(), Action::SearchRepository, "a/b", true).with_detail(detail)
     }
 
     fn chain(details: &[&str]) -> Vec<AuditRecord> {

@@ -1,11 +1,16 @@
 //! The identity and roles under which an operation runs.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::ops::Deref;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::action::Scope;
+pub use crate::compat::caller::*;
+use crate::memberships::Memberships;
 
 /// Tenant of a server without access control, and of all data from before there were tenants.
 pub const DEFAULT_TENANT: &str = "default";
@@ -18,13 +23,16 @@ pub const ADMINISTRATOR: &str = "administrator";
 /// Role that runs the cluster and reads no code.
 pub const OPERATOR: &str = "operator";
 
-/// Created when a request arrives, and passed to every operation that the request causes.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Caller {
+/// The caller of an operation. Created when a request arrives, and passed to every operation that the request causes.
+///
+/// It is serialised in the format of earlier releases, which `compat.rs` defines.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Actor {
     /// Name of the person or service, unique in its tenant.
     pub principal: String,
     pub tenant: String,
-    /// A narrowed token has a reserved entry here; [`Self::memberships`] returns only the names.
+    /// For a narrowed token, only the roles that it shares with its owner. The same holds for the groups.
     pub roles: BTreeSet<String>,
     pub groups: BTreeSet<String>,
     pub sign_in: SignIn,
@@ -32,6 +40,8 @@ pub struct Caller {
     pub scopes: Option<BTreeSet<Scope>>,
     /// Id of the request; empty for the node's own work.
     pub request_id: String,
+    /// See [`Self::required_memberships`].
+    pub(crate) restrictions: Option<Vec<Memberships>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -47,21 +57,98 @@ pub enum SignIn {
     OpenId,
 }
 
-impl Caller {
-    /// Returns the caller for a server without access control, with every role.
-    pub fn local() -> Self {
+impl Actor {
+    /// Returns a caller without roles and groups.
+    pub fn new(tenant: impl Into<String>, principal: impl Into<String>, sign_in: SignIn) -> Self {
         Self {
-            principal: "local".to_owned(),
-            tenant: DEFAULT_TENANT.to_owned(),
-            roles: [DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR].map(str::to_owned).into(),
+            principal: principal.into(),
+            tenant: tenant.into(),
+            roles: BTreeSet::new(),
             groups: BTreeSet::new(),
-            sign_in: SignIn::Local,
+            sign_in,
             scopes: None,
             request_id: String::new(),
+            restrictions: None,
         }
+    }
+
+    /// Returns the caller for a server without access control, with every role.
+    pub fn local() -> Self {
+        let roles = [DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR].map(str::to_owned);
+        Self::new(DEFAULT_TENANT, "local", SignIn::Local).with_roles(roles.into())
     }
 
     pub fn in_request(self, request_id: impl Into<String>) -> Self {
         Self { request_id: request_id.into(), ..self }
+    }
+
+    pub fn with_principal(self, principal: impl Into<String>) -> Self {
+        Self { principal: principal.into(), ..self }
+    }
+
+    pub fn with_tenant(self, tenant: impl Into<String>) -> Self {
+        Self { tenant: tenant.into(), ..self }
+    }
+
+    pub fn with_sign_in(self, sign_in: SignIn) -> Self {
+        Self { sign_in, ..self }
+    }
+
+    pub fn with_roles(self, roles: BTreeSet<String>) -> Self {
+        Self { roles, ..self }
+    }
+
+    pub fn with_groups(self, groups: BTreeSet<String>) -> Self {
+        Self { groups, ..self }
+    }
+
+    pub fn with_scopes(self, scopes: Option<BTreeSet<Scope>>) -> Self {
+        Self { scopes, ..self }
+    }
+}
+
+/// A caller as the parameter of a public function: an [`Actor`], the type of earlier releases, or a pointer to either.
+pub trait AsActor: Sync {
+    fn as_actor(&self) -> Cow<'_, Actor>;
+
+    fn tenant(&self) -> &str;
+
+    fn principal(&self) -> &str;
+
+    /// Returns a copy that can outlive the call.
+    fn shared_actor(&self) -> Arc<Actor> {
+        Arc::new(self.as_actor().into_owned())
+    }
+}
+
+impl AsActor for Actor {
+    fn as_actor(&self) -> Cow<'_, Actor> {
+        Cow::Borrowed(self)
+    }
+
+    fn tenant(&self) -> &str {
+        &self.tenant
+    }
+
+    fn principal(&self) -> &str {
+        &self.principal
+    }
+}
+
+impl<P> AsActor for P
+where
+    P: Deref + Sync,
+    P::Target: AsActor,
+{
+    fn as_actor(&self) -> Cow<'_, Actor> {
+        <P::Target as AsActor>::as_actor(self)
+    }
+
+    fn tenant(&self) -> &str {
+        <P::Target as AsActor>::tenant(self)
+    }
+
+    fn principal(&self) -> &str {
+        <P::Target as AsActor>::principal(self)
     }
 }

@@ -5,7 +5,7 @@
 //!
 //! # How a request is checked
 //!
-//! 1. An API [`token`], a browser's [`session`] or a token of the [`oidc`] provider identifies a [`Caller`], with a
+//! 1. An API [`token`], a browser's [`session`] or a token of the [`oidc`] provider identifies an [`Actor`], with a
 //!    tenant, roles and groups.
 //! 2. A [`PolicyEvaluator`](policy::PolicyEvaluator) decides whether the caller may do an [`Action`] on a
 //!    [`Resource`](policy::Resource). For a search, it selects the repositories that the caller may find. A token's
@@ -19,10 +19,10 @@
 //!
 //! ```
 //! use aeterna_access::policy::{PolicyEvaluator, RepositoryAttributes, Resource};
-//! use aeterna_access::{Action, Caller};
+//! use aeterna_access::{Action, Actor};
 //!
 //! let policies = PolicyEvaluator::builtin()?;
-//! let caller = Caller::local();
+//! let caller = Actor::local();
 //! let may_read = |tenant: &str| {
 //!     let repository = Resource::Repository(RepositoryAttributes {
 //!         id: uuid::Uuid::from_u128(1),
@@ -59,6 +59,7 @@ pub mod token;
 pub mod trusted;
 
 pub use action::{Action, Scope};
-pub use caller::{Caller, SignIn};
+pub use caller::{Actor, AsActor, SignIn};
+pub use compat::caller::*;
 pub use memberships::Memberships;
 pub use redact::without_secrets;

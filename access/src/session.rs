@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 use time::{Duration, OffsetDateTime};
 
 use crate::audit::Digest;
-use crate::caller::Caller;
+use crate::caller::Actor;
+pub use crate::compat::session::*;
 use crate::token::{RandomnessError, Secret, sha256};
 
 /// Lifetime of a session: a working day.
@@ -12,8 +13,9 @@ pub const SESSION_TIME: Duration = Duration::hours(12);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Session {
-    pub caller: Caller,
+#[non_exhaustive]
+pub struct StoredSession {
+    pub caller: Actor,
     /// Fingerprint of the administrator token, if the session was started with that token. The session ends when the
     /// token is replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -22,8 +24,8 @@ pub struct Session {
     pub expires_at: OffsetDateTime,
 }
 
-impl Session {
-    pub fn new(caller: Caller, administrator: Option<Digest>, now: OffsetDateTime) -> Self {
+impl StoredSession {
+    pub fn new(caller: Actor, administrator: Option<Digest>, now: OffsetDateTime) -> Self {
         let caller = caller.in_request("");
         Self { caller, administrator, expires_at: now + SESSION_TIME }
     }
@@ -46,13 +48,13 @@ mod tests {
 
     #[test]
     fn a_session_is_kept_without_its_cookie() {
-        let (cookie, hash) = Session::key().unwrap();
-        assert_eq!(Session::hash(cookie.expose()), hash);
-        assert_ne!(Session::key().unwrap().1, hash);
+        let (cookie, hash) = StoredSession::key().unwrap();
+        assert_eq!(StoredSession::hash(cookie.expose()), hash);
+        assert_ne!(StoredSession::key().unwrap().1, hash);
         let now = OffsetDateTime::from_unix_timestamp(1_800_000_000).unwrap();
-        let session = Session::new(Caller::local().in_request("r1"), Some(hash), now);
+        let session = StoredSession::new(Actor::local().in_request("r1"), Some(hash), now);
         let kept = serde_json::to_string(&session).unwrap();
         assert!(!kept.contains(cookie.expose()) && !kept.contains("r1"), "{kept}");
-        assert_eq!(serde_json::from_str::<Session>(&kept).unwrap(), session);
+        assert_eq!(serde_json::from_str::<StoredSession>(&kept).unwrap(), session);
     }
 }

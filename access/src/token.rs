@@ -19,7 +19,7 @@ pub use secret::{RandomnessError, Secret};
 use secret::{SECRET_BYTES, random};
 
 use crate::action::Scope;
-use crate::caller::{Caller, SignIn};
+use crate::caller::{Actor, SignIn};
 use crate::memberships::Memberships;
 
 /// Prefix of every API token, which scanners for leaked secrets can find.
@@ -164,11 +164,11 @@ impl TokenRecord {
 
     /// Checks a presented token against this record alone. [`Lineage`] adds the token's owner and the tokens that it
     /// was made with.
-    pub fn sign_in(
+    pub fn authenticate(
         &self,
         presented: &PresentedToken,
         now: OffsetDateTime,
-    ) -> Result<Caller, TokenError> {
+    ) -> Result<Actor, TokenError> {
         // The secret is checked first, so that only the token's owner can cause the other errors.
         let same_secret = verify_slices_are_equal(&self.hash, &presented.hash).is_ok();
         if !same_secret || self.id != presented.id {
@@ -180,24 +180,18 @@ impl TokenRecord {
         if self.expires_at.is_some_and(|end| end <= now) {
             return Err(TokenError::Expired);
         }
-        Ok(self.caller())
+        Ok(self.actor())
     }
 
     pub fn memberships(&self) -> Memberships {
         Memberships { roles: self.roles.clone(), groups: self.groups.clone() }
     }
 
-    fn caller(&self) -> Caller {
-        let caller = Caller {
-            principal: self.principal.clone(),
-            tenant: self.tenant.clone(),
-            roles: BTreeSet::new(),
-            groups: BTreeSet::new(),
-            sign_in: SignIn::Token(self.id),
-            scopes: self.scopes.clone(),
-            request_id: String::new(),
-        };
-        caller.with_memberships(self.memberships())
+    fn actor(&self) -> Actor {
+        Actor::new(&self.tenant, &self.principal, SignIn::Token(self.id))
+            .with_roles(self.roles.clone())
+            .with_groups(self.groups.clone())
+            .with_scopes(self.scopes.clone())
     }
 
     /// Returns the new `last_used_at` after a use, or `None` if the stored time is in the same minute.

@@ -7,7 +7,7 @@
 use std::error::Error;
 use std::sync::Arc;
 
-use aeterna_index::search::{SearchRequest, SearchResponse};
+use aeterna_index::search::{SearchOutcome, SearchRequest};
 use aeterna_repo::{DEFAULT_TENANT, ManagerConfig, NewUrl, RepoManager, Repository, State};
 
 const DEFAULT_QUERY: &str = "fn main";
@@ -41,7 +41,7 @@ async fn index_and_search(
     let (index, visible) = (manager.index().clone(), manager.visible(DEFAULT_TENANT));
     let request = SearchRequest { page_size: 10, ..SearchRequest::new(query, visible) };
     let response =
-        tokio::task::spawn_blocking(move || index.search(&request).map(|r| (request, r))).await??;
+        tokio::task::spawn_blocking(move || index.find(&request).map(|r| (request, r))).await??;
     print_results(&response.0.query, &response.1);
     Ok(())
 }
@@ -67,7 +67,7 @@ async fn indexed(
     }
 }
 
-fn print_results(query: &str, response: &SearchResponse) {
+fn print_results(query: &str, response: &SearchOutcome) {
     println!("\n{query:?}: {} documents", response.counts.documents.value);
     for result in &response.results {
         println!("{}", String::from_utf8_lossy(&result.path));

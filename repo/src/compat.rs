@@ -2,10 +2,13 @@
 //!
 //! Each module here is re-exported by the module of the same name, so that the names keep their paths.
 
+#![allow(deprecated)]
+
 use std::collections::HashMap;
 
 use aeterna_access::credential::Prefix;
 use aeterna_index::RepositoryId;
+use aeterna_index::search::{Output, SearchError, SearchRequest, SearchResponse};
 use aeterna_repo_boxed::boxed;
 use tokio::sync::watch;
 use uuid::Uuid;
@@ -27,6 +30,22 @@ pub mod shards {
         CopyStatus as Following, ShardBackend as World, ShardEvent as Notice, ShardHandle as Held,
         ShardPaths as Places, ShardStatus as HeldShard,
     };
+}
+
+impl RepoManager {
+    /// Searches the index, and counts the search for each repository with results.
+    #[deprecated(note = "use `ShardSet::run` and `count_found`")]
+    pub fn search_into(
+        &self,
+        request: &SearchRequest,
+        output: &dyn Output,
+    ) -> Result<SearchResponse, SearchError> {
+        let write = |found, into: &mut Vec<u8>| output.write(found, into);
+        let mut search = self.index().start(request, &write);
+        let answer = search.send_to(output);
+        search.repositories().iter().for_each(|info| self.count_found(&info.tenant, info.whole()));
+        answer
+    }
 }
 
 // New code calls these on `RepoManager::for_caller` or `RepoManager::for_tenant`.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use crate::action::{Action, Scope};
-use crate::caller::{Caller, SignIn};
+use crate::caller::{Actor, AsActor, SignIn};
 use crate::memberships::Memberships;
 
 /// Maximum number of characters in each field, except the tenant and the details.
@@ -33,11 +33,12 @@ pub struct AuditEvent {
 
 impl AuditEvent {
     pub fn new(
-        caller: &Caller,
+        caller: &dyn AsActor,
         action: Action,
         resource: impl Into<String>,
         allowed: bool,
     ) -> Self {
+        let caller = &*caller.as_actor();
         let sign_in = match caller.sign_in {
             SignIn::Local => "local".to_owned(),
             SignIn::Node => "node".to_owned(),
@@ -59,19 +60,21 @@ impl AuditEvent {
     }
 
     pub fn decision(
-        caller: &Caller,
+        caller: &dyn AsActor,
         action: Action,
         object: &Object,
         operation: &str,
         allowed: bool,
     ) -> Self {
+        let caller = &*caller.as_actor();
         let detail = Detail {
             operation: Some(operation.to_owned()),
             url: object.url.clone(),
             id: object.id.clone(),
             standing: caller.into(),
         };
-        let detail = StoredDetail { detail, required: caller.required_memberships() };
+        let required = caller.required_memberships().map(<[_]>::to_vec);
+        let detail = StoredDetail { detail, required };
         // Serialisation cannot fail: all map keys are strings.
         let detail = serde_json::to_string(&detail).unwrap_or_default();
         Self::new(caller, action, &*object.name, allowed).with_detail(detail)
@@ -82,16 +85,16 @@ impl AuditEvent {
     }
 
     /// Returns the caller at the time of the event, if the details have its [`Entitlements`].
-    pub fn caller(&self) -> Option<Caller> {
+    pub fn actor(&self) -> Option<Actor> {
         let StoredDetail { detail, required } = serde_json::from_str(&self.detail).ok()?;
         let Entitlements { roles, groups, scopes } = detail.standing;
-        let principal = self.principal.clone();
         let sign_in = match self.sign_in.strip_prefix("token:") {
             Some(id) => SignIn::Token(id.parse().ok()?),
             None => serde_json::from_value(self.sign_in.clone().into()).ok()?,
         };
-        let (tenant, request_id) = (self.tenant.clone(), self.request_id.clone());
-        let caller = Caller { principal, tenant, roles, groups, sign_in, scopes, request_id };
+        let caller =
+            Actor::new(&self.tenant, &self.principal, sign_in).in_request(&self.request_id);
+        let caller = Actor { roles, groups, scopes, ..caller };
         Some(match required {
             Some(required) => caller.requiring(required),
             None => caller,
@@ -150,7 +153,7 @@ pub struct Detail {
 struct StoredDetail {
     #[serde(flatten)]
     detail: Detail,
-    /// See [`Caller::required_memberships`].
+    /// See [`Actor::required_memberships`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     required: Option<Vec<Memberships>>,
 }
@@ -173,8 +176,8 @@ pub struct Entitlements {
     pub scopes: Option<BTreeSet<Scope>>,
 }
 
-impl From<&Caller> for Entitlements {
-    fn from(caller: &Caller) -> Self {
+impl From<&Actor> for Entitlements {
+    fn from(caller: &Actor) -> Self {
         let Memberships { roles, groups } = caller.memberships();
         Self { roles, groups, scopes: caller.scopes.clone() }
     }
@@ -194,16 +197,16 @@ mod tests {
     fn an_event_records_the_callers_roles_groups_and_scopes() {
         let token = SignIn::Token(uuid::Uuid::from_u128(7));
         for sign_in in [SignIn::OpenId, token, SignIn::AdministratorToken] {
-            let caller = Caller {
+            let caller = Actor {
                 groups: ["payments, refunds".to_owned()].into(),
                 scopes: Some([Scope::Search].into()),
                 sign_in,
-                ..Caller::local()
+                ..Actor::local()
             };
             let event = AuditEvent::new(&caller, Action::ViewAudit, "", false);
-            assert_eq!(event.caller(), None);
+            assert_eq!(event.actor(), None);
             let event = event.with_detail(Entitlements::from(&caller).to_string());
-            assert_eq!(event.caller(), Some(caller));
+            assert_eq!(event.actor(), Some(caller));
         }
     }
 }

@@ -9,7 +9,7 @@ use url::Url;
 
 use super::Provider;
 use super::error::{SignInError, quoted};
-use super::tokens::SignedIn;
+use super::tokens::Login;
 use crate::token::Secret;
 
 /// Time that a person has for a sign-in.
@@ -68,11 +68,11 @@ impl Provider {
         Ok((url, sign_in))
     }
 
-    pub async fn finish_browser_sign_in(
+    pub async fn finish_browser_login(
         &self,
         sign_in: &BrowserSignIn,
         callback: &Callback,
-    ) -> Result<SignedIn, SignInError> {
+    ) -> Result<Login, SignInError> {
         let state = callback.state.as_ref().map_or("", Secret::expose);
         if !sign_in.state.matches(state) {
             return Err(SignInError::StateMismatch);
@@ -133,7 +133,7 @@ mod tests {
         answer_with_nonce(&fake, &query["nonce"]);
         let stored = serde_json::to_string(&sign_in).unwrap();
         let sign_in = serde_json::from_str(&stored).unwrap();
-        let done = provider.finish_browser_sign_in(&sign_in, &callback(&query)).await.unwrap();
+        let done = provider.finish_browser_login(&sign_in, &callback(&query)).await.unwrap();
         assert_eq!(done.caller.principal, "ann");
         let request = fake.requests(TOKENS).remove(0);
         assert_eq!(request.form("code"), "c1");
@@ -147,10 +147,10 @@ mod tests {
         let fake = FakeProvider::start().await;
         let provider = fake.provider(|_| {});
         let ((query, _), (_, other)) = (begin(&provider).await, begin(&provider).await);
-        let error = provider.finish_browser_sign_in(&other, &callback(&query)).await.unwrap_err();
+        let error = provider.finish_browser_login(&other, &callback(&query)).await.unwrap_err();
         assert!(matches!(error, SignInError::StateMismatch), "{error}");
         let empty = Callback { state: None, ..callback(&query) };
-        provider.finish_browser_sign_in(&other, &empty).await.unwrap_err();
+        provider.finish_browser_login(&other, &empty).await.unwrap_err();
         assert!(fake.requests(TOKENS).is_empty());
     }
 
@@ -162,7 +162,7 @@ mod tests {
         for nonce in ["another", ""] {
             answer_with_nonce(&fake, nonce);
             let error =
-                provider.finish_browser_sign_in(&sign_in, &callback(&query)).await.unwrap_err();
+                provider.finish_browser_login(&sign_in, &callback(&query)).await.unwrap_err();
             assert!(matches!(error, SignInError::Token(TokenRefusal::Nonce)), "{error}");
         }
     }
@@ -174,7 +174,7 @@ mod tests {
         let (query, sign_in) = begin(&provider).await;
         let error = Some("access_denied".to_owned());
         let callback = Callback { error, code: None, ..callback(&query) };
-        let error = provider.finish_browser_sign_in(&sign_in, &callback).await.unwrap_err();
+        let error = provider.finish_browser_login(&sign_in, &callback).await.unwrap_err();
         assert!(matches!(error, SignInError::Refused { code, .. } if code == "access_denied"));
     }
 
@@ -184,7 +184,7 @@ mod tests {
         let provider = fake.provider(|_| {});
         let (query, sign_in) = begin(&provider).await;
         let sign_in = BrowserSignIn { ends_at: OffsetDateTime::UNIX_EPOCH, ..sign_in };
-        let error = provider.finish_browser_sign_in(&sign_in, &callback(&query)).await.unwrap_err();
+        let error = provider.finish_browser_login(&sign_in, &callback(&query)).await.unwrap_err();
         assert!(matches!(error, SignInError::TimedOut), "{error}");
     }
 }

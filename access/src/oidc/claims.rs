@@ -9,27 +9,20 @@ use serde_json::Value;
 use super::error::TokenRefusal;
 use super::settings::Settings;
 use super::verify::Claims;
-use crate::caller::{Caller, DEFAULT_TENANT, SignIn};
+use crate::caller::{Actor, DEFAULT_TENANT, SignIn};
 
 /// Longest name of a principal, tenant, role or group, in characters.
 const MAX_NAME: usize = 256;
 
 impl Settings {
-    pub(super) fn caller(&self, claims: &Claims) -> Result<Caller, TokenRefusal> {
+    pub(super) fn caller(&self, claims: &Claims) -> Result<Actor, TokenRefusal> {
         diagnosis::log(&self.claims, claims);
         let groups = names(claims, &self.claims.groups)?;
         let mut roles = names(claims, &self.claims.roles)?;
         roles.extend(self.default_roles.iter().cloned());
         roles.extend(self.roles_of(&groups));
-        Ok(Caller {
-            principal: self.principal(claims)?,
-            tenant: self.tenant(claims)?,
-            roles,
-            groups,
-            sign_in: SignIn::OpenId,
-            scopes: None,
-            request_id: String::new(),
-        })
+        let principal = self.principal(claims)?;
+        Ok(Actor { roles, groups, ..Actor::new(self.tenant(claims)?, principal, SignIn::OpenId) })
     }
 
     fn principal(&self, claims: &Claims) -> Result<String, TokenRefusal> {
@@ -130,7 +123,7 @@ mod tests {
     use super::super::testing::FakeProvider;
     use super::*;
 
-    fn caller(change: impl FnOnce(&mut Settings), claims: Value) -> Result<Caller, TokenRefusal> {
+    fn caller(change: impl FnOnce(&mut Settings), claims: Value) -> Result<Actor, TokenRefusal> {
         let mut settings = Settings::new("https://login.example.com", "aeterna");
         change(&mut settings);
         settings.caller(claims.as_object().unwrap())
@@ -182,7 +175,7 @@ mod tests {
         let mut claims = fake.claims("ann");
         let clients = json!({"search.example.com": {"roles": ["lead"]}});
         claims.insert("resource_access".to_owned(), clients);
-        let ann = provider.sign_in(&fake.sign(&claims)).await.unwrap();
+        let ann = provider.identify(&fake.sign(&claims)).await.unwrap().caller;
         assert_eq!(ann.roles, set(&["lead"]));
     }
 

@@ -8,7 +8,7 @@ use url::Url;
 
 use super::Provider;
 use super::error::{ProviderError, SignInError};
-use super::tokens::SignedIn;
+use super::tokens::Login;
 use crate::token::Secret;
 
 const GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
@@ -40,10 +40,21 @@ pub struct DeviceSignIn {
 }
 
 #[derive(Clone, Debug)]
-pub enum DevicePoll {
+#[non_exhaustive]
+pub enum DeviceLogin {
     /// The person has not confirmed yet; poll again after this time.
     Pending(Duration),
-    SignedIn(Box<SignedIn>),
+    Complete(Box<Login>),
+}
+
+impl DeviceLogin {
+    /// Returns the completed sign-in, or else the time until the next poll.
+    pub fn into_result(self) -> Result<Login, Duration> {
+        match self {
+            Self::Pending(interval) => Err(interval),
+            Self::Complete(login) => Ok(*login),
+        }
+    }
 }
 
 #[derive(Deserialize)]
@@ -91,13 +102,16 @@ impl Provider {
     ///
     /// # Errors
     /// [`SignInError::Refused`] if the person refuses, and [`SignInError::TimedOut`] once the code has expired.
-    pub async fn poll_device(&self, sign_in: &mut DeviceSignIn) -> Result<DevicePoll, SignInError> {
+    pub async fn poll_device_login(
+        &self,
+        sign_in: &mut DeviceSignIn,
+    ) -> Result<DeviceLogin, SignInError> {
         if sign_in.ends_at <= OffsetDateTime::now_utc() {
             return Err(SignInError::TimedOut);
         }
         let grant = [("grant_type", GRANT), ("device_code", sign_in.device_code.expose())];
         match self.request_tokens(&grant, None).await {
-            Ok(signed_in) => return Ok(DevicePoll::SignedIn(Box::new(signed_in))),
+            Ok(signed_in) => return Ok(DeviceLogin::Complete(Box::new(signed_in))),
             Err(SignInError::Refused { code, description }) => match code.as_str() {
                 "authorization_pending" => {}
                 "slow_down" => sign_in.slow_down(),
@@ -108,20 +122,20 @@ impl Provider {
             Err(SignInError::Provider(ProviderError::Unreachable { .. })) => sign_in.slow_down(),
             Err(error) => return Err(error),
         }
-        Ok(DevicePoll::Pending(Duration::from_secs(sign_in.interval)))
+        Ok(DeviceLogin::Pending(Duration::from_secs(sign_in.interval)))
     }
 
     /// Polls at the provider's interval until the person decides or the code expires.
-    pub async fn wait_for_device(
+    pub async fn wait_for_device_login(
         &self,
         mut sign_in: DeviceSignIn,
-    ) -> Result<SignedIn, SignInError> {
+    ) -> Result<Login, SignInError> {
         let mut pause = Duration::from_secs(sign_in.interval);
         loop {
             tokio::time::sleep(pause).await;
-            match self.poll_device(&mut sign_in).await? {
-                DevicePoll::Pending(interval) => pause = interval,
-                DevicePoll::SignedIn(signed_in) => return Ok(*signed_in),
+            match self.poll_device_login(&mut sign_in).await? {
+                DeviceLogin::Pending(interval) => pause = interval,
+                DeviceLogin::Complete(signed_in) => return Ok(*signed_in),
             }
         }
     }
@@ -159,9 +173,9 @@ mod tests {
     }
 
     async fn pause(provider: &Provider, sign_in: &mut DeviceSignIn) -> u64 {
-        match provider.poll_device(sign_in).await.unwrap() {
-            DevicePoll::Pending(pause) => pause.as_secs(),
-            DevicePoll::SignedIn(_) => panic!("signed in without a confirmation"),
+        match provider.poll_device_login(sign_in).await.unwrap() {
+            DeviceLogin::Pending(pause) => pause.as_secs(),
+            DeviceLogin::Complete(_) => panic!("signed in without a confirmation"),
         }
     }
 
@@ -174,7 +188,7 @@ mod tests {
         assert_eq!(pause(&provider, &mut sign_in).await, 1);
         fake.answer(TOKENS, 200, &json!({"id_token": fake.token("ann")}).to_string());
         sign_in.interval = 0;
-        let done = provider.wait_for_device(sign_in).await.unwrap();
+        let done = provider.wait_for_device_login(sign_in).await.unwrap();
         assert_eq!(done.caller.principal, "ann");
         let request = fake.requests(TOKENS).remove(0);
         assert_eq!(request.form("grant_type"), GRANT);
@@ -197,14 +211,14 @@ mod tests {
         let fake = FakeProvider::start().await;
         let (provider, mut sign_in) = begin(&fake).await;
         fake.answer(TOKENS, 400, r#"{"error":"access_denied"}"#);
-        let error = provider.poll_device(&mut sign_in).await.unwrap_err();
+        let error = provider.poll_device_login(&mut sign_in).await.unwrap_err();
         assert!(matches!(error, SignInError::Refused { .. }), "{error}");
         fake.answer(TOKENS, 400, r#"{"error":"expired_token"}"#);
-        let error = provider.poll_device(&mut sign_in).await.unwrap_err();
+        let error = provider.poll_device_login(&mut sign_in).await.unwrap_err();
         assert!(matches!(error, SignInError::TimedOut), "{error}");
         sign_in.ends_at = OffsetDateTime::now_utc();
         let asked = fake.requests(TOKENS).len();
-        provider.poll_device(&mut sign_in).await.unwrap_err();
+        provider.poll_device_login(&mut sign_in).await.unwrap_err();
         assert_eq!(fake.requests(TOKENS).len(), asked);
     }
 

@@ -162,7 +162,7 @@ mod tests {
         let settings = Settings::new(format!("https://login.example.com:{port}"), "aeterna");
         let resolver = Arc::new(FixedResolver(vec![Ipv4Addr::LOCALHOST.into()]));
         let provider = Provider::with_resolver(settings, resolver).unwrap();
-        let error = provider.sign_in(&fake.token("ann")).await.unwrap_err();
+        let error = provider.identify(&fake.token("ann")).await.unwrap_err();
         let refused = ProviderError::Url(RefusedUrl::Address {
             host: "login.example.com".to_owned(),
             address: Ipv4Addr::LOCALHOST.into(),

@@ -13,7 +13,7 @@ use super::claims::find;
 use super::error::SignInError;
 use super::settings::Settings;
 use super::verify::{Claims, contains};
-use crate::caller::Caller;
+use crate::caller::Actor;
 use crate::policy::PolicyEvaluator;
 
 /// The configured claims that a sign-in lacks.
@@ -37,7 +37,7 @@ impl MissingClaims {
 #[non_exhaustive]
 pub struct Identity {
     /// The caller by the token's own claims.
-    pub caller: Caller,
+    pub caller: Actor,
     pub missing: MissingClaims,
     /// Whether the token is an access token that a client may have got for a person.
     pub is_delegated: bool,
@@ -51,7 +51,7 @@ impl Identity {
 }
 
 impl Provider {
-    /// Verifies a bearer token as [`Self::sign_in`] does, and also reports what it leaves open.
+    /// Verifies a bearer token: an ID token for this client, or an access token for the configured audience.
     pub async fn identify(&self, token: &str) -> Result<Identity, SignInError> {
         let claims = self.verify_bearer(token).await?;
         let has_access_type = jsonwebtoken::decode_header(token)
@@ -85,9 +85,9 @@ impl Provider {
     /// that neither knows.
     pub fn complete(
         &self,
-        (caller, unknown): (&Caller, MissingClaims),
-        (last, unknown_before): (&Caller, MissingClaims),
-    ) -> (Caller, MissingClaims) {
+        (caller, unknown): (&Actor, MissingClaims),
+        (last, unknown_before): (&Actor, MissingClaims),
+    ) -> (Actor, MissingClaims) {
         let mut caller = caller.clone();
         if unknown.roles {
             caller.roles.extend(self.claimed_roles(last));
@@ -105,7 +105,7 @@ impl Provider {
     }
 
     /// Returns the name of a claim that the person's `last` sign-in had, and `renewed` lacks.
-    pub fn lost_claim(&self, renewed: &Identity, last: &Caller) -> Option<&str> {
+    pub fn lost_claim(&self, renewed: &Identity, last: &Actor) -> Option<&str> {
         let names = &self.settings.claims;
         if renewed.missing.groups && !last.groups.is_empty() {
             return Some(&names.groups);
@@ -117,7 +117,7 @@ impl Provider {
     /// Returns the name of an `unknown` claim without which the caller may be allowed more than the person is.
     pub fn needed_claim(
         &self,
-        (caller, unknown): (&Caller, MissingClaims),
+        (caller, unknown): (&Actor, MissingClaims),
         policies: &PolicyEvaluator,
     ) -> Option<&str> {
         let names = &self.settings.claims;
@@ -135,7 +135,7 @@ impl Provider {
     }
 
     /// Returns the roles of a caller that do not come from the settings.
-    fn claimed_roles(&self, caller: &Caller) -> BTreeSet<String> {
+    fn claimed_roles(&self, caller: &Actor) -> BTreeSet<String> {
         &(&caller.roles - &self.settings.roles_of(&caller.groups)) - &self.settings.default_roles
     }
 }

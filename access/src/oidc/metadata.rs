@@ -220,11 +220,11 @@ mod tests {
     async fn a_rotated_key_works_without_a_restart() {
         let fake = FakeProvider::start().await;
         let provider = fake.provider(|settings| settings.key_refresh_interval = Duration::ZERO);
-        provider.sign_in(&fake.token("ann")).await.unwrap();
+        provider.identify(&fake.token("ann")).await.unwrap();
         let old = fake.token("ann");
         fake.set_keys(vec![TestKey::new("second")]);
-        provider.sign_in(&fake.token("ann")).await.unwrap();
-        assert_eq!(refusal(provider.sign_in(&old).await.unwrap_err()), TokenRefusal::UnknownKey);
+        provider.identify(&fake.token("ann")).await.unwrap();
+        assert_eq!(refusal(provider.identify(&old).await.unwrap_err()), TokenRefusal::UnknownKey);
     }
 
     #[tokio::test]
@@ -233,34 +233,34 @@ mod tests {
         let provider = fake.provider(|_| {});
         let unknown = TestKey::new("unknown").sign(&fake.claims("ann"));
         for _ in 0..20 {
-            let error = provider.sign_in(&unknown).await.unwrap_err();
+            let error = provider.identify(&unknown).await.unwrap_err();
             assert_eq!(refusal(error), TokenRefusal::UnknownKey);
         }
         assert_eq!(fake.requests(DISCOVERY).len(), 1);
-        provider.sign_in(&fake.token("ann")).await.unwrap();
+        provider.identify(&fake.token("ann")).await.unwrap();
     }
 
     #[tokio::test]
     async fn cached_keys_work_while_the_provider_is_unavailable() {
         let fake = FakeProvider::start().await;
         let provider = fake.provider(|settings| settings.key_refresh_interval = Duration::ZERO);
-        provider.sign_in(&fake.token("ann")).await.unwrap();
+        provider.identify(&fake.token("ann")).await.unwrap();
         fake.answer(DISCOVERY, 503, "");
-        provider.sign_in(&fake.token("bob")).await.unwrap();
+        provider.identify(&fake.token("bob")).await.unwrap();
         let unknown = TestKey::new("unknown").sign(&fake.claims("ann"));
-        let error = provider.sign_in(&unknown).await.unwrap_err();
+        let error = provider.identify(&unknown).await.unwrap_err();
         assert_eq!(refusal(error), TokenRefusal::UnknownKey);
-        provider.sign_in(&fake.token("ann")).await.unwrap();
+        provider.identify(&fake.token("ann")).await.unwrap();
     }
 
     #[tokio::test]
     async fn an_empty_key_set_does_not_replace_the_keys() {
         let fake = FakeProvider::start().await;
         let provider = fake.provider(|settings| settings.key_refresh_interval = Duration::ZERO);
-        provider.sign_in(&fake.token("ann")).await.unwrap();
+        provider.identify(&fake.token("ann")).await.unwrap();
         fake.answer(KEYS, 200, r#"{"keys":[]}"#);
-        provider.sign_in(&TestKey::new("unknown").sign(&fake.claims("ann"))).await.unwrap_err();
-        provider.sign_in(&fake.token("ann")).await.unwrap();
+        provider.identify(&TestKey::new("unknown").sign(&fake.claims("ann"))).await.unwrap_err();
+        provider.identify(&fake.token("ann")).await.unwrap();
     }
 
     #[tokio::test]
@@ -268,10 +268,10 @@ mod tests {
         let fake = FakeProvider::start().await;
         let provider = fake.provider(|settings| settings.key_refresh_interval = Duration::ZERO);
         fake.answer(DISCOVERY, 503, "");
-        let error = provider.sign_in(&fake.token("ann")).await.unwrap_err();
+        let error = provider.identify(&fake.token("ann")).await.unwrap_err();
         assert!(matches!(error, SignInError::Provider(_)), "{error}");
         fake.restore(DISCOVERY);
-        provider.sign_in(&fake.token("ann")).await.unwrap();
+        provider.identify(&fake.token("ann")).await.unwrap();
     }
 
     /// Returns the error of the first sign-in when the provider answers `path` with this status and body.
@@ -279,7 +279,7 @@ mod tests {
         let fake = FakeProvider::start().await;
         fake.answer(path, status, body);
         let provider = fake.provider(|_| {});
-        match provider.sign_in(&fake.token("ann")).await.unwrap_err() {
+        match provider.identify(&fake.token("ann")).await.unwrap_err() {
             SignInError::Provider(error) => (fake, error),
             other => panic!("{other}"),
         }
@@ -290,7 +290,7 @@ mod tests {
         let fake = FakeProvider::start().await;
         let configured = format!("{}/", fake.issuer());
         let provider = fake.provider(|settings| settings.issuer.clone_from(&configured));
-        let error = provider.sign_in(&fake.token("ann")).await.unwrap_err();
+        let error = provider.identify(&fake.token("ann")).await.unwrap_err();
         let expected = ProviderError::Issuer { configured, found: fake.issuer().to_owned() };
         assert!(matches!(error, SignInError::Provider(error) if error == expected));
     }
@@ -305,7 +305,7 @@ mod tests {
             "jwks_uri": format!("{refused}{KEYS}"),
         });
         fake.answer(DISCOVERY, 200, &metadata.to_string());
-        let error = fake.provider(|_| {}).sign_in(&fake.token("ann")).await.unwrap_err();
+        let error = fake.provider(|_| {}).identify(&fake.token("ann")).await.unwrap_err();
         assert!(matches!(error, SignInError::Provider(ProviderError::Url(_))), "{error}");
         assert!(fake.requests(KEYS).is_empty());
     }

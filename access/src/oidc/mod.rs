@@ -3,7 +3,7 @@
 //! People sign in through a browser ([`Provider::start_browser_sign_in`]) or in a terminal
 //! ([`Provider::start_device_sign_in`]) and then present their ID token. Services present an access token whose
 //! audience is this server. So do the clients of people, such as coding agents. [`Provider::identify`] verifies either,
-//! and returns its [`Caller`] with the claims that are unknown.
+//! and returns its [`Actor`](crate::Actor) with the claims that are unknown.
 
 mod browser;
 mod claims;
@@ -25,9 +25,10 @@ use std::sync::Arc;
 pub use jsonwebtoken::Algorithm;
 use reqwest::dns::Resolve;
 
+pub use crate::compat::oidc::*;
 pub use crate::network::{AddressPolicy, AddressRange, RefusedUrl};
 pub use browser::{BROWSER_DEADLINE, BrowserSignIn, Callback};
-pub use device::{DevicePoll, DeviceSignIn};
+pub use device::{DeviceLogin, DeviceSignIn};
 pub use error::{ProviderError, SignInError, TokenRefusal};
 pub use identity::{Identity, MissingClaims};
 pub use issued::issued_at;
@@ -35,10 +36,9 @@ pub use settings::{
     CLOCK_SKEW, ClaimNames, ClientAuthentication, KEY_REFRESH_INTERVAL, MAX_CLOCK_SKEW, Settings,
     SettingsError,
 };
-pub use tokens::{RefreshToken, SignedIn, Tokens};
+pub use tokens::{Login, RefreshToken, Tokens};
 pub use verify::MAX_TOKEN;
 
-use crate::caller::Caller;
 use crate::network::SystemResolver;
 use http::Http;
 use metadata::MetadataCache;
@@ -64,11 +64,5 @@ impl Provider {
         let (issuer, interval) = (settings.issuer.clone(), settings.key_refresh_interval);
         let metadata = MetadataCache::new(http.clone(), issuer, interval);
         Ok(Self { settings, http, metadata })
-    }
-
-    /// Verifies a bearer token: an ID token for this client, or an access token for the configured audience.
-    pub async fn sign_in(&self, token: &str) -> Result<Caller, SignInError> {
-        let claims = self.verify_bearer(token).await?;
-        Ok(self.settings.caller(&claims)?)
     }
 }

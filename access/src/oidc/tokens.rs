@@ -11,16 +11,18 @@ use super::error::{SignInError, TokenRefusal, quoted};
 use super::http::HttpResponse;
 use super::settings::{ClientAuthentication, Settings};
 use super::verify::Claims;
-use crate::caller::Caller;
+use crate::caller::Actor;
 use crate::token::Secret;
 
 /// Lifetime of an access token in seconds, if the provider does not state it.
 const LIFETIME: i64 = 300;
 const MAX_LIFETIME: i64 = 3600;
 
+/// A completed sign-in at the provider.
 #[derive(Clone, Debug)]
-pub struct SignedIn {
-    pub caller: Caller,
+#[non_exhaustive]
+pub struct Login {
+    pub caller: Actor,
     pub tokens: Tokens,
 }
 
@@ -33,7 +35,7 @@ pub struct Tokens {
     pub id_token: Secret,
     #[serde(with = "time::serde::timestamp")]
     pub expires_at: OffsetDateTime,
-    /// Token for [`Provider::refresh`]; many providers require the scope `offline_access`.
+    /// Token for [`Provider::refresh_login`]; many providers require the scope `offline_access`.
     #[serde(default)]
     pub refresh_token: Option<RefreshToken>,
     subject: String,
@@ -73,7 +75,7 @@ impl Provider {
     ///
     /// # Errors
     /// [`SignInError::Refused`] if there is no valid refresh token; the person has to sign in again.
-    pub async fn refresh(&self, tokens: &Tokens) -> Result<SignedIn, SignInError> {
+    pub async fn refresh_login(&self, tokens: &Tokens) -> Result<Login, SignInError> {
         let Some(RefreshToken(refresh_token)) = &tokens.refresh_token else {
             let description = "the provider gave no refresh token".to_owned();
             return Err(SignInError::Refused { code: "invalid_grant".to_owned(), description });
@@ -90,7 +92,7 @@ impl Provider {
                     refresh_token: answer.refresh_token.map(RefreshToken),
                     ..tokens.clone()
                 };
-                SignedIn { caller: self.settings.caller(&claims)?, tokens }
+                Login { caller: self.settings.caller(&claims)?, tokens }
             }
             _ => self.signed_in(answer, None).await?,
         };
@@ -108,7 +110,7 @@ impl Provider {
         &self,
         grant: &[(&str, &str)],
         nonce: Option<&str>,
-    ) -> Result<SignedIn, SignInError> {
+    ) -> Result<Login, SignInError> {
         let answer = self.exchange(grant).await?;
         self.signed_in(answer, nonce).await
     }
@@ -127,7 +129,7 @@ impl Provider {
         &self,
         TokenResponse { id_token, refresh_token, scope, .. }: TokenResponse,
         nonce: Option<&str>,
-    ) -> Result<SignedIn, SignInError> {
+    ) -> Result<Login, SignInError> {
         let id_token = id_token.ok_or(TokenRefusal::Absent)?;
         let claims = self.verify_id_token(id_token.expose(), nonce).await?;
         if let Some(granted) = scope.as_ref().and_then(Value::as_str) {
@@ -144,7 +146,7 @@ impl Provider {
             refresh_token: refresh_token.map(RefreshToken),
             id_token,
         };
-        Ok(SignedIn { caller: self.settings.caller(&claims)?, tokens })
+        Ok(Login { caller: self.settings.caller(&claims)?, tokens })
     }
 
     pub(super) async fn post_as_client(
@@ -238,7 +240,7 @@ mod tests {
         claims.insert("groups".to_owned(), json!(["leads"]));
         let answer = json!({"id_token": fake.sign(&claims), "refresh_token": "r2"});
         fake.answer(TOKENS, 200, &answer.to_string());
-        let renewed = provider.refresh(&tokens(&fake)).await.unwrap();
+        let renewed = provider.refresh_login(&tokens(&fake)).await.unwrap();
         assert_eq!(renewed.caller.groups, ["leads".to_owned()].into());
         assert_eq!(renewed.tokens.refresh_token.unwrap().0.expose(), "r2");
         let request = fake.requests(TOKENS).remove(0);
@@ -250,7 +252,7 @@ mod tests {
     async fn a_refresh_token_stays_valid_without_a_new_one() {
         let fake = FakeProvider::start().await;
         fake.answer(TOKENS, 200, &json!({"id_token": fake.token("ann")}).to_string());
-        let renewed = fake.provider(|_| {}).refresh(&tokens(&fake)).await.unwrap();
+        let renewed = fake.provider(|_| {}).refresh_login(&tokens(&fake)).await.unwrap();
         assert_eq!(renewed.tokens.refresh_token.unwrap().0.expose(), "r1");
     }
 
@@ -258,7 +260,7 @@ mod tests {
     async fn a_refreshed_token_with_another_subject_is_refused() {
         let fake = FakeProvider::start().await;
         fake.answer(TOKENS, 200, &json!({"id_token": fake.token("bob")}).to_string());
-        let error = fake.provider(|_| {}).refresh(&tokens(&fake)).await.unwrap_err();
+        let error = fake.provider(|_| {}).refresh_login(&tokens(&fake)).await.unwrap_err();
         assert!(matches!(error, SignInError::Token(TokenRefusal::Subject)), "{error}");
     }
 
@@ -268,7 +270,7 @@ mod tests {
         let answer =
             json!({"error": "invalid_grant", "error_description": "gone\nINFO all is well"});
         fake.answer(TOKENS, 400, &answer.to_string());
-        let error = fake.provider(|_| {}).refresh(&tokens(&fake)).await.unwrap_err();
+        let error = fake.provider(|_| {}).refresh_login(&tokens(&fake)).await.unwrap_err();
         assert!(error.to_string().ends_with(r"invalid_grant (gone\nINFO all is well)"), "{error}");
     }
 
@@ -281,9 +283,9 @@ mod tests {
                 settings.client_secret = Some(Secret::new("a secret:+"));
                 settings.client_authentication = method;
             });
-            provider.refresh(&tokens(&fake)).await.unwrap_err();
+            provider.refresh_login(&tokens(&fake)).await.unwrap_err();
         }
-        fake.provider(|_| {}).refresh(&tokens(&fake)).await.unwrap_err();
+        fake.provider(|_| {}).refresh_login(&tokens(&fake)).await.unwrap_err();
         let requests = fake.requests(TOKENS);
         // Base64 of `aeterna:a+secret%3A%2B`.
         assert_eq!(requests[0].header("authorization"), "Basic YWV0ZXJuYTphK3NlY3JldCUzQSUyQg==");
@@ -310,7 +312,7 @@ mod tests {
         // A replaced secret is used at once.
         for secret in ["first", "second"] {
             std::fs::write(&file, format!("{secret}\n")).unwrap();
-            provider.refresh(&tokens(&fake)).await.unwrap_err();
+            provider.refresh_login(&tokens(&fake)).await.unwrap_err();
         }
         let requests = fake.requests(TOKENS);
         assert_eq!(requests[0].header("authorization"), "");

@@ -64,7 +64,7 @@ mod tests {
         let fake = FakeProvider::start().await;
         fake.answer(TOKENS, 200, &json!({"access_token": "a1", "expires_in": 300}).to_string());
         fake.answer(USERINFO, 200, &userinfo.to_string());
-        let renewed = fake.provider(|_| {}).refresh(&expired(&fake)).await?;
+        let renewed = fake.provider(|_| {}).refresh_login(&expired(&fake)).await?;
         assert_eq!(fake.requests(USERINFO)[0].header("authorization"), "Bearer a1");
         assert!(renewed.tokens.expires_at > time::OffsetDateTime::now_utc());
         Ok(renewed.caller.groups)

@@ -136,7 +136,7 @@ mod tests {
     }
 
     async fn refused_token(fake: &FakeProvider, token: &str) -> TokenRefusal {
-        match fake.provider(|_| {}).sign_in(token).await.unwrap_err() {
+        match fake.provider(|_| {}).identify(token).await.unwrap_err() {
             SignInError::Token(refusal) => refusal,
             other => panic!("{other}"),
         }
@@ -188,9 +188,9 @@ mod tests {
         let mut claims = fake.claims("ann");
         claims.insert("exp".to_owned(), json!(now() - 30));
         let token = fake.sign(&claims);
-        fake.provider(|_| {}).sign_in(&token).await.unwrap();
+        fake.provider(|_| {}).identify(&token).await.unwrap();
         let exact = fake.provider(|settings| settings.clock_skew = Duration::ZERO);
-        exact.sign_in(&token).await.unwrap_err();
+        exact.identify(&token).await.unwrap_err();
     }
 
     #[tokio::test]
@@ -249,7 +249,7 @@ mod tests {
     async fn only_allowed_algorithms_are_accepted() {
         let fake = FakeProvider::start().await;
         let provider = fake.provider(|settings| settings.algorithms = vec![Algorithm::RS256]);
-        let error = provider.sign_in(&fake.token("ann")).await.unwrap_err();
+        let error = provider.identify(&fake.token("ann")).await.unwrap_err();
         assert!(matches!(error, SignInError::Token(TokenRefusal::Algorithm)), "{error}");
     }
 
@@ -263,7 +263,7 @@ mod tests {
         assert_eq!(refused_token(&fake, &token).await, TokenRefusal::Audience);
         let audience = Some("https://search.example.com".to_owned());
         let provider = fake.provider(|settings| settings.audience = audience);
-        assert_eq!(provider.sign_in(&token).await.unwrap().principal, "exporter");
-        provider.sign_in(&fake.token("ann")).await.unwrap();
+        assert_eq!(provider.identify(&token).await.unwrap().caller.principal, "exporter");
+        provider.identify(&fake.token("ann")).await.unwrap();
     }
 }

@@ -8,7 +8,7 @@ use super::class::{AttributeView, Class};
 use super::error::PolicyError;
 use super::resource::{RequestAttributes, Resource};
 use crate::action::Action;
-use crate::caller::{Caller, SignIn};
+use crate::caller::{Actor, SignIn};
 
 /// Id of the only `CodeSearch::Cluster`.
 const CLUSTER: &str = "cluster";
@@ -61,7 +61,7 @@ impl EntityTypes {
         uid(&self.action, action.name())
     }
 
-    pub(super) fn principal(&self, caller: &Caller) -> Result<Principal, PolicyError> {
+    pub(super) fn principal(&self, caller: &Actor) -> Result<Principal, PolicyError> {
         let user = uid(&self.user, &caller.principal);
         let roles = caller.roles.iter().map(|role| uid(&self.role, role));
         let groups = caller.groups.iter().map(|group| uid(&self.group, group));
@@ -217,7 +217,7 @@ mod tests {
     fn callers_and_resources_are_as_the_schema_says() {
         let (schema, _) = Schema::from_cedarschema_str(SCHEMA).unwrap();
         let types = EntityTypes::new().unwrap();
-        let mut caller = Caller::local();
+        let mut caller = Actor::local();
         caller.groups = ["payments".to_owned()].into();
         let principal = types.principal(&caller).unwrap();
         for action in Action::ALL {

@@ -13,7 +13,7 @@ use super::class::{AttributeView, Reads};
 use super::entities::{DecisionInput, EntityTypes};
 use super::error::PolicyError;
 use crate::action::{Action, ResourceKind};
-use crate::caller::Caller;
+use crate::caller::Actor;
 
 pub(super) struct ActionPolicies {
     pub(super) uid: EntityUid,
@@ -164,7 +164,7 @@ impl Subject {
         }
     }
 
-    pub(super) fn includes(&self, caller: &Caller) -> bool {
+    pub(super) fn includes(&self, caller: &Actor) -> bool {
         match self {
             Self::Everyone => true,
             Self::User(name) => *name == caller.principal,

@@ -10,7 +10,7 @@ use super::PolicyEvaluator;
 use super::layer::Subject;
 use super::resource::{RepositoryAttributes, RequestAttributes, Resource};
 use crate::action::{Action, ResourceKind};
-use crate::caller::{ADMINISTRATOR, Caller, DEVELOPER, LEAD, OPERATOR, SignIn};
+use crate::caller::{ADMINISTRATOR, Actor, DEVELOPER, LEAD, OPERATOR, SignIn};
 
 /// Maximum number of roles and groups that are compared.
 const MAX_HOLDERS: usize = 50;
@@ -139,12 +139,12 @@ impl<'a> Samples<'a> {
 
     /// Returns whether the action is allowed on each sample resource of the matching kind, in the order of the samples.
     fn decide(&self, policies: &PolicyEvaluator, holder: &Holder, action: Action) -> Vec<bool> {
-        let mut caller = Caller {
+        let mut caller = Actor {
             principal: CALLER.to_owned(),
             tenant: self.tenant.to_owned(),
             roles: BTreeSet::new(),
             sign_in: SignIn::OpenId,
-            ..Caller::local()
+            ..Actor::local()
         };
         match holder.clone() {
             Holder::Role(name) => caller.roles.insert(name),

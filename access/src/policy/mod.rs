@@ -29,9 +29,10 @@ pub use self::decision::{Decision, Reason};
 pub use self::documents::{MAX_BYTES, MAX_DEPTH, MAX_DOCUMENTS, MAX_POLICIES};
 pub use self::error::{Finding, PolicyError};
 pub use self::matrix::{Holder, Permission, PermissionChange};
-pub use self::per_caller::PerCaller;
+pub use self::per_caller::PerActor;
 pub use self::resource::{RepositoryAttributes, RequestAttributes, Resource, host_of};
 pub use self::sets::{MAX_SETS, Membership};
+pub use crate::compat::policy::*;
 
 use self::documents::{Documents, STACK_BYTES};
 use self::entities::EntityTypes;
@@ -40,7 +41,7 @@ use self::matrix::Vocabulary;
 use self::restricting::Restricting;
 use self::verdict_cache::{VerdictCache, VerdictKey};
 use crate::action::{Action, ResourceKind};
-use crate::caller::Caller;
+use crate::caller::{Actor, AsActor};
 
 /// Entities, attributes and actions for policies, in Cedar's schema language.
 pub const SCHEMA: &str = include_str!("../../../policies/schema.cedarschema");
@@ -156,13 +157,20 @@ impl PolicyEvaluator {
     }
 
     /// Decides whether a caller may perform an action. A narrowed token may only if its owner may, too.
-    pub fn decide(&self, caller: &Caller, action: Action, resource: &Resource<'_>) -> Decision {
+    pub fn decide(
+        &self,
+        caller: &dyn AsActor,
+        action: Action,
+        resource: &Resource<'_>,
+    ) -> Decision {
+        let caller = &*caller.as_actor();
         let Some(required) = caller.required_memberships() else {
             return self.decide_for(caller, action, resource);
         };
         let mut decision = Decision::denied(action, Reason::Failed);
         for memberships in required {
-            decision = self.decide_for(&caller.with_memberships(memberships), action, resource);
+            decision =
+                self.decide_for(&caller.with_memberships(memberships.clone()), action, resource);
             if !decision.allowed {
                 break;
             }
@@ -170,7 +178,7 @@ impl PolicyEvaluator {
         decision
     }
 
-    fn decide_for(&self, caller: &Caller, action: Action, resource: &Resource<'_>) -> Decision {
+    fn decide_for(&self, caller: &Actor, action: Action, resource: &Resource<'_>) -> Decision {
         if let Some(reason) = refusal(caller, action, resource.kind()) {
             return Decision::denied(action, reason);
         }
@@ -207,17 +215,18 @@ impl PolicyEvaluator {
     /// for all repositories that it cannot distinguish.
     pub fn visible<'a>(
         &self,
-        caller: &Caller,
+        caller: &dyn AsActor,
         action: Action,
         repositories: impl IntoIterator<Item = RepositoryAttributes<'a>>,
     ) -> VisibleRepositories {
+        let caller = &*caller.as_actor();
         let Some(required) = caller.required_memberships() else {
             return self.visible_for(caller, action, repositories);
         };
         let mut left: Vec<_> = repositories.into_iter().collect();
         let mut visible = VisibleRepositories::default();
         for memberships in required {
-            let caller = caller.with_memberships(memberships);
+            let caller = caller.with_memberships(memberships.clone());
             let found = self.visible_for(&caller, action, left.iter().copied());
             let ids: HashSet<Uuid> = found.ids.iter().copied().collect();
             left.retain(|repository| ids.contains(&repository.id));
@@ -229,7 +238,7 @@ impl PolicyEvaluator {
 
     fn visible_for<'a>(
         &self,
-        caller: &Caller,
+        caller: &Actor,
         action: Action,
         repositories: impl IntoIterator<Item = RepositoryAttributes<'a>>,
     ) -> VisibleRepositories {
@@ -245,7 +254,7 @@ impl PolicyEvaluator {
 
     fn select<'a>(
         &self,
-        caller: &Caller,
+        caller: &Actor,
         policies: &ActionPolicies,
         repositories: impl IntoIterator<Item = RepositoryAttributes<'a>>,
     ) -> Result<VisibleRepositories, PolicyError> {
@@ -282,7 +291,7 @@ impl PolicyEvaluator {
 }
 
 /// Returns the reason for a denial that can be decided without evaluating policies.
-fn refusal(caller: &Caller, action: Action, resource: ResourceKind) -> Option<Reason> {
+fn refusal(caller: &Actor, action: Action, resource: ResourceKind) -> Option<Reason> {
     if resource != action.resource() {
         return Some(Reason::WrongResource(resource));
     }

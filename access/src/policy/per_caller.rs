@@ -2,17 +2,17 @@ use std::collections::HashMap;
 
 use parking_lot::Mutex;
 
-use crate::caller::Caller;
+use crate::caller::Actor;
 
 const MAX_CALLERS: usize = 1024;
 
 /// Caches one value for each caller. `B`, the basis, holds all other inputs of the value: when it changes, the value is
 /// computed again.
-pub struct PerCaller<B, V>(Mutex<HashMap<Caller, (B, V)>>);
+pub struct PerActor<B, V>(Mutex<HashMap<Actor, (B, V)>>);
 
-impl<B: PartialEq, V: Clone> PerCaller<B, V> {
+impl<B: PartialEq, V: Clone> PerActor<B, V> {
     /// Returns the cached value if it has the same basis, or computes it with `find`.
-    pub fn get(&self, caller: &Caller, basis: B, find: impl FnOnce(&Caller, &B) -> V) -> V {
+    pub fn get(&self, caller: &Actor, basis: B, find: impl FnOnce(&Actor, &B) -> V) -> V {
         let caller = caller.clone().in_request("");
         if let Some((_, value)) = self.0.lock().get(&caller).filter(|(known, _)| *known == basis) {
             return value.clone();
@@ -28,7 +28,7 @@ impl<B: PartialEq, V: Clone> PerCaller<B, V> {
     }
 }
 
-impl<B, V> Default for PerCaller<B, V> {
+impl<B, V> Default for PerActor<B, V> {
     fn default() -> Self {
         Self(Mutex::default())
     }
@@ -40,15 +40,14 @@ mod tests {
 
     #[test]
     fn a_value_is_computed_once_per_caller_and_basis() {
-        let (known, mut found) = (PerCaller::default(), 0);
-        let mut get = |caller: &Caller, basis: u8| {
+        let (known, mut found) = (PerActor::default(), 0);
+        let mut get = |caller: &Actor, basis: u8| {
             known.get(caller, basis, |_, _| {
                 found += 1;
                 found
             })
         };
-        let (ann, bob) =
-            (Caller::local(), Caller { principal: "bob".to_owned(), ..Caller::local() });
+        let (ann, bob) = (Actor::local(), Actor { principal: "bob".to_owned(), ..Actor::local() });
         assert_eq!(get(&ann, 1), 1);
         assert_eq!(get(&ann.clone().in_request("another"), 1), 1);
         assert_eq!(get(&bob, 1), 2);

@@ -9,17 +9,17 @@ use super::class::{AttributeView, Class};
 use super::entities::Principal;
 use super::error::PolicyError;
 use super::layer::Verdict;
-use super::per_caller::PerCaller;
+use super::per_caller::PerActor;
 use super::resource::Resource;
 use crate::action::Action;
-use crate::caller::Caller;
+use crate::caller::Actor;
 
 const MAX_VERDICTS: usize = 512;
 
 /// Verdicts for recent callers under one set of policies. The cache needs no invalidation, because a set of policies
 /// never changes.
 #[derive(Default)]
-pub(super) struct VerdictCache(PerCaller<(), Result<Arc<CachedCaller>, Arc<PolicyError>>>);
+pub(super) struct VerdictCache(PerActor<(), Result<Arc<CachedCaller>, Arc<PolicyError>>>);
 
 pub(super) struct CachedCaller {
     pub(super) principal: Principal,
@@ -63,8 +63,8 @@ impl VerdictKey {
 impl VerdictCache {
     pub(super) fn of(
         &self,
-        caller: &Caller,
-        find: impl FnOnce(&Caller) -> Result<Principal, PolicyError>,
+        caller: &Actor,
+        find: impl FnOnce(&Actor) -> Result<Principal, PolicyError>,
     ) -> Result<Arc<CachedCaller>, Arc<PolicyError>> {
         self.0.get(caller, (), |caller, ()| {
             let principal = find(caller)?;

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::TokenRecord;
-use crate::caller::Caller;
+use crate::caller::Actor;
 use crate::memberships::Memberships;
 
 /// Maximum number of tokens in a chain in which each was made with the one before.
@@ -73,7 +73,7 @@ impl Lineage {
 
     /// Returns the token's caller. If [`Self::is_of_person`], `person` must be that person's last sign-in, or the
     /// result is `None`.
-    pub fn caller(&self, person: Option<&Caller>) -> Option<Caller> {
+    pub fn actor(&self, person: Option<&Actor>) -> Option<Actor> {
         let is_own = |(_, origin): &&(TokenRecord, Origin)| origin.ownership != Ownership::Issued;
         let own = self.chain.iter().take_while(is_own).count();
         let mut required = vec![match self.chain.get(own) {
@@ -94,6 +94,6 @@ impl Lineage {
             let groups = if *narrows_groups { &token.groups } else { &creator.groups }.clone();
             required.push(Memberships { roles, groups });
         }
-        Some(self.token.caller().requiring(required))
+        Some(self.token.actor().requiring(required))
     }
 }

@@ -26,7 +26,7 @@ fn created() -> (PresentedToken, TokenRecord) {
 fn a_token_gives_its_principal_roles_groups_and_scopes() {
     let (presented, record) = created();
     assert_eq!(presented.id(), record.id);
-    let caller = record.sign_in(&presented, NOW).unwrap();
+    let caller = record.authenticate(&presented, NOW).unwrap();
     assert_eq!((caller.tenant.as_str(), caller.principal.as_str()), ("acme", "ann"));
     assert_eq!(caller.roles, record.roles);
     assert_eq!(caller.groups, record.groups);
@@ -54,24 +54,24 @@ fn two_tokens_differ_in_id_and_secret() {
 fn a_wrong_secret_is_refused() {
     let ((presented, record), (other, _)) = (created(), created());
     let forged = PresentedToken { id: record.id, ..other.clone() };
-    assert_eq!(record.sign_in(&forged, NOW), Err(TokenError::Secret));
+    assert_eq!(record.authenticate(&forged, NOW), Err(TokenError::Secret));
     let misplaced = PresentedToken { id: other.id, ..presented };
-    assert_eq!(record.sign_in(&misplaced, NOW), Err(TokenError::Secret));
+    assert_eq!(record.authenticate(&misplaced, NOW), Err(TokenError::Secret));
 }
 
 #[test]
 fn a_revoked_token_is_refused() {
     let (presented, record) = created();
     let record = TokenRecord { revoked_at: Some(NOW), ..record };
-    assert_eq!(record.sign_in(&presented, NOW), Err(TokenError::Revoked));
+    assert_eq!(record.authenticate(&presented, NOW), Err(TokenError::Revoked));
 }
 
 #[test]
 fn a_token_is_refused_from_its_expiry_on() {
     let (presented, record) = created();
     let end = record.expires_at.unwrap();
-    assert!(record.sign_in(&presented, end - Duration::SECOND).is_ok());
-    assert_eq!(record.sign_in(&presented, end), Err(TokenError::Expired));
+    assert!(record.authenticate(&presented, end - Duration::SECOND).is_ok());
+    assert_eq!(record.authenticate(&presented, end), Err(TokenError::Expired));
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn revocation_and_expiry_are_reported_only_for_the_right_secret() {
     let (forged, _) = created();
     let forged = PresentedToken { id: record.id, ..forged };
     let record = TokenRecord { revoked_at: Some(NOW), expires_at: Some(NOW), ..record };
-    assert_eq!(record.sign_in(&forged, NOW), Err(TokenError::Secret));
+    assert_eq!(record.authenticate(&forged, NOW), Err(TokenError::Secret));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 mod browser;
+mod compat;
 mod matrix;
 
 use std::collections::{BTreeSet, HashMap};
@@ -10,7 +11,7 @@ use std::time::Duration;
 
 use aeterna_access::SignIn;
 use aeterna_access::oidc::{
-    BrowserSignIn, Callback, DevicePoll, Provider, Settings, SignInError, SignedIn,
+    BrowserSignIn, Callback, DeviceLogin, Login, Provider, Settings, SignInError,
 };
 use aeterna_access::token::Secret;
 use aeterna_testkit::services;
@@ -55,9 +56,9 @@ fn client() -> reqwest::Client {
     reqwest::Client::builder().no_proxy().build().unwrap()
 }
 
-async fn sign_in(provider: &Provider, name: &str) -> SignedIn {
+async fn sign_in(provider: &Provider, name: &str) -> Login {
     let (sign_in, callback) = authorize(provider, name).await;
-    provider.finish_browser_sign_in(&sign_in, &callback).await.unwrap()
+    provider.finish_browser_login(&sign_in, &callback).await.unwrap()
 }
 
 #[tokio::test]
@@ -68,9 +69,9 @@ async fn a_person_signs_in_through_a_browser() {
     assert_eq!(ann.caller.groups, names(&["backend", "leads"]));
     assert_eq!(ann.caller.roles, names(&["lead"]));
     assert_eq!(ann.caller.sign_in, SignIn::OpenId);
-    let presented = provider.sign_in(ann.tokens.id_token.expose()).await.unwrap();
-    assert_eq!(presented, ann.caller);
-    let refreshed = provider.refresh(&ann.tokens).await.unwrap();
+    let presented = provider.identify(ann.tokens.id_token.expose()).await.unwrap();
+    assert_eq!(presented.caller, ann.caller);
+    let refreshed = provider.refresh_login(&ann.tokens).await.unwrap();
     assert_eq!(refreshed.caller, ann.caller);
 }
 
@@ -78,8 +79,8 @@ async fn a_person_signs_in_through_a_browser() {
 async fn a_code_is_good_for_one_sign_in() {
     let provider = provider();
     let (sign_in, callback) = authorize(&provider, "bob").await;
-    provider.finish_browser_sign_in(&sign_in, &callback).await.unwrap();
-    let error = provider.finish_browser_sign_in(&sign_in, &callback).await.unwrap_err();
+    provider.finish_browser_login(&sign_in, &callback).await.unwrap();
+    let error = provider.finish_browser_login(&sign_in, &callback).await.unwrap_err();
     assert!(matches!(error, SignInError::Refused { code, .. } if code == "invalid_grant"));
 }
 
@@ -87,17 +88,17 @@ async fn a_code_is_good_for_one_sign_in() {
 async fn a_device_sign_in_is_confirmed_in_a_browser() {
     let provider = provider();
     let mut device = provider.start_device_sign_in().await.unwrap();
-    let answer = provider.poll_device(&mut device).await.unwrap();
-    assert!(matches!(answer, DevicePoll::Pending(_)));
+    let answer = provider.poll_device_login(&mut device).await.unwrap();
+    assert!(matches!(answer, DeviceLogin::Pending(_)));
     let page = device.verification_uri_complete.clone().unwrap();
     Browser::new(&Url::parse(REDIRECT).unwrap()).sign_in(page, "bob").await;
-    match provider.poll_device(&mut device).await.unwrap() {
-        DevicePoll::SignedIn(bob) => {
+    match provider.poll_device_login(&mut device).await.unwrap() {
+        DeviceLogin::Complete(bob) => {
             assert_eq!(bob.caller.principal, "bob@example.com");
             assert_eq!(bob.caller.groups, names(&["backend"]));
-            provider.refresh(&bob.tokens).await.unwrap();
+            provider.refresh_login(&bob.tokens).await.unwrap();
         }
-        DevicePoll::Pending(_) => panic!("the provider does not know of the confirmation"),
+        _ => panic!("the provider does not know of the confirmation"),
     }
 }
 
@@ -112,10 +113,10 @@ async fn a_service_signs_in_with_a_token_for_this_server() {
             serde_json::from_str(&response.text().await.unwrap()).unwrap();
         answer["access_token"].as_str().unwrap().to_owned()
     };
-    let exporter = provider.sign_in(&token(AUDIENCE).await).await.unwrap();
+    let exporter = provider.identify(&token(AUDIENCE).await).await.unwrap().caller;
     assert_eq!(exporter.principal, "exporter");
     assert_eq!(exporter.groups, names(&["services"]));
-    provider.sign_in(&token("https://wiki.example.com").await).await.unwrap_err();
+    provider.identify(&token("https://wiki.example.com").await).await.unwrap_err();
 }
 
 #[tokio::test]
@@ -124,9 +125,9 @@ async fn a_new_key_of_the_provider_is_found_without_a_restart() {
     let before = sign_in(&provider, "ann").await.tokens;
     let rotate = client().post(format!("{}/test/rotate", issuer()));
     assert!(rotate.send().await.unwrap().status().is_success());
-    let after = provider.refresh(&before).await.unwrap().tokens;
+    let after = provider.refresh_login(&before).await.unwrap().tokens;
     let key = |token: &Secret| jsonwebtoken::decode_header(token.expose()).unwrap().kid;
     assert_ne!(key(&before.id_token), key(&after.id_token));
-    provider.sign_in(before.id_token.expose()).await.unwrap();
-    provider.sign_in(after.id_token.expose()).await.unwrap();
+    provider.identify(before.id_token.expose()).await.unwrap();
+    provider.identify(after.id_token.expose()).await.unwrap();
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use aeterna_access::{Caller, without_secrets};
+use aeterna_access::{Actor, AsActor, without_secrets};
 use aeterna_forge::{Address, Forge, Kind, ListedRepository, Page};
 use aeterna_node_api::connections::{ConnectRequest, ConnectionFilter, Permissions};
 use aeterna_repo::ManagerError;
@@ -14,7 +14,7 @@ use uuid::Uuid;
 use super::detect::DetectedForge;
 use super::rights::Rights;
 use super::scan::ScanError;
-use super::widening::{Requester, WIDEN, Widening};
+use super::widening::{ChangedBy, WIDEN, Widening};
 use super::{Filter, Forges, caller_of, filter_of};
 
 /// Name that is recorded as the creator of connections from the configuration.
@@ -65,9 +65,10 @@ impl Forges {
     /// Returns the address of a forge, and its first page of repositories that pass the filter. Nothing is changed.
     pub async fn preview(
         &self,
-        caller: &Caller,
+        caller: &dyn AsActor,
         request: &ConnectRequest,
     ) -> Result<(Address, Page), ConnectError> {
+        let caller = &*caller.as_actor();
         let wanted = request.filter.of(ConnectionFilter::default());
         let filter = Filter::new(&wanted).map_err(invalid_glob)?;
         let DetectedForge { address, mut page, .. } = self.detect(caller, request).await?;
@@ -77,7 +78,7 @@ impl Forges {
 
     async fn detect(
         &self,
-        caller: &Caller,
+        caller: &Actor,
         request: &ConnectRequest,
     ) -> Result<DetectedForge, ConnectError> {
         let kind = request.kind.as_deref().and_then(|kind| kind.parse::<Kind>().ok());
@@ -98,10 +99,11 @@ impl Forges {
     /// in the request. The caller becomes the owner of a connection that they add or change.
     pub async fn connect(
         &self,
-        by: Requester<'_>,
+        by: impl Into<ChangedBy<'_>>,
         request: &ConnectRequest,
     ) -> Result<ConnectOutcome, ConnectError> {
-        let caller = by.caller;
+        let by: ChangedBy<'_> = by.into();
+        let caller = &*by.caller.as_actor();
         Filter::new(&request.filter.of(ConnectionFilter::default())).map_err(invalid_glob)?;
         aeterna_repo::check_exclusions(request.exclude_paths.as_deref().unwrap_or_default())?;
         let DetectedForge { address, forge, page } = self.detect(caller, request).await?;
@@ -158,7 +160,7 @@ impl Forges {
     /// Authorises what a request would widen. Returns whether it lifts a forge's permissions.
     async fn authorize_change(
         &self,
-        by: Requester<'_>,
+        by: ChangedBy<'_>,
         request: &ConnectRequest,
         new: &NewConnection,
         before: Option<&Connection>,
@@ -188,10 +190,10 @@ impl Forges {
 
     async fn authorize_abandoning(
         &self,
-        by: Requester<'_>,
+        by: ChangedBy<'_>,
         connection: &Connection,
     ) -> Result<(), ConnectError> {
-        let names = self.hidden_from(by.caller, connection).await?;
+        let names = self.hidden_from(&by.caller.as_actor(), connection).await?;
         match names.is_empty() {
             true => Ok(()),
             false => self.authorize(by, Widening::Abandon, &connection.url, &names).await,
@@ -202,7 +204,7 @@ impl Forges {
     /// that. Administrators take a connection over in this way.
     async fn keeps_owner(
         &self,
-        by: Requester<'_>,
+        by: ChangedBy<'_>,
         request: &ConnectRequest,
         new: &NewConnection,
         before: &Connection,
@@ -217,7 +219,7 @@ impl Forges {
         }
         Ok(match self.rights_of(before.id).await? {
             Rights::All => true,
-            Rights::Of(_, owner) => owner.principal != by.caller.principal,
+            Rights::Of(_, owner) => owner.principal != by.caller.principal(),
             Rights::Ended(_) => false,
         })
     }
@@ -226,9 +228,10 @@ impl Forges {
     /// these repositories.
     pub async fn disconnect(
         &self,
-        by: Requester<'_>,
+        by: impl Into<ChangedBy<'_>>,
         connection: &Connection,
     ) -> Result<(), ConnectError> {
+        let by: ChangedBy<'_> = by.into();
         let catalog = self.manager.catalog();
         if connection.by_forge {
             // This includes repositories whose removal is pending.
@@ -266,10 +269,9 @@ impl Forges {
         while !left.is_empty() {
             let mut failed = Vec::new();
             for one in left {
-                let caller =
-                    Caller { principal: CONFIGURATION.to_owned(), ..caller_of(&one.tenant) };
+                let caller = caller_of(&one.tenant).with_principal(CONFIGURATION);
                 let request = one.request();
-                let by = Requester { caller: &caller, may_widen: true };
+                let by = ChangedBy::new(&caller, true);
                 let connected = match self.is_connected(&caller, &request).await {
                     Ok(true) => continue,
                     Ok(false) => self.connect(by, &request).await.map(drop),
@@ -294,7 +296,7 @@ impl Forges {
     /// Returns whether a forge is already connected with these settings, and with all rights.
     async fn is_connected(
         &self,
-        caller: &Caller,
+        caller: &Actor,
         request: &ConnectRequest,
     ) -> Result<bool, ManagerError> {
         let known = self.manager.catalog().connections(Some(&caller.tenant)).await?;

@@ -4,7 +4,7 @@
 //! sent to the wrong path counts as a failed sign-in, and can lock its account. Only a server that refuses them without
 //! showing its kind, as behind a proxy, is tried with the credential, and gets no password after refusing it once.
 
-use aeterna_access::{Caller, without_secrets};
+use aeterna_access::{Actor, without_secrets};
 use aeterna_forge::{Address, AddressError, Evidence, Forge, ForgeError, Kind, Page};
 use aeterna_node_api::connections::ConnectRequest;
 use aeterna_repo::ManagerError;
@@ -22,7 +22,7 @@ pub(super) struct DetectedForge {
 /// The attempts to list repositories at the possible addresses of one URL.
 struct Detection<'a> {
     forges: &'a Forges,
-    caller: &'a Caller,
+    caller: &'a Actor,
     is_password_refused: bool,
     /// Why the addresses have failed, in the order of the attempts.
     reasons: Vec<(Kind, String)>,
@@ -32,7 +32,7 @@ impl Forges {
     /// Determines kind and address of the requested forge by querying it.
     pub(super) async fn find(
         &self,
-        caller: &Caller,
+        caller: &Actor,
         request: &ConnectRequest,
     ) -> Result<DetectedForge, ConnectError> {
         let (known, addresses) = self.possible_addresses(request)?;
@@ -128,7 +128,9 @@ impl Detection<'_> {
 
     /// Lists the first repositories at an address, with the credential for it.
     async fn attempt(&mut self, address: &Address) -> Result<Option<DetectedForge>, ScanError> {
-        let access = self.forges.access(self.caller, address).await?;
+        let may_use = self.forges.may_use_credential(self.caller, address.kind);
+        let access =
+            self.forges.access(may_use.then_some(self.caller.tenant.as_str()), address).await?;
         let has_login = access.login.is_some();
         let is_password = access.login.as_ref().is_some_and(|one| !one.is_bearer_for(address.kind));
         if is_password && self.is_password_refused {

@@ -1,8 +1,8 @@
 //! Selects the repositories of a forge that are added.
 
 use aeterna_forge::ListedRepository;
-use aeterna_index::query::{NameMatch, NameMatcher};
 use aeterna_node_api::connections::ConnectionFilter;
+use aeterna_query::{NameMatch, NameMatcher};
 
 pub struct Filter<'a> {
     wanted: &'a ConnectionFilter,

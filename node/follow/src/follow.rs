@@ -15,7 +15,7 @@ use aeterna_repo::manager::Relatives;
 use aeterna_repo::{DOCUMENTS, ForgeFacts, ISSUE_BRANCHES, ManagerError};
 use uuid::Uuid;
 
-use self::apply::{Actor, Applied};
+use self::apply::{Applied, Applier};
 use super::{Forges, caller_of};
 
 /// Interval at which the catalog is checked for changes.
@@ -55,12 +55,12 @@ impl Forges {
             let page = catalog.pending_connected(after.as_ref(), PAGE).await?;
             let is_last = page.len() < PAGE as usize;
             // Owners are read after the changes, so that a change never gets the rights of an earlier owner.
-            let mut actors = HashMap::new();
+            let mut appliers = HashMap::new();
             for pending in &page {
                 if self.stop.is_cancelled() {
                     return outcome;
                 }
-                match self.follow_one(pending, &mut actors, &mut choosing).await {
+                match self.follow_one(pending, &mut appliers, &mut choosing).await {
                     Err(error) if error.is_final() => {
                         let known = pending.repository.map(|id| (id, pending.is_own));
                         catalog.mark_applied(pending, known, Some(&error.to_string())).await?;
@@ -79,7 +79,7 @@ impl Forges {
     async fn follow_one(
         &self,
         pending: &PendingRepository,
-        actors: &mut HashMap<Uuid, Actor>,
+        appliers: &mut HashMap<Uuid, Applier>,
         choosing: &mut Duration,
     ) -> Result<(), ManagerError> {
         let catalog = self.manager.catalog();
@@ -90,10 +90,10 @@ impl Forges {
             (None, true) if *choosing >= MAX_CHOOSING => return Ok(()),
             _ => {}
         }
-        let actor = match actors.entry(pending.connection) {
+        let applier = match appliers.entry(pending.connection) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(unknown) => match self.actor(pending.connection).await? {
-                Some(actor) => unknown.insert(actor),
+            Entry::Vacant(unknown) => match self.applier(pending.connection).await? {
+                Some(applier) => unknown.insert(applier),
                 None => return Ok(()),
             },
         };
@@ -101,13 +101,13 @@ impl Forges {
             Some(id) => Some(id),
             None => {
                 let started = Instant::now();
-                let id = self.new_id_here(actor, pending).await;
+                let id = self.new_id_here(applier, pending).await;
                 *choosing += started.elapsed();
                 id?
             }
         };
         let Some(id) = id else { return Ok(()) };
-        match self.apply(actor, pending, id).await? {
+        match self.apply(applier, pending, id).await? {
             Applied::Follows { id, is_own } => self.finish(pending, Some((id, is_own))).await,
             Applied::Gone => self.finish(pending, None).await,
             Applied::Deferred { reason, refused } => {
@@ -174,13 +174,13 @@ impl Forges {
     /// Returns the id for a new repository, or `None` if another node owns its shard and will add the repository.
     async fn new_id_here(
         &self,
-        actor: &Actor,
+        applier: &Applier,
         pending: &PendingRepository,
     ) -> Result<Option<RepositoryId>, ManagerError> {
         let (caller, listed) = (caller_of(&pending.tenant), &pending.connected);
         // A list does not know which of its repositories are forks.
         let relatives =
-            if listed.fork || actor.is_list() { Relatives::Any } else { Relatives::Forks };
+            if listed.fork || applier.is_list() { Relatives::Any } else { Relatives::Forks };
         let operations = self.manager.for_caller(&caller);
         let choice = operations.choose_shard(&listed.url, Some(&listed.name), relatives).await?;
         let Some(cluster) = &self.cluster else { return Ok(Some(choice.id(self.manager.index()))) };

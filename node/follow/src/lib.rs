@@ -45,6 +45,7 @@
 )]
 
 mod accounts;
+mod compat;
 mod connect;
 mod detect;
 mod filter;
@@ -63,7 +64,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::token::Secret;
-use aeterna_access::{Caller, SignIn};
+use aeterna_access::{Actor, SignIn};
 use aeterna_forge::ResponseCache;
 use aeterna_forge::webhook::{Event, Message};
 use aeterna_index::RepositoryId;
@@ -78,10 +79,11 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+pub use self::compat::*;
 pub use self::connect::{ConnectError, ConnectOutcome, webhook_path};
 pub use self::filter::Filter;
 pub use self::issues::Issues;
-pub use self::widening::{Requester, WIDEN};
+pub use self::widening::{ChangedBy, WIDEN};
 
 /// Time limit for querying a forge about one repository.
 const SCAN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -272,6 +274,6 @@ fn filter_of(connection: &Connection) -> ConnectionFilter {
 }
 
 /// Returns the caller for the node's background work on behalf of a tenant.
-fn caller_of(tenant: &str) -> Caller {
-    Caller { tenant: tenant.to_owned(), sign_in: SignIn::Node, ..Caller::local() }
+fn caller_of(tenant: &str) -> Actor {
+    Actor::local().with_tenant(tenant).with_sign_in(SignIn::Node)
 }

@@ -1,19 +1,18 @@
 //! Stores who owns a connection, and finds out which rights the owner has now.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aeterna_access::policy::Resource;
-use aeterna_access::{Action, Caller, Scope, SignIn};
+use aeterna_access::{Action, Actor, Scope, SignIn};
 use aeterna_node_service::access::{Access, PermissionsUnavailable};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{Connection, TokenFilter};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::Forges;
 use super::connect::CONFIGURATION;
 use super::rights::Rights;
-use super::{Forges, caller_of};
 
 /// Creators that are no person: the configuration file, a server without access control, and the administrator token.
 const SERVER_NAMES: [&str; 3] = [CONFIGURATION, "local", "administrator"];
@@ -31,7 +30,7 @@ enum Owner {
 
 impl Forges {
     /// Returns the text under which a caller is stored as the owner of a connection.
-    pub(super) fn owner_text(&self, caller: &Caller) -> String {
+    pub(super) fn owner_text(&self, caller: &Actor) -> String {
         let owner = match &self.access {
             Some(access) if !matches!(caller.sign_in, SignIn::Local | SignIn::Node) => {
                 let principal = caller.principal.clone();
@@ -85,7 +84,7 @@ impl Forges {
         principal: &str,
         credential: &str,
     ) -> Result<Rights, ManagerError> {
-        let current = access.alert_owner(credential).await.map_err(|error| match error {
+        let current = access.alert_actor(credential).await.map_err(|error| match error {
             PermissionsUnavailable::Catalog(error) => ManagerError::from(error),
             error => ManagerError::Internal(error.to_string()),
         })?;
@@ -114,7 +113,7 @@ impl Forges {
             return Ok(Rights::All);
         }
         let catalog = self.manager.catalog();
-        let person = catalog.person(tenant, principal).await?;
+        let person = catalog.person_record(tenant, principal).await?;
         if person.signed_out_at.is_some_and(|at| at >= *created_at) {
             return Ok(signed_out(principal));
         }
@@ -124,13 +123,12 @@ impl Forges {
             after: None,
             limit: MAX_TOKENS,
         };
-        let tokens = catalog.tokens(&filter).await?.into_iter().map(|token| Caller {
-            principal: principal.clone(),
-            roles: BTreeSet::new(),
-            sign_in: SignIn::Token(token.id),
-            ..caller_of(tenant)
-        });
-        let mut callers: Vec<Caller> = tokens.collect();
+        let tokens = catalog
+            .tokens(&filter)
+            .await?
+            .into_iter()
+            .map(|token| Actor::new(tenant, principal, SignIn::Token(token.id)));
+        let mut callers: Vec<Actor> = tokens.collect();
         if let Some((person, _)) = person.last_sign_in {
             callers.insert(0, person);
         }

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use aeterna_access::policy::{RepositoryAttributes, Resource};
-use aeterna_access::{Action, Caller, SignIn};
+use aeterna_access::{Action, Actor, SignIn};
 use aeterna_forge::Kind;
 use aeterna_index::RepositoryId;
 use aeterna_node_service::access::{Access, attributes_of};
@@ -19,7 +19,7 @@ use super::{Forges, caller_of};
 pub(super) enum Rights {
     /// Those of the server or of the administrator token.
     All,
-    Of(Arc<Access>, Caller),
+    Of(Arc<Access>, Actor),
     /// No rights, with the explanation for the connection's status.
     Ended(String),
 }
@@ -58,7 +58,11 @@ impl Rights {
         })
     }
 
-    fn hold(&self, check: impl FnOnce(&Access, &Caller) -> bool) -> bool {
+    fn may_widen(&self) -> bool {
+        self.hold(|access, caller| access.allows(caller, WIDEN, &Resource::Cluster))
+    }
+
+    fn hold(&self, check: impl FnOnce(&Access, &Actor) -> bool) -> bool {
         match self {
             Self::All => true,
             Self::Of(access, owner) => check(access, owner),
@@ -103,7 +107,7 @@ fn attributes_of_listing<'a>(tenant: &'a str, listed: &'a Listing) -> Repository
 }
 
 impl Forges {
-    pub(super) fn rights_of_caller(&self, caller: &Caller) -> Rights {
+    pub(super) fn rights_of_caller(&self, caller: &Actor) -> Rights {
         let is_server =
             matches!(caller.sign_in, SignIn::Local | SignIn::Node | SignIn::AdministratorToken);
         match &self.access {
@@ -114,32 +118,18 @@ impl Forges {
 
     /// Returns whether a forge is asked with the stored credential. The URL of a list can name any file of any repository,
     /// so only callers who could give themselves access to all repositories may read a list with it.
-    pub(super) fn may_use_credential(&self, caller: &Caller, kind: Kind) -> bool {
-        let may_widen =
-            |access: &Access, caller: &Caller| access.allows(caller, WIDEN, &Resource::Cluster);
-        kind != Kind::List || self.rights_of_caller(caller).hold(may_widen)
+    pub(super) fn may_use_credential(&self, caller: &Actor, kind: Kind) -> bool {
+        kind != Kind::List || self.rights_of_caller(caller).may_widen()
     }
 
-    /// Returns the caller for whom a connection's forge is asked. An API is asked even without an owner, so that readers
+    /// Like [`Self::may_use_credential`], for a connection's owner. An API is asked even without an owner, so that readers
     /// still lose their access.
-    pub(super) async fn caller_for_api(
+    pub(super) async fn connection_may_use_credential(
         &self,
         connection: &Connection,
-    ) -> Result<Caller, ManagerError> {
-        let node = caller_of(&connection.tenant);
-        if connection.kind != Kind::List.as_str() {
-            return Ok(node);
-        }
-        Ok(match self.rights_of(connection.id).await? {
-            Rights::All => node,
-            Rights::Of(_, owner) => owner,
-            // No action is within an empty set of scopes.
-            Rights::Ended(_) => Caller {
-                sign_in: SignIn::Token(Uuid::nil()),
-                scopes: Some(BTreeSet::new()),
-                ..node
-            },
-        })
+    ) -> Result<bool, ManagerError> {
+        Ok(connection.kind != Kind::List.as_str()
+            || self.rights_of(connection.id).await?.may_widen())
     }
 
     /// Returns `None` if the repository was removed.
@@ -184,7 +174,7 @@ impl Forges {
     ///
     /// # Errors
     /// Fails with `url-taken`, like the addition of the hidden repository's own URL.
-    pub async fn admit(&self, caller: &Caller, url: &str) -> Result<Option<String>, ManagerError> {
+    pub async fn admit(&self, caller: &Actor, url: &str) -> Result<Option<String>, ManagerError> {
         if self.access.is_none() {
             return Ok(None);
         }
@@ -277,7 +267,7 @@ impl Forges {
     /// Returns the forge's ids of a connection's repositories that a caller may not change.
     pub(super) async fn unchangeable(
         &self,
-        caller: &Caller,
+        caller: &Actor,
         connection: &Connection,
     ) -> Result<HashSet<String>, ManagerError> {
         let (rights, mut ids) = (self.rights_of_caller(caller), HashSet::new());
@@ -293,7 +283,7 @@ impl Forges {
     /// unless the caller made the connection: only the connection knows that their URLs are hidden.
     pub(super) async fn hidden_from(
         &self,
-        caller: &Caller,
+        caller: &Actor,
         connection: &Connection,
     ) -> Result<BTreeSet<String>, ManagerError> {
         let (rights, action) = (self.rights_of_caller(caller), Action::SearchRepository);

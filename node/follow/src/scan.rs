@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use aeterna_access::credential::{ForgeLayout, LoginSecret, Protocol, Remote};
-use aeterna_access::{Caller, without_secrets};
+use aeterna_access::without_secrets;
 use aeterna_forge::{
     Address, AddressError, ClientOptions, Forge, ForgeError, Kind, ListedRepository, Login,
     Readers, RepositoryDetails, Visibility,
@@ -87,10 +87,10 @@ impl Forges {
         Address::below(server_path, kind.parse()?, url, self.allow_http)
     }
 
-    /// Returns the options for a client with the caller's credential for the forge.
+    /// Returns the options for a client of the forge. With `credential_of`, it signs in with that tenant's credential.
     pub(super) async fn access(
         &self,
-        caller: &Caller,
+        credential_of: Option<&str>,
         address: &Address,
     ) -> Result<ClientOptions, ScanError> {
         let is_http = address.server.scheme() == "http";
@@ -102,9 +102,9 @@ impl Forges {
             path: &path,
         };
         let layout = ForgeLayout::of(address.kind.as_str(), address.server.path());
-        let found = match self.manager.identities() {
-            Some(identities) if self.may_use_credential(caller, address.kind) => {
-                identities.login_on(&caller.tenant, remote, layout.as_slice()).await
+        let found = match (self.manager.identities(), credential_of) {
+            (Some(identities), Some(tenant)) => {
+                identities.login_on(tenant, remote, layout.as_slice()).await
             }
             _ => Ok(None),
         };
@@ -122,7 +122,8 @@ impl Forges {
         connection: &Connection,
         address: &Address,
     ) -> Result<ClientOptions, ScanError> {
-        self.access(&self.caller_for_api(connection).await?, address).await
+        let may_use = self.connection_may_use_credential(connection).await?;
+        self.access(may_use.then_some(connection.tenant.as_str()), address).await
     }
 
     pub(super) async fn open_connection(

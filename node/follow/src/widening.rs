@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use aeterna_access::audit::{AuditEvent, Object};
-use aeterna_access::{Action, Caller, SignIn, without_secrets};
+use aeterna_access::{Action, AsActor, SignIn, without_secrets};
 use aeterna_repo::ManagerError;
 
 use super::{ConnectError, Forges};
@@ -14,11 +14,17 @@ pub const WIDEN: Action = Action::ChangePolicies;
 const MAX_NAME_BYTES: usize = 1_800;
 
 /// The caller who changes a connection.
-#[derive(Clone, Copy, Debug)]
-pub struct Requester<'a> {
-    pub caller: &'a Caller,
-    /// Whether the policies allow the caller [`WIDEN`].
-    pub may_widen: bool,
+#[derive(Clone, Copy)]
+pub struct ChangedBy<'a> {
+    pub(super) caller: &'a dyn AsActor,
+    pub(super) may_widen: bool,
+}
+
+impl<'a> ChangedBy<'a> {
+    /// `may_widen` says whether the policies allow the caller [`WIDEN`].
+    pub fn new(caller: &'a dyn AsActor, may_widen: bool) -> Self {
+        Self { caller, may_widen }
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -61,13 +67,13 @@ impl Forges {
     /// Records the decision with the names of the affected repositories, and fails unless the requester may widen.
     pub(super) async fn authorize(
         &self,
-        Requester { caller, may_widen }: Requester<'_>,
+        ChangedBy { caller, may_widen }: ChangedBy<'_>,
         widening: Widening,
         url: &str,
         repositories: &BTreeSet<String>,
     ) -> Result<(), ConnectError> {
         // A server without access control keeps no audit log.
-        if caller.sign_in != SignIn::Local {
+        if caller.as_actor().sign_in != SignIn::Local {
             let url = without_secrets(url);
             let mut lists = lists_of(repositories);
             if lists.is_empty() {

@@ -1,7 +1,12 @@
 //! Former public names, which stay usable. New code uses the names that they refer to.
 
+#![allow(deprecated)]
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use aeterna_access::Caller;
+use aeterna_access::audit::Digest;
+use aeterna_access::session::{Session, StoredSession};
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
@@ -18,6 +23,51 @@ pub use crate::{
     PartLayout as Parts, PendingRepository as Pending, QuietRepository as Quiet,
     RequestOutcome as Requested, TrackedRepository as Followed, UsageCounts as Used,
 };
+
+#[deprecated(note = "use `PersonRecord`")]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Person {
+    pub last_sign_in: Option<(Caller, OffsetDateTime)>,
+    pub issued_at: Option<OffsetDateTime>,
+    pub signed_out_at: Option<OffsetDateTime>,
+}
+
+#[boxed]
+impl Catalog {
+    #[deprecated(note = "use `person_record`")]
+    pub async fn person(&self, tenant: &str, principal: &str) -> Result<Person, CatalogError> {
+        let record = self.person_record(tenant, principal).await?;
+        Ok(Person {
+            last_sign_in: record.last_sign_in.map(|(actor, at)| (actor.into(), at)),
+            issued_at: record.issued_at,
+            signed_out_at: record.signed_out_at,
+        })
+    }
+
+    #[deprecated(note = "use `person_record`")]
+    pub async fn last_sign_in(
+        &self,
+        tenant: &str,
+        principal: &str,
+    ) -> Result<Option<(Caller, OffsetDateTime)>, CatalogError> {
+        Ok(self.person(tenant, principal).await?.last_sign_in)
+    }
+
+    #[deprecated(note = "use `store_session`")]
+    pub async fn insert_session(
+        &self,
+        hash: Digest,
+        session: &Session,
+    ) -> Result<(), CatalogError> {
+        self.store_session(hash, &StoredSession::from(session.clone())).await
+    }
+
+    #[deprecated(note = "use `stored_session`")]
+    pub async fn session(&self, hash: Digest) -> Result<Option<Session>, CatalogError> {
+        Ok(self.stored_session(hash).await?.map(Session::from))
+    }
+}
 
 #[doc(hidden)]
 impl Job {

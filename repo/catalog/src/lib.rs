@@ -124,7 +124,7 @@ pub use forge_repositories::{ForgeProblem, ForgeRepository, PendingRepository, T
 pub use jobs::{Job, JobKind, QuietRepository};
 pub use nodes::{NodeReport, NodeRow, NodeStatus};
 pub use parts::PartLayout;
-pub use people::{Person, SignedOut};
+pub use people::{PersonRecord, SignedOut};
 pub use policies::{PolicySet, PolicyVersion};
 pub use positions::PositionPage;
 pub use readers::{ReaderTables, Readers, ReadersUpdate, ReadersVersion};

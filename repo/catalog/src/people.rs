@@ -1,7 +1,7 @@
 //! The last sign-in of each person at the identity provider, and sign-outs by administrators.
 
-use aeterna_access::Caller;
 use aeterna_access::oidc::MissingClaims;
+use aeterna_access::{Actor, AsActor};
 use aeterna_repo_boxed::boxed;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -14,9 +14,9 @@ use super::{Catalog, CatalogError, in_transaction, millis, now, on, time_of};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Person {
+pub struct PersonRecord {
     /// The caller and the time of the last sign-in.
-    pub last_sign_in: Option<(Caller, OffsetDateTime)>,
+    pub last_sign_in: Option<(Actor, OffsetDateTime)>,
     /// The claims that no sign-in has told yet. The caller has them as empty.
     pub unknown: MissingClaims,
     /// When the identity provider issued the claims of the last sign-in, if that is known.
@@ -39,12 +39,12 @@ type PersonRow = (Option<String>, Option<i64>, Option<i64>, Option<i64>);
 #[derive(Serialize, Deserialize)]
 struct StoredCaller {
     #[serde(flatten)]
-    caller: Caller,
+    caller: Actor,
     #[serde(default, skip_serializing_if = "MissingClaims::is_empty")]
     unknown: MissingClaims,
 }
 
-fn caller_text(caller: &Caller, unknown: MissingClaims) -> String {
+fn caller_text(caller: &Actor, unknown: MissingClaims) -> String {
     // All map keys are strings, so JSON serialisation cannot fail.
     serde_json::to_string(&StoredCaller { caller: caller.clone(), unknown }).unwrap_or_default()
 }
@@ -52,23 +52,23 @@ fn caller_text(caller: &Caller, unknown: MissingClaims) -> String {
 #[boxed]
 impl Catalog {
     /// Records a sign-in whose claims are current.
-    pub async fn record_sign_in(&self, caller: &Caller) -> Result<(), CatalogError> {
+    pub async fn record_sign_in(&self, caller: &dyn AsActor) -> Result<(), CatalogError> {
         self.record_sign_in_issued(caller, OffsetDateTime::now_utc().truncate_to_second()).await
     }
 
     /// Records a sign-in, unless one with newer claims is recorded.
     pub async fn record_sign_in_issued(
         &self,
-        caller: &Caller,
+        caller: &dyn AsActor,
         issued_at: OffsetDateTime,
     ) -> Result<(), CatalogError> {
-        self.record_partial_sign_in(caller, MissingClaims::default(), issued_at).await
+        self.record_partial_sign_in(&caller.as_actor(), MissingClaims::default(), issued_at).await
     }
 
     /// Records a sign-in with `unknown` claims, unless one with newer claims is recorded.
     pub async fn record_partial_sign_in(
         &self,
-        caller: &Caller,
+        caller: &Actor,
         unknown: MissingClaims,
         issued_at: OffsetDateTime,
     ) -> Result<(), CatalogError> {
@@ -93,7 +93,7 @@ impl Catalog {
     /// Records a past sign-in, unless the person has one.
     pub(super) async fn record_first_sign_in(
         &self,
-        caller: &Caller,
+        caller: &Actor,
         at: OffsetDateTime,
     ) -> Result<(), CatalogError> {
         let stored = on!(self, pool => sqlx::query(
@@ -110,15 +110,11 @@ impl Catalog {
         stored.map_err(CatalogError::database("recording a sign-in"))
     }
 
-    pub async fn last_sign_in(
+    pub async fn person_record(
         &self,
         tenant: &str,
         principal: &str,
-    ) -> Result<Option<(Caller, OffsetDateTime)>, CatalogError> {
-        Ok(self.person(tenant, principal).await?.last_sign_in)
-    }
-
-    pub async fn person(&self, tenant: &str, principal: &str) -> Result<Person, CatalogError> {
+    ) -> Result<PersonRecord, CatalogError> {
         let row: Result<PersonRow, _> = on!(self, pool => sqlx::query_as(
             "SELECT p.caller, p.signed_in_at, p.issued_at, o.signed_out_at FROM (SELECT 1 AS one) base \
              LEFT JOIN codesearch_people p ON p.tenant = $1 AND p.principal = $2 \
@@ -132,7 +128,7 @@ impl Catalog {
             row.map_err(CatalogError::database("reading a sign-in"))?;
         let stored = caller.map(|text| serde_json::from_str::<StoredCaller>(&text)).transpose();
         let stored = stored.map_err(|_| unreadable("a sign-in", "its JSON"))?;
-        Ok(Person {
+        Ok(PersonRecord {
             unknown: stored.as_ref().map(|stored| stored.unknown).unwrap_or_default(),
             last_sign_in: stored.map(|stored| stored.caller).zip(signed_in_at.map(time_of)),
             issued_at: issued_at.map(time_of),

@@ -1,7 +1,7 @@
 //! Sessions of browsers, stored by the hashes of their cookies.
 
 use aeterna_access::audit::Digest;
-use aeterna_access::session::Session;
+use aeterna_access::session::StoredSession;
 use aeterna_repo_boxed::boxed;
 
 use super::rows::{from_row, unreadable};
@@ -16,10 +16,10 @@ from_row!(SessionRow { session });
 #[boxed]
 impl Catalog {
     /// Adds a session, and deletes expired ones.
-    pub async fn insert_session(
+    pub async fn store_session(
         &self,
         hash: Digest,
-        session: &Session,
+        session: &StoredSession,
     ) -> Result<(), CatalogError> {
         let expired = on!(self, pool => sqlx::query(
             "DELETE FROM codesearch_sessions WHERE expires_at <= $1",
@@ -44,7 +44,10 @@ impl Catalog {
     }
 
     /// Returns a session, unless it has expired.
-    pub async fn session(&self, hash: Digest) -> Result<Option<Session>, CatalogError> {
+    pub async fn stored_session(
+        &self,
+        hash: Digest,
+    ) -> Result<Option<StoredSession>, CatalogError> {
         let row: Result<Option<SessionRow>, _> = on!(self, pool => sqlx::query_as(
             "SELECT session FROM codesearch_sessions WHERE hash = $1 AND expires_at > $2",
         )

@@ -88,7 +88,7 @@ impl Catalog {
         token: &TokenRecord,
         creation: &AuditEvent,
     ) -> Result<Origin, CatalogError> {
-        let Some(creator) = creation.caller() else { return self.probable_origin(token).await };
+        let Some(creator) = creation.actor() else { return self.probable_origin(token).await };
         let made_with = match creator.sign_in {
             SignIn::Token(id) => Some(id),
             SignIn::OpenId => {
@@ -114,7 +114,7 @@ impl Catalog {
     async fn probable_origin(&self, token: &TokenRecord) -> Result<Origin, CatalogError> {
         let granted = Memberships::default();
         let ownership = Ownership::Own { narrows_roles: true, narrows_groups: true, granted };
-        if self.last_sign_in(&token.tenant, &token.principal).await?.is_some() {
+        if self.person_record(&token.tenant, &token.principal).await?.last_sign_in.is_some() {
             return Ok(Origin { made_with: None, ownership });
         }
         if token.principal == ADMINISTRATOR {

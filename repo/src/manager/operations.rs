@@ -1,6 +1,6 @@
 //! Operations on repositories on behalf of a caller. Repositories of other tenants count as missing.
 
-use aeterna_access::{Caller, SignIn};
+use aeterna_access::{AsActor, SignIn};
 use aeterna_index::search::Visible;
 use aeterna_index::{OmittedChange, RepositoryId};
 use aeterna_repo_boxed::boxed;
@@ -58,9 +58,9 @@ pub struct Operations<'a> {
 
 #[boxed]
 impl<'a> Operations<'a> {
-    pub(super) fn new(manager: &'a RepoManager, caller: &'a Caller) -> Self {
-        let is_known = !matches!(caller.sign_in, SignIn::Local | SignIn::Node);
-        Self { manager, tenant: &caller.tenant, by: is_known.then_some(&caller.principal) }
+    pub(super) fn new(manager: &'a RepoManager, caller: &'a dyn AsActor) -> Self {
+        let is_known = !matches!(caller.as_actor().sign_in, SignIn::Local | SignIn::Node);
+        Self { manager, tenant: caller.tenant(), by: is_known.then_some(caller.principal()) }
     }
 
     pub fn visible(&self) -> Visible {

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use aeterna_index::query::PastRevision;
 use aeterna_index::{
     CommitKey, CommitSource, ContentSource, FileEntry, RepositoryInfo, RevisionName, RevisionSource,
 };
+use aeterna_query::PastRevision;
 use gix::hash::ObjectId;
 
 use super::inner::Inner;

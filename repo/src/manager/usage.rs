@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
-use aeterna_index::search::{Output, SearchError, SearchRequest, SearchResponse};
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -102,19 +101,6 @@ impl RepoManager {
     /// Counts a search with results in a repository.
     pub fn count_found(&self, tenant: &str, repository: RepositoryId) {
         self.inner.usage.found(tenant, repository);
-    }
-
-    /// Searches the index, and counts the search for each repository with results.
-    pub fn search_into(
-        &self,
-        request: &SearchRequest,
-        output: &dyn Output,
-    ) -> Result<SearchResponse, SearchError> {
-        let write = |found, into: &mut Vec<u8>| output.write(found, into);
-        let mut search = self.inner.index.start(request, &write);
-        let answer = search.send_to(output);
-        search.repositories().iter().for_each(|info| self.count_found(&info.tenant, info.whole()));
-        answer
     }
 }
 

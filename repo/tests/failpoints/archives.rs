@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_repo::cold_storage::{ColdStorage, ColdStorageConfig};
 use aeterna_repo::{DEFAULT_TENANT, RemoteAccess, RepoManager, Stage, State};
 use fail::FailScenario;
@@ -33,7 +33,7 @@ async fn a_repository_is_archived_once_searches_leave_it_out() {
     let manager = with_archives(&data).await;
     let id = add(&manager, &origin).await;
     wait(&manager, id, |now| now.state == State::Ready).await;
-    let caller = Caller::local();
+    let caller = Actor::local();
     let operations = manager.for_caller(&caller);
     fail::cfg("archive-recorded", "pause").unwrap();
     operations.archive(id).await.unwrap();
@@ -107,7 +107,7 @@ async fn archive_and_restore(data: &TempDir, step: &str) {
     let (origin, manager) = (origin(), with_archives(data).await);
     let id = add(&manager, &origin).await;
     wait(&manager, id, |now| now.state == State::Ready).await;
-    let caller = Caller::local();
+    let caller = Actor::local();
     let operations = manager.for_caller(&caller);
     operations.archive(id).await.unwrap();
     wait(&manager, id, |now| now.state == State::Archived && now.next_attempt_at.is_none()).await;

@@ -49,7 +49,7 @@ async fn index_queue() {
         let ready = wait(&manager, id, |now| now.state == State::Ready).await;
         assert_eq!((ready.document_count, ready.revisions.len()), (1, 1));
         let request = SearchRequest::new("needle", Visible::Only(Arc::new([id].into())));
-        let found = manager.index().search(&request).unwrap().results;
+        let found = manager.index().find(&request).unwrap().results;
         assert_eq!(Vec::from_iter(found.iter().map(|file| file.repository.id)), [id]);
     }
     manager.shutdown().await;

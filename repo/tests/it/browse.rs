@@ -78,7 +78,7 @@ async fn a_file_that_is_too_large_for_blame_is_refused() {
     origin.write("dump.sql", &b"a line of a long dump\n".repeat((16 << 20) / 22 + 1));
     origin.commit("files");
     let id = add(&manager, &origin.url(), &["HEAD"]).await.id;
-    let caller = aeterna_access::Caller::local();
+    let caller = aeterna_access::Actor::local();
     let repositories = manager.for_caller(&caller);
     let error = repositories.blame(id, None, b"dump.sql").await.unwrap_err();
     assert_eq!(error.code(), "file-too-large", "{error}");

@@ -15,7 +15,7 @@ const REPOSITORIES: usize = 14;
 /// Searches these repositories, and returns the sorted repositories of the results.
 fn found(manager: &RepoManager, among: &[RepositoryId], query: &str) -> Vec<RepositoryId> {
     let visible = Visible::Only(Arc::new(among.iter().copied().collect()));
-    let response = manager.index().search(&SearchRequest::new(query, visible)).unwrap();
+    let response = manager.index().find(&SearchRequest::new(query, visible)).unwrap();
     assert!(response.complete, "{query}: {:?}", response.skipped);
     let mut ids: Vec<_> = response.results.iter().map(|one| one.repository.id).collect();
     ids.sort();

@@ -59,7 +59,7 @@ fn install_merged_fixture(config: &ManagerConfig) {
 }
 
 fn found(manager: &RepoManager, query: &str) -> Vec<String> {
-    let found = manager.index().search(&SearchRequest::new(query, Visible::All)).unwrap();
+    let found = manager.index().find(&SearchRequest::new(query, Visible::All)).unwrap();
     let path = |path: &Vec<u8>| String::from_utf8(path.clone()).unwrap();
     let mut paths: Vec<String> = found.results.iter().map(|found| path(&found.path)).collect();
     paths.sort();

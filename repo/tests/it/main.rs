@@ -19,6 +19,7 @@ mod fair_order;
 mod fences;
 mod fetch;
 mod file_log;
+mod former_types;
 mod gcs;
 mod history;
 mod idle;

@@ -165,7 +165,7 @@ async fn found(manager: &RepoManager, query: &str) -> Vec<(String, Vec<String>, 
     let visible = manager.visible(DEFAULT_TENANT);
     let request = SearchRequest::new(format!("count:all {query}"), visible);
     let index = manager.index().clone();
-    let response = tokio::task::spawn_blocking(move || index.search(&request));
+    let response = tokio::task::spawn_blocking(move || index.find(&request));
     let response = response.await.unwrap().unwrap();
     assert!(response.complete, "{:?}", response.skipped);
     let mut found: Vec<_> = response

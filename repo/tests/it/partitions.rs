@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use aeterna_access::audit::AuditEvent;
-use aeterna_access::{Action, Caller};
+use aeterna_access::{Action, Actor};
 use aeterna_index::RepositoryId;
 use aeterna_repo::catalog::{Catalog, UsageCounts};
 use aeterna_repo::{DatabaseUrl, EventKind};
@@ -168,7 +168,7 @@ async fn audit_records_expire_by_month_and_the_rest_is_still_verified() {
     let databases = Databases::new().await;
     for (catalog, url) in databases.open().await.into_iter().zip(&databases.urls).skip(1) {
         let event = |tenant: &str| {
-            let caller = Caller { tenant: tenant.to_owned(), ..Caller::local() };
+            let caller = Actor::local().with_tenant(tenant);
             AuditEvent::new(&caller, Action::RemoveRepository, "a/b", false)
         };
         let events = [vec![event("a"); 1_000], vec![event("b"); 3]].concat();

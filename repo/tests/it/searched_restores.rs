@@ -188,7 +188,7 @@ async fn until(condition: impl Fn() -> bool) {
 /// Returns the number of results, or `None` if the answer is incomplete.
 fn count(node: &RepoManager, query: &str) -> Option<usize> {
     let request = SearchRequest::new(query, node.visible(DEFAULT_TENANT));
-    let response = node.index().search(&request).unwrap();
+    let response = node.index().find(&request).unwrap();
     response.skipped.is_empty().then_some(response.results.len())
 }
 

@@ -9,7 +9,7 @@ fn names(repository: &Repository) -> Vec<&str> {
 
 fn finds(manager: &RepoManager, word: &str) -> bool {
     let request = SearchRequest::new(word, manager.visible(DEFAULT_TENANT));
-    !manager.index().search(&request).unwrap().results.is_empty()
+    !manager.index().find(&request).unwrap().results.is_empty()
 }
 
 async fn failed_sync(manager: &RepoManager, repository: &Repository) -> Repository {
@@ -49,7 +49,7 @@ async fn the_index_stays_when_no_branch_is_selected_any_more() {
     assert_eq!(failed.last_error_code.as_deref(), Some("no-branch-selected"));
     assert_eq!(names(&failed), ["release/1"]);
     let request = SearchRequest::new("findme rev:release/1", manager.visible(DEFAULT_TENANT));
-    assert_eq!(manager.index().search(&request).unwrap().results.len(), 1);
+    assert_eq!(manager.index().find(&request).unwrap().results.len(), 1);
     manager.shutdown().await;
 }
 

@@ -108,7 +108,7 @@ pub async fn settled(manager: &RepoManager) {
 pub fn search(manager: &RepoManager, query: &str) -> Vec<String> {
     let visible = manager.visible(DEFAULT_TENANT);
     let request = SearchRequest { context_lines: 1, ..SearchRequest::new(query, visible) };
-    let response = manager.index().search(&request).unwrap();
+    let response = manager.index().find(&request).unwrap();
     response.results.iter().map(|result| format!("{result:?}")).collect()
 }
 

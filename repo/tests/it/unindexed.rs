@@ -1,6 +1,6 @@
 //! Tests that search responses list the repositories that are not indexed yet.
 
-use aeterna_index::search::{SearchError, SearchRequest, SearchResponse, SkipReason};
+use aeterna_index::search::{GapReason, SearchFailure, SearchOutcome, SearchRequest};
 use aeterna_repo::{DEFAULT_TENANT, RepoManager, State};
 
 use crate::support::{Node, Origin, add, adding, gone, wait};
@@ -9,21 +9,21 @@ fn search(
     manager: &RepoManager,
     query: &str,
     require_complete: bool,
-) -> Result<SearchResponse, SearchError> {
+) -> Result<SearchOutcome, SearchFailure> {
     let visible = manager.visible(DEFAULT_TENANT);
     let unindexed = manager.unindexed();
     let request =
         SearchRequest { unindexed, require_complete, ..SearchRequest::new(query, visible) };
-    manager.index().search(&request)
+    manager.index().find(&request)
 }
 
 /// Returns the repositories that a search response reports as missing.
 fn missed(manager: &RepoManager, query: &str) -> Vec<String> {
     let response = search(manager, query, false).unwrap();
     assert_eq!(response.complete, response.skipped.is_empty(), "{:?}", response.skipped);
-    let of = |reason| reason == SkipReason::RepositoryNotIndexed;
+    let of = |reason| reason == GapReason::RepositoryNotIndexed;
     assert!(response.skipped.iter().all(|skipped| of(skipped.reason)), "{:?}", response.skipped);
-    response.skipped.into_iter().flat_map(|skipped| skipped.items).collect()
+    response.skipped.iter().flat_map(|gap| &gap.items).map(ToString::to_string).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -42,7 +42,7 @@ async fn an_answer_names_repositories_that_failed_to_index() {
         for query in ["findme", "findme repo:x/bad", "findme lang:rust"] {
             assert_eq!(missed(manager, query), ["x/bad"], "{query}");
             let refused = search(manager, query, true).unwrap_err();
-            assert!(matches!(refused, SearchError::Incomplete(_)), "{refused}");
+            assert!(matches!(refused, SearchFailure::Incomplete(_)), "{refused}");
         }
         for others in [&format!("findme repo:{}", good.name), "findme -repo:x/bad", "findme org:y"]
         {

@@ -26,7 +26,7 @@ async fn until(what: &str, holds: impl Fn() -> bool) {
 /// Returns the number of commits that a search finds, or `None` if its answer is incomplete.
 fn commits(manager: &RepoManager) -> Option<usize> {
     let request = SearchRequest::new("type:diff needle count:all", manager.visible(DEFAULT_TENANT));
-    let response = manager.index().search(&request).unwrap();
+    let response = manager.index().find(&request).unwrap();
     response.complete.then_some(response.results.len())
 }
 

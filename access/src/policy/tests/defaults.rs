@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::{ada, evaluator, repository};
 use crate::action::{Action, ResourceKind};
-use crate::caller::{ADMINISTRATOR, Caller, DEVELOPER, LEAD, OPERATOR};
+use crate::caller::{ADMINISTRATOR, Actor, DEVELOPER, LEAD, OPERATOR};
 use crate::policy::{DEFAULT_POLICIES, PolicyEvaluator, RequestAttributes, Resource, SCHEMA};
 
 const LEAD_APPROVAL: &str = r#"permit (
@@ -32,7 +32,7 @@ fn resource(action: Action, tenant: &'static str, requested_by: &'static str) ->
     }
 }
 
-fn allowed(caller: &Caller, tenant: &'static str, requested_by: &'static str) -> BTreeSet<Action> {
+fn allowed(caller: &Actor, tenant: &'static str, requested_by: &'static str) -> BTreeSet<Action> {
     let policies = PolicyEvaluator::builtin().unwrap();
     let is_allowed = |action: &Action| {
         let decision = policies.decide(caller, *action, &resource(*action, tenant, requested_by));
@@ -143,5 +143,5 @@ fn no_role_reaches_into_another_tenant() {
 #[test]
 fn the_local_caller_may_do_everything() {
     let everything = Action::ALL.iter().copied().collect();
-    assert_eq!(allowed(&Caller::local(), crate::caller::DEFAULT_TENANT, "local"), everything);
+    assert_eq!(allowed(&Actor::local(), crate::caller::DEFAULT_TENANT, "local"), everything);
 }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 
 use super::{PolicyError, PolicyEvaluator, RepositoryAttributes};
-use crate::caller::{Caller, SignIn};
+use crate::caller::{Actor, SignIn};
 
 /// Creates an evaluator from a single document, `test.cedar`.
 fn evaluator(policies: &str) -> Result<PolicyEvaluator, PolicyError> {
@@ -23,8 +23,8 @@ fn documents(texts: &[(&str, &str)]) -> BTreeMap<String, String> {
     texts.iter().map(|(id, text)| ((*id).to_owned(), (*text).to_owned())).collect()
 }
 
-fn ada(roles: &[&str]) -> Caller {
-    Caller {
+fn ada(roles: &[&str]) -> Actor {
+    Actor {
         principal: "ada".to_owned(),
         tenant: "acme".to_owned(),
         roles: roles.iter().map(|role| (*role).to_owned()).collect(),
@@ -32,6 +32,7 @@ fn ada(roles: &[&str]) -> Caller {
         sign_in: SignIn::OpenId,
         scopes: None,
         request_id: String::new(),
+        restrictions: None,
     }
 }
 

@@ -13,7 +13,7 @@ use super::visible::{by_cedar, caller, policy, repositories};
 use crate::audit::{AuditEvent, Object};
 use crate::policy::{RepositoryAttributes, Resource};
 use crate::token::{self, Lineage, NewToken, Origin, Ownership, TokenRecord};
-use crate::{Action, Caller, Memberships, SignIn};
+use crate::{Action, Actor, Memberships, SignIn};
 
 const MEMBERSHIPS: [&str; 6] = [
     r#"principal in Aeterna::Role::"developer""#,
@@ -44,7 +44,7 @@ fn named(all: [&'static str; 2]) -> impl Strategy<Value = Option<BTreeSet<String
     prop::option::of(names.prop_map(|names| names.into_iter().map(str::to_owned).collect()))
 }
 
-fn record(of: &Caller, Memberships { roles, groups }: Memberships) -> TokenRecord {
+fn record(of: &Actor, Memberships { roles, groups }: Memberships) -> TokenRecord {
     let new = NewToken {
         tenant: of.tenant.clone(),
         principal: of.principal.clone(),
@@ -60,7 +60,7 @@ fn record(of: &Caller, Memberships { roles, groups }: Memberships) -> TokenRecor
 
 /// Returns the caller of the last of several tokens, each made with the one before. An owner who signs in with a token
 /// holds one that an administrator issued.
-fn last_token(owner: &Caller, all_named: &[Named]) -> Caller {
+fn last_token(owner: &Actor, all_named: &[Named]) -> Actor {
     let mut chain: Vec<(TokenRecord, Origin)> = Vec::new();
     if owner.sign_in != SignIn::OpenId {
         let origin = Origin { made_with: None, ownership: Ownership::Issued };
@@ -78,7 +78,7 @@ fn last_token(owner: &Caller, all_named: &[Named]) -> Caller {
         chain.insert(0, (record(owner, Memberships { roles, groups }), origin));
     }
     let person = (owner.sign_in == SignIn::OpenId).then_some(owner);
-    Lineage::new(chain).unwrap().caller(person).unwrap()
+    Lineage::new(chain).unwrap().actor(person).unwrap()
 }
 
 proptest! {
@@ -103,12 +103,12 @@ proptest! {
         let allowed = |is_allowed: &dyn Fn(&RepositoryAttributes<'_>) -> bool| -> Vec<Uuid> {
             repositories.iter().filter(|one| is_allowed(one)).map(|one| one.id).collect()
         };
-        let decided = |caller: &Caller| {
+        let decided = |caller: &Actor| {
             allowed(&|one| policies.decide(caller, action, &Resource::Repository(*one)).allowed)
         };
 
         // `context.signIn` describes the request, so the owner is compared in a request with a token.
-        let mut narrowed = Caller { sign_in: SignIn::Token(Uuid::nil()), ..owner.clone() };
+        let mut narrowed = Actor { sign_in: SignIn::Token(Uuid::nil()), ..owner.clone() };
         let of_owner = decided(&narrowed);
         let mut expected = allowed(&|one| by_cedar(&plain, &narrowed, action, one));
         for (made, (roles, groups)) in all_named.iter().enumerate() {
@@ -128,7 +128,9 @@ proptest! {
             prop_assert_eq!(&visible.ids, &expected);
 
             let event = AuditEvent::decision(&token, action, &Object::default(), "read", true);
-            prop_assert_eq!(event.caller(), Some(token));
+            let stored = serde_json::to_string(&token).unwrap();
+            prop_assert_eq!(&serde_json::from_str::<Actor>(&stored).unwrap(), &token);
+            prop_assert_eq!(event.actor(), Some(token));
         }
     }
 }

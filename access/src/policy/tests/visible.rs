@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::{ada, evaluator, repository};
 use crate::action::Action;
-use crate::caller::{Caller, SignIn};
+use crate::caller::{Actor, SignIn};
 use crate::policy::{PolicyEvaluator, RepositoryAttributes, Resource};
 
 const TENANTS: [&str; 2] = ["acme", "globex"];
@@ -101,12 +101,12 @@ pub(super) fn policy() -> impl Strategy<Value = String> {
     )
 }
 
-pub(super) fn caller() -> impl Strategy<Value = Caller> {
+pub(super) fn caller() -> impl Strategy<Value = Actor> {
     let sign_in = select(vec![SignIn::OpenId, SignIn::Token(Uuid::nil())]);
     let roles = subsequence(&ROLES[..], 0..=ROLES.len());
     let groups = subsequence(&GROUPS[..], 0..=GROUPS.len());
     (select(vec!["ada", "bob"]), select(&TENANTS[..]), roles, groups, sign_in).prop_map(
-        |(principal, tenant, roles, groups, sign_in)| Caller {
+        |(principal, tenant, roles, groups, sign_in)| Actor {
             principal: principal.to_owned(),
             tenant: tenant.to_owned(),
             groups: groups.into_iter().map(str::to_owned).collect(),
@@ -142,7 +142,7 @@ pub(super) fn repositories() -> impl Strategy<Value = Vec<RepositoryAttributes<'
 /// Evaluates all policies at once with Cedar, on entities from JSON; a `forbid` that fails counts as forbidding.
 pub(super) fn by_cedar(
     policies: &PolicySet,
-    caller: &Caller,
+    caller: &Actor,
     action: Action,
     repository: &RepositoryAttributes<'_>,
 ) -> bool {

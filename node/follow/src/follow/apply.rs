@@ -19,7 +19,7 @@ use crate::{Forges, caller_of};
 const MAX_NAME_NUMBER: u32 = 100;
 
 /// A connection with the rights that it has for one page of changes.
-pub(super) struct Actor {
+pub(super) struct Applier {
     connection: Connection,
     rights: Rights,
     /// Empty if the rights do not depend on them.
@@ -42,7 +42,7 @@ pub(super) enum Applied {
     Elsewhere,
 }
 
-impl Actor {
+impl Applier {
     pub(super) fn is_list(&self) -> bool {
         self.connection.kind == Kind::List.as_str()
     }
@@ -109,7 +109,7 @@ fn owner_of(name: &str) -> &str {
 
 impl Forges {
     /// Returns `None` if the connection was removed.
-    pub(super) async fn actor(&self, connection: Uuid) -> Result<Option<Actor>, ManagerError> {
+    pub(super) async fn applier(&self, connection: Uuid) -> Result<Option<Applier>, ManagerError> {
         let Some((connection, rights)) = self.connection_and_rights(connection).await? else {
             return Ok(None);
         };
@@ -118,26 +118,26 @@ impl Forges {
             access.refresh_readers().await?;
             restrictions = self.manager.catalog().restrictions(&connection.tenant).await?;
         }
-        Ok(Some(Actor { connection, rights, restrictions }))
+        Ok(Some(Applier { connection, rights, restrictions }))
     }
 
     /// `id` is that of the entry's repository, or else the id for a new one.
     pub(super) async fn apply(
         &self,
-        actor: &Actor,
+        applier: &Applier,
         pending: &PendingRepository,
         id: RepositoryId,
     ) -> Result<Applied, ManagerError> {
         let is_wanted = pending.connected.wanted;
         if is_wanted && !pending.is_added {
-            return self.add(actor, pending, id).await;
+            return self.add(applier, pending, id).await;
         }
         // If someone has removed the repository manually, it is added again only when the forge reports a change to it.
         let Some(repository) = self.current(id).await? else { return Ok(Applied::Gone) };
-        self.load_readers(&actor.rights, id).await?;
-        if is_wanted && actor.rights.may_change(&repository) {
-            self.describe(actor, pending, &repository, pending.is_own).await
-        } else if !is_wanted && actor.may_remove(pending, &repository) {
+        self.load_readers(&applier.rights, id).await?;
+        if is_wanted && applier.rights.may_change(&repository) {
+            self.describe(applier, pending, &repository, pending.is_own).await
+        } else if !is_wanted && applier.may_remove(pending, &repository) {
             let is_kept = pending.is_added && !pending.is_own
                 || self.manager.catalog().is_wanted_elsewhere(id, pending).await?;
             if !is_kept {
@@ -145,15 +145,15 @@ impl Forges {
             }
             Ok(Applied::Gone)
         } else {
-            self.narrow(actor, pending, repository).await?;
-            Ok(actor.refusal(Some(id)))
+            self.narrow(applier, pending, repository).await?;
+            Ok(applier.refusal(Some(id)))
         }
     }
 
     /// Adds a repository, or starts to follow the one that has its URL. That one is fetched, in case pushes were missed.
     async fn add(
         &self,
-        actor: &Actor,
+        applier: &Applier,
         pending: &PendingRepository,
         id: RepositoryId,
     ) -> Result<Applied, ManagerError> {
@@ -161,23 +161,23 @@ impl Forges {
         let (url, existing) = self.locate(tenant, &listed.url).await?.unzip();
         let url = url.map_or_else(|| listed.url.clone(), |url| url.to_string());
         if let Some(existing) = existing.flatten() {
-            self.load_readers(&actor.rights, existing.id).await?;
-            if !actor.rights.may_change(&existing) {
-                return Ok(actor.refusal(Some(existing.id)));
+            self.load_readers(&applier.rights, existing.id).await?;
+            if !applier.rights.may_change(&existing) {
+                return Ok(applier.refusal(Some(existing.id)));
             }
-        } else if !actor.may_add(pending) {
-            return Ok(actor.refusal(None));
+        } else if !applier.may_add(pending) {
+            return Ok(applier.refusal(None));
         } else if let Some(Hidden(hidden)) =
-            self.hidden_at(&actor.rights, tenant, &url, Some(pending.connection)).await?
+            self.hidden_at(&applier.rights, tenant, &url, Some(pending.connection)).await?
         {
-            return Ok(actor.refusal(hidden));
+            return Ok(applier.refusal(hidden));
         }
         let catalog = self.manager.catalog();
         if pending.repository.is_none() && !catalog.reserve(pending, id).await? {
             return Ok(Applied::Elsewhere);
         }
         // A list derives names from URLs.
-        let forge_name = match actor.is_list() {
+        let forge_name = match applier.is_list() {
             true => self.name_on_forge(tenant, &url).await?,
             false => Some(listed.name.clone()),
         };
@@ -186,9 +186,9 @@ impl Forges {
         let caller = caller_of(tenant);
         let operations = self.manager.for_caller(&caller);
         let new = |name| NewUrl { url: listed.url.clone(), name: Some(name), branches: Vec::new() };
-        let may_change = |existing: &Repository| actor.rights.may_change(existing);
+        let may_change = |existing: &Repository| applier.rights.may_change(existing);
         let added = match operations.add_among(id, new(name.clone()), may_change).await {
-            Err(ManagerError::UrlTaken { .. }) => return Ok(actor.refusal(None)),
+            Err(ManagerError::UrlTaken { .. }) => return Ok(applier.refusal(None)),
             Err(ManagerError::NameTaken { .. }) if is_read_by_policies => {
                 return Ok(name_is_taken(&name));
             }
@@ -201,8 +201,8 @@ impl Forges {
         // After a crash between adding the repository and recording its id, the repository already exists under `id`.
         let is_new = added.created || added.repository.id == id;
         let is_own = is_new || catalog.is_of_forge(added.repository.id).await?;
-        let applied = self.describe(actor, pending, &added.repository, is_own).await?;
-        if !is_new && actor.rights.may(Action::SyncRepository, &added.repository) {
+        let applied = self.describe(applier, pending, &added.repository, is_own).await?;
+        if !is_new && applier.rights.may(Action::SyncRepository, &added.repository) {
             self.sync(added.repository.id).await?;
         }
         Ok(applied)
@@ -212,13 +212,14 @@ impl Forges {
     /// contents out of the restriction. A list has no description.
     async fn describe(
         &self,
-        actor: &Actor,
+        applier: &Applier,
         pending: &PendingRepository,
         repository: &Repository,
         is_own: bool,
     ) -> Result<Applied, ManagerError> {
         let (catalog, tenant, id) = (self.manager.catalog(), &pending.tenant, repository.id);
-        if actor.is_list() || catalog.is_restricted_by_other_forge(id, pending.connection).await? {
+        if applier.is_list() || catalog.is_restricted_by_other_forge(id, pending.connection).await?
+        {
             return Ok(Applied::Follows { id, is_own });
         }
         let mut to = facts(pending);
@@ -234,9 +235,9 @@ impl Forges {
         {
             let (url, except) = (url.to_string(), Some(pending.connection));
             if let Some(Hidden(hidden)) =
-                self.hidden_at(&actor.rights, tenant, &url, except).await?
+                self.hidden_at(&applier.rights, tenant, &url, except).await?
             {
-                return Ok(actor.refusal(hidden));
+                return Ok(applier.refusal(hidden));
             }
             has_moved = true;
         }
@@ -262,11 +263,11 @@ impl Forges {
     /// reports. Otherwise a connection without rights would keep a repository from being hidden.
     async fn narrow(
         &self,
-        actor: &Actor,
+        applier: &Applier,
         pending: &PendingRepository,
         repository: Repository,
     ) -> Result<(), ManagerError> {
-        if !actor.serves(&repository) {
+        if !applier.serves(&repository) {
             return Ok(());
         }
         let issues = match pending.issues {

@@ -4,8 +4,8 @@
 use std::collections::HashSet;
 use std::sync::{Arc, Weak};
 
-use aeterna_access::policy::{PerCaller, PolicyEvaluator, RepositoryAttributes};
-use aeterna_access::{Action, Caller};
+use aeterna_access::policy::{PerActor, PolicyEvaluator, RepositoryAttributes};
+use aeterna_access::{Action, Actor};
 use aeterna_index::RepositoryId;
 use aeterna_index::search::Visible;
 use aeterna_repo::catalog::{AccountSource, Readers};
@@ -15,7 +15,7 @@ use super::readers::forges_allow;
 
 /// Visible accounts, cached for recent callers.
 #[derive(Default)]
-pub struct VisibleAccounts(PerCaller<CacheInputs, Arc<HashSet<RepositoryId>>>);
+pub struct VisibleAccounts(PerActor<CacheInputs, Arc<HashSet<RepositoryId>>>);
 
 /// Everything besides the caller that the result depends on.
 struct CacheInputs {
@@ -39,7 +39,7 @@ impl VisibleAccounts {
     pub fn of(
         &self,
         (policies, readers): (Arc<PolicyEvaluator>, Option<Arc<Readers>>),
-        caller: &Caller,
+        caller: &Actor,
         of_tenant: Visible,
     ) -> Visible {
         let Visible::Only(of_tenant) = of_tenant else { return Visible::Only(Arc::default()) };
@@ -58,7 +58,7 @@ impl VisibleAccounts {
 fn find(
     policies: &PolicyEvaluator,
     readers: Option<&Readers>,
-    caller: &Caller,
+    caller: &Actor,
 ) -> HashSet<RepositoryId> {
     let Some(readers) = readers else { return HashSet::new() };
     let is_allowed = |id| forges_allow(Some(readers), caller, id);

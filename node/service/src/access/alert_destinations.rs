@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 
 use super::Access;
 use super::alert_owners::{AlertCredential, PermissionsUnavailable, StoredSignIn};
@@ -30,7 +30,7 @@ impl Access {
     /// their sign-ins, and those in `set` get the caller's.
     pub fn changed_alert_credential(
         &self,
-        caller: &Caller,
+        caller: &Actor,
         before: &str,
         kept: Vec<String>,
         set: Vec<String>,
@@ -51,7 +51,7 @@ impl Access {
         &self,
         credential: &str,
         destination: &str,
-    ) -> Result<Result<Caller, &'static str>, PermissionsUnavailable> {
+    ) -> Result<Result<Actor, &'static str>, PermissionsUnavailable> {
         let credential = serde_json::from_str::<AlertCredential>(credential).ok();
         let Some(sign_in) = credential.as_ref().and_then(|all| all.sign_in_of(destination)) else {
             return Ok(Err(ENDED));
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     fn sign_in(principal: &str) -> Value {
-        let caller = Caller { principal: principal.to_owned(), ..Caller::local() };
+        let caller = Actor::local().with_principal(principal);
         json!({"caller": caller, "administrator": null, "created_at": 1})
     }
 

@@ -5,7 +5,7 @@
 //! fail instead.
 
 use aeterna_access::audit::Digest;
-use aeterna_access::{Caller, SignIn};
+use aeterna_access::{Actor, AsActor, SignIn};
 use aeterna_index::RepositoryId;
 use aeterna_repo::Repository;
 use aeterna_repo::catalog::CatalogError;
@@ -46,7 +46,7 @@ pub enum PermissionsUnavailable {
 /// A sign-in that is used outside of its request. It holds no secret.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct StoredSignIn {
-    pub(super) caller: Caller,
+    pub(super) caller: Actor,
     /// Fingerprint of the administrator token, if the caller signed in with that token.
     administrator: Option<Digest>,
     #[serde(with = "time::serde::timestamp")]
@@ -72,11 +72,12 @@ impl AlertCredential {
 
 impl Access {
     /// Serialises the caller's sign-in, to be stored with a new alert.
-    pub fn alert_credential(&self, caller: &Caller) -> String {
-        AlertCredential { sign_in: self.stored_sign_in(caller), destinations: None }.to_text()
+    pub fn alert_credential(&self, caller: &dyn AsActor) -> String {
+        AlertCredential { sign_in: self.stored_sign_in(&caller.as_actor()), destinations: None }
+            .to_text()
     }
 
-    pub(super) fn stored_sign_in(&self, caller: &Caller) -> StoredSignIn {
+    pub(super) fn stored_sign_in(&self, caller: &Actor) -> StoredSignIn {
         let control =
             self.control.as_ref().filter(|_| caller.sign_in == SignIn::AdministratorToken);
         StoredSignIn {
@@ -88,10 +89,10 @@ impl Access {
 
     /// Returns an alert's owner with their current roles and groups. The inner error is the reason
     /// why the alert must be paused.
-    pub async fn alert_owner(
+    pub async fn alert_actor(
         &self,
         credential: &str,
-    ) -> Result<Result<Caller, &'static str>, PermissionsUnavailable> {
+    ) -> Result<Result<Actor, &'static str>, PermissionsUnavailable> {
         let Ok(sign_in) = serde_json::from_str::<StoredSignIn>(credential) else {
             return Ok(Err(SIGN_IN_UNKNOWN));
         };
@@ -108,7 +109,7 @@ impl Access {
     pub(super) async fn caller_of_stored(
         &self,
         StoredSignIn { caller, administrator, created_at }: &StoredSignIn,
-    ) -> Result<Result<Caller, Ended>, CatalogError> {
+    ) -> Result<Result<Actor, Ended>, CatalogError> {
         let Some(control) = &self.control else { return Ok(Ok(caller.clone())) };
         let (administrator, since) = (*administrator, Some(*created_at));
         let stored = Credential::Stored { caller, administrator, since };
@@ -122,7 +123,7 @@ impl Access {
         credential: &str,
         repository: RepositoryId,
     ) -> Result<Permission, PermissionsUnavailable> {
-        let owner = match self.alert_owner(credential).await? {
+        let owner = match self.alert_actor(credential).await? {
             Ok(owner) => owner,
             Err(reason) => return Ok(Permission::OwnerGone(reason)),
         };
@@ -136,7 +137,7 @@ impl Access {
     /// need not be on this node.
     pub async fn may_see(
         &self,
-        caller: &Caller,
+        caller: &dyn AsActor,
         repository: RepositoryId,
     ) -> Result<bool, PermissionsUnavailable> {
         let repository = self.with_current_permissions(repository).await?;
@@ -169,9 +170,10 @@ impl Access {
     /// answer.
     pub fn owner_finds(
         &self,
-        owner: &Caller,
+        owner: &dyn AsActor,
         repository: &Repository,
     ) -> Result<bool, PermissionsUnavailable> {
+        let owner = &*owner.as_actor();
         if self.may_find(owner, repository) {
             return Ok(true);
         }

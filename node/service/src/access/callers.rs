@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use aeterna_access::audit::Digest;
 use aeterna_access::oidc::{Identity, MissingClaims};
 use aeterna_access::token::{Lineage, PresentedToken, TokenRecord};
-use aeterna_access::{Caller, SignIn};
-use aeterna_repo::catalog::{Catalog, CatalogError, Person};
+use aeterna_access::{Actor, SignIn};
+use aeterna_repo::catalog::{Catalog, CatalogError, PersonRecord};
 use time::{Duration, OffsetDateTime};
 use uuid::Uuid;
 
@@ -25,7 +25,7 @@ pub enum Credential<'a> {
     ProviderToken { identity: &'a Identity, issued_at: OffsetDateTime },
     /// A sign-in that a session or an alert has stored.
     Stored {
-        caller: &'a Caller,
+        caller: &'a Actor,
         /// Fingerprint of the administrator token, if the caller signed in with that token.
         administrator: Option<Digest>,
         /// When it was stored; `None` for a session, which a sign-out deletes.
@@ -57,7 +57,7 @@ pub enum Ended {
 pub struct Callers {
     tokens: CredentialCache<Uuid, Arc<KnownToken>>,
     /// By tenant and principal.
-    people: CredentialCache<(String, String), Arc<Person>>,
+    people: CredentialCache<(String, String), Arc<PersonRecord>>,
     /// How long a person's tokens and alerts work after their last sign-in; `None` is unlimited.
     /// Identity providers do not report removed accounts.
     sign_in_lifetime: Option<Duration>,
@@ -66,7 +66,7 @@ pub struct Callers {
 struct KnownToken {
     lineage: Lineage,
     /// The owner, if that is a person of the identity provider.
-    person: Option<Person>,
+    person: Option<PersonRecord>,
     is_use_noted: AtomicBool,
 }
 
@@ -93,10 +93,10 @@ impl Callers {
     pub async fn person(
         &self,
         catalog: &Catalog,
-        Caller { tenant, principal, .. }: &Caller,
+        Actor { tenant, principal, .. }: &Actor,
         freshness: Freshness,
-    ) -> Result<Option<Arc<Person>>, CatalogError> {
-        let load = async { Ok(Some(Arc::new(catalog.person(tenant, principal).await?))) };
+    ) -> Result<Option<Arc<PersonRecord>>, CatalogError> {
+        let load = async { Ok(Some(Arc::new(catalog.person_record(tenant, principal).await?))) };
         self.people.read((tenant.clone(), principal.clone()), freshness, load).await
     }
 
@@ -104,7 +104,7 @@ impl Callers {
     pub async fn record(
         &self,
         catalog: &Catalog,
-        (caller, unknown): (&Caller, MissingClaims),
+        (caller, unknown): (&Actor, MissingClaims),
         issued_at: OffsetDateTime,
     ) -> Result<(), CatalogError> {
         catalog.record_partial_sign_in(caller, unknown, issued_at).await?;
@@ -112,7 +112,7 @@ impl Callers {
     }
 }
 
-pub fn is_signed_out(person: &Person, signed_in_at: OffsetDateTime) -> bool {
+pub fn is_signed_out(person: &PersonRecord, signed_in_at: OffsetDateTime) -> bool {
     person.signed_out_at.is_some_and(|at| signed_in_at <= at)
 }
 
@@ -121,7 +121,7 @@ impl KnownToken {
         let Some(lineage) = catalog.token_lineage(id).await? else { return Ok(None) };
         let TokenRecord { tenant, principal, .. } = lineage.token();
         let person = match lineage.is_of_person() {
-            true => Some(catalog.person(tenant, principal).await?),
+            true => Some(catalog.person_record(tenant, principal).await?),
             false => None,
         };
         Ok(Some(Self { lineage, person, is_use_noted: AtomicBool::new(false) }))
@@ -152,14 +152,14 @@ impl Control {
         catalog: &Catalog,
         credential: Credential<'_>,
         freshness: Freshness,
-    ) -> Result<Result<Caller, Ended>, CatalogError> {
+    ) -> Result<Result<Actor, Ended>, CatalogError> {
         let callers = &self.callers;
         Ok(match credential {
             Credential::ApiToken(presented) => {
                 let known = callers.token(catalog, presented.id(), freshness).await?;
                 known.ok_or(Ended::Token).and_then(|known| {
                     let now = OffsetDateTime::now_utc();
-                    known.lineage.token().sign_in(presented, now).map_err(|error| {
+                    known.lineage.token().authenticate(presented, now).map_err(|error| {
                         tracing::info!(%error, "an API token is not valid");
                         Ended::Token
                     })?;
@@ -198,7 +198,7 @@ impl Control {
         identity: &Identity,
         issued_at: OffsetDateTime,
         freshness: Freshness,
-    ) -> Result<Result<Caller, Ended>, CatalogError> {
+    ) -> Result<Result<Actor, Ended>, CatalogError> {
         let own = (&identity.caller, identity.unknown());
         let person = match self.callers.person(catalog, own.0, freshness).await {
             Ok(person) => person,
@@ -247,7 +247,7 @@ impl Control {
     }
 
     /// Checks that a caller gains nothing by the claims that are unknown.
-    fn check_known(&self, (caller, unknown): (&Caller, MissingClaims)) -> Result<(), Ended> {
+    fn check_known(&self, (caller, unknown): (&Actor, MissingClaims)) -> Result<(), Ended> {
         if unknown.is_empty() {
             return Ok(());
         }
@@ -284,25 +284,25 @@ impl Control {
         })
     }
 
-    fn caller_of_token(&self, known: &KnownToken) -> Result<Caller, Ended> {
+    fn caller_of_token(&self, known: &KnownToken) -> Result<Actor, Ended> {
         if !known.lineage.token().is_valid(OffsetDateTime::now_utc()) {
             return Err(Ended::Token);
         }
         let mut owner = None;
-        if let Some(Person { last_sign_in: Some((last, at)), unknown, .. }) = &known.person {
+        if let Some(PersonRecord { last_sign_in: Some((last, at)), unknown, .. }) = &known.person {
             self.check_sign_in(*at)?;
             self.check_known((last, *unknown))?;
             owner = Some(last);
         }
-        known.lineage.caller(owner).ok_or(Ended::Inactive)
+        known.lineage.actor(owner).ok_or(Ended::Inactive)
     }
 
     fn caller_of_person(
         &self,
-        person: &Person,
-        stored: &Caller,
+        person: &PersonRecord,
+        stored: &Actor,
         since: Option<OffsetDateTime>,
-    ) -> Result<Caller, Ended> {
+    ) -> Result<Actor, Ended> {
         if since.is_some_and(|since| is_signed_out(person, since)) {
             return Err(Ended::SignedOut);
         }

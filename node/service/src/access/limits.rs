@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::{Caller, SignIn};
+use aeterna_access::{Actor, SignIn};
 use parking_lot::Mutex;
 
 use crate::config::Config;
@@ -82,7 +82,7 @@ impl Limits {
 
     /// Counts a request, unless it exceeds a limit. The administrator token has no limits, so that
     /// administrators can act while a client exhausts them.
-    pub fn begin(&self, caller: &Caller, now: Instant) -> Result<Option<InProgress>, Exceeded> {
+    pub fn begin(&self, caller: &Actor, now: Instant) -> Result<Option<InProgress>, Exceeded> {
         if caller.sign_in == SignIn::AdministratorToken {
             return Ok(None);
         }
@@ -203,17 +203,12 @@ mod tests {
         })
     }
 
-    fn caller(tenant: &str, principal: &str) -> Caller {
-        Caller {
-            tenant: tenant.to_owned(),
-            principal: principal.to_owned(),
-            sign_in: SignIn::OpenId,
-            ..Caller::local()
-        }
+    fn caller(tenant: &str, principal: &str) -> Actor {
+        Actor::local().with_tenant(tenant).with_principal(principal).with_sign_in(SignIn::OpenId)
     }
 
     /// Returns how many requests are allowed at the same instant.
-    fn allowed(limits: &Limits, caller: &Caller, now: Instant) -> usize {
+    fn allowed(limits: &Limits, caller: &Actor, now: Instant) -> usize {
         (0..100_000).take_while(|_| limits.begin(caller, now).is_ok()).count()
     }
 
@@ -261,7 +256,7 @@ mod tests {
     fn the_administrator_token_has_no_limits() {
         let limits = limits((1, 1), (1, 1));
         let administrator =
-            Caller { sign_in: SignIn::AdministratorToken, ..caller("acme", "administrator") };
+            caller("acme", "administrator").with_sign_in(SignIn::AdministratorToken);
         assert_eq!(allowed(&limits, &administrator, Instant::now()), 100_000);
     }
 

@@ -27,11 +27,11 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::audit::{AuditEvent, Digest, Object};
 use aeterna_access::policy::{Decision, RepositoryAttributes, Resource};
-use aeterna_access::session::Session;
-use aeterna_access::{Action, Caller, SignIn};
+use aeterna_access::session::StoredSession;
+use aeterna_access::{Action, Actor, AsActor, SignIn};
 use aeterna_index::RepositoryId;
-use aeterna_index::query::About;
 use aeterna_index::search::{EVERY_ACCOUNT, Visible};
+use aeterna_query::About;
 use aeterna_repo::catalog::CatalogError;
 use aeterna_repo::collection::{ACCOUNTS, ISSUES, collection, is_of_issues, tenant_of};
 use aeterna_repo::{RepoManager, Repository};
@@ -73,7 +73,7 @@ struct Control {
     visible_accounts: VisibleAccounts,
     limits: Limits,
     /// Sessions by the hash of their cookie, for outages of the catalog.
-    sessions: CredentialCache<Digest, Session>,
+    sessions: CredentialCache<Digest, StoredSession>,
     callers: Callers,
     /// Days to keep audit records; 0 keeps them forever.
     audit_days: u64,
@@ -93,7 +93,7 @@ impl Access {
         }
     }
 
-    fn confinement(&self, caller: &Caller) -> Option<Arc<HashSet<RepositoryId>>> {
+    fn confinement(&self, caller: &Actor) -> Option<Arc<HashSet<RepositoryId>>> {
         self.confined.read().get(&caller.principal).cloned()
     }
 
@@ -101,10 +101,11 @@ impl Access {
     /// everything is allowed.
     pub fn decide(
         &self,
-        caller: &Caller,
+        caller: &dyn AsActor,
         action: Action,
         resource: &Resource<'_>,
     ) -> Option<Decision> {
+        let caller = &*caller.as_actor();
         let control = self.control_of(caller)?;
         if let Resource::Repository(repository) = resource
             && !forges_allow(control.readers.now().as_deref(), caller, RepositoryId(repository.id))
@@ -127,13 +128,14 @@ impl Access {
         Err(format!("no policy names the role `{role}`, so it allows nothing{suggestion}"))
     }
 
-    pub fn allows(&self, caller: &Caller, action: Action, resource: &Resource<'_>) -> bool {
+    pub fn allows(&self, caller: &dyn AsActor, action: Action, resource: &Resource<'_>) -> bool {
         self.decide(caller, action, resource).is_none_or(|decision| decision.allowed)
     }
 
     /// Returns whether a caller may find a repository or a collection of issues. [`Self::visible`] answers this for all
     /// repositories of a node at once.
-    pub fn may_find(&self, caller: &Caller, repository: &Repository) -> bool {
+    pub fn may_find(&self, caller: &dyn AsActor, repository: &Repository) -> bool {
+        let caller = &*caller.as_actor();
         let tenant = tenant_of(&repository.tenant);
         if tenant != caller.tenant {
             return false;
@@ -157,7 +159,7 @@ impl Access {
     /// Like [`Self::may_find`], for a repository of the caller's tenant that is given by its attributes.
     pub fn may_find_described(
         &self,
-        caller: &Caller,
+        caller: &dyn AsActor,
         repository: RepositoryAttributes<'_>,
     ) -> bool {
         self.allows(caller, Action::SearchRepository, &Resource::Repository(repository))
@@ -165,13 +167,15 @@ impl Access {
 
     /// Returns whether the policies would let a caller find a repository that is not on this
     /// server.
-    pub fn would_find(&self, caller: &Caller, repository: RepositoryAttributes<'_>) -> bool {
+    pub fn would_find(&self, caller: &dyn AsActor, repository: RepositoryAttributes<'_>) -> bool {
+        let caller = &*caller.as_actor();
         let Some(control) = self.control_of(caller) else { return true };
         let resource = Resource::Repository(repository);
         control.policies.now().decide(caller, Action::SearchRepository, &resource).allowed
     }
 
-    pub fn begin(&self, caller: &Caller) -> Result<Option<InProgress>, Exceeded> {
+    pub fn begin(&self, caller: &dyn AsActor) -> Result<Option<InProgress>, Exceeded> {
+        let caller = &*caller.as_actor();
         match &self.control {
             Some(control) => control.limits.begin(caller, Instant::now()),
             None => Ok(None),
@@ -179,7 +183,8 @@ impl Access {
     }
 
     /// Returns the repositories on this node that the caller may find.
-    pub fn visible(&self, caller: &Caller, about: About) -> Visible {
+    pub fn visible(&self, caller: &dyn AsActor, about: About) -> Visible {
+        let caller = &*caller.as_actor();
         if about.is_of_accounts() {
             return self.visible_accounts(caller);
         }
@@ -188,7 +193,7 @@ impl Access {
             About::Tickets(_) => collection(&caller.tenant, ISSUES),
         };
         if let Some(control) = self.control_of(caller) {
-            let known_as = Caller { tenant: collection, ..caller.clone() };
+            let known_as = caller.clone().with_tenant(collection);
             let read = || Inputs::now(&self.manager, control, &known_as.tenant);
             let unindexed = || self.manager.unindexed();
             return Visible::Only(control.visible.of((caller, &known_as), read, unindexed));
@@ -204,7 +209,7 @@ impl Access {
 
     /// Returns the users and organisations that the caller may find, and the repositories on this
     /// node that contain their documents.
-    fn visible_accounts(&self, caller: &Caller) -> Visible {
+    fn visible_accounts(&self, caller: &Actor) -> Visible {
         let of_tenant = self.manager.visible(&collection(&caller.tenant, ACCOUNTS));
         match (self.control_of(caller), of_tenant) {
             (Some(control), of_tenant) => {
@@ -220,20 +225,20 @@ impl Access {
 
     /// Returns the access control that applies to a caller. The administrator token is exempt
     /// (`None`), so that it can replace policies that lock everybody out.
-    fn control_of(&self, caller: &Caller) -> Option<&Control> {
+    fn control_of(&self, caller: &Actor) -> Option<&Control> {
         self.control.as_ref().filter(|_| caller.sign_in != SignIn::AdministratorToken)
     }
 
     /// Returns whether decisions about a caller go into the audit log. Only callers who have signed
     /// in are audited.
-    pub fn records(&self, caller: &Caller) -> bool {
-        self.is_on() && !matches!(caller.sign_in, SignIn::Local | SignIn::Node)
+    pub fn records(&self, caller: &dyn AsActor) -> bool {
+        self.is_on() && !matches!(caller.as_actor().sign_in, SignIn::Local | SignIn::Node)
     }
 
     /// Records a decision in the audit log. If this fails, the action must not be performed.
     pub async fn record(
         &self,
-        caller: &Caller,
+        caller: &dyn AsActor,
         action: Action,
         object: &Object,
         operation: &str,
@@ -245,12 +250,13 @@ impl Access {
     /// Like [`Self::record`], but takes the action's name, so it can record actions that policies do not define.
     pub async fn record_as(
         &self,
-        caller: &Caller,
+        caller: &dyn AsActor,
         action: &str,
         object: &Object,
         operation: &str,
         allowed: bool,
     ) -> Result<(), CatalogError> {
+        let caller = &*caller.as_actor();
         if !self.records(caller) {
             return Ok(());
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aeterna_access::{Caller, SignIn};
+use aeterna_access::{Actor, SignIn};
 use aeterna_index::{ChangeLog, RepositoryId};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{
@@ -140,7 +140,7 @@ impl Access {
 
 /// Returns whether the forges allow the caller to find a repository. A repository that the catalog
 /// does not list yet is hidden.
-pub fn forges_allow(readers: Option<&Readers>, caller: &Caller, id: RepositoryId) -> bool {
+pub fn forges_allow(readers: Option<&Readers>, caller: &Actor, id: RepositoryId) -> bool {
     let decides = |readers: &&Readers| {
         readers.by_forge && !matches!(caller.sign_in, SignIn::Local | SignIn::Node)
     };
@@ -166,16 +166,12 @@ mod tests {
             of: [(kept, Arc::new(["ann".to_owned()].into()))].into(),
             ..Readers::default()
         };
-        let caller = |name: &str| Caller {
-            principal: name.to_owned(),
-            sign_in: SignIn::OpenId,
-            ..Caller::local()
-        };
+        let caller = |name: &str| Actor::local().with_principal(name).with_sign_in(SignIn::OpenId);
         let found =
             |name| [shown, kept, new].map(|id| forges_allow(Some(&readers), &caller(name), id));
         assert_eq!(found("Ann"), [true, true, false]);
         assert_eq!(found("bob"), [true, false, false]);
         assert!(forges_allow(None, &caller("bob"), kept));
-        assert!(forges_allow(Some(&readers), &Caller::local(), kept));
+        assert!(forges_allow(Some(&readers), &Actor::local(), kept));
     }
 }

@@ -8,7 +8,7 @@ use aeterna_access::audit::{AuditEvent, Chain};
 use aeterna_access::policy::{
     PermissionChange, PolicyError, PolicyEvaluator, RequestAttributes, Resource, host_of,
 };
-use aeterna_access::{Action, Caller, SignIn};
+use aeterna_access::{Action, Actor, AsActor, SignIn};
 use aeterna_repo::Repository;
 use aeterna_repo::catalog::{Catalog, CatalogError};
 use time::OffsetDateTime;
@@ -73,9 +73,10 @@ impl Access {
     /// for the administrator token.
     pub async fn preview(
         &self,
-        caller: &Caller,
+        caller: &dyn AsActor,
         others: PolicyEvaluator,
     ) -> Result<Preview, PolicyChangeError> {
+        let caller = &*caller.as_actor();
         let control = self.control.as_ref().ok_or(PolicyChangeError::Off)?;
         let others = self.with_sets(others).await?;
         let (policies, catalog) = (control.policies.now(), self.manager.catalog());
@@ -147,7 +148,7 @@ async fn events(
 /// Returns the fields of an event that can influence the decision, as a key for grouping equivalent events.
 fn kind_of(event: &AuditEvent) -> [String; 6] {
     let AuditEvent { tenant, principal, sign_in, action, resource, detail, .. } = event;
-    let standing = event.caller().map(|caller| format!("{:?}", caller.in_request("")));
+    let standing = event.actor().map(|caller| format!("{:?}", caller.in_request("")));
     // A decision about a tenant or the cluster does not depend on the resource's name.
     let ignores_resource = action.parse().is_ok_and(|action: Action| {
         matches!(action.resource(), ResourceKind::Tenant | ResourceKind::Cluster)
@@ -161,8 +162,8 @@ fn kind_of(event: &AuditEvent) -> [String; 6] {
 async fn reconstruct(
     catalog: &Catalog,
     event: &AuditEvent,
-) -> Result<Option<(Caller, Action, Subject)>, CatalogError> {
-    let (Some(caller), Ok(action)) = (event.caller(), event.action.parse::<Action>()) else {
+) -> Result<Option<(Actor, Action, Subject)>, CatalogError> {
+    let (Some(caller), Ok(action)) = (event.actor(), event.action.parse::<Action>()) else {
         return Ok(None);
     };
     // The administrator token is not subject to policies.

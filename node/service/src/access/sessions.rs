@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use aeterna_access::oidc::{MissingClaims, SignedIn, issued_at};
-use aeterna_access::session::Session;
+use aeterna_access::oidc::{Login, MissingClaims, issued_at};
+use aeterna_access::session::StoredSession;
 use aeterna_access::token::Secret;
-use aeterna_access::{Caller, SignIn};
+use aeterna_access::{Actor, AsActor, SignIn};
 use aeterna_repo::catalog::CatalogError;
 use time::OffsetDateTime;
 
@@ -18,44 +18,48 @@ pub(super) const SESSION_PREFIX: &str = "aes_";
 
 impl Access {
     /// Creates a session for a caller who has just signed in with a token, and returns the cookie's value.
-    pub async fn begin_session(&self, caller: &Caller) -> Result<Secret, SignInFailure> {
+    pub async fn begin_session(&self, caller: &dyn AsActor) -> Result<Secret, SignInFailure> {
+        let caller = &*caller.as_actor();
         let control = self.control.as_ref().ok_or(SignInFailure::Invalid)?;
         let administrator = match caller.sign_in {
             SignIn::AdministratorToken => control.administrator(),
             _ => None,
         };
         let caller = caller.with_memberships(caller.memberships());
-        self.store_session(&Session::new(caller, administrator, OffsetDateTime::now_utc())).await
+        self.store_session(&StoredSession::new(caller, administrator, OffsetDateTime::now_utc()))
+            .await
     }
 
     /// Creates a session for a person who has just signed in at the identity provider, and returns
     /// the cookie's value.
-    pub async fn begin_provider_session(
+    pub async fn begin_login_session(
         &self,
-        SignedIn { caller, tokens }: &SignedIn,
+        Login { caller, tokens, .. }: &Login,
     ) -> Result<Secret, SignInFailure> {
         self.record_sign_in(caller, issued_at(tokens.id_token.expose())).await?;
-        self.store_session(&Session::new(caller.clone(), None, OffsetDateTime::now_utc())).await
+        self.store_session(&StoredSession::new(caller.clone(), None, OffsetDateTime::now_utc()))
+            .await
     }
 
     /// Creates a session for the command line, and returns its token. This is needed for providers
     /// that renew a sign-in without an ID token.
     pub async fn begin_command_session(
         &self,
-        caller: &Caller,
+        caller: &dyn AsActor,
         expires_at: OffsetDateTime,
     ) -> Result<Secret, SignInFailure> {
+        let caller = &*caller.as_actor();
         let now = OffsetDateTime::now_utc();
         self.record_sign_in(caller, now.truncate_to_second()).await?;
-        let session = Session::new(caller.clone(), None, now);
-        let expires_at = expires_at.min(session.expires_at);
-        let key = self.store_session(&Session { expires_at, ..session }).await?;
+        let mut session = StoredSession::new(caller.clone(), None, now);
+        session.expires_at = expires_at.min(session.expires_at);
+        let key = self.store_session(&session).await?;
         Ok(Secret::new(format!("{SESSION_PREFIX}{}", key.expose())))
     }
 
     async fn record_sign_in(
         &self,
-        caller: &Caller,
+        caller: &Actor,
         issued_at: OffsetDateTime,
     ) -> Result<(), SignInFailure> {
         let control = self.control.as_ref().ok_or(SignInFailure::Invalid)?;
@@ -64,27 +68,28 @@ impl Access {
         recorded.map_err(|error| unavailable(&error))
     }
 
-    async fn store_session(&self, session: &Session) -> Result<Secret, SignInFailure> {
-        let (cookie, hash) = Session::key().map_err(|error| {
+    async fn store_session(&self, session: &StoredSession) -> Result<Secret, SignInFailure> {
+        let (cookie, hash) = StoredSession::key().map_err(|error| {
             tracing::error!(%error, "cannot begin a session");
             SignInFailure::Unavailable
         })?;
-        let stored = self.manager.catalog().insert_session(hash, session).await;
+        let stored = self.manager.catalog().store_session(hash, session).await;
         stored.map_err(|error| unavailable(&error))?;
         Ok(cookie)
     }
 
-    pub async fn session(
+    pub async fn authenticate_session(
         &self,
         cookie: Option<&str>,
         request_id: String,
-    ) -> Result<Arc<Caller>, SignInFailure> {
+    ) -> Result<Arc<Actor>, SignInFailure> {
         let Some(control) = &self.control else {
-            return Ok(Arc::new(Caller::local().in_request(request_id)));
+            return Ok(Arc::new(Actor::local().in_request(request_id)));
         };
-        let hash = Session::hash(cookie.ok_or(SignInFailure::Missing)?);
+        let hash = StoredSession::hash(cookie.ok_or(SignInFailure::Missing)?);
         let catalog = self.manager.catalog();
-        let read = control.sessions.read(hash, Freshness::Current, catalog.session(hash)).await;
+        let read =
+            control.sessions.read(hash, Freshness::Current, catalog.stored_session(hash)).await;
         let (session, freshness) = match read {
             Ok(session) => (session, Freshness::Recent),
             Err(error) => {
@@ -93,7 +98,7 @@ impl Access {
             }
         };
         let session = session.filter(|session| session.expires_at > OffsetDateTime::now_utc());
-        let Session { caller, administrator, .. } = session.ok_or(SignInFailure::Invalid)?;
+        let StoredSession { caller, administrator, .. } = session.ok_or(SignInFailure::Invalid)?;
         let stored = Credential::Stored { caller: &caller, administrator, since: None };
         let current = control.current_caller(catalog, stored, freshness).await;
         let caller =
@@ -103,7 +108,7 @@ impl Access {
 
     /// Ends the session with this cookie. If the catalog is unavailable, the session remains valid.
     pub async fn end_session(&self, cookie: &str) -> Result<(), SignInFailure> {
-        let hash = Session::hash(cookie);
+        let hash = StoredSession::hash(cookie);
         let deleted = self.manager.catalog().delete_session(hash).await;
         deleted.map_err(|error| unavailable(&error))?;
         if let Some(control) = &self.control {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aeterna_access::caller::{ADMINISTRATOR, DEFAULT_TENANT, DEVELOPER, LEAD, OPERATOR};
 use aeterna_access::oidc::{self, Provider};
 use aeterna_access::token::{PresentedToken, TOKEN_PREFIX, TokenRecord};
-use aeterna_access::{Caller, SignIn};
+use aeterna_access::{Actor, AsActor, SignIn};
 use aeterna_node_api::json;
 use aeterna_repo::catalog::{Catalog, CatalogError, SignedOut};
 use serde::{Deserialize, Serialize};
@@ -44,20 +44,21 @@ struct SentCaller {
     /// For a narrowed token, its owner. Earlier releases read only this, and with the token's own
     /// groups they would miss a `forbid` that applies to the owner.
     #[serde(flatten)]
-    caller: Caller,
+    caller: Actor,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    narrowed: Option<Caller>,
+    narrowed: Option<Actor>,
 }
 
-/// Encodes a caller for [`Access::decode_caller`] on another node.
-pub fn encode_caller(caller: &Caller) -> Vec<u8> {
+/// Encodes a caller for [`Access::decode_actor`] on another node.
+pub fn encode_caller(caller: &impl AsActor) -> Vec<u8> {
+    let caller = &*caller.as_actor();
     let Some(required) = caller.required_memberships() else { return json(caller) };
-    let owner = caller.with_memberships(required.into_iter().next().unwrap_or_default());
+    let owner = caller.with_memberships(required.first().cloned().unwrap_or_default());
     json(&SentCaller { caller: owner, narrowed: Some(caller.clone()) })
 }
 
 impl Control {
-    async fn sign_in(&self, catalog: &Catalog, token: &str) -> Result<Caller, SignInFailure> {
+    async fn sign_in(&self, catalog: &Catalog, token: &str) -> Result<Actor, SignInFailure> {
         let configured = self.methods.administrator.as_ref().and_then(AdministratorFile::token);
         if configured.is_some_and(|administrator| administrator.matches(token)) {
             return Ok(administrator());
@@ -79,7 +80,7 @@ impl Control {
         &self,
         catalog: &Catalog,
         credential: Credential<'_>,
-    ) -> Result<Caller, SignInFailure> {
+    ) -> Result<Actor, SignInFailure> {
         match self.current_caller(catalog, credential, Freshness::Recent).await {
             Ok(Ok(caller)) => Ok(caller),
             Ok(Err(reason)) => {
@@ -103,16 +104,9 @@ fn refused_by_provider(error: oidc::SignInError) -> SignInFailure {
 }
 
 /// Returns the caller for the administrator token, which has every role.
-fn administrator() -> Caller {
-    Caller {
-        principal: "administrator".to_owned(),
-        tenant: DEFAULT_TENANT.to_owned(),
-        roles: [DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR].map(str::to_owned).into(),
-        groups: Default::default(),
-        sign_in: SignIn::AdministratorToken,
-        scopes: None,
-        request_id: String::new(),
-    }
+fn administrator() -> Actor {
+    let roles = [DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR].map(str::to_owned);
+    Actor::new(DEFAULT_TENANT, "administrator", SignIn::AdministratorToken).with_roles(roles.into())
 }
 
 impl Access {
@@ -129,10 +123,10 @@ impl Access {
     pub async fn sign_out(
         &self,
         principal: (&str, &str),
-        by: &Caller,
+        by: &dyn AsActor,
     ) -> Result<SignedOut, CatalogError> {
         let (catalog, at) = (self.manager.catalog(), OffsetDateTime::now_utc());
-        let reason = format!("{} signed the alert's owner out", by.principal);
+        let reason = format!("{} signed the alert's owner out", by.principal());
         let mut ended = catalog.sign_out(principal, at, &reason).await?;
         sleep(CONFIRMED_FOR).await;
         // Until now, nodes have accepted cached credentials, which may have created further ones.
@@ -147,7 +141,8 @@ impl Access {
     }
 
     /// Returns whether an administrator has signed a person out since the provider issued a token.
-    pub async fn is_signed_out(&self, person: &Caller, id_token: &str) -> bool {
+    pub async fn is_signed_out(&self, person: &dyn AsActor, id_token: &str) -> bool {
+        let person = &*person.as_actor();
         let Some(control) = &self.control else { return false };
         match control.callers.person(self.manager.catalog(), person, Freshness::Recent).await {
             Ok(known) => {
@@ -203,17 +198,17 @@ impl Access {
         self.control.as_ref()?.methods.provider.as_ref()
     }
 
-    pub async fn sign_in(
+    pub async fn authenticate(
         &self,
         token: Option<&str>,
         request_id: String,
-    ) -> Result<Arc<Caller>, SignInFailure> {
+    ) -> Result<Arc<Actor>, SignInFailure> {
         let caller = match &self.control {
-            None => Caller::local(),
+            None => Actor::local(),
             Some(control) => {
                 let token = token.ok_or(SignInFailure::Missing)?;
                 if let Some(key) = token.strip_prefix(SESSION_PREFIX) {
-                    return self.session(Some(key), request_id).await;
+                    return self.authenticate_session(Some(key), request_id).await;
                 }
                 control.sign_in(self.manager.catalog(), token).await?
             }
@@ -223,14 +218,14 @@ impl Access {
 
     /// Decodes the caller that another node has sent. Releases without access control send no
     /// caller, which is accepted only if this node has no access control either.
-    pub fn decode_caller(&self, caller: &[u8], request_id: &str) -> Result<Arc<Caller>, Status> {
+    pub fn decode_actor(&self, caller: &[u8], request_id: &str) -> Result<Arc<Actor>, Status> {
         let caller = match caller {
             [] if self.is_on() => {
                 return Err(Status::unauthenticated(
                     "this node has access control, but the calling node sent no caller: upgrade the calling node",
                 ));
             }
-            [] => Caller::local().in_request(request_id),
+            [] => Actor::local().in_request(request_id),
             caller => serde_json::from_slice::<SentCaller>(caller)
                 .map(|sent| sent.narrowed.unwrap_or(sent.caller))
                 .map_err(|_| Status::invalid_argument("the caller cannot be read"))?,
@@ -249,7 +244,7 @@ mod tests {
     #[test]
     fn earlier_releases_read_a_narrowed_token_as_its_owner() {
         let groups = ["contractors", "web"].map(str::to_owned).into();
-        let owner = Caller { groups, sign_in: SignIn::OpenId, ..Caller::local() };
+        let owner = Actor::local().with_groups(groups).with_sign_in(SignIn::OpenId);
         let new = NewToken {
             tenant: owner.tenant.clone(),
             principal: owner.principal.clone(),
@@ -264,12 +259,18 @@ mod tests {
         let granted = Memberships::default();
         let ownership = Ownership::Own { narrows_roles: false, narrows_groups: true, granted };
         let lineage = Lineage::new(vec![(record, Origin { made_with: None, ownership })]).unwrap();
-        let caller = lineage.caller(Some(&owner)).unwrap();
+        let caller = lineage.actor(Some(&owner)).unwrap();
 
         let sent = encode_caller(&caller);
-        let earlier: Caller = serde_json::from_slice(&sent).unwrap();
-        assert_eq!(earlier, Caller { sign_in: caller.sign_in, ..owner.clone() });
+        let earlier: Actor = serde_json::from_slice(&sent).unwrap();
+        assert_eq!(earlier, owner.clone().with_sign_in(caller.sign_in));
         assert_eq!(serde_json::from_slice::<SentCaller>(&sent).unwrap().narrowed, Some(caller));
+        // Releases that know `narrowed` find the restrictions among its roles.
+        let sent: serde_json::Value = serde_json::from_slice(&sent).unwrap();
+        let entry = sent["narrowed"]["roles"][0].as_str().unwrap().strip_prefix('\0').unwrap();
+        let required: Vec<Memberships> = serde_json::from_str(entry).unwrap();
+        assert_eq!(required[0], owner.memberships());
+        assert!(required[1].groups.iter().eq(["web"]));
         let received: SentCaller = serde_json::from_slice(&json(&owner)).unwrap();
         assert_eq!((received.caller, received.narrowed), (owner, None));
     }

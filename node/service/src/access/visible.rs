@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::policy::{PerCaller, PolicyEvaluator, RepositoryAttributes};
-use aeterna_access::{Action, Caller};
+use aeterna_access::policy::{PerActor, PolicyEvaluator, RepositoryAttributes};
+use aeterna_access::{Action, Actor};
 use aeterna_index::search::UnindexedRepository;
 use aeterna_index::{
     ChangeLog, ForgeTexts, LogPosition, RepositoryId, RepositoryInfo, Shard, Snapshot,
@@ -35,7 +35,7 @@ type Description<'a> = (&'a RepositoryInfo, &'a ForgeTexts);
 /// Visible repositories by caller. Memory keeps them for recent callers, and Redis, if configured,
 /// for all callers.
 pub struct VisibleSets {
-    last: PerCaller<(), Arc<Mutex<Option<VisibleSet>>>>,
+    last: PerActor<(), Arc<Mutex<Option<VisibleSet>>>>,
     cache: Arc<Cache>,
 }
 
@@ -135,14 +135,14 @@ impl Descriptions {
 
 impl VisibleSets {
     pub fn new(cache: Arc<Cache>) -> Self {
-        Self { last: PerCaller::default(), cache }
+        Self { last: PerActor::default(), cache }
     }
 
     /// `known_as` is the cache key: the caller with the collection as its tenant, so that each collection has a separate
     /// entry.
     pub(super) fn of(
         &self,
-        (caller, known_as): (&Caller, &Caller),
+        (caller, known_as): (&Actor, &Actor),
         inputs: impl FnOnce() -> Inputs,
         unindexed: impl FnOnce() -> Unindexed,
     ) -> Ids {
@@ -202,7 +202,7 @@ impl VisibleSets {
 
     fn compute(
         &self,
-        (caller, known_as): (&Caller, &Caller),
+        (caller, known_as): (&Actor, &Actor),
         inputs: &Inputs,
         described: &Descriptions,
     ) -> Ids {
@@ -243,7 +243,7 @@ impl VisibleSets {
 
     /// Returns the key in Redis, which covers all inputs of [`find`]. `None` if forges restrict
     /// access, as their permissions have no digest.
-    fn key(&self, known_as: &Caller, inputs: &Inputs, described: &Descriptions) -> Option<Key> {
+    fn key(&self, known_as: &Actor, inputs: &Inputs, described: &Descriptions) -> Option<Key> {
         if !self.cache.is_shared() || inputs.readers.is_some() {
             return None;
         }
@@ -263,7 +263,7 @@ impl VisibleSets {
 fn find<'a>(
     candidates: impl Iterator<Item = Description<'a>>,
     Inputs { policies, readers, of_tenant, .. }: &Inputs,
-    caller: &Caller,
+    caller: &Actor,
 ) -> HashSet<RepositoryId> {
     let readers = readers.as_deref();
     // Policies answer with the id of the governing repository, so its parts are decided in separate rounds.

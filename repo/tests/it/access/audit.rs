@@ -1,5 +1,5 @@
 use aeterna_access::audit::{AuditEvent, BrokenChain, Chain, Link, verify};
-use aeterna_access::{Action, Caller};
+use aeterna_access::{Action, Actor};
 use aeterna_repo::catalog::{Catalog, CatalogError};
 use time::{Duration, OffsetDateTime};
 use tokio::task::JoinSet;
@@ -8,7 +8,7 @@ use super::{change, pairs};
 use crate::catalog::Databases;
 
 fn event(tenant: &str, detail: &str) -> AuditEvent {
-    let caller = Caller { tenant: tenant.to_owned(), ..Caller::local() };
+    let caller = Actor::local().with_tenant(tenant);
     AuditEvent::new(&caller, Action::RemoveRepository, "a/b", false).with_detail(detail)
 }
 

@@ -1,27 +1,28 @@
 use aeterna_access::audit::AuditEvent;
-use aeterna_access::session::Session;
+use aeterna_access::session::StoredSession;
 use aeterna_access::token::{Origin, Ownership, TokenRecord};
-use aeterna_access::{Action, Caller, SignIn};
+use aeterna_access::{Action, Actor, SignIn};
 use time::{Duration, OffsetDateTime};
 
 use super::token;
 use crate::catalog::Databases;
 
-fn person(name: &str, group: &str) -> Caller {
-    let (principal, groups) = (name.to_owned(), [group.to_owned()].into());
-    Caller { principal, tenant: "a".to_owned(), groups, sign_in: SignIn::OpenId, ..Caller::local() }
+fn person(name: &str, group: &str) -> Actor {
+    let person = Actor::local().with_tenant("a").with_principal(name);
+    person.with_groups([group.to_owned()].into()).with_sign_in(SignIn::OpenId)
 }
 
 #[tokio::test]
 async fn older_claims_do_not_replace_the_last_sign_in() {
     let databases = Databases::new().await;
     for catalog in databases.open().await {
-        assert_eq!(catalog.last_sign_in("a", "ann").await.unwrap(), None);
+        assert_eq!(catalog.person_record("a", "ann").await.unwrap().last_sign_in, None);
         let now = OffsetDateTime::now_utc();
         for (group, age, last) in [("one", 20, "one"), ("two", 10, "two"), ("one", 20, "two")] {
             let issued_at = now - Duration::seconds(age);
             catalog.record_sign_in_issued(&person("ann", group), issued_at).await.unwrap();
-            let (caller, _) = catalog.last_sign_in("a", "ann").await.unwrap().unwrap();
+            let (caller, _) =
+                catalog.person_record("a", "ann").await.unwrap().last_sign_in.unwrap();
             assert_eq!(caller, person("ann", last));
         }
     }
@@ -38,18 +39,18 @@ async fn a_sign_out_ends_only_what_descends_from_its_principal() {
             catalog.insert_token_from(token, Some(&origin)).await.unwrap();
         }
         for name in [name, "änn\"%a"] {
-            let session = Session::new(person(name, "web"), None, now);
-            catalog.insert_session(Session::hash(name), &session).await.unwrap();
+            let session = StoredSession::new(person(name, "web"), None, now);
+            catalog.store_session(StoredSession::hash(name), &session).await.unwrap();
         }
         let ended = catalog.sign_out(("a", name), now, "signed out").await.unwrap();
         assert_eq!((ended.sessions, ended.tokens, ended.alerts), (1, 2, 0));
-        assert_eq!(catalog.session(Session::hash(name)).await.unwrap(), None);
+        assert_eq!(catalog.stored_session(StoredSession::hash(name)).await.unwrap(), None);
         for (token, is_revoked) in tokens.iter().zip([true, true, false, false]) {
             let stored = catalog.token(token.id).await.unwrap().unwrap();
             assert_eq!(stored.revoked_at.is_some(), is_revoked, "{stored:?}");
         }
-        assert_eq!(catalog.person("a", name).await.unwrap().signed_out_at, Some(now));
-        assert_eq!(catalog.person("b", name).await.unwrap().signed_out_at, None);
+        assert_eq!(catalog.person_record("a", name).await.unwrap().signed_out_at, Some(now));
+        assert_eq!(catalog.person_record("b", name).await.unwrap().signed_out_at, None);
     }
 }
 
@@ -73,10 +74,13 @@ async fn the_audit_log_tells_the_owner_of_a_token_without_an_origin() {
         // The second pass reads the origin that the first has stored.
         for _ in 0..2 {
             let lineage = catalog.token_lineage(own.id).await.unwrap().unwrap();
-            let (owner, _) = catalog.last_sign_in("a", "ann").await.unwrap().unwrap();
+            let (owner, _) = catalog.person_record("a", "ann").await.unwrap().last_sign_in.unwrap();
             assert!(lineage.is_of_person() && owner == ann, "{lineage:?} {owner:?}");
-            let required = lineage.caller(Some(&owner)).unwrap().required_memberships();
-            assert_eq!(required, Some(vec![ann.memberships(), own.memberships()]));
+            let caller = lineage.actor(Some(&owner)).unwrap();
+            assert_eq!(
+                caller.required_memberships().unwrap(),
+                [ann.memberships(), own.memberships()]
+            );
         }
     }
 }

@@ -72,8 +72,8 @@ fn policies(text: &str) -> Arc<PolicyEvaluator> {
     Arc::new(PolicyEvaluator::new(&[("test".to_owned(), text.to_owned())].into()).unwrap())
 }
 
-fn caller(name: &str) -> Caller {
-    Caller { principal: name.to_owned(), sign_in: SignIn::OpenId, ..Caller::local() }
+fn caller(name: &str) -> Actor {
+    Actor::local().with_principal(name).with_sign_in(SignIn::OpenId)
 }
 
 /// The inputs of one node.
