@@ -71,6 +71,15 @@ fn an_archived_repository_is_left_out_cloned_without_the_server_and_restored() {
         for others in ["needle repo:owner/other", "needle -repo:owner/shop"] {
             assert_eq!(notice(&server.search(others, "").json()), None, "{others}");
         }
+        // An archived repository may have the file, which matters only if the rest of the query includes it.
+        for (query, is_named) in [
+            ("repo:has.file(path:a.txt) needle", true),
+            ("-repo:has.file(path:cart) needle", true),
+            ("repo:owner/o* repo:has.file(path:a.txt) needle", false),
+        ] {
+            assert_eq!(server.paths(query), ["owner/other:a.txt"], "{query}");
+            assert_eq!(notice(&server.search(query, "").json()).is_some(), is_named, "{query}");
+        }
     };
     check(&server);
     let shown = server.get(&format!("/api/v1/repos/{id}")).json();

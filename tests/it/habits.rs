@@ -1,10 +1,11 @@
 //! Tests of what people type and expect after using other tools.
 
-use crate::harness::{Git, Request, Server};
+use crate::harness::{Git, Request, Server, ServerOptions};
 
 #[test]
 fn repositories_are_selected_by_their_files() {
-    let server = Server::start();
+    // Each repository is then on its own page of the predicate's search.
+    let server = Server::start_with(&ServerOptions::set(&["search.max_results=1"]));
     let gits = [
         Git::with_files("one", &[("go.mod", b"go 1.21\n"), ("a.go", b"needle\n")]),
         Git::with_files("two", &[("go.mod", b"go 1.22\n"), ("a.go", b"needle\n")]),

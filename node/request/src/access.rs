@@ -8,14 +8,14 @@ use aeterna_access::action::ResourceKind;
 use aeterna_access::audit::Object;
 use aeterna_access::policy::Resource;
 use aeterna_access::token::TOKEN_PREFIX;
-use aeterna_access::{Action, Caller, Scope};
+use aeterna_access::{Action, Actor, Scope};
 use aeterna_node_service::access::{Access, SignInFailure, attributes_of};
 use aeterna_node_service::telemetry::request::current;
 use aeterna_repo::catalog::without_waiting;
 use aeterna_repo::{ManagerError, Repository};
 use axum::extract::{FromRequestParts, MatchedPath, Request, State};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
@@ -23,8 +23,8 @@ use base64::engine::general_purpose::STANDARD;
 
 use crate::Server;
 use crate::limits::counted;
-use crate::objects;
 use crate::problem::Problem;
+use crate::{compat, objects};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Requirement {
@@ -175,7 +175,33 @@ fn requirement(method: &Method, route: &str) -> Option<Requirement> {
 
 /// The signed-in visitor of a web page, on whose behalf the page calls the API.
 #[derive(Clone, Debug)]
-pub struct SignedIn(pub Arc<Caller>);
+pub struct SignedInActor(Arc<Actor>);
+
+impl SignedInActor {
+    pub fn new(caller: Arc<Actor>) -> Self {
+        Self(caller)
+    }
+
+    pub fn find(extensions: &Extensions) -> Option<Arc<Actor>> {
+        let own = || extensions.get::<Self>().map(|found| Arc::clone(&found.0));
+        compat::signed_in(extensions).or_else(own)
+    }
+}
+
+/// Marks a request that another node has checked and forwarded, with its caller.
+#[derive(Clone, Debug)]
+pub struct ForwardedActor(Arc<Actor>);
+
+impl ForwardedActor {
+    pub fn new(caller: Arc<Actor>) -> Self {
+        Self(caller)
+    }
+
+    pub fn find(extensions: &Extensions) -> Option<Arc<Actor>> {
+        let own = || extensions.get::<Self>().map(|found| Arc::clone(&found.0));
+        compat::forwarded(extensions).or_else(own)
+    }
+}
 
 /// Marks an internal sub-request, which does not count against the caller's limits because its parent already did.
 #[derive(Clone, Copy, Debug)]
@@ -184,7 +210,7 @@ pub struct Uncounted;
 /// Extracts the caller of a request.
 #[derive(Clone, Debug)]
 pub struct Authorized {
-    pub caller: Arc<Caller>,
+    pub caller: Arc<Actor>,
     /// The route's action, if it has exactly one.
     pub(crate) action: Option<Action>,
     /// The operation's name in the audit log.
@@ -274,18 +300,17 @@ async fn check_and_run(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let forwarded = request.extensions().get::<Forwarded>();
+    let forwarded = ForwardedActor::find(request.extensions());
     let is_forwarded_read = forwarded.is_some() && request.method().is_safe();
     // The forwarding node has already recorded its decision.
     let mut is_recorded = forwarded.is_some() || request.method().is_safe();
     let (caller, in_progress) = match forwarded {
         // The forwarding node has already counted the request.
-        Some(Forwarded(caller)) => (Arc::clone(caller), None),
+        Some(caller) => (caller, None),
         None => {
-            let signed_in = request.extensions().get::<SignedIn>();
-            let caller = match signed_in.map(|SignedIn(caller)| Arc::clone(caller)) {
+            let caller = match SignedInActor::find(request.extensions()) {
                 Some(caller) => caller,
-                None => match sign_in(state.access(), request.headers()).await {
+                None => match authenticate(state.access(), request.headers()).await {
                     Ok(caller) => caller,
                     Err(failure) => return refused(&failure),
                 },
@@ -334,8 +359,11 @@ async fn check_and_run(
     counted(next.run(request).await, in_progress)
 }
 
-pub async fn sign_in(access: &Access, headers: &HeaderMap) -> Result<Arc<Caller>, SignInFailure> {
-    access.sign_in(bearer_token(headers).as_deref(), current().request).await
+pub async fn authenticate(
+    access: &Access,
+    headers: &HeaderMap,
+) -> Result<Arc<Actor>, SignInFailure> {
+    access.authenticate(bearer_token(headers).as_deref(), current().request).await
 }
 
 /// Returns the token of a request. Sourcegraph's clients write `token` for `Bearer`; clients with
@@ -365,7 +393,7 @@ fn not_allowed(route: &str) -> Response {
 }
 
 /// Refuses a token that lacks the scope, for routes that have no action in the policies.
-pub fn check_scope(caller: &Caller, scope: Scope) -> Result<(), Problem> {
+pub fn check_scope(caller: &Actor, scope: Scope) -> Result<(), Problem> {
     if caller.scopes.as_ref().is_none_or(|scopes| scopes.contains(&scope)) {
         return Ok(());
     }
@@ -397,7 +425,3 @@ pub fn refused(failure: &SignInFailure) -> Response {
 pub fn listed() -> Vec<(String, String)> {
     ROUTES.iter().map(|(method, path, _)| ((*method).to_owned(), (*path).to_owned())).collect()
 }
-
-/// Marks a request that another node has checked and forwarded, with its caller.
-#[derive(Clone, Debug)]
-pub struct Forwarded(pub Arc<Caller>);

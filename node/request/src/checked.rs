@@ -7,7 +7,7 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-use aeterna_access::{Action, Caller};
+use aeterna_access::{Action, Actor, AsActor};
 use aeterna_index::OmittedChange;
 use aeterna_repo::catalog::Transition;
 use aeterna_repo::catalog::naming::RepositoryChanges;
@@ -29,7 +29,7 @@ use crate::visible::may_find;
 /// Each method calls the method of [`Operations`] with the same name, on behalf of that caller.
 pub struct CheckedRepository {
     repository: Repository,
-    caller: Arc<Caller>,
+    caller: Arc<Actor>,
     state: Arc<dyn Server>,
 }
 
@@ -88,7 +88,7 @@ impl CheckedRepository {
     /// did not ask for it, that is not recorded in the audit log.
     pub async fn if_readable(
         state: &Arc<impl Server + 'static>,
-        caller: &Arc<Caller>,
+        caller: &dyn AsActor,
         id: &str,
     ) -> Result<Option<Self>, ManagerError> {
         let repository = state.manager().for_caller(caller).resolve(id).await?;
@@ -96,7 +96,7 @@ impl CheckedRepository {
             && state.access().allows(caller, Action::ReadRepository, &resource_of(&repository));
         Ok(is_readable.then(|| Self {
             repository,
-            caller: Arc::clone(caller),
+            caller: caller.shared_actor(),
             state: state.clone(),
         }))
     }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use aeterna_access::Caller;
+use aeterna_access::{Actor, AsActor};
 use aeterna_node_api::commits::CommitDetails;
 use aeterna_node_api::links;
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody, Refusal};
@@ -14,7 +14,7 @@ use axum::extract::Request;
 use axum::http::{Method, StatusCode, header};
 use tower::ServiceExt;
 
-use crate::access::{SignedIn, Uncounted};
+use crate::access::{SignedInActor, Uncounted};
 use crate::blocking;
 use crate::problem::Problem;
 
@@ -32,14 +32,14 @@ pub struct WithoutDefaultSet;
 #[derive(Clone)]
 pub struct InProcess {
     api: Router,
-    caller: Arc<Caller>,
+    caller: Arc<Actor>,
     is_counted: bool,
     ignores_default_set: bool,
 }
 
 impl InProcess {
-    pub fn new(api: Router, caller: Arc<Caller>) -> Self {
-        Self { api, caller, is_counted: true, ignores_default_set: false }
+    pub fn new(api: Router, caller: impl AsActor) -> Self {
+        Self { api, caller: caller.shared_actor(), is_counted: true, ignores_default_set: false }
     }
 
     /// Exempts the requests from the caller's limits, for a handler that bounds them itself.
@@ -99,7 +99,7 @@ impl InProcess {
         if self.ignores_default_set {
             request = request.extension(WithoutDefaultSet);
         }
-        let request = request.extension(SignedIn(Arc::clone(&self.caller)));
+        let request = request.extension(SignedInActor::new(Arc::clone(&self.caller)));
         let request = request.body(Body::from(body.unwrap_or_default()));
         let request = request.map_err(|error| {
             tracing::error!(%error, uri, "invalid URL in an in-process request");

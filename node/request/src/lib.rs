@@ -9,6 +9,7 @@
 pub mod access;
 pub mod blocking;
 pub mod checked;
+pub mod compat;
 pub mod extract;
 pub mod in_process;
 pub mod limits;

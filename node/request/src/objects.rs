@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use aeterna_access::audit::Object;
 use aeterna_access::token::TokenRecord;
-use aeterna_access::{Caller, without_secrets};
+use aeterna_access::{Actor, without_secrets};
 use aeterna_repo::NewUrl;
 use axum::RequestExt;
 use axum::body::{Body, Bytes};
@@ -40,7 +40,7 @@ pub struct Names {
 
 impl Names {
     /// Returns the tenant and the principal, by default the caller's.
-    fn principal_or<'a>(&'a self, caller: &'a Caller) -> (&'a str, &'a str) {
+    fn principal_or<'a>(&'a self, caller: &'a Actor) -> (&'a str, &'a str) {
         let tenant = self.tenant.as_deref().unwrap_or(&caller.tenant);
         (tenant, self.principal.as_deref().unwrap_or(&caller.principal))
     }
@@ -106,7 +106,7 @@ pub fn operation(method: &Method, route: &str) -> &'static str {
 /// Describes the object of a request whose permission is checked on the tenant or the cluster.
 pub async fn object(
     state: &dyn Server,
-    caller: &Caller,
+    caller: &Actor,
     request: &mut Request,
     names: Names,
 ) -> Object {
@@ -192,12 +192,7 @@ pub async fn object(
     }
 }
 
-async fn repository(
-    state: &dyn Server,
-    caller: &Caller,
-    url: &str,
-    name: Option<String>,
-) -> Object {
+async fn repository(state: &dyn Server, caller: &Actor, url: &str, name: Option<String>) -> Object {
     let new = NewUrl { url: url.to_owned(), name: None, branches: Vec::new() };
     match state.manager().for_caller(caller).check(&new).await {
         Ok(url) => Object {

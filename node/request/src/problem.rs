@@ -3,11 +3,12 @@
 use aeterna_access::audit::BrokenLog;
 use aeterna_access::policy::PolicyError;
 use aeterna_index::IndexError;
-use aeterna_index::search::SearchError;
+use aeterna_index::search::SearchFailure;
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody, Refusal};
 use aeterna_node_api::search::{Skipped, Span};
 use aeterna_node_service::access::PolicyChangeError;
 use aeterna_node_service::cluster::OperationError;
+use aeterna_query::QueryError;
 use aeterna_repo::catalog::CatalogError;
 use aeterna_repo::{ExclusionError, ManagerError};
 use axum::body::Body;
@@ -214,35 +215,41 @@ fn framework_error(status: StatusCode) -> Problem {
     }
 }
 
-impl From<SearchError> for Problem {
-    fn from(error: SearchError) -> Self {
+impl From<SearchFailure> for Problem {
+    fn from(error: SearchFailure) -> Self {
         let message = error.to_string();
         match error {
-            SearchError::Query { code, position, rewrite, .. } => {
+            SearchFailure::Query { code, position, rewrite, .. } => {
                 let mut problem = Self::new(StatusCode::BAD_REQUEST, &code, message);
                 problem.body.position = position.map(Span::from);
                 problem.body.rewrite = rewrite;
                 problem
             }
-            SearchError::BadCursor => {
+            SearchFailure::BadCursor => {
                 let mut problem = Self::new(StatusCode::BAD_REQUEST, "invalid-cursor", message);
                 problem.body.parameter = Some("cursor".to_owned());
                 problem
             }
-            SearchError::ExpiredCursor => Self::new(StatusCode::GONE, "cursor-expired", message),
-            SearchError::Incomplete(skipped) => {
+            SearchFailure::ExpiredCursor => Self::new(StatusCode::GONE, "cursor-expired", message),
+            SearchFailure::Incomplete(skipped) => {
                 Self::incomplete(skipped.into_iter().map(Skipped::from).collect())
             }
             // The client has disconnected.
-            SearchError::Cancelled => {
+            SearchFailure::Cancelled => {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "cancelled", message)
             }
-            SearchError::Index(error) if error.is_unfetched() => unfetched(&error),
-            SearchError::Index(error) => {
-                tracing::error!(%error, "a search failed");
+            SearchFailure::Index(error) if error.is_unfetched() => unfetched(&error),
+            _ => {
+                tracing::error!(error = %message, "a search failed");
                 Self::internal()
             }
         }
+    }
+}
+
+impl From<QueryError> for Problem {
+    fn from(error: QueryError) -> Self {
+        SearchFailure::from(error).into()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Lists the repositories that a caller may find.
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
 use aeterna_repo::{ListFilter, Stage};
 
@@ -9,7 +9,7 @@ use crate::problem::Problem;
 
 pub async fn visible_repositories(
     state: &dyn Server,
-    caller: &Caller,
+    caller: &Actor,
     filter: ListFilter,
 ) -> Result<Vec<aeterna_repo::Repository>, Problem> {
     visible_repositories_in(state, caller, filter, None).await
@@ -17,7 +17,7 @@ pub async fn visible_repositories(
 
 pub async fn visible_repositories_in(
     state: &dyn Server,
-    caller: &Caller,
+    caller: &Actor,
     mut filter: ListFilter,
     stage: Option<Stage>,
 ) -> Result<Vec<aeterna_repo::Repository>, Problem> {
@@ -37,6 +37,6 @@ pub async fn visible_repositories_in(
     }
 }
 
-pub fn may_find(state: &dyn Server, caller: &Caller) -> impl Fn(&aeterna_repo::Repository) -> bool {
+pub fn may_find(state: &dyn Server, caller: &Actor) -> impl Fn(&aeterna_repo::Repository) -> bool {
     move |repository| state.access().may_find(caller, repository)
 }

@@ -4,11 +4,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
-use aeterna_index::query::{About, Condition, ConditionOn, Interpretations};
-use aeterna_index::search::{SearchResponse, SkipReason, conditions, interpretations};
+use aeterna_access::Actor;
+use aeterna_index::search::{GapReason, SearchOutcome};
 use aeterna_node_api::search::{Corrected, SearchAnswer, SearchNotice, SearchResult, Span};
 use aeterna_node_api::similar::{nearest, nearest_repository};
+use aeterna_query::{About, Condition, ConditionOn, Interpretations, Qualifier, Query};
 
 use super::answer::Collected;
 use crate::execute::uncounted_page;
@@ -23,13 +23,13 @@ const MAX_NAMES: usize = 10_000;
 
 pub fn advise(
     state: &Arc<ServerState>,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
     answer: &mut SearchAnswer,
 ) {
     let stats = &answer.stats;
     let is_empty = stats.document_count.value == 0 && stats.match_count.value == 0;
-    if !is_empty || request.cursor.is_some() || request.parsed().about() == About::Any {
+    if !is_empty || request.cursor.is_some() || request.query().about() == About::Any {
         return;
     }
     let spent = Duration::from_secs_f64(stats.duration_ms.max(0.0) / 1e3);
@@ -43,15 +43,15 @@ pub fn advise(
 
 struct Advisor<'a> {
     state: &'a Arc<ServerState>,
-    caller: &'a Caller,
+    caller: &'a Actor,
     request: &'a ParsedRequest,
     until: Instant,
 }
 
 impl Advisor<'_> {
     /// Returns the request for a query that ignores the caller's default set.
-    fn everywhere(&self, query: &str) -> ParsedRequest {
-        let mut request = self.request.with_text(query);
+    fn everywhere(&self, query: Query) -> ParsedRequest {
+        let mut request = self.request.with_query(query);
         request.ignores_default_set = true;
         request
     }
@@ -62,7 +62,7 @@ impl Advisor<'_> {
         mut request: ParsedRequest,
         page_size: usize,
         chunks: bool,
-    ) -> Option<(Vec<SearchResult>, SearchResponse)> {
+    ) -> Option<(Vec<SearchResult>, SearchOutcome)> {
         let left = self.until.saturating_duration_since(Instant::now());
         if left.is_zero() || self.request.cancel.is_cancelled() {
             return None;
@@ -82,7 +82,7 @@ impl Advisor<'_> {
 
     /// Adds the results of the first corrected query that has any.
     fn correct(&self, answer: &mut SearchAnswer) {
-        let Interpretations { alerts, queries } = interpretations(&self.request.query);
+        let Interpretations { alerts, queries } = self.request.query().interpretations();
         let alerts = alerts.into_iter().map(aeterna_index::search::Alert::from);
         answer.alerts.extend(alerts.map(SearchNotice::from));
         for query in queries {
@@ -98,7 +98,8 @@ impl Advisor<'_> {
                 continue;
             }
             let shards = answer.stats.shards.total;
-            let SearchAnswer { stats, next_cursor, .. } = SearchAnswer::new(response, shards);
+            let SearchAnswer { stats, next_cursor, .. } =
+                SearchAnswer::from_outcome(response, shards);
             answer.corrected = Some(Box::new(Corrected { query, results, stats, next_cursor }));
             return;
         }
@@ -106,23 +107,20 @@ impl Advisor<'_> {
 
     /// Adds an alert for each qualifier that matches nothing on its own.
     fn explain(&self, answer: &mut SearchAnswer) {
-        for condition in conditions(&self.request.query).into_iter().take(MAX_CONDITIONS) {
-            let written = &self.request.query[condition.position.clone()];
+        let typed = self.request.query();
+        for condition in typed.conditions().into_iter().take(MAX_CONDITIONS) {
+            let alone = typed.for_text(&typed.text()[condition.position.clone()]);
             let query = match condition.on {
                 ConditionOn::Repository | ConditionOn::Organisation => {
-                    format!("type:repo {}", without_revision(written))
+                    without_revision(alone, &condition).with_type("repo")
                 }
                 // The history also has the files that were deleted.
-                ConditionOn::Language | ConditionOn::Path
-                    if self.request.parsed().history_kind().is_some() =>
-                {
-                    format!("type:diff {written}")
+                ConditionOn::Language | ConditionOn::Path if typed.history_kind().is_some() => {
+                    alone.with_type("diff")
                 }
-                ConditionOn::Revision | ConditionOn::Language | ConditionOn::Path => {
-                    written.to_owned()
-                }
+                ConditionOn::Revision | ConditionOn::Language | ConditionOn::Path => alone,
             };
-            let Some((results, response)) = self.search(self.everywhere(&query), 1, false) else {
+            let Some((results, response)) = self.search(self.everywhere(query), 1, false) else {
                 return;
             };
             if !results.is_empty() || !is_certain(&response) {
@@ -134,7 +132,7 @@ impl Advisor<'_> {
 
     fn alert(&self, condition: &Condition) -> Option<SearchNotice> {
         let value = condition.value.as_str();
-        let name = value.split('@').next().unwrap_or(value);
+        let name = name_in(condition);
         let (message, instead) = match condition.on {
             ConditionOn::Repository => {
                 let names = self.repositories(|one| vec![one.repository]);
@@ -184,7 +182,11 @@ impl Advisor<'_> {
 
     /// Lists the repositories that the caller may find, and returns the names that `names` extracts from them.
     fn repositories(&self, names: impl Fn(SearchResult) -> Vec<String>) -> Vec<String> {
-        let found = self.search(self.everywhere("type:repo"), MAX_NAMES, false);
+        let found = self.search(
+            self.everywhere(self.request.query().for_text("type:repo")),
+            MAX_NAMES,
+            false,
+        );
         let results = found.map(|(results, _)| results).unwrap_or_default();
         let mut names: Vec<String> = results.into_iter().flat_map(names).collect();
         names.sort_unstable();
@@ -194,20 +196,29 @@ impl Advisor<'_> {
 }
 
 /// Turns `repo:a/b@main` into `repo:a/b`.
-fn without_revision(written: &str) -> &str {
-    let is_plain = !written.contains('"') && !written.contains(":/");
-    written.split_once('@').filter(|_| is_plain).map_or(written, |(name, _)| name)
+fn without_revision(alone: Query, condition: &Condition) -> Query {
+    match alone.names_revision() {
+        true => alone.for_text(&Qualifier::Repository.with(name_in(condition))),
+        false => alone,
+    }
+}
+
+fn name_in(condition: &Condition) -> &str {
+    condition.value.split('@').next().unwrap_or_default()
 }
 
 /// Returns whether the search covered everything that could match.
-pub(crate) fn is_certain(response: &SearchResponse) -> bool {
+fn is_certain(response: &SearchOutcome) -> bool {
     let is_no_loss =
-        |reason| matches!(reason, SkipReason::FileNotIndexed | SkipReason::RevisionNotIndexed);
-    response.archived.is_empty() && response.skipped.iter().all(|one| is_no_loss(one.reason))
+        |reason| matches!(reason, GapReason::FileNotIndexed | GapReason::RevisionNotIndexed);
+    response.archived.is_empty()
+        && response.skipped.iter().all(|one| is_no_loss(one.reason.broad()))
 }
 
 #[cfg(test)]
 mod tests {
+    use aeterna_index::search::new_query;
+
     use super::*;
 
     #[test]
@@ -218,7 +229,9 @@ mod tests {
             ("repo:/a@b/", "repo:/a@b/"),
             ("repo:\"a b\"", "repo:\"a b\""),
         ] {
-            assert_eq!(without_revision(written), expected);
+            let alone = new_query(written);
+            let condition = alone.conditions().remove(0);
+            assert_eq!(without_revision(alone, &condition).text(), expected);
         }
     }
 }

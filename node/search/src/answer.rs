@@ -67,7 +67,7 @@ impl Sink for Collected {
     }
 }
 
-/// Parses results that [`write_result`](aeterna_node_api::result::write_result) wrote.
+/// Parses results that [`write_finding`](aeterna_node_api::result::write_finding) wrote.
 pub fn read_results(ranked: &[Ranked]) -> impl Iterator<Item = SearchResult> {
     let written = ranked.iter().flat_map(|one| &one.results);
     written.filter_map(|written| match serde_json::from_slice(written) {

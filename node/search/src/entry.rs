@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use aeterna_access::Caller;
-use aeterna_index::search::{Intent, SearchResponse};
-use aeterna_node_api::question::{QUESTION_PREFIX, SearchMode};
-use aeterna_node_api::search::{Count, LISTED_ITEMS, Relation, SearchAnswer, Skipped, Span};
+use aeterna_access::Actor;
+use aeterna_index::search::{Intent, SearchOutcome};
+use aeterna_node_api::question::SearchMode;
+use aeterna_node_api::search::{Count, LISTED_ITEMS, Relation, SearchAnswer, Skipped};
 use aeterna_node_request::problem::Problem;
 
 use crate::advice::advise;
@@ -15,6 +15,7 @@ use crate::execute::search_page;
 use crate::missing::name_repositories;
 use crate::parsed::ParsedRequest;
 use crate::related::{explain_older_node, is_sentence_with_colon};
+use crate::resolved::to_typed;
 use crate::sink::Sink;
 use crate::state::ServerState;
 
@@ -22,13 +23,13 @@ use crate::state::ServerState;
 /// related results. Metrics and usage statistics count all of this as one search.
 pub fn answer(
     state: &Arc<ServerState>,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
     mode: SearchMode,
     sink: &mut dyn Sink,
 ) -> Result<SearchAnswer, Problem> {
     let search = Search { state, caller, request, started: Instant::now() };
-    match mode.intent(&request.query) {
+    match mode.intent_for(&request.query()) {
         Intent::Question => search.question(mode),
         Intent::Either if request.cursor.is_none() => search.exact_then_related(sink),
         Intent::Either | Intent::Exact => search.exact(sink).map_err(|problem| {
@@ -42,7 +43,7 @@ pub fn answer(
 
 pub(crate) struct Search<'a> {
     pub state: &'a Arc<ServerState>,
-    pub caller: &'a Caller,
+    pub caller: &'a Actor,
     pub request: &'a ParsedRequest,
     pub started: Instant,
 }
@@ -56,8 +57,9 @@ impl Search<'_> {
     }
 
     fn question(&self, mode: SearchMode) -> Result<SearchAnswer, Problem> {
-        let prefix = if mode == SearchMode::Question { QUESTION_PREFIX } else { "" };
-        let mut request = self.request.with_text(&format!("{prefix}{}", self.request.query));
+        let typed = self.request.query();
+        let question = if mode == SearchMode::Question { typed.as_question() } else { typed };
+        let mut request = self.request.with_query(question.clone());
         // The page is held in memory, so `count:` must not make it larger than other pages.
         let largest = usize::try_from(self.state.config.max_page_size).unwrap_or(usize::MAX);
         request.limits.documents = request.limits.documents.min(largest);
@@ -66,12 +68,12 @@ impl Search<'_> {
             search_page(self.state, self.caller, &request, &mut found).map_err(|problem| {
                 let mut problem = explain_older_node(&request, problem);
                 let body = problem.body_mut();
-                remove_prefix(prefix, &mut body.position, &mut body.rewrite);
+                to_typed(&question, &mut body.position, &mut body.rewrite);
                 problem
             });
         let mut answer = self.described(&request, response)?;
         for alert in &mut answer.alerts {
-            remove_prefix(prefix, &mut alert.position, &mut alert.rewrite);
+            to_typed(&question, &mut alert.position, &mut alert.rewrite);
         }
         let not_counted = Count { value: 0, relation: Relation::Gte };
         let stats = &mut answer.stats;
@@ -86,7 +88,7 @@ impl Search<'_> {
     fn described(
         &self,
         request: &ParsedRequest,
-        response: Result<SearchResponse, Problem>,
+        response: Result<SearchOutcome, Problem>,
     ) -> Result<SearchAnswer, Problem> {
         let response = response.map_err(|mut problem| {
             name_repositories(self.state, self.caller, request, &mut problem.body_mut().skipped);
@@ -95,21 +97,10 @@ impl Search<'_> {
         let mut skipped: Vec<_> = response.skipped.iter().cloned().map(Skipped::from).collect();
         name_repositories(self.state, self.caller, request, &mut skipped);
         skipped.iter_mut().for_each(|one| one.items.truncate(LISTED_ITEMS));
-        Ok(SearchAnswer { skipped, ..SearchAnswer::new(response, self.shards()) })
+        Ok(SearchAnswer { skipped, ..SearchAnswer::from_outcome(response, self.shards()) })
     }
 
     fn shards(&self) -> u64 {
         u64::from(self.state.manager.index().count())
-    }
-}
-
-/// Removes an internally added query prefix from an error's position and suggested rewrite.
-fn remove_prefix(prefix: &str, position: &mut Option<Span>, rewrite: &mut Option<String>) {
-    if let Some(Span { start, end }) = position {
-        *start = start.saturating_sub(prefix.len() as u64);
-        *end = end.saturating_sub(prefix.len() as u64);
-    }
-    if let Some(rewrite) = rewrite.as_mut().filter(|rewrite| rewrite.starts_with(prefix)) {
-        rewrite.replace_range(..prefix.len(), "");
     }
 }

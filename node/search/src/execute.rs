@@ -5,39 +5,50 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::Caller;
-use aeterna_index::query::{About, AnyLanguage, ParseOptions, parse};
+use aeterna_access::{Actor, AsActor};
 use aeterna_index::search::{
-    Alert, CONTENT_ELSEWHERE, Cancel, Limits, ParsedQuery, SearchRequest, SearchResponse,
+    Alert, CONTENT_ELSEWHERE, Cancel, Limits, SearchOutcome, SearchRequest, new_query,
 };
 use aeterna_node_api::search::{MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchParameters};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_service::config::Config;
 use aeterna_node_service::telemetry::request::{current, for_request};
 use aeterna_node_service::telemetry::{Metrics, traces};
+use aeterna_query::{About, AnyLanguage, Qualifier, Query};
 use axum::http::StatusCode;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{JoinError, JoinHandle, spawn_blocking};
 use tokio::time::timeout;
 
-use super::mixed;
-use super::restricted::{Restricted, finds_everything, restrict};
+pub use crate::compat::execute::*;
 use crate::parsed::ParsedRequest;
+use crate::restricted::{Restricted, finds_everything, hide_statistics};
 use crate::sink::Sink;
 use crate::state::ServerState;
-use crate::{file_order, gather, paging, predicates, saved};
+use crate::{file_order, gather, mixed, paging, predicates, saved};
 
 /// Maximum number of waiting searches, from clients and from other nodes.
 pub const MAX_WAITING: usize = 4096;
 
-/// Builds the engine's request, and checks every number against its limit.
+/// Like [`request_for`], for the query in the parameters.
 pub fn request_of(
     state: &ServerState,
-    caller: &Caller,
+    caller: &dyn AsActor,
+    mut parameters: SearchParameters,
+) -> Result<ParsedRequest, Problem> {
+    let query = new_query(std::mem::take(&mut parameters.q));
+    request_for(state, &caller.as_actor(), query, parameters)
+}
+
+/// Builds the engine's request, and checks every number against its limit. `query` replaces `parameters.q`.
+pub fn request_for(
+    state: &ServerState,
+    caller: &Actor,
+    query: Query,
     parameters: SearchParameters,
 ) -> Result<ParsedRequest, Problem> {
     let config = &state.config;
-    check_query(&parameters.q, config.max_query_bytes)?;
+    check_query(query.text(), config.max_query_bytes)?;
     let page_size = match parameters.page_size {
         None => config.page_size,
         Some(size) => within("pageSize", size, 1, config.max_page_size)?,
@@ -54,9 +65,8 @@ pub fn request_of(
         None => Limits::default().line_bytes,
         Some(bytes) => within("lineBytes", bytes, 1, MAX_LINE_BYTES.into())? as usize,
     };
-    let parsed = ParsedQuery::new(&parameters.q);
-    let visible = state.access.visible(caller, parsed.about());
-    let deadline = deadline_of(&parsed, config);
+    let visible = state.access.visible(caller, query.about());
+    let deadline = longest_time(&query, config);
     let request = SearchRequest {
         page_size: usize::try_from(page_size).unwrap_or(usize::MAX),
         context_lines: usize::try_from(context_lines).unwrap_or(usize::MAX),
@@ -75,13 +85,14 @@ pub fn request_of(
             line_bytes,
             ..Limits::default()
         },
-        ..SearchRequest::new(parameters.q, visible)
+        ..SearchRequest::new(query.text(), visible)
     };
-    Ok(ParsedRequest::with_parse(request, parsed))
+    Ok(ParsedRequest::with_parse(request, query))
 }
 
 /// Hashes the tenant and principal into the id by which the engine tells callers apart.
-pub fn number_of(caller: &Caller) -> u64 {
+pub fn number_of(caller: &impl AsActor) -> u64 {
+    let caller = caller.as_actor();
     let mut hasher = DefaultHasher::new();
     (&caller.tenant, &caller.principal).hash(&mut hasher);
     hasher.finish()
@@ -102,21 +113,21 @@ pub fn check_query(query: &str, max_bytes: u64) -> Result<(), Problem> {
     Ok(())
 }
 
-fn requested_timeout(parsed: &ParsedQuery) -> Option<Duration> {
+fn requested_timeout(query: &Query) -> Option<Duration> {
     // This leaves the parse of most queries to the thread that searches.
-    if !parsed.text().contains("timeout:") {
+    if !query.has(Qualifier::Timeout) {
         return None;
     }
-    match parsed.query() {
-        Ok(query) => query.options.timeout,
+    match query.options() {
+        Some(options) => options.timeout,
         // The text may still be searched as a question, in which `lang:go?` is valid.
-        Err(_) => parse(parsed.text(), &ParseOptions::new(&AnyLanguage)).ok()?.options.timeout,
+        None => Query::new(query.text(), &AnyLanguage).options()?.timeout,
     }
 }
 
 /// Returns the default deadline, or the maximum one if the query has `timeout:`; the engine then applies that value.
-fn deadline_of(parsed: &ParsedQuery, config: &Config) -> Duration {
-    Duration::from_secs(match requested_timeout(parsed) {
+fn longest_time(query: &Query, config: &Config) -> Duration {
+    Duration::from_secs(match requested_timeout(query) {
         Some(_) => config.max_search_timeout_seconds,
         None => config.search_timeout_seconds,
     })
@@ -125,7 +136,7 @@ fn deadline_of(parsed: &ParsedQuery, config: &Config) -> Duration {
 /// Returns an alert if `timeout:` exceeds the maximum.
 fn timeout_alert(request: &ParsedRequest) -> Option<Alert> {
     let longest = request.limits.deadline;
-    requested_timeout(&request.parsed()).filter(|asked| *asked > longest).map(|_| Alert {
+    requested_timeout(&request.query()).filter(|asked| *asked > longest).map(|_| Alert {
         code: "timeout-shortened".to_owned(),
         message: format!(
             "a search may take {} s at most (`search.max_timeout_seconds`); `timeout:` asked for more",
@@ -170,11 +181,11 @@ impl<T> Drop for RunningSearch<T> {
 }
 
 /// Runs a search on a blocking thread as soon as a slot is free.
-pub fn start<T: Send + 'static>(
+pub fn spawn<T: Send + 'static>(
     state: &Arc<ServerState>,
-    caller: Arc<Caller>,
+    caller: Arc<Actor>,
     request: ParsedRequest,
-    run: impl FnOnce(&Arc<ServerState>, &Caller, &ParsedRequest) -> Result<T, Problem> + Send + 'static,
+    run: impl FnOnce(&Arc<ServerState>, &Actor, &ParsedRequest) -> Result<T, Problem> + Send + 'static,
 ) -> Result<RunningSearch<T>, Problem> {
     let permit = Arc::clone(&state.searches).try_acquire_owned().ok();
     if permit.is_none() && state.waiting.available_permits() == 0 {
@@ -226,92 +237,92 @@ fn busy(state: &ServerState) -> Problem {
 }
 
 /// Searches documents of one kind, without counting the search in metrics or usage.
-pub fn of_one_kind(
+pub fn find_one_kind(
     state: &Arc<ServerState>,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
     sink: &mut dyn Sink,
-) -> Result<SearchResponse, Problem> {
-    if state.config.history_max_commits == 0 && request.parsed().history_kind().is_some() {
+) -> Result<SearchOutcome, Problem> {
+    if state.config.history_max_commits == 0 && request.query().history_kind().is_some() {
         let detail = "the history is not indexed on this server; `history.max_commits` turns it on";
         return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
     }
     let search = |request: &ParsedRequest, sink: &mut dyn Sink| match &state.cluster {
         Some(cluster) => {
-            let here = (cluster, &state.access, &state.pages);
             let narrowed = gather::shards_of(state, caller, request).map(|shards| {
                 let mut request = request.clone();
                 request.shards = Some(shards);
                 request
             });
             let request = narrowed.as_ref().unwrap_or(request);
-            gather::search(here, caller, request, sink).map_err(Problem::from)
+            gather::find(cluster, &state.access, &state.pages, caller, request, sink)
+                .map_err(Problem::from)
         }
-        None => state.pages.search(request, sink).map_err(Problem::from),
+        None => state.pages.find(request, sink).map_err(Problem::from),
     };
     let search = |resolved: &ParsedRequest| file_order::search(request, resolved, sink, search);
-    predicates::with_repositories(state, caller, request, |request| {
-        saved::with_sets(state, caller, request, search)
+    saved::search_in_sets(state, caller, request, |request| {
+        predicates::search_selected(state, caller, request, search)
     })
 }
 
-fn of_any_kind(
+fn find_any_kind(
     state: &Arc<ServerState>,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
     sink: &mut dyn Sink,
-) -> Result<SearchResponse, Problem> {
-    match request.parsed().about() {
+) -> Result<SearchOutcome, Problem> {
+    match request.query().about() {
         About::Any => mixed::search(state, caller, request, sink),
-        About::Code | About::Tickets(_) => of_one_kind(state, caller, request, sink),
+        About::Code | About::Tickets(_) => find_one_kind(state, caller, request, sink),
     }
 }
 
 /// Searches this node or its cluster, sends the results to the sink, and counts the search. The cursor names the
 /// snapshot of each shard, and is too long for a URL.
-pub fn search(
+pub fn find(
     state: &Arc<ServerState>,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
     sink: &mut dyn Sink,
-) -> Result<SearchResponse, Problem> {
-    counted(state, caller, request, sink, |sink| of_any_kind(state, caller, request, sink))
+) -> Result<SearchOutcome, Problem> {
+    counted(state, caller, request, sink, |sink| find_any_kind(state, caller, request, sink))
 }
 
-/// Like [`search`], with the cursors that clients get.
+/// Like [`find`], with the cursors that clients get.
 pub(crate) fn search_page(
     state: &Arc<ServerState>,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
     sink: &mut dyn Sink,
-) -> Result<SearchResponse, Problem> {
+) -> Result<SearchOutcome, Problem> {
     counted(state, caller, request, sink, |sink| uncounted_page(state, caller, request, sink))
 }
 
 pub(crate) fn uncounted_page(
     state: &Arc<ServerState>,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
     sink: &mut dyn Sink,
-) -> Result<SearchResponse, Problem> {
+) -> Result<SearchOutcome, Problem> {
     let search =
-        |request: &ParsedRequest, sink: &mut dyn Sink| of_any_kind(state, caller, request, sink);
+        |request: &ParsedRequest, sink: &mut dyn Sink| find_any_kind(state, caller, request, sink);
     paging::page(state, caller, request, sink, &search)
 }
 
 fn counted(
     state: &Arc<ServerState>,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
     sink: &mut dyn Sink,
-    search: impl FnOnce(&mut dyn Sink) -> Result<SearchResponse, Problem>,
-) -> Result<SearchResponse, Problem> {
+    search: impl FnOnce(&mut dyn Sink) -> Result<SearchOutcome, Problem>,
+) -> Result<SearchOutcome, Problem> {
     let is_restricted = !finds_everything(state, caller);
     let sink: &mut dyn Sink = if is_restricted { &mut Restricted::new(sink) } else { sink };
     match search(sink) {
         Ok(mut response) => {
             if is_restricted {
-                restrict(&mut response);
+                hide_statistics(&mut response.explain, response.counts.documents.value);
             }
             state.manager.count_search(&caller.tenant);
             // Most installations have some submodule, so the hint would come with nearly every answer.
@@ -325,7 +336,8 @@ fn counted(
             state.metrics.search(response.elapsed, &steps);
             traces::searched(steps.into_iter());
             state.metrics.search_ended(if response.complete { "complete" } else { "incomplete" });
-            let reasons: HashSet<_> = response.skipped.iter().map(|gap| gap.reason).collect();
+            let reasons: HashSet<_> =
+                response.skipped.iter().map(|gap| gap.reason.broad()).collect();
             for reason in reasons {
                 state.metrics.search_lacks(reason.as_str());
             }
@@ -349,8 +361,7 @@ mod tests {
 
     #[test]
     fn the_timeout_of_a_question_is_found() {
-        let seconds =
-            |text: &str| requested_timeout(&ParsedQuery::new(text)).map(|it| it.as_secs());
+        let seconds = |text: &str| requested_timeout(&new_query(text)).map(|it| it.as_secs());
         assert_eq!(seconds("needle"), None);
         assert_eq!(seconds("needle timeout:30s"), Some(30));
         assert_eq!(seconds("timeout:30s how are retries delayed in lang:go?"), Some(30));

@@ -5,10 +5,12 @@
 
 use std::ops::ControlFlow;
 
-use aeterna_index::query::ErrorCode;
-use aeterna_index::search::{FilePosition, Progress, RankKey, Ranked, SearchError, SearchResponse};
+use aeterna_index::search::{
+    FilePosition, Progress, RankKey, Ranked, SearchFailure, SearchOutcome,
+};
 use aeterna_node_api::lines::FILE_ORDER;
 use aeterna_node_request::problem::Problem;
+use aeterna_query::ErrorCode;
 use axum::http::HeaderMap;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -24,17 +26,16 @@ const START: &str = "f1.";
 pub(crate) fn requested(
     headers: &HeaderMap,
     request: &ParsedRequest,
-) -> Result<Option<FilePosition>, SearchError> {
+) -> Result<Option<FilePosition>, SearchFailure> {
     let Some(cursor) = &request.cursor else {
         let values = headers.get_all("prefer").iter().filter_map(|value| value.to_str().ok());
         let mut preferences = values.flat_map(|value| value.split(','));
         let is_preferred = preferences.any(|one| one.trim().eq_ignore_ascii_case(FILE_ORDER));
-        let parsed = request.parsed();
-        // A query with predicates is parsed once they are resolved.
-        let may_suit = || parsed.query().is_err() || FilePosition::suits(&parsed);
-        return Ok((is_preferred && may_suit()).then(FilePosition::default));
+        return Ok(
+            (is_preferred && FilePosition::suits(&request.query())).then(FilePosition::default)
+        );
     };
-    let decoded = |text| decode(text, &request.query).ok_or(SearchError::BadCursor);
+    let decoded = |text| decode(text, &request.query).ok_or(SearchFailure::BadCursor);
     cursor.strip_prefix(START).map(decoded).transpose()
 }
 
@@ -44,11 +45,11 @@ pub(crate) fn search(
     typed: &ParsedRequest,
     request: &ParsedRequest,
     sink: &mut dyn Sink,
-    search: impl Fn(&ParsedRequest, &mut dyn Sink) -> Result<SearchResponse, Problem>,
-) -> Result<SearchResponse, Problem> {
+    search: impl Fn(&ParsedRequest, &mut dyn Sink) -> Result<SearchOutcome, Problem>,
+) -> Result<SearchOutcome, Problem> {
     let Some(after) = &typed.file_order else { return search(request, sink) };
     let mut request = request.clone();
-    if FilePosition::suits(&request.parsed()) {
+    if FilePosition::suits(&request.query()) {
         let cursor = request.cursor.take();
         request.file_order = Some(after.clone());
         let mut tracked = Tracked { sink: &mut *sink, last: None };

@@ -6,18 +6,20 @@
 //!
 //! # How a search runs
 //!
-//! [`aeterna_node_request::access::admit`] identifies the caller. [`execute`] validates the search and waits for a free
-//! slot. [`entry`] chooses between an exact search and a question.
-//! [`saved`] replaces the repository sets in its query. A single server searches its shards through the cache of
-//! [`first_pages`]. In a cluster, [`gather`] has other nodes do that too, and merges their results. `paging` makes
-//! the cursor of the next page. [`answer`] writes
-//! the response while the search runs, and [`related`] adds the best files for a question.
+//! 1. [`aeterna_node_request::access::admit`] identifies the caller.
+//! 2. [`execute`] makes a [`parsed::ParsedRequest`], whose query is parsed once, and waits for a free slot.
+//! 3. [`entry`] chooses between an exact search and a question.
+//! 4. [`saved`] replaces the sets in the query, and [`predicates`] each `repo:has.file(…)`.
+//! 5. A single server searches its shards through the cache of [`first_pages`]. In a cluster, [`gather`] has other
+//!    nodes do that too, and merges their results. `paging` makes the cursor of the next page.
+//! 6. [`answer`] writes the response while the search runs. [`related`] adds the best files for a question, and
+//!    `advice` explains an empty answer.
 //!
 //! # Example
 //!
 //! ```
 //! # use std::sync::Arc;
-//! # use aeterna_access::Caller;
+//! # use aeterna_access::Actor;
 //! # use aeterna_node_search::first_pages::FirstPages;
 //! # use aeterna_node_request::{Server, access::admit, in_process::InProcess};
 //! # use aeterna_node_search::state::ServerState;
@@ -40,7 +42,7 @@
 //!
 //! let (routes, _) = aeterna_node_search::routes(&state).split_for_parts();
 //! let routes = routes.layer(from_fn_with_state(state.clone() as Arc<dyn Server>, admit));
-//! let api = InProcess::new(routes, Arc::new(Caller::local()));
+//! let api = InProcess::new(routes, Arc::new(Actor::local()));
 //!
 //! let json = api.ask(Method::GET, "/api/v1/search?q=needle", None).await;
 //! let json = json.map_err(|problem| problem.detail().to_owned())?;
@@ -68,6 +70,7 @@ mod paging;
 pub mod parsed;
 pub mod predicates;
 pub mod related;
+mod resolved;
 pub mod restricted;
 mod routes;
 pub mod saved;

@@ -7,10 +7,10 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
-use aeterna_index::query::About;
+use aeterna_access::Actor;
 use aeterna_index::search::PreparedQuery;
 use aeterna_node_api::search::{Count, LISTED_ITEMS, MissingRepositories, Relation, Skipped};
+use aeterna_query::About;
 use aeterna_repo::catalog::Record;
 use aeterna_repo::{ListFilter, RepoManager, State};
 use parking_lot::Mutex;
@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::parsed::ParsedRequest;
-use crate::saved::searched_query;
+use crate::saved::query_in_sets;
 use crate::state::ServerState;
 
 /// Time for which searches share one list of a tenant's repositories.
@@ -46,7 +46,7 @@ impl RepositoryLists {
     }
 
     /// Returns the repositories of a tenant, sorted by name. Blocks.
-    fn of(&self, manager: &Arc<RepoManager>, tenant: &str) -> Option<Arc<[Record]>> {
+    fn for_tenant(&self, manager: &Arc<RepoManager>, tenant: &str) -> Option<Arc<[Record]>> {
         let (since, mut list) = {
             let mut lists = self.lists.lock();
             lists.entry(tenant.to_owned()).or_insert_with(|| self.read(manager, tenant)).clone()
@@ -87,23 +87,25 @@ impl RepositoryLists {
 /// Adds to each entry about shards the repositories in them that the caller may find and the query selects. Blocks.
 pub(crate) fn name_repositories(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
     skipped: &mut [Skipped],
 ) {
     let has_shards = skipped.iter().any(|one| one.shards().next().is_some());
-    if !has_shards || request.parsed().about() != About::Code {
+    if !has_shards || request.query().about() != About::Code {
         return;
     }
-    let query = match searched_query(state, caller, request) {
-        Ok(resolved) => resolved.unwrap_or_else(|| request.parsed()),
+    let query = match query_in_sets(state, caller, request) {
+        Ok(resolved) => resolved.unwrap_or_else(|| request.query()),
         Err(problem) => {
             tracing::debug!(detail = problem.detail(), "cannot name the missing repositories");
             return;
         }
     };
-    let Ok(query) = PreparedQuery::new(query.text()) else { return };
-    let Some(all) = state.repository_lists.of(&state.manager, &caller.tenant) else { return };
+    let Ok(query) = PreparedQuery::compile(&query) else { return };
+    let Some(all) = state.repository_lists.for_tenant(&state.manager, &caller.tenant) else {
+        return;
+    };
     for one in skipped {
         let shards: HashSet<u32> = one.shards().collect();
         if shards.is_empty() {

@@ -7,19 +7,19 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
-use aeterna_index::query::About;
+use aeterna_access::Actor;
 use aeterna_index::search::{
-    Alert, Counts, Ending, FACET_VALUES, FacetValue, Gather, ParsedQuery, Place, Ranked,
-    SearchError, SearchResponse,
+    Alert, Counts, FACET_VALUES, FacetValue, Gatherer, Place, Ranked, SearchFailure, SearchOutcome,
+    SourceEnd,
 };
 use aeterna_node_request::problem::Problem;
+use aeterna_query::{About, Query};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::execute::of_one_kind;
+use crate::execute::find_one_kind;
 use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 use crate::state::ServerState;
@@ -61,7 +61,7 @@ impl Cursor {
 
 struct KindSearch {
     about: About,
-    query: ParsedQuery,
+    query: Query,
     next: Position,
     found: Vec<Ranked>,
 }
@@ -69,18 +69,18 @@ struct KindSearch {
 /// Searches all kinds, and sends a page of results.
 pub fn search(
     state: &Arc<ServerState>,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
     sink: &mut dyn Sink,
-) -> Result<SearchResponse, Problem> {
+) -> Result<SearchOutcome, Problem> {
     let started = Instant::now();
-    let parsed = request.parsed();
+    let parsed = request.query();
     let queries = parsed.of_each_kind()?;
     let query = xxh3_64(request.query.as_bytes());
     let before = match &request.cursor {
         Some(text) => {
             let is_of_it = |one: &Cursor| one.query == query && one.kinds.len() == queries.len();
-            Some(Cursor::decode(text).filter(is_of_it).ok_or(SearchError::BadCursor)?)
+            Some(Cursor::decode(text).filter(is_of_it).ok_or(SearchFailure::BadCursor)?)
         }
         None => None,
     };
@@ -90,7 +90,7 @@ pub fn search(
     let kind = |((about, query), next)| KindSearch { about, query, next, found: Vec::new() };
     let mut kinds: Vec<KindSearch> = queries.into_iter().zip(nexts).map(kind).collect();
     let (mut endings, mut counted) = (Vec::new(), Vec::new());
-    let (mut wanted, mut is_first) = (request.page()?, true);
+    let (mut wanted, mut is_first) = (request.results_per_page()?, true);
     loop {
         let shares = shares(&kinds, turn, wanted);
         let mut taken = 0;
@@ -101,12 +101,13 @@ pub fn search(
                 continue;
             }
             let left = request.limits.deadline.saturating_sub(started.elapsed());
-            let (number, response) = kind.search(state, caller, (request, left), *share)?;
+            let (number, mut response) = kind.search(state, caller, request, left, *share)?;
             taken += number;
             if is_first {
                 let count = response.counts.documents.value;
                 counted.push(FacetValue { value: kind.about.as_str().to_owned(), count });
-                endings.push(SearchResponse { alerts: Vec::new(), ..response });
+                response.alerts.clear();
+                endings.push(response);
             }
         }
         wanted -= taken.min(wanted);
@@ -116,7 +117,7 @@ pub fn search(
         is_first = false;
     }
     let mut response = merge(endings, started.elapsed());
-    response.alerts.splice(0..0, parsed.query()?.alerts.iter().cloned().map(Alert::from));
+    response.alerts.splice(0..0, parsed.tree()?.alerts.iter().cloned().map(Alert::from));
     if let Some(facets) = &mut response.facets {
         counted.retain(|one| one.count > 0);
         facets.kind = counted;
@@ -130,7 +131,7 @@ pub fn search(
     response.next =
         has_more.then(|| Cursor { query, kinds: nexts, turn, counts: response.counts }.encode());
     if sink.send(results).is_break() {
-        return Err(SearchError::Cancelled.into());
+        return Err(SearchFailure::Cancelled.into());
     }
     Ok(response)
 }
@@ -140,10 +141,11 @@ impl KindSearch {
     fn search(
         &mut self,
         state: &Arc<ServerState>,
-        caller: &Caller,
-        (request, deadline): (&ParsedRequest, Duration),
+        caller: &Actor,
+        request: &ParsedRequest,
+        deadline: Duration,
         number: usize,
-    ) -> Result<(usize, SearchResponse), Problem> {
+    ) -> Result<(usize, SearchOutcome), Problem> {
         let mut request = request.with_query(self.query.clone());
         request.visible = state.access.visible(caller, self.about);
         request.page_size = number.max(1);
@@ -155,7 +157,7 @@ impl KindSearch {
         request.limits.deadline = deadline;
         request.limits.documents = number.max(1);
         let mut found: Vec<Ranked> = Vec::new();
-        let response = of_one_kind(state, caller, &request, &mut found)?;
+        let response = find_one_kind(state, caller, &request, &mut found)?;
         if number == 0 {
             if found.is_empty() {
                 self.next = Position::End;
@@ -170,16 +172,16 @@ impl KindSearch {
     }
 }
 
-fn merge(responses: Vec<SearchResponse>, elapsed: Duration) -> SearchResponse {
-    let is_cut = |response: &SearchResponse| {
+fn merge(responses: Vec<SearchOutcome>, elapsed: Duration) -> SearchOutcome {
+    let is_cut = |response: &SearchOutcome| {
         let facets = response.facets.iter();
         let mut lists = facets.flat_map(|one| [&one.repository, &one.author, &one.language]);
         lists.any(|list| list.len() == FACET_VALUES)
     };
     let is_exact = !responses.iter().any(is_cut);
-    let mut gather = Gather::new(&vec![Place::default(); responses.len()], 0);
+    let mut gather = Gatherer::new(&vec![Place::default(); responses.len()], 0);
     for (source, response) in responses.into_iter().enumerate() {
-        gather.end(source, Ending::from(response));
+        gather.end(source, SourceEnd::from(response));
     }
     let mut response = gather.finish(elapsed).response;
     response.facets.iter_mut().for_each(|facets| facets.exact &= is_exact);
@@ -237,7 +239,7 @@ mod tests {
                 for number in 0..there.len() {
                     let next =
                         if given[number] < there[number] { Position::First } else { Position::End };
-                    let (about, query) = (About::Code, ParsedQuery::new(""));
+                    let (about, query) = (About::Code, aeterna_index::search::new_query(""));
                     kinds.push(KindSearch { about, query, next, found: Vec::new() });
                 }
                 let mut wanted = size;

@@ -1,14 +1,20 @@
 //! The engine's request, together with its parsed query and the options that only a node knows.
 
 use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
 
-use aeterna_index::search::{FilePosition, ParsedQuery, SearchError, SearchRequest};
+use aeterna_index::search::{
+    FilePosition, SearchFailure, SearchRequest, new_query, results_per_page,
+};
+use aeterna_query::Query;
+
+use crate::gather::ShardLists;
 
 /// A search as it passes through a node. Clones share the parse of the query.
 #[derive(Clone, Debug)]
 pub struct ParsedRequest {
     request: SearchRequest,
-    parsed: ParsedQuery,
+    parsed: Query,
     /// Whether to search all repositories even if the caller has a default set. Sets that the query names still apply.
     pub ignores_default_set: bool,
     /// Whether results may be frames of the [lines format](aeterna_node_api::lines) instead of JSON. Requests for other
@@ -18,28 +24,31 @@ pub struct ParsedRequest {
     pub(crate) can_restart: bool,
     /// Set if the results are the files after this position, and not in rank order. It is not inherited either.
     pub file_order: Option<FilePosition>,
+    /// Set if the query is too long for a node of an earlier release, which gets a shorter one. Not inherited.
+    pub(crate) shard_lists: Option<Arc<ShardLists>>,
 }
 
 impl ParsedRequest {
     pub fn new(request: SearchRequest) -> Self {
-        let parsed = ParsedQuery::new(&request.query);
+        let parsed = new_query(&request.query);
         Self::with_parse(request, parsed)
     }
 
     /// `parsed` is used only while the request has the same text.
-    pub fn with_parse(request: SearchRequest, parsed: ParsedQuery) -> Self {
+    pub fn with_parse(request: SearchRequest, parsed: impl Into<Query>) -> Self {
         Self {
             request,
-            parsed,
+            parsed: parsed.into(),
             ignores_default_set: false,
             takes_lines: false,
             can_restart: false,
             file_order: None,
+            shard_lists: None,
         }
     }
 
     /// Returns the parse of the request's current text.
-    pub fn parsed(&self) -> ParsedQuery {
+    pub fn query(&self) -> Query {
         self.parsed.for_text(&self.request.query)
     }
 
@@ -49,7 +58,8 @@ impl ParsedRequest {
     }
 
     /// Returns a request with the same options for another query.
-    pub fn with_query(&self, parsed: ParsedQuery) -> Self {
+    pub fn with_query(&self, query: impl Into<Query>) -> Self {
+        let parsed: Query = query.into();
         let request = SearchRequest { query: parsed.text().to_owned(), ..self.request.clone() };
         Self {
             request,
@@ -58,12 +68,13 @@ impl ParsedRequest {
             takes_lines: false,
             can_restart: self.can_restart,
             file_order: None,
+            shard_lists: None,
         }
     }
 
     /// Returns the number of results per page, or the error of an invalid query.
-    pub fn page(&self) -> Result<usize, SearchError> {
-        self.parsed.page_of(&self.request)
+    pub fn results_per_page(&self) -> Result<usize, SearchFailure> {
+        results_per_page(&self.request, &self.query())
     }
 }
 
@@ -83,8 +94,8 @@ impl DerefMut for ParsedRequest {
 
 #[cfg(test)]
 mod tests {
-    use aeterna_index::query::About;
     use aeterna_index::search::Visible;
+    use aeterna_query::About;
 
     use super::*;
 
@@ -95,16 +106,19 @@ mod tests {
     #[test]
     fn copies_of_a_request_share_its_parse() {
         let first = request("needle");
-        let (one, other) = (first.parsed(), first.with_text("needle").parsed());
-        assert!(std::ptr::eq(one.query().unwrap(), other.query().unwrap()));
+        let (one, other) = (first.query(), first.with_text("needle").query());
+        assert!(std::ptr::eq(one.tree().unwrap(), other.tree().unwrap()));
     }
 
     #[test]
     fn a_changed_text_is_parsed_again() {
         let mut request = request("needle count:3");
-        assert_eq!((request.parsed().about(), request.page().unwrap()), (About::Code, 3));
+        assert_eq!(
+            (request.query().about(), request.results_per_page().unwrap()),
+            (About::Code, 3)
+        );
         request.query = "type:any needle count:4".to_owned();
-        assert_eq!((request.parsed().about(), request.page().unwrap()), (About::Any, 4));
+        assert_eq!((request.query().about(), request.results_per_page().unwrap()), (About::Any, 4));
     }
 
     #[test]
@@ -113,7 +127,7 @@ mod tests {
         first.ignores_default_set = true;
         first.page_size = 7;
         let second = first.with_text("thread");
-        assert_eq!((second.query.as_str(), second.page().unwrap()), ("thread", 7));
+        assert_eq!((second.query.as_str(), second.results_per_page().unwrap()), ("thread", 7));
         assert!(second.ignores_default_set);
     }
 }

@@ -1,131 +1,238 @@
 //! Replaces Sourcegraph's `repo:has.file(…)` with the repositories that have such a file, on the node that was asked.
 
-use std::ops::Range;
+use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::time::Instant;
 
-use aeterna_access::Caller;
-use aeterna_index::query::regex::escaped;
-use aeterna_index::query::{ErrorCode, in_slashes};
-use aeterna_index::search::{ParsedQuery, SearchError, SearchResponse};
-use aeterna_node_request::problem::Problem;
+use aeterna_access::Actor;
+use aeterna_index::search::{Alert, Gap, GapReason, Ranked, SearchOutcome, new_query};
+use aeterna_node_request::problem::{INCOMPLETE, Problem};
+use aeterna_query::tree::{Filter, Node};
+use aeterna_query::{
+    About, ErrorCode, MAX_LIST_BYTES, Predicate, Query, RepositoryNames, simplify,
+};
 use axum::http::StatusCode;
 
-use crate::advice::is_certain;
-use crate::answer::Collected;
-use crate::execute::of_one_kind;
+use crate::answer::read_results;
+pub use crate::compat::predicates::*;
+use crate::execute::find_one_kind;
+use crate::gather::ShardLists;
 use crate::parsed::ParsedRequest;
+use crate::resolved::{search_resolved, without_position};
+use crate::sink::Sink;
 use crate::state::ServerState;
 
+/// Each takes a search of its own.
 const MAX_PREDICATES: usize = 4;
-/// The names of more repositories cannot fit into a query.
-const MAX_REPOSITORIES: usize = 1_000;
+/// Code of the alert that names archived repositories.
+const ARCHIVED: &str = "archived";
 
-/// Runs a search for the query without its predicates. Blocks.
-pub(crate) fn with_repositories(
+/// Runs a search for the query with lists of repositories in place of its predicates. Blocks.
+pub(crate) fn search_selected(
     state: &Arc<ServerState>,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
-    search: impl FnOnce(&ParsedRequest) -> Result<SearchResponse, Problem>,
-) -> Result<SearchResponse, Problem> {
-    let mut parsed = request.parsed();
-    for _ in 0..MAX_PREDICATES {
-        let Some((position, files)) = predicate(&parsed) else { break };
-        let mut text = parsed.text().to_owned();
-        let filter = repositories(state, caller, request.with_text(&files))?;
-        text.replace_range(position, &filter);
-        parsed = ParsedQuery::new(text);
-        if refusal(&parsed, ErrorCode::QueryTooLong).is_some() {
-            return Err(too_many());
-        }
-    }
-    if parsed.text() == request.query {
+    search: impl FnOnce(&ParsedRequest) -> Result<SearchOutcome, Problem>,
+) -> Result<SearchOutcome, Problem> {
+    let query = request.query();
+    let predicates = query.predicates();
+    if predicates.is_empty() {
         return search(request);
     }
-    let mut resolved = request.with_query(parsed);
-    resolved.takes_lines = request.takes_lines;
-    // Positions and rewrites would refer to the resolved query.
-    let mut response = search(&resolved).map_err(without_position)?;
-    response.alerts.iter_mut().for_each(|alert| (alert.position, alert.rewrite) = (None, None));
-    Ok(response)
-}
-
-fn without_position(mut problem: Problem) -> Problem {
-    let body = problem.body_mut();
-    (body.position, body.rewrite) = (None, None);
-    problem
-}
-
-/// Returns the position of the query's error, if it has this code.
-fn refusal(parsed: &ParsedQuery, wanted: ErrorCode) -> Option<Range<usize>> {
-    match parsed.query() {
-        Err(SearchError::Query { code, position, .. }) if code == wanted.as_str() => {
-            position.map(|(start, end)| start..end)
-        }
-        _ => None,
+    if predicates.len() > MAX_PREDICATES {
+        let detail = format!("a query can have at most {MAX_PREDICATES} different `repo:has…`");
+        return Err(refused(ErrorCode::NotSupportedHere, detail));
     }
-}
-
-/// Returns the position of the first predicate, which the parser refuses, and the query for its repositories.
-fn predicate(parsed: &ParsedQuery) -> Option<(Range<usize>, String)> {
-    let position = refusal(parsed, ErrorCode::NotSupportedHere)?;
-    let written = parsed.text().get(position.clone())?;
-    let (qualifier, call) = written.split_once(':')?;
-    let (name, argument) = call.strip_suffix(')')?.split_once('(')?;
-    let conditions = match (&*qualifier.to_ascii_lowercase(), name.split_once('.')?) {
-        ("repo" | "r", ("has" | "contains", "file")) => argument.trim().to_owned(),
-        ("repo" | "r", ("has" | "contains", scope @ ("path" | "content"))) => {
-            format!("{scope}:{}", argument.trim())
-        }
-        _ => return None,
-    };
-    let conditions = file_conditions(&conditions).ok().filter(|all| !all.is_empty())?;
-    let terms = conditions.iter().map(|(scope, value)| format!(" {scope}:{}", in_slashes(value)));
-    Some((position, format!("select:repo{}", terms.collect::<String>())))
-}
-
-/// Splits the argument of `has.file(…)` into pairs of `path` or `content` and a regular expression.
-///
-/// # Errors
-/// Returns the rest of the argument if that begins with neither.
-pub fn file_conditions(argument: &str) -> Result<Vec<(&str, &str)>, &str> {
-    let (mut conditions, mut rest) = (Vec::new(), argument);
-    while !rest.is_empty() {
-        let condition = rest.split_once(':');
-        let (scope, value) =
-            condition.filter(|(scope, _)| matches!(*scope, "path" | "content")).ok_or(rest)?;
-        let end = [" path:", " content:"].iter().filter_map(|next| value.find(next)).min();
-        let (value, after) = value.split_at(end.unwrap_or(value.len()));
-        conditions.push((scope, value.trim()));
-        rest = after.trim_start();
+    let until = Instant::now() + request.limits.deadline;
+    let mut selector = Selector { state, caller, request, until, unknown: Unknown::default() };
+    let (mut selected, mut resolved) = (Vec::new(), query.clone());
+    for predicate in predicates {
+        let names = selector.repositories(narrowed(&predicate, &query))?;
+        resolved = resolved.with_repositories(&predicate, &names);
+        selected.push((predicate, names));
     }
-    Ok(conditions)
-}
-
-/// Returns a filter for the repositories that a request finds.
-fn repositories(
-    state: &Arc<ServerState>,
-    caller: &Caller,
-    mut request: ParsedRequest,
-) -> Result<String, Problem> {
-    (request.cursor, request.ignores_default_set) = (None, true);
-    (request.chunks, request.facets, request.explain) = (false, false, false);
-    (request.page_size, request.limits.documents) = (MAX_REPOSITORIES, MAX_REPOSITORIES);
-    let mut found = Collected::default();
-    let response = of_one_kind(state, caller, &request, &mut found).map_err(without_position)?;
-    let mut names = Vec::from_iter(found.take().iter().map(|one| escaped(&one.repository)));
-    if names.len() == MAX_REPOSITORIES {
+    if resolved.tree().is_err_and(|error| error.code == ErrorCode::QueryTooLong) {
         return Err(too_many());
     }
-    if !is_certain(&response) {
-        let detail = "some repositories could not be searched for the files of `repo:has…`; try again, or name them with `repo:`";
-        return Err(Problem::unavailable("incomplete", detail));
+    let lists = ShardLists::look_up(state, caller, &query, &selected, &resolved)?;
+    let mut resolved = request.with_query(resolved);
+    resolved.shard_lists = lists.map(Arc::new);
+    let mut outcome = search_resolved(request, resolved, search)?;
+    selector.unknown.add_to(&mut outcome);
+    Ok(outcome)
+}
+
+/// Returns the query for the repositories of a predicate, among those that `whole` names for all of its alternatives.
+fn narrowed(predicate: &Predicate, whole: &Query) -> Query {
+    let own = new_query(predicate.query());
+    let with_names = || {
+        let Node::And(mut terms) = simplify(whole.tree().ok()?.root.clone()) else { return None };
+        terms.retain(is_about_names);
+        if terms.is_empty() {
+            return None;
+        }
+        let mut tree = own.tree().ok()?.clone();
+        terms.push(tree.root);
+        tree.root = Node::And(terms);
+        Some(new_query(tree.print()?)).filter(|query| query.tree().is_ok())
+    };
+    with_names().unwrap_or(own)
+}
+
+fn is_about_names(node: &Node) -> bool {
+    match node {
+        Node::And(nodes) | Node::Or(nodes) => nodes.iter().all(is_about_names),
+        Node::Not(node) => is_about_names(node),
+        Node::Filter(Filter::Repository(_) | Filter::Repositories(_) | Filter::Organisation(_)) => {
+            true
+        }
+        Node::All | Node::Nothing | Node::Pattern(_) | Node::Filter(_) => false,
     }
-    names.sort_unstable();
-    names.dedup();
-    Ok(format!("repo:/^(?:{})$/", names.join("|")))
+}
+
+struct Selector<'a> {
+    state: &'a Arc<ServerState>,
+    caller: &'a Actor,
+    request: &'a ParsedRequest,
+    until: Instant,
+    unknown: Unknown,
+}
+
+impl Selector<'_> {
+    /// Returns all repositories that a query finds.
+    fn repositories(&mut self, query: Query) -> Result<RepositoryNames, Problem> {
+        let mut request = self.request.with_query(query);
+        if self.request.query().about() != About::Code {
+            request.visible = self.state.access.visible(self.caller, About::Code);
+        }
+        (request.cursor, request.ignores_default_set, request.can_restart) = (None, true, false);
+        (request.chunks, request.facets, request.explain) = (false, false, false);
+        let most = usize::try_from(self.state.config.max_results).unwrap_or(usize::MAX);
+        (request.page_size, request.limits.documents) = (most, most);
+        let mut names = Names::default();
+        loop {
+            request.limits.deadline = self.until.saturating_duration_since(Instant::now());
+            let page = find_one_kind(self.state, self.caller, &request, &mut names);
+            let mut page = page.map_err(without_position)?;
+            if names.bytes > MAX_LIST_BYTES {
+                return Err(too_many());
+            }
+            request.cursor = page.next.take();
+            self.unknown.take_from(page)?;
+            if request.cursor.is_none() {
+                return Ok(names.all.into_iter().collect());
+            }
+        }
+    }
+}
+
+/// Collects the names of repositories, up to a little more than a query can hold.
+#[derive(Default)]
+struct Names {
+    all: Vec<String>,
+    bytes: usize,
+}
+
+impl Sink for Names {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+        // `Break` would also cancel the search that these names are for.
+        if self.bytes <= MAX_LIST_BYTES {
+            for result in read_results(&ranked) {
+                self.bytes += result.repository.len();
+                self.all.push(result.repository);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+/// Repositories whose current files are not in the index. A predicate may not select them, so the answer names them,
+/// as that of any search does.
+#[derive(Default)]
+struct Unknown {
+    gaps: Vec<Gap>,
+    archived: Vec<String>,
+    alert: Option<Alert>,
+}
+
+impl Unknown {
+    /// Fails if the page lacks repositories that are in the index: a negated predicate would find their files.
+    fn take_from(&mut self, page: SearchOutcome) -> Result<(), Problem> {
+        for gap in page.skipped {
+            match gap.reason.broad() {
+                GapReason::FileNotIndexed | GapReason::RevisionNotIndexed => {}
+                GapReason::RepositoryNotIndexed | GapReason::IndexStale => self.gaps.push(gap),
+                _ => {
+                    let detail = "some repositories could not be searched for the files of `repo:has…`; try again, or name them with `repo:`";
+                    return Err(Problem::unavailable(INCOMPLETE, detail));
+                }
+            }
+        }
+        if self.archived.is_empty() {
+            self.archived = page.archived;
+            self.alert = page.alerts.into_iter().find(|alert| alert.code == ARCHIVED);
+        }
+        Ok(())
+    }
+
+    fn add_to(self, outcome: &mut SearchOutcome) {
+        outcome.complete &= self.gaps.is_empty();
+        for gap in self.gaps {
+            if !outcome.skipped.contains(&gap) {
+                outcome.skipped.push(gap);
+            }
+        }
+        if outcome.archived.is_empty() {
+            outcome.archived = self.archived;
+            outcome.alerts.extend(self.alert);
+        }
+    }
 }
 
 fn too_many() -> Problem {
-    let detail = "the names of the repositories that `repo:has…` selects do not fit into a query; narrow the condition";
-    Problem::new(StatusCode::BAD_REQUEST, "query-too-long", detail)
+    let detail = format!(
+        "the names of the repositories that `repo:has…` selects take more than {MAX_LIST_BYTES} bytes; narrow the condition"
+    );
+    refused(ErrorCode::QueryTooLong, detail)
+}
+
+fn refused(code: ErrorCode, detail: String) -> Problem {
+    Problem::new(StatusCode::BAD_REQUEST, code.as_str(), detail)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn a_predicate_is_searched_only_in_the_repositories_of_all_alternatives() {
+        let names = |text: &str| {
+            let whole = new_query(text);
+            narrowed(&whole.predicates()[0], &whole).tree().unwrap().root.repository_names()
+        };
+        let shop = Some(BTreeSet::from(["shop/a".to_owned()]));
+        assert_eq!(names("repo:shop/a repo:has.path(go.mod) needle"), shop);
+        assert_eq!(names("needle -repo:has.path(go.mod) repo:shop/a"), shop);
+        assert_eq!(names("(repo:shop/a thread) OR (repo:has.path(go.mod) needle)"), None);
+        assert_eq!(names("repo:has.path(go.mod) needle"), None);
+    }
+
+    #[test]
+    fn only_a_gap_in_the_index_itself_fails_a_predicate() {
+        let page = |reason| {
+            let mut page = SearchOutcome::default();
+            page.skipped.push(Gap::new(reason, "missing").with_names(["old/b"]));
+            page
+        };
+        assert!(Unknown::default().take_from(page(GapReason::ShardUnavailable)).is_err());
+        let (mut unknown, mut outcome) = (Unknown::default(), SearchOutcome::default());
+        for _ in 0..2 {
+            assert!(unknown.take_from(page(GapReason::RepositoryNotIndexed)).is_ok());
+        }
+        unknown.add_to(&mut outcome);
+        assert!(!outcome.complete);
+        assert_eq!(outcome.skipped, page(GapReason::RepositoryNotIndexed).skipped);
+    }
 }

@@ -8,21 +8,21 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
+use aeterna_access::AsActor;
 use aeterna_index::RepositoryId;
-use aeterna_index::query::{ErrorCode, Together};
-use aeterna_index::search::{Intent, Progress, Ranked, is_sentence, together};
-use aeterna_node_api::question::{QUESTION_PREFIX, RELATED_FAILED, RELATED_INCOMPLETE, SearchMode};
+use aeterna_index::search::{Intent, Progress, Ranked, reads_as_sentence};
+use aeterna_node_api::question::{RELATED_FAILED, RELATED_INCOMPLETE, SearchMode};
 use aeterna_node_api::search::{SearchAnswer, SearchNotice, SearchResult, Skipped, Span};
 use aeterna_node_request::problem::Problem;
+use aeterna_query::{ErrorCode, Together};
 use axum::http::StatusCode;
 use serde::Deserialize;
 use uuid::Uuid;
 
 use crate::answer::Collected;
-pub use crate::compat::related::answer;
+pub use crate::compat::related::*;
 use crate::entry::Search;
-use crate::execute::of_one_kind;
+use crate::execute::find_one_kind;
 use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 use crate::state::ServerState;
@@ -37,21 +37,20 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 /// Returns whether a query is a sentence that no file has as a phrase. Blocks.
 pub fn is_typed_question(
     state: &Arc<ServerState>,
-    caller: &Caller,
+    caller: &dyn AsActor,
     request: &ParsedRequest,
 ) -> bool {
+    let (caller, query) = (caller.as_actor(), request.query());
     let is_absent = |Together { phrase, .. }: Together| {
         let mut request = request.with_text(&phrase);
         (request.page_size, request.limits.documents) = (1, 1);
         (request.chunks, request.facets, request.explain, request.require_complete) =
             (false, false, false, false);
         request.limits.deadline = request.limits.deadline.min(TIME_LIMIT);
-        let found = of_one_kind(state, caller, &request, &mut Collected::default());
+        let found = find_one_kind(state, &caller, &request, &mut Collected::default());
         found.is_ok_and(|found| found.counts.documents.value == 0)
     };
-    request.cursor.is_none()
-        && is_sentence(&request.query)
-        && together(&request.query).is_none_or(is_absent)
+    request.cursor.is_none() && reads_as_sentence(&query) && query.together().is_none_or(is_absent)
 }
 
 impl Search<'_> {
@@ -100,13 +99,12 @@ impl Search<'_> {
     /// Searches the query as a question. Returns the best files that are not in `matched`, and what the search skipped.
     /// The error is the reason for a failure.
     fn related(&self, matched: &[FileKey]) -> Result<(Vec<SearchResult>, Vec<Skipped>), String> {
-        let question = format!("{QUESTION_PREFIX}{}", self.request.query);
-        let mut request = self.request.with_text(&question);
+        let mut request = self.request.with_query(self.request.query().as_question());
         request.facets = false;
         request.explain = false;
         request.require_complete = false;
         // The text is not a valid question either, so there are no related results.
-        let Ok(page) = request.page() else { return Ok(Default::default()) };
+        let Ok(page) = request.results_per_page() else { return Ok(Default::default()) };
         let wanted = page.min(MAX_RELATED);
         request.page_size = wanted + matched.len();
         request.limits.documents = request.page_size;
@@ -116,13 +114,13 @@ impl Search<'_> {
         }
         request.limits.deadline = left.min(TIME_LIMIT);
         let mut found = Collected::default();
-        let response = of_one_kind(self.state, self.caller, &request, &mut found)
+        let response = find_one_kind(self.state, self.caller, &request, &mut found)
             .map_err(|problem| explain_older_node(&request, problem).detail().to_owned())?;
         let mut related = found.take();
         related.retain(|result| !matched.iter().any(|file| file.is(result)));
         related.truncate(wanted);
         self.count_usage(&related, matched);
-        Ok((related, response.skipped.into_iter().map(Skipped::shortened).collect()))
+        Ok((related, response.skipped.into_iter().map(Skipped::from_gap).collect()))
     }
 
     /// Records usage for each repository that has related results but no matches. Repositories with matches were
@@ -152,13 +150,17 @@ pub(crate) fn is_sentence_with_colon(
     });
     body.code == ErrorCode::UnknownQualifier.as_str()
         && request.cursor.is_none()
-        && other_words.is_some_and(|words| mode.intent(&words) == Intent::Either)
+        && other_words.is_some_and(|words| {
+            mode.intent_for(&request.query().for_text(&words)) == Intent::Either
+        })
 }
 
 /// Replaces the error of an older node that does not know `patterntype:question` with advice to upgrade. Such a node is
 /// recognised by refusing a value that this node accepts.
 pub(crate) fn explain_older_node(request: &ParsedRequest, problem: Problem) -> Problem {
-    if problem.body().code != ErrorCode::InvalidValue.as_str() || request.page().is_err() {
+    if problem.body().code != ErrorCode::InvalidValue.as_str()
+        || request.results_per_page().is_err()
+    {
         return problem;
     }
     Problem::unavailable(
@@ -227,14 +229,14 @@ impl Sink for FewFiles<'_> {
 
 #[cfg(test)]
 mod tests {
-    use aeterna_index::search::{SearchRequest, Visible};
+    use aeterna_index::search::{SearchRequest, Visible, new_query};
 
     use super::*;
 
     #[test]
     fn only_the_refusal_of_a_valid_question_blames_an_older_node() {
         let code = |query: &str, code: &str| {
-            let request = SearchRequest::new(format!("{QUESTION_PREFIX}{query}"), Visible::All);
+            let request = SearchRequest::new(new_query(query).as_question().text(), Visible::All);
             let refusal = Problem::new(StatusCode::BAD_REQUEST, code, "refused");
             explain_older_node(&ParsedRequest::new(request), refusal).body().code.clone()
         };

@@ -6,21 +6,21 @@
 
 use std::ops::ControlFlow;
 
-use aeterna_access::{Caller, SignIn};
-use aeterna_index::search::{Explain, Progress, Ranked, SearchResponse};
+use aeterna_access::{AsActor, SignIn};
+use aeterna_index::search::{Explain, Progress, Ranked};
 
+pub use crate::compat::restricted::*;
 use crate::sink::Sink;
 use crate::state::ServerState;
 
 /// Returns whether the caller may find all repositories, regardless of the policies.
-pub fn finds_everything(state: &ServerState, caller: &Caller) -> bool {
-    !state.access.is_on() || caller.sign_in == SignIn::AdministratorToken
+pub fn finds_everything(state: &ServerState, caller: &dyn AsActor) -> bool {
+    !state.access.is_on() || caller.as_actor().sign_in == SignIn::AdministratorToken
 }
 
 /// Replaces the engine's statistics by the number of documents found.
-pub fn restrict(response: &mut SearchResponse) {
-    let found = response.counts.documents.value;
-    if let Some(explain) = &mut response.explain {
+pub(crate) fn hide_statistics(explain: &mut Option<Explain>, found: u64) {
+    if let Some(explain) = explain {
         let Explain { tree, plan, .. } = std::mem::take(explain);
         *explain = Explain { tree, plan, candidates: found, verified: found, ..Explain::default() };
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_index::search::Intent;
 use aeterna_node_api::lines::LINES_TYPE;
 use aeterna_node_api::question::SearchMode;
@@ -22,7 +22,7 @@ use utoipa_axum::routes;
 
 use crate::answer::Answer;
 use crate::body::{self, Writer};
-use crate::execute::{request_of, start, within};
+use crate::execute::{request_of, spawn, within};
 use crate::lines::{self, Frames};
 use crate::state::ServerState;
 use crate::{counts, entry, file_order, stream};
@@ -75,7 +75,7 @@ async fn post_search(
 
 async fn answer(
     state: &Arc<ServerState>,
-    caller: Arc<Caller>,
+    caller: Arc<Actor>,
     headers: &HeaderMap,
     mut parameters: SearchParameters,
     everywhere: Option<Extension<WithoutDefaultSet>>,
@@ -86,7 +86,7 @@ async fn answer(
     let page_of_lines = parameters.page_size.take_if(|_| is_framed);
     let mut request = request_of(state, &caller, parameters)?;
     // The search for related results reads the JSON of the matches.
-    request.takes_lines = is_framed && mode.intent(&request.query) == Intent::Exact;
+    request.takes_lines = is_framed && mode.intent_for(&request.query()) == Intent::Exact;
     if let Some(size) = page_of_lines {
         let largest = lines::max_page_size(&state.config, request.takes_lines);
         request.page_size = within("pageSize", size, 1, largest)? as usize;
@@ -94,7 +94,7 @@ async fn answer(
     request.file_order = file_order::requested(headers, &request)?;
     request.ignores_default_set = everywhere.is_some();
     let (sender, body) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
-    let search = start(state, caller, request, move |state, caller, request| {
+    let search = spawn(state, caller, request, move |state, caller, request| {
         let writer = Writer::new(sender.with_slot(&state.searches));
         if is_framed {
             let mut frames = Frames(writer);

@@ -18,8 +18,8 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::body::{self, Sender};
-use super::related;
-use crate::execute::{request_of, start};
+use crate::entry;
+use crate::execute::{request_of, spawn};
 use crate::sink::Sink;
 use crate::state::ServerState;
 
@@ -49,7 +49,7 @@ pub async fn stream(
     let sender = sender.with_slot(&state.searches);
     // With `requireComplete`, the search may still be refused, so progress events must not start the response.
     let mut events = Events { sender, has_begun: !request.require_complete };
-    let search = start(&state, caller, request, move |state, caller, request| {
+    let search = spawn(&state, caller, request, move |state, caller, request| {
         let rest = entry::answer(state, caller, request, mode, &mut events)?;
         // Errors are ignored, as they only mean that the client has disconnected.
         let _ = events.end(rest);

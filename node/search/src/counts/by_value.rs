@@ -1,11 +1,10 @@
 //! Counts matches by an attribute of their files, or by the text that they capture.
 
-use aeterna_index::query::regex::escaped;
-use aeterna_index::query::{in_slashes, quoted};
 use aeterna_node_api::counts::{CountAnswer, CountParameters, CountedValue};
-use aeterna_node_api::query::filter;
 use aeterna_node_api::search::{FacetValue, SearchResult};
 use aeterna_node_request::problem::Problem;
+use aeterna_query::regex::escaped;
+use aeterna_query::{Qualifier, in_slashes, quoted};
 
 use super::tally::{MAX_VALUES, Tally, ValuesOf, matches_of, selected_values};
 use crate::execute::within;
@@ -67,17 +66,19 @@ impl By {
     /// Returns the terms that select the matches with a value.
     fn terms_for(&self, value: &str) -> Option<String> {
         Some(match self {
-            Self::Repository => filter("repo", value),
+            Self::Repository => Qualifier::Repository.with(value),
             Self::Folder => {
                 let (repository, folder) = value.split_once(':')?;
                 let files = format!("^{}[^/]*$", escaped(folder.trim_start_matches('/')));
                 format!(
                     "{} path:{}",
-                    filter("repo", repository),
+                    Qualifier::Repository.with(repository),
                     in_slashes(&format!("(?-i){files}"))
                 )
             }
-            Self::Language => filter("lang", Some(value).filter(|name| !name.is_empty())?),
+            Self::Language => {
+                Qualifier::Language.with(Some(value).filter(|name| !name.is_empty())?)
+            }
             Self::Owner if value.is_empty() => "-file:has.owner()".to_owned(),
             Self::Owner if value.contains(['(', ')', '"', '\\', '[']) => return None,
             Self::Owner => format!("file:has.owner({value})"),
@@ -101,7 +102,7 @@ pub(super) fn count(
         value: value.clone(),
         count: sum.matches,
         files: sum.files,
-        query: by.terms_for(value).map(|terms| tally.query_with(&terms)),
+        query: by.terms_for(value).map(|terms| tally.text_with(&terms)),
     });
     let values = values.collect();
     // Other patterns of the query may have matches too.

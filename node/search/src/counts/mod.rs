@@ -16,7 +16,7 @@ use aeterna_node_request::problem::Problem;
 use axum::Json;
 use axum::extract::State;
 
-use crate::execute::start;
+use crate::execute::spawn;
 use crate::state::ServerState;
 
 /// Counts the matches of a query by repository, folder, language, owner, group or variable.
@@ -31,7 +31,7 @@ pub(crate) async fn count_matches(
     Parameters(parameters): Parameters<CountParameters>,
 ) -> Result<Json<CountAnswer>, Problem> {
     let request = tally::request(&state, &caller, &parameters.q)?;
-    let counting = start(&state, caller, request, move |state, caller, request| {
+    let counting = spawn(&state, caller, request, move |state, caller, request| {
         by_value::count(tally::Tally::new(state, caller, request)?, &parameters)
     })?;
     counting.finish().await.map(Json)
@@ -49,7 +49,7 @@ pub(crate) async fn count_over_time(
     Parameters(parameters): Parameters<TrendParameters>,
 ) -> Result<Json<TrendAnswer>, Problem> {
     let request = tally::request(&state, &caller, &parameters.q)?;
-    let counting = start(&state, caller, request, move |state, caller, request| {
+    let counting = spawn(&state, caller, request, move |state, caller, request| {
         trend::count(tally::Tally::new(state, caller, request)?, &parameters)
     })?;
     counting.finish().await.map(Json)

@@ -5,20 +5,21 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
-use aeterna_index::query::tree::Count;
-use aeterna_index::query::{AnyLanguage, ParseOptions, restricted_to};
-use aeterna_index::search::{Ranked, SkipReason};
+use aeterna_access::Actor;
+use aeterna_index::search::{GapReason, Ranked};
 use aeterna_node_api::search::{
     FacetValue, ResultType, SearchAnswer, SearchNotice, SearchParameters, SearchResult, Skipped,
     Span,
 };
 use aeterna_node_request::problem::Problem;
+use aeterna_query::Query;
+use aeterna_query::tree::Count;
 use axum::http::StatusCode;
 
 use crate::answer::read_results;
-use crate::execute::{request_of, search};
+use crate::execute::{find, request_of};
 use crate::parsed::ParsedRequest;
+use crate::resolved::typed_span;
 use crate::sink::Sink;
 use crate::state::ServerState;
 
@@ -28,7 +29,7 @@ pub(super) const MAX_VALUES: usize = 100_000;
 /// Builds the request for a count, which reads every match and so gets the longest time.
 pub(super) fn request(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     query: &str,
 ) -> Result<ParsedRequest, Problem> {
     let parameters = SearchParameters {
@@ -57,7 +58,7 @@ pub(super) type ValuesOf = fn(SearchResult) -> Vec<FacetValue>;
 
 pub(super) struct Tally<'a> {
     state: &'a Arc<ServerState>,
-    caller: &'a Caller,
+    caller: &'a Actor,
     pub(super) request: &'a ParsedRequest,
     until: Instant,
     pub(super) sums: HashMap<String, Sum>,
@@ -69,12 +70,12 @@ pub(super) struct Tally<'a> {
 impl<'a> Tally<'a> {
     pub(super) fn new(
         state: &'a Arc<ServerState>,
-        caller: &'a Caller,
+        caller: &'a Actor,
         request: &'a ParsedRequest,
     ) -> Result<Self, Problem> {
-        let parsed = request.parsed();
+        let parsed = request.query();
         // The search reports an invalid query.
-        let options = parsed.query().map(|query| query.options.clone()).unwrap_or_default();
+        let options = parsed.options().cloned().unwrap_or_default();
         if parsed.is_question() {
             return Err(refused(
                 "a question has no matches to count; search for words or a pattern",
@@ -90,34 +91,35 @@ impl<'a> Tally<'a> {
     }
 
     /// Returns the query with further terms, which apply to all of its alternatives.
-    pub(super) fn query_with(&self, terms: &str) -> String {
-        let options = ParseOptions::new(&AnyLanguage);
-        restricted_to(&self.request.query, terms, &options).trim().to_owned()
+    pub(super) fn query_with(&self, terms: &str) -> Query {
+        self.request.query().restricted_to(terms)
+    }
+
+    /// Returns that query as the answer shows it.
+    pub(super) fn text_with(&self, terms: &str) -> String {
+        self.query_with(terms).text().trim().to_owned()
     }
 
     /// Adds all pages of results of the query with further terms.
     pub(super) fn add(&mut self, terms: &str, values_of: ValuesOf) -> Result<(), Problem> {
-        let mut request = self.request.with_text(&self.query_with(terms));
-        // Positions must refer to the query as it was typed.
-        let typed = self.request.query.as_str();
-        let added = request.query.strip_suffix(typed).map(|before| before.len() as u64);
-        let shifted = |span: Span| {
-            Some(Span {
-                start: span.start.checked_sub(added?)?,
-                end: span.end.checked_sub(added?)?,
-            })
-        };
+        let query = if terms.is_empty() { self.request.query() } else { self.query_with(terms) };
+        let mut request = self.request.with_query(query.clone());
+        // A position in a changed part has no place in the typed query.
+        let length = |span: &Span| span.end.saturating_sub(span.start);
+        let shifted =
+            |span| Some(typed_span(&query, span)).filter(|typed| length(typed) == length(&span));
         loop {
             request.limits.deadline = self.until.saturating_duration_since(Instant::now());
             let mut page = Page { tally: self, values_of, is_full: false };
-            let response = search(page.tally.state, page.tally.caller, &request, &mut page);
+            let response = find(page.tally.state, page.tally.caller, &request, &mut page);
             let is_full = page.is_full;
             let response = response.map_err(|mut problem| {
                 let body = problem.body_mut();
                 (body.position, body.rewrite) = (body.position.and_then(shifted), None);
                 problem
             })?;
-            let answer = SearchAnswer::new(response, u64::from(self.state.manager.index().count()));
+            let answer =
+                SearchAnswer::from_outcome(response, u64::from(self.state.manager.index().count()));
             for alert in answer.alerts {
                 if self.alerts.iter().all(|known| known.message != alert.message) {
                     let position = alert.position.and_then(shifted);
@@ -141,7 +143,7 @@ impl<'a> Tally<'a> {
     }
 
     fn cut(&mut self, message: String) {
-        let reason = SkipReason::MatchLimit.as_str().to_owned();
+        let reason = GapReason::MatchLimit.as_str().to_owned();
         self.skip(Skipped { reason, message, items: Vec::new(), repositories: None });
     }
 

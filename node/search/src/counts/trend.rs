@@ -2,8 +2,7 @@
 //!
 //! One search covers many dates. It verifies each version of a file once, and lists the dates that have it.
 
-use aeterna_index::query::tree::{Filter, Node};
-use aeterna_index::search::SkipReason;
+use aeterna_index::search::GapReason;
 use aeterna_node_api::counts::{CountedValue, TrendAnswer, TrendParameters, TrendStep};
 use aeterna_node_request::problem::Problem;
 use time::{Date, Duration, Month, OffsetDateTime};
@@ -19,11 +18,11 @@ pub(super) fn count(
     mut tally: Tally<'_>,
     parameters: &TrendParameters,
 ) -> Result<TrendAnswer, Problem> {
-    let parsed = tally.request.parsed();
+    let parsed = tally.request.query();
     if parsed.history_kind().is_some() || parsed.about().branch().is_some() {
         return Err(refused("a trend counts matches in code; leave out `type:`"));
     }
-    if parsed.query().is_ok_and(|query| names_revision(&query.root)) {
+    if parsed.tree().is_ok_and(|tree| tree.root.any_filter(&|filter| filter.revision().is_some())) {
         return Err(refused(
             "a trend chooses its own revisions; name a branch apart from the query",
         ));
@@ -65,27 +64,15 @@ pub(super) fn count(
         tally.add(&format!("select:value.rev ({})", terms.join(" OR ")), selected_values)?;
     }
     // Before its first commit, a repository has no matches.
-    let is_too_early = |skipped: &aeterna_node_api::search::Skipped| {
-        skipped.reason == SkipReason::RevisionNotIndexed.as_str()
-            && skipped.message == aeterna_index::search::NO_COMMIT_THAT_OLD
-    };
-    tally.skipped.retain(|skipped| !is_too_early(skipped));
+    tally.skipped.retain(|skipped| skipped.gap_reason() != Some(GapReason::NoCommitThatOld));
     let point = |(day, revision): (Date, String)| {
         let sum = tally.sums.get(&revision).copied().unwrap_or_default();
-        let query = Some(tally.query_with(&format!("rev:{revision}")));
+        let query = Some(tally.text_with(&format!("rev:{revision}")));
         CountedValue { value: day.to_string(), count: sum.matches, files: sum.files, query }
     };
     let points = points.into_iter().map(point).collect();
     let Tally { skipped, alerts, .. } = tally;
     Ok(TrendAnswer { points, complete: skipped.is_empty(), skipped, alerts })
-}
-
-fn names_revision(node: &Node) -> bool {
-    match node {
-        Node::And(children) | Node::Or(children) => children.iter().any(names_revision),
-        Node::Not(child) => names_revision(child),
-        other => matches!(other, Node::Filter(Filter::Revision(_))),
-    }
 }
 
 /// Reads `2025`, `2025-01` or `2025-01-31`.

@@ -51,7 +51,7 @@ pub fn key_of(
         ranges_per_document,
         line_bytes,
     } = limits;
-    let parsed = request.parsed();
+    let parsed = request.query();
     let is_later = cursor.is_some() || request.file_order.is_some();
     if is_later || *explain || parsed.depends_on_time() || parsed.history_kind().is_some() {
         return None;

@@ -10,11 +10,13 @@ mod search;
 
 use std::sync::Arc;
 
-use aeterna_index::search::{SearchError, SearchEvent, SearchResponse};
+use aeterna_index::search::{SearchEvent, SearchFailure, SearchOutcome};
 use aeterna_node_service::cache::Cache;
 use aeterna_repo::RepoManager;
 
-pub use self::search::{LocalSearch, Reader};
+pub(crate) use self::search::LocalRun;
+pub use self::search::Reader;
+pub use crate::compat::first_pages::*;
 use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 
@@ -33,19 +35,19 @@ impl FirstPages {
     }
 
     /// Answers a request on a server without a cluster. Blocks.
-    pub fn search(
+    pub(crate) fn find(
         &self,
         request: &ParsedRequest,
         sink: &mut dyn Sink,
-    ) -> Result<SearchResponse, SearchError> {
+    ) -> Result<SearchOutcome, SearchFailure> {
         let reader = if sink.is_live() { Reader::LiveClient } else { Reader::Client };
-        let mut search = LocalSearch::start(self, request, reader);
+        let mut search = LocalRun::start(self, request, reader);
         for event in &mut search {
             match event? {
                 SearchEvent::Results(ranked) => {
                     if sink.send(ranked).is_break() {
                         request.cancel.cancel();
-                        return Err(SearchError::Cancelled);
+                        return Err(SearchFailure::Cancelled);
                     }
                 }
                 SearchEvent::Progress(progress) => sink.progress(progress),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
-use aeterna_index::search::{Ending, RankKey, Ranked, SearchResponse};
+use aeterna_index::search::{RankKey, Ranked, SearchOutcome, SourceEnd};
 use aeterna_node_api::json;
 use uuid::Uuid;
 use wincode::{SchemaRead, SchemaWrite};
@@ -18,7 +18,7 @@ pub struct Page {
     pub ranked: Vec<StoredResult>,
     /// The repositories among the results, with their tenants, for usage statistics.
     pub found: Vec<(String, u128)>,
-    /// [`Ending`] in JSON.
+    /// [`SourceEnd`] in JSON.
     pub ending: Vec<u8>,
     /// Whether the search paused here, so that more results may follow.
     pub has_paused: bool,
@@ -38,21 +38,22 @@ pub struct DecodedPage {
     pub in_parts: Vec<Ranked>,
     pub ranked: Vec<Ranked>,
     pub found: Vec<(String, RepositoryId)>,
-    pub response: SearchResponse,
+    pub response: SearchOutcome,
     pub has_paused: bool,
 }
 
 impl Page {
-    pub fn end(&mut self, response: &SearchResponse, has_paused: bool) {
+    pub fn end(&mut self, response: &SearchOutcome, has_paused: bool) {
         // The durations belong to the search that filled the cache.
-        let response = SearchResponse { steps: Vec::new(), ..response.clone() };
-        self.ending = json(&Ending::from(response));
+        let mut response = response.clone();
+        response.steps.clear();
+        self.ending = json(&SourceEnd::from(response));
         self.has_paused = has_paused;
     }
 
     /// Decodes the page; `None` if it is invalid.
     pub fn read(self, elapsed: Duration) -> Option<DecodedPage> {
-        let ending: Ending = serde_json::from_slice(&self.ending).ok()?;
+        let ending: SourceEnd = serde_json::from_slice(&self.ending).ok()?;
         let ranked = |found: Vec<StoredResult>| {
             found.into_iter().map(StoredResult::read).collect::<Option<_>>()
         };

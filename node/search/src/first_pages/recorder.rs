@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aeterna_index::RepositoryInfo;
-use aeterna_index::search::{Ranked, SearchEvent, SearchResponse, SkipReason, Skipped, states_of};
+use aeterna_index::search::{GapReason, Ranked, SearchEvent, SearchOutcome, states_of};
 use aeterna_node_service::cache::{Computation, MAX_VALUE_BYTES};
 
 use super::key::States;
@@ -47,7 +47,7 @@ impl<'a> Recorder<'a> {
     /// Passes the page to the searches that wait for it, and caches it. `found` are the repositories of its results.
     pub fn share(
         &mut self,
-        response: &SearchResponse,
+        response: &SearchOutcome,
         has_paused: bool,
         found: &[Arc<RepositoryInfo>],
     ) {
@@ -60,16 +60,9 @@ impl<'a> Recorder<'a> {
 
 /// Returns whether repeating the search on the same snapshots would give the same response. This
 /// can be true of an incomplete response, too.
-fn is_cacheable(response: &SearchResponse) -> bool {
-    let is_cacheable = |skipped: &Skipped| match skipped.reason {
-        SkipReason::FileNotIndexed | SkipReason::RepositoryNotIndexed => true,
-        // A fetch may bring a tag without changing the index.
-        SkipReason::RevisionNotIndexed
-        | SkipReason::ShardRestoring
-        | SkipReason::ShardUnavailable
-        | SkipReason::ShardTimeout
-        | SkipReason::MatchLimit
-        | SkipReason::IndexStale => false,
-    };
-    !response.pinned.is_empty() && response.skipped.iter().all(is_cacheable)
+fn is_cacheable(response: &SearchOutcome) -> bool {
+    // `RevisionNotIndexed` is not among these, as a fetch may bring a tag without changing the index.
+    let lasting = [GapReason::FileNotIndexed, GapReason::RepositoryNotIndexed];
+    !response.pinned.is_empty()
+        && response.skipped.iter().all(|gap| lasting.contains(&gap.reason.broad()))
 }

@@ -5,11 +5,11 @@ use std::mem;
 use std::time::Instant;
 
 use aeterna_index::search::{
-    Match, Ranked, Search, SearchError, SearchEvent, SearchRequest, SearchResponse,
+    Finding, Ranked, SearchEvent, SearchFailure, SearchOutcome, SearchRequest, SearchRun,
 };
 use aeterna_index::{IndexError, RepositoryId};
 use aeterna_node_api::lines::write_file;
-use aeterna_node_api::result::write_result;
+use aeterna_node_api::result::write_finding;
 use aeterna_node_service::cache::Lookup;
 
 use super::FirstPages;
@@ -28,13 +28,13 @@ pub enum Reader {
     Merger,
 }
 
-/// Yields events like [`Search`]. Dropping it records a search in the usage statistics of each repository with results.
-pub struct LocalSearch<'a> {
+/// Yields events like [`SearchRun`]. Dropping it records a search in the usage statistics of each repository with results.
+pub struct LocalRun<'a> {
     pages: &'a FirstPages,
     request: &'a ParsedRequest,
     reader: Reader,
     /// `None` while the events come from a cached page.
-    search: Option<Search<'a>>,
+    search: Option<SearchRun<'a>>,
     /// `None` if the page is not to be cached.
     recorder: Option<Recorder<'a>>,
     /// Results that are held back until the recorder has shared them. Otherwise a deadlock is possible: identical
@@ -52,11 +52,11 @@ pub struct LocalSearch<'a> {
 }
 
 struct End {
-    response: SearchResponse,
+    response: SearchOutcome,
     can_resume: bool,
 }
 
-impl<'a> LocalSearch<'a> {
+impl<'a> LocalRun<'a> {
     /// Blocks while an identical search fills the cache.
     pub fn start(pages: &'a FirstPages, request: &'a ParsedRequest, reader: Reader) -> Self {
         let started = Instant::now();
@@ -106,7 +106,7 @@ impl<'a> LocalSearch<'a> {
 
     fn search_index(&mut self, request: &SearchRequest) {
         let search =
-            self.pages.manager.index().start(request, &write).with_parsed(&self.request.parsed());
+            self.pages.manager.index().run(request, &write).with_query(&self.request.query());
         let search = if self.request.takes_lines { search.with_lines(&write_file) } else { search };
         let search = match self.request.file_order.clone() {
             Some(after) => search.in_file_order(after),
@@ -116,9 +116,9 @@ impl<'a> LocalSearch<'a> {
     }
 
     /// Returns the response without its results. Valid only after the iterator has ended without an error.
-    pub fn response(&self) -> Result<SearchResponse, SearchError> {
+    pub fn response(&self) -> Result<SearchOutcome, SearchFailure> {
         let end = self.end.as_ref().filter(|_| !self.request.cancel.is_cancelled());
-        end.map(|end| end.response.clone()).ok_or(SearchError::Cancelled)
+        end.map(|end| end.response.clone()).ok_or(SearchFailure::Cancelled)
     }
 
     pub fn can_resume(&self) -> bool {
@@ -142,8 +142,8 @@ impl<'a> LocalSearch<'a> {
     }
 
     /// Handles the next event of the index search, or records that the search has ended.
-    fn pull(&mut self) -> Result<(), SearchError> {
-        let Some(search) = &mut self.search else { return Err(SearchError::Cancelled) };
+    fn pull(&mut self) -> Result<(), SearchFailure> {
+        let Some(search) = &mut self.search else { return Err(SearchFailure::Cancelled) };
         let Some(event) = search.next().transpose()? else {
             let (response, can_resume) = (search.response()?, search.can_resume());
             if can_resume && self.to_skip > 0 {
@@ -182,8 +182,8 @@ impl<'a> LocalSearch<'a> {
     }
 }
 
-impl Iterator for LocalSearch<'_> {
-    type Item = Result<SearchEvent, SearchError>;
+impl Iterator for LocalRun<'_> {
+    type Item = Result<SearchEvent, SearchFailure>;
 
     fn next(&mut self) -> Option<Self::Item> {
         while self.ready.is_empty() && self.end.is_none() {
@@ -191,7 +191,9 @@ impl Iterator for LocalSearch<'_> {
                 self.recorder = None;
                 return Some(Err(match error {
                     // The expired cursor came from the cache, not from the client, so this is a server error.
-                    SearchError::ExpiredCursor if self.is_repeated => IndexError::Cancelled.into(),
+                    SearchFailure::ExpiredCursor if self.is_repeated => {
+                        IndexError::Cancelled.into()
+                    }
                     error => error,
                 }));
             }
@@ -200,14 +202,14 @@ impl Iterator for LocalSearch<'_> {
     }
 }
 
-impl Drop for LocalSearch<'_> {
+impl Drop for LocalRun<'_> {
     fn drop(&mut self) {
         // The node that answers the client counts questions, because only that node knows which repositories the
         // preceding exact search has already counted.
-        if self.request.parsed().is_question() {
+        if self.request.query().is_question() {
             return;
         }
-        let searched = self.search.iter().flat_map(Search::repositories);
+        let searched = self.search.iter().flat_map(SearchRun::repositories);
         self.found.extend(searched.map(|info| (info.whole(), info.tenant.clone())));
         for (id, tenant) in &self.found {
             self.pages.manager.count_found(tenant, *id);
@@ -215,6 +217,6 @@ impl Drop for LocalSearch<'_> {
     }
 }
 
-fn write(found: Match, into: &mut Vec<u8>) {
-    write_result(&found, into);
+fn write(found: Finding, into: &mut Vec<u8>) {
+    write_finding(&found, into);
 }

@@ -6,14 +6,15 @@ use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use aeterna_index::search::{RankKey, SearchError};
+use aeterna_index::search::{RankKey, SearchFailure};
 use tokio::time::timeout;
 
-use super::part::{KEEPALIVE_INTERVAL, MessageStream};
+use super::part::{KEEPALIVE_INTERVAL, PartStream};
 use super::plan::{self, Assignment};
 use super::shards::unserved_warnings;
 use super::{
-    Begin, GatherError, Gathering, Message, PartFailure, part_request, remote, start_part,
+    Begin, GatherFailure, Gathering, NodeFailure, NodeMessage, long_lists, part_request, remote,
+    run_part,
 };
 
 /// Maximum number of nodes that are asked for the same shards, one after another.
@@ -27,7 +28,7 @@ const REPLACE_PAUSE: Duration = Duration::from_millis(250);
 /// A call to a node for its part of the search.
 pub struct Call {
     /// `None` once the call has ended. Dropping the stream cancels the node's search.
-    parts: Option<MessageStream>,
+    parts: Option<PartStream>,
     /// The time from which the node counts as slow; `None` if the call will not be hedged.
     slow_at: Option<Instant>,
     /// `None` for this node, and if hedging is disabled.
@@ -53,17 +54,17 @@ impl Silence {
 
 struct Hedge {
     assignment: Assignment,
-    parts: MessageStream,
+    parts: PartStream,
     /// Messages received so far, held until all hedged calls have answered.
-    received: Vec<Message>,
+    received: Vec<NodeMessage>,
     has_responded: bool,
 }
 
 enum Next {
     /// A message from the node that was called first; `None` if the connection was lost.
-    Own(Option<Message>),
+    Own(Option<NodeMessage>),
     /// A message of the hedged call with this index; `None` if the connection was lost.
-    Hedge(usize, Option<Message>),
+    Hedge(usize, Option<NodeMessage>),
     /// A timeout: the node is slow or silent, or the search has reached its deadline.
     Late,
 }
@@ -119,14 +120,14 @@ impl Gathering<'_> {
         self.add_call(place, parts, self.slow_after);
     }
 
-    fn add_call(&mut self, place: usize, parts: MessageStream, slow_after: Option<Duration>) {
+    fn add_call(&mut self, place: usize, parts: PartStream, slow_after: Option<Duration>) {
         let is_here = self.plan.assignments[place].node == *self.cluster.name();
         let slow_at = slow_after.filter(|_| !is_here).map(|after| Instant::now() + after);
         let silence = self.cluster.hedging().probe_after().filter(|_| !is_here).map(Silence::begin);
         self.calls.push(Call { parts: Some(parts), slow_at, silence, hedges: Vec::new() });
     }
 
-    fn open_stream(&self, assignment: &Assignment) -> MessageStream {
+    fn open_stream(&self, assignment: &Assignment) -> PartStream {
         let _runtime = self.runtime.enter();
         let mut request =
             part_request(self.request, assignment, self.plan.assignments.len(), self.page);
@@ -134,8 +135,10 @@ impl Gathering<'_> {
             request.file_order = Some(last.clone());
         }
         if assignment.node == *self.cluster.name() {
-            return start_part(
-                (self.cluster, self.access, self.pages),
+            return run_part(
+                self.cluster,
+                self.access,
+                self.pages,
                 self.caller,
                 request,
                 &assignment.shards,
@@ -143,15 +146,18 @@ impl Gathering<'_> {
             );
         }
         if let Some(left) = self.cluster.busy().left(&assignment.node) {
-            let busy = GatherError::Busy { node: assignment.node.clone(), left };
-            return MessageStream::failed(PartFailure::Refused(busy));
+            let busy = GatherFailure::Busy { node: assignment.node.clone(), left };
+            return PartStream::failed(NodeFailure::Refused(busy));
         }
         self.cluster.hedging().record_call();
+        if let Some(query) = long_lists::shortened(self.cluster, self.request, assignment) {
+            query.text().clone_into(&mut request.query);
+        }
         remote::start(self.cluster, self.caller, request, assignment, self.until)
     }
 
     /// Waits for the next message of a node, and handles it.
-    pub(super) fn receive(&mut self, source: usize) -> Result<(), GatherError> {
+    pub(super) fn receive(&mut self, source: usize) -> Result<(), GatherFailure> {
         let call = &mut self.calls[source];
         let Some(parts) = &mut call.parts else { return Ok(()) };
         let next = match parts.parts.try_recv() {
@@ -165,9 +171,9 @@ impl Gathering<'_> {
             }
         };
         if self.request.cancel.is_cancelled() {
-            return Err(SearchError::Cancelled.into());
+            return Err(SearchFailure::Cancelled.into());
         }
-        let broke_off = || Message::Failed(PartFailure::Broken("it broke off".to_owned()));
+        let broke_off = || NodeMessage::Failed(NodeFailure::Broken("it broke off".to_owned()));
         match next {
             Next::Own(part) => {
                 self.calls[source].restart_silence();
@@ -180,41 +186,41 @@ impl Gathering<'_> {
                 self.hedge_if_slow(source);
                 self.hedge_if_suspected(source)
             }
-            Next::Late => self.handle(source, Message::Failed(PartFailure::Silent)),
+            Next::Late => self.handle(source, NodeMessage::Failed(NodeFailure::Silent)),
         }
     }
 
-    fn handle(&mut self, source: usize, mut part: Message) -> Result<(), GatherError> {
-        if let Message::Paused(ending) | Message::End(ending) = &mut part {
+    fn handle(&mut self, source: usize, mut part: NodeMessage) -> Result<(), GatherFailure> {
+        if let NodeMessage::Paused(ending) | NodeMessage::End(ending) = &mut part {
             self.report_unsearched_tags(source, &mut ending.summary);
         }
-        if matches!(part, Message::Ranked(_) | Message::Paused(_) | Message::End(_)) {
+        if matches!(part, NodeMessage::Ranked(_) | NodeMessage::Paused(_) | NodeMessage::End(_)) {
             self.calls[source].slow_at = None;
             self.cancel_hedges(source, "lost");
         }
         match part {
-            _ if self.lacks_feature(&part) => {
+            _ if self.lacks_feature(&self.plan.assignments[source], &part) => {
                 self.refuse_file_order(&part)?;
-                let what = match self.request.parsed().history_kind() {
+                let what = match self.request.query().history_kind() {
                     Some(_) => "search the history",
                     None => "answer this query",
                 };
                 let why = format!("it runs an earlier release, which cannot {what}");
-                return self.failed(source, PartFailure::Broken(why));
+                return self.failed(source, NodeFailure::Broken(why));
             }
-            Message::Begin(begin) => return self.handle_begin(source, begin),
-            Message::InParts(found) => self.gather.in_parts(source, found),
-            Message::Ranked(ranked) => self.gather.push(source, ranked),
-            Message::Progress(None) => {}
-            Message::Progress(Some(progress)) => {
+            NodeMessage::Begin(begin) => return self.handle_begin(source, begin),
+            NodeMessage::InParts(found) => self.gather.in_parts(source, found),
+            NodeMessage::Ranked(ranked) => self.gather.push(source, ranked),
+            NodeMessage::Progress(None) => {}
+            NodeMessage::Progress(Some(progress)) => {
                 self.progress = Some(self.gather.progress(source, progress));
             }
-            Message::Paused(so_far) => self.gather.pause(source, *so_far),
-            Message::End(ending) => {
+            NodeMessage::Paused(so_far) => self.gather.pause(source, *so_far),
+            NodeMessage::End(ending) => {
                 self.gather.end(source, *ending);
                 self.answered(source);
             }
-            Message::Failed(failed) => return self.failed(source, failed),
+            NodeMessage::Failed(failed) => return self.failed(source, failed),
         }
         Ok(())
     }
@@ -226,7 +232,7 @@ impl Gathering<'_> {
     }
 
     /// Handles a node's first message: asks other nodes for the shards that it does not search.
-    fn handle_begin(&mut self, source: usize, begin: Begin) -> Result<(), GatherError> {
+    fn handle_begin(&mut self, source: usize, begin: Begin) -> Result<(), GatherFailure> {
         let Begin { map_version, mut away, pinned } = begin;
         self.gather.begin(source, pinned);
         self.reported_map_version = self.reported_map_version.max(map_version);
@@ -242,24 +248,24 @@ impl Gathering<'_> {
         assignment.shards.retain(|shard, _| !shards.contains(shard));
         away.retain(|away| left.contains(&away.shard));
         if self.request.require_complete && !away.is_empty() {
-            return Err(SearchError::Incomplete(unserved_warnings(&away)).into());
+            return Err(SearchFailure::Incomplete(unserved_warnings(&away)).into());
         }
         self.away.extend(away);
         Ok(())
     }
 
-    fn failed(&mut self, source: usize, failed: PartFailure) -> Result<(), GatherError> {
+    fn failed(&mut self, source: usize, failed: NodeFailure) -> Result<(), GatherFailure> {
         self.calls[source].parts = None;
         self.cluster.metrics().part(failed.outcome());
         let assignment = &self.plan.assignments[source];
         let (node, is_later_page) = (assignment.node.clone(), assignment.cursor.is_some());
         let is_for_all =
-            |error: &GatherError| error.is_of_request() && !(is_later_page && error.is_gone());
+            |error: &GatherFailure| error.is_of_request() && !(is_later_page && error.is_gone());
         let failed = match failed {
-            PartFailure::Refused(error) if is_for_all(&error) => return Err(error),
+            NodeFailure::Refused(error) if is_for_all(&error) => return Err(error),
             failed => failed,
         };
-        if let PartFailure::Refused(error) = &failed
+        if let NodeFailure::Refused(error) = &failed
             && let Some(again_after) = error.busy_for()
         {
             self.cluster.busy().pause(&node, again_after);
@@ -280,17 +286,17 @@ impl Gathering<'_> {
         let skipped = failed.skipped(&node, left.iter().copied());
         match failed {
             // The snapshots of the earlier pages have expired on all nodes.
-            PartFailure::Refused(error) if error.is_gone() => return Err(error),
+            NodeFailure::Refused(error) if error.is_gone() => return Err(error),
             // Overload is no reason for an incomplete response: the client should retry.
-            PartFailure::Refused(error) if error.busy_for().is_some() => return Err(error),
+            NodeFailure::Refused(error) if error.busy_for().is_some() => return Err(error),
             // Several holders may have the shards that no single one has.
             _ if is_later_page && self.request.can_restart => {
-                return Err(SearchError::ExpiredCursor.into());
+                return Err(SearchFailure::ExpiredCursor.into());
             }
             // The error already lists what is missing.
-            PartFailure::Refused(error) if error.is_incomplete() => return Err(error),
+            NodeFailure::Refused(error) if error.is_incomplete() => return Err(error),
             _ if self.request.require_complete => {
-                return Err(SearchError::Incomplete(vec![skipped]).into());
+                return Err(SearchFailure::Incomplete(vec![skipped]).into());
             }
             _ => {}
         }
@@ -319,7 +325,7 @@ impl Gathering<'_> {
             assignments.extend(others);
             left = nobody;
         }
-        for assignment in assignments {
+        for assignment in long_lists::split(self.cluster, self.request, assignments) {
             self.add(assignment);
             self.start_call(self.plan.assignments.len() - 1);
         }
@@ -365,7 +371,7 @@ impl Gathering<'_> {
 
     /// Probes a silent node, and starts hedged calls once it is suspected. Its own call stays open, as it may be the
     /// only node that can answer.
-    fn hedge_if_suspected(&mut self, source: usize) -> Result<(), GatherError> {
+    fn hedge_if_suspected(&mut self, source: usize) -> Result<(), GatherFailure> {
         let (call, now) = (&mut self.calls[source], Instant::now());
         let has_responded = call.has_responded();
         let Some(silence) = call.silence.as_mut().filter(|silence| silence.check_at <= now) else {
@@ -390,7 +396,7 @@ impl Gathering<'_> {
                 && self.plan.assignments[source].cursor.is_some()
                 && self.calls[source].hedges.is_empty() =>
             {
-                return Err(SearchError::ExpiredCursor.into());
+                return Err(SearchFailure::ExpiredCursor.into());
             }
             None => {}
         }
@@ -406,7 +412,8 @@ impl Gathering<'_> {
         let shards: Vec<u32> = assignment.shards.keys().copied().collect();
         let (assignments, left) = plan::replacements(self.cluster, assignment, &shards);
         let is_suspected = |other: &Assignment| self.cluster.router().is_suspected(&other.node);
-        (left.is_empty() && !assignments.iter().any(is_suspected)).then_some(assignments)
+        (left.is_empty() && !assignments.iter().any(is_suspected))
+            .then(|| long_lists::split(self.cluster, self.request, assignments))
     }
 
     fn start_hedges(&mut self, source: usize, assignments: Vec<Assignment>) {
@@ -430,24 +437,26 @@ impl Gathering<'_> {
         &mut self,
         source: usize,
         number: usize,
-        part: Message,
-    ) -> Result<(), GatherError> {
-        if self.lacks_feature(&part) {
+        part: NodeMessage,
+    ) -> Result<(), GatherFailure> {
+        if self.lacks_feature(&self.calls[source].hedges[number].assignment, &part) {
             self.cancel_hedges(source, "failed");
             return Ok(());
         }
         let call = &mut self.calls[source];
         let hedge = &mut call.hedges[number];
         match &part {
-            Message::Progress(_) => return Ok(()),
-            Message::InParts(_) => {}
+            NodeMessage::Progress(_) => return Ok(()),
+            NodeMessage::InParts(_) => {}
             // Hedged calls must hold all of the shards, or their results cannot replace the node's.
-            Message::Begin(begin) if begin.away.is_empty() => {}
-            Message::Begin(_) | Message::Failed(_) => {
+            NodeMessage::Begin(begin) if begin.away.is_empty() => {}
+            NodeMessage::Begin(_) | NodeMessage::Failed(_) => {
                 self.cancel_hedges(source, "failed");
                 return Ok(());
             }
-            Message::Ranked(_) | Message::Paused(_) | Message::End(_) => hedge.has_responded = true,
+            NodeMessage::Ranked(_) | NodeMessage::Paused(_) | NodeMessage::End(_) => {
+                hedge.has_responded = true
+            }
         }
         hedge.received.push(part);
         match call.hedges.iter().all(|hedge| hedge.has_responded) {
@@ -460,7 +469,7 @@ impl Gathering<'_> {
     }
 
     /// Continues with the results of a node's hedged calls instead of the node's own results.
-    fn take_over(&mut self, source: usize) -> Result<(), GatherError> {
+    fn take_over(&mut self, source: usize) -> Result<(), GatherFailure> {
         let hedges = std::mem::take(&mut self.calls[source].hedges);
         self.cluster.metrics().hedged("won");
         self.calls[source].parts = None;

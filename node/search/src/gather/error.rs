@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use aeterna_cluster::name::NodeName;
-use aeterna_index::search::SearchError;
+use aeterna_index::search::SearchFailure;
 use aeterna_node_api::problem::Refusal;
 use aeterna_node_request::problem::{INCOMPLETE, Problem};
 
 #[derive(Debug, thiserror::Error)]
-pub enum GatherError {
+pub enum GatherFailure {
     #[error(transparent)]
-    Search(#[from] SearchError),
+    Search(#[from] SearchFailure),
     /// The search needs a node that has just reported overload.
     #[error("{node} has too many searches; try again in a moment")]
     Busy {
@@ -22,18 +22,18 @@ pub enum GatherError {
     Refused(Refusal),
 }
 
-impl From<GatherError> for Problem {
-    fn from(error: GatherError) -> Self {
+impl From<GatherFailure> for Problem {
+    fn from(error: GatherFailure) -> Self {
         match error {
-            GatherError::Search(error) => error.into(),
-            GatherError::Busy { .. } => Self::too_many(error.to_string())
+            GatherFailure::Search(error) => error.into(),
+            GatherFailure::Busy { .. } => Self::too_many(error.to_string())
                 .retry_after(error.busy_for().map_or(1, |after| after.as_secs())),
-            GatherError::Refused(refusal) => refusal.into(),
+            GatherFailure::Refused(refusal) => refusal.into(),
         }
     }
 }
 
-impl GatherError {
+impl GatherFailure {
     /// Returns when to retry, if the only problem is overload.
     pub fn busy_for(&self) -> Option<Duration> {
         let seconds = match self {
@@ -51,7 +51,9 @@ impl GatherError {
         match self {
             Self::Search(error) => matches!(
                 error,
-                SearchError::Query { .. } | SearchError::BadCursor | SearchError::ExpiredCursor
+                SearchFailure::Query { .. }
+                    | SearchFailure::BadCursor
+                    | SearchFailure::ExpiredCursor
             ),
             Self::Busy { .. } => false,
             Self::Refused(refusal) => {
@@ -63,7 +65,7 @@ impl GatherError {
     /// Returns whether the request's cursor or another resource that it refers to has expired.
     pub fn is_gone(&self) -> bool {
         match self {
-            Self::Search(error) => matches!(error, SearchError::ExpiredCursor),
+            Self::Search(error) => matches!(error, SearchFailure::ExpiredCursor),
             Self::Busy { .. } => false,
             Self::Refused(refusal) => refusal.body.status == 410,
         }
@@ -71,7 +73,7 @@ impl GatherError {
 
     pub fn is_incomplete(&self) -> bool {
         match self {
-            Self::Search(error) => matches!(error, SearchError::Incomplete(_)),
+            Self::Search(error) => matches!(error, SearchFailure::Incomplete(_)),
             Self::Busy { .. } => false,
             Self::Refused(refusal) => refusal.body.code == INCOMPLETE,
         }

@@ -6,9 +6,11 @@
 //! response names the missing shards and is otherwise complete.
 
 mod calls;
+mod compat;
 mod cursor;
 mod earlier;
 mod error;
+mod long_lists;
 mod part;
 mod plan;
 mod remote;
@@ -20,11 +22,11 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_cluster::name::NodeName;
 use aeterna_index::search::{
-    Cancel, Ending, Gather, Held, Progress, RankKey, Ranked, SearchError, SearchResponse,
-    SkipReason, Skipped, Step, cursor_at,
+    Cancel, Gap, GapReason, Gatherer, Held, Progress, RankKey, Ranked, SearchFailure,
+    SearchOutcome, SourceEnd, Step, cursor_at,
 };
 use aeterna_node_api::result::unite_results;
 use aeterna_node_service::access::Access;
@@ -32,17 +34,22 @@ use aeterna_node_service::cluster::Cluster;
 use tokio::runtime::Handle;
 
 use self::calls::Call;
+#[allow(deprecated)]
+pub use self::compat::{
+    GatherError, INCOMPLETE, Message, PartFailure, encoded, search, start_part,
+};
 use self::cursor::{ClusterCursor, NodeCursor};
-pub use self::error::GatherError;
-pub use self::part::{PartSlot, ShardEpochs, start as start_part};
+pub(crate) use self::error::GatherFailure;
+pub(crate) use self::long_lists::ShardLists;
+pub use self::part::{PartSlot, PartStream, ShardEpochs, run_part};
 pub(crate) use self::plan::has_earlier_release;
-use self::plan::{Assignment, Plan, shard_names};
+use self::plan::{Assignment, Plan};
 pub use self::remote::{
-    AFTER_METADATA, LINE_BYTES_METADATA, LINES_METADATA, RANGES_METADATA, WITHOUT_ACCESS, encoded,
+    AFTER_METADATA, LINE_BYTES_METADATA, LINES_METADATA, RANGES_METADATA, WITHOUT_ACCESS,
+    refusal_status,
 };
 pub(crate) use self::scope::{NameLookups, shards_of};
 use self::shards::{UnservedShard, unserved_warnings};
-pub use crate::compat::gather::INCOMPLETE;
 use crate::first_pages::FirstPages;
 use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
@@ -55,7 +62,7 @@ const DEADLINE_SLACK: Duration = Duration::from_secs(2);
 
 /// A message from a node about its part of a search.
 #[derive(Debug)]
-pub enum Message {
+pub(crate) enum NodeMessage {
     /// Always the first message.
     Begin(Begin),
     /// Repositories that are indexed in parts. Sent before the results, and only if the search is
@@ -67,9 +74,9 @@ pub enum Message {
     Progress(Option<Progress>),
     /// The node has sent its expected share of the page, and waits for a request for more. If no
     /// request comes, this is the node's last message.
-    Paused(Box<Ending>),
-    End(Box<Ending>),
-    Failed(PartFailure),
+    Paused(Box<SourceEnd>),
+    End(Box<SourceEnd>),
+    Failed(NodeFailure),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,17 +90,17 @@ pub struct Begin {
 
 /// Reasons why a node contributes no results.
 #[derive(Debug)]
-pub enum PartFailure {
+pub(crate) enum NodeFailure {
     /// The request is wrong or its cursor has expired, which applies to all nodes; or this node is
     /// overloaded.
-    Refused(GatherError),
+    Refused(GatherFailure),
     /// The node has stopped sending keepalives.
     Silent,
     /// The call failed or was interrupted.
     Broken(String),
 }
 
-impl PartFailure {
+impl NodeFailure {
     fn outcome(&self) -> &'static str {
         match self {
             Self::Refused(_) => "refused",
@@ -102,9 +109,8 @@ impl PartFailure {
         }
     }
 
-    fn skipped(&self, node: &NodeName, shards: impl Iterator<Item = u32>) -> Skipped {
-        let (reason, message) = (SkipReason::ShardUnavailable, self.message(node));
-        Skipped { reason, message, items: shard_names(shards) }
+    fn skipped(&self, node: &NodeName, shards: impl Iterator<Item = u32>) -> Gap {
+        Gap::new(GapReason::ShardUnavailable, self.message(node)).with_shards(shards)
     }
 
     fn message(&self, node: &NodeName) -> String {
@@ -121,22 +127,25 @@ impl PartFailure {
 /// # Errors
 ///
 /// When the query or the cursor is invalid, or when the response must be complete and is not.
-pub fn search(
-    (cluster, access, pages): (&Arc<Cluster>, &Arc<Access>, &Arc<FirstPages>),
-    caller: &Caller,
+pub(crate) fn find(
+    cluster: &Arc<Cluster>,
+    access: &Arc<Access>,
+    pages: &Arc<FirstPages>,
+    caller: &Actor,
     request: &ParsedRequest,
     sink: &mut dyn Sink,
-) -> Result<SearchResponse, GatherError> {
+) -> Result<SearchOutcome, GatherFailure> {
     let started = Instant::now();
     let runtime = Handle::current();
     runtime.block_on(cluster.refresh_stale_map());
-    let plan = Plan::of(cluster, request)?;
+    let mut plan = Plan::for_request(cluster, request)?;
+    plan.assignments = long_lists::split(cluster, request, plan.assignments);
     if request.require_complete && !plan.skipped.is_empty() {
-        return Err(SearchError::Incomplete(plan.skipped).into());
+        return Err(SearchFailure::Incomplete(plan.skipped).into());
     }
     shed(cluster, &plan)?;
     cluster.metrics().scattered(plan.assignments.len());
-    let (page, parsed) = (request.page()?, request.parsed());
+    let (page, parsed) = (request.results_per_page()?, request.query());
     let begins: Vec<_> = plan.assignments.iter().map(|assignment| assignment.begin).collect();
     let mut gathering = Gathering {
         access,
@@ -147,7 +156,7 @@ pub fn search(
         request,
         plan,
         cluster,
-        gather: Gather::new(&begins, page),
+        gather: Gatherer::new(&begins, page),
         page,
         calls: Vec::new(),
         away: Vec::new(),
@@ -169,7 +178,7 @@ pub fn search(
     gathering.deliver(sink)?;
     gathering.wait_for_ends()?;
     if request.cancel.is_cancelled() {
-        return Err(SearchError::Cancelled.into());
+        return Err(SearchFailure::Cancelled.into());
     }
     let Gathering { mut gather, mut plan, held_back, away, .. } = gathering;
     plan.missing.extend(away.iter().map(|away| away.shard));
@@ -182,10 +191,10 @@ pub fn search(
     let gathered = gather.finish(started.elapsed());
     let mut response = gathered.response;
     if request.require_complete && !response.complete {
-        return Err(SearchError::Incomplete(response.skipped).into());
+        return Err(SearchFailure::Incomplete(response.skipped).into());
     }
     if !held_back.is_empty() && sink.send(held_back).is_break() {
-        return Err(SearchError::Cancelled.into());
+        return Err(SearchFailure::Cancelled.into());
     }
     plan.united = gathered.united;
     response.next = gathered.more.then(|| next(plan, gathered.cursors, gathered.repeats));
@@ -194,28 +203,27 @@ pub fn search(
 
 /// Reports the shards that were neither assigned to a node nor reported as missing. An answer is complete only if every
 /// shard is accounted for, whatever the plan and its replacements did.
-fn unaccounted(cluster: &Cluster, plan: &mut Plan) -> Option<Skipped> {
+fn unaccounted(cluster: &Cluster, plan: &mut Plan) -> Option<Gap> {
     let assigned = plan.assignments.iter().flat_map(|assignment| assignment.shards.keys());
     let known: HashSet<u32> = assigned.chain(&plan.missing).copied().collect();
     let all = 0..cluster.manager().index().count();
     let all = all.filter(|shard| plan.scope.as_ref().is_none_or(|scope| scope.contains(shard)));
     let others: Vec<u32> = all.filter(|shard| !known.contains(shard)).collect();
     plan.missing.extend(&others);
-    (!others.is_empty()).then(|| Skipped {
-        reason: SkipReason::ShardUnavailable,
-        message: "no node was asked for a part of the index; search again".to_owned(),
-        items: shard_names(others.into_iter()),
+    (!others.is_empty()).then(|| {
+        let message = "no node was asked for a part of the index; search again";
+        Gap::new(GapReason::ShardUnavailable, message).with_shards(others)
     })
 }
 
 /// Refuses a search early if it needs a node that has just reported overload.
-fn shed(cluster: &Arc<Cluster>, plan: &Plan) -> Result<(), GatherError> {
+fn shed(cluster: &Arc<Cluster>, plan: &Plan) -> Result<(), GatherFailure> {
     for assignment in &plan.assignments {
         let Some(left) = cluster.busy().left(&assignment.node) else { continue };
         let shards: Vec<u32> = assignment.shards.keys().copied().collect();
         if !plan::replacements(cluster, assignment, &shards).1.is_empty() {
             cluster.metrics().part("shed");
-            return Err(GatherError::Busy { node: assignment.node.clone(), left });
+            return Err(GatherFailure::Busy { node: assignment.node.clone(), left });
         }
     }
     Ok(())
@@ -224,13 +232,13 @@ fn shed(cluster: &Arc<Cluster>, plan: &Plan) -> Result<(), GatherError> {
 struct Gathering<'a> {
     access: &'a Arc<Access>,
     pages: &'a Arc<FirstPages>,
-    caller: &'a Caller,
+    caller: &'a Actor,
     runtime: Handle,
     until: Instant,
     request: &'a ParsedRequest,
     plan: Plan,
     cluster: &'a Arc<Cluster>,
-    gather: Gather,
+    gather: Gatherer,
     /// Number of results wanted.
     page: usize,
     /// The calls in progress, in the order of `plan.assignments`.
@@ -260,7 +268,7 @@ impl Gathering<'_> {
     }
 
     /// Sends results in rank order until the page is full or none is left.
-    fn deliver(&mut self, sink: &mut dyn Sink) -> Result<(), GatherError> {
+    fn deliver(&mut self, sink: &mut dyn Sink) -> Result<(), GatherFailure> {
         let mut batch: Vec<Ranked> = Vec::new();
         let mut bytes = 0;
         loop {
@@ -328,7 +336,7 @@ impl Gathering<'_> {
     }
 
     /// Waits for the summary that each node sends as its last message.
-    fn wait_for_ends(&mut self) -> Result<(), GatherError> {
+    fn wait_for_ends(&mut self) -> Result<(), GatherFailure> {
         let mut source = 0;
         // The list may grow during the loop, as replacement nodes are added.
         while source < self.calls.len() {

@@ -7,22 +7,25 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_index::search::{
-    Cancel, Ending, Ranked, SearchError, SearchEvent, SearchResponse, Skipped,
+    Cancel, Gap, Ranked, SearchEvent, SearchFailure, SearchOutcome, SourceEnd,
 };
 use aeterna_node_service::access::Access;
 use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::cluster::metrics::PartRunning;
 use aeterna_node_service::telemetry::request::ACCESS_LOG;
 use aeterna_node_service::telemetry::traces;
+use aeterna_proto::SearchPart;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
+use tonic::Status;
 
+use super::remote::{encode_message, failure_status};
 use super::shards::{LocalShards, UnservedShard, searchable_shards};
-use super::{Begin, Message, PartFailure};
-use crate::first_pages::{FirstPages, LocalSearch, Reader};
+use super::{Begin, NodeFailure, NodeMessage};
+use crate::first_pages::{FirstPages, LocalRun, Reader};
 use crate::parsed::ParsedRequest;
 use crate::slots::Slot;
 
@@ -47,32 +50,37 @@ pub type ShardEpochs = BTreeMap<u32, u64>;
 
 /// The receiving end of a search. Dropping it cancels the search.
 #[derive(Debug)]
-pub struct MessageStream {
-    pub parts: mpsc::Receiver<Message>,
+pub struct PartStream {
+    pub(crate) parts: mpsc::Receiver<NodeMessage>,
     /// Whether results or the end have arrived.
-    pub responded: Arc<AtomicBool>,
+    pub(crate) responded: Arc<AtomicBool>,
     /// Resumes a paused search.
-    pub more: mpsc::Sender<()>,
-    pub _guard: CancelOnDrop,
+    pub(crate) more: mpsc::Sender<()>,
+    pub(crate) _guard: CancelOnDrop,
 }
 
-impl MessageStream {
+impl PartStream {
     /// Returns a stream that only reports this failure, for a node that was not called.
-    pub fn failed(failed: PartFailure) -> Self {
+    pub(crate) fn failed(failed: NodeFailure) -> Self {
         let (sender, parts) = mpsc::channel(1);
         // The new channel has room for one message.
-        let _ = sender.try_send(Message::Failed(failed));
+        let _ = sender.try_send(NodeMessage::Failed(failed));
         let guard = CancelOnDrop::new(Cancel::default());
         let (more, _) = mpsc::channel(1);
         Self { parts, responded: Arc::default(), more, _guard: guard }
     }
 
-    /// Returns the next message, or a keepalive after `KEEPALIVE_INTERVAL`; `None` after the
-    /// last.
-    pub async fn next_or_keepalive(&mut self) -> Option<Message> {
-        timeout(KEEPALIVE_INTERVAL, self.parts.recv())
-            .await
-            .unwrap_or(Some(Message::Progress(None)))
+    /// Returns the channel that resumes the search after a pause.
+    pub fn resumer(&self) -> mpsc::Sender<()> {
+        self.more.clone()
+    }
+
+    /// Returns the next message for the calling node, or a keepalive if none comes soon; `None` after the last.
+    /// `for_caller` states whether this node has access control.
+    pub async fn next_encoded(&mut self, for_caller: bool) -> Option<Result<SearchPart, Status>> {
+        let next = timeout(KEEPALIVE_INTERVAL, self.parts.recv()).await;
+        let message = next.unwrap_or(Some(NodeMessage::Progress(None)))?;
+        Some(encode_message(message, for_caller).map_err(failure_status))
     }
 }
 
@@ -94,13 +102,15 @@ impl Drop for CancelOnDrop {
 /// Starts to search the wanted shards that this node serves; the first message lists the remaining
 /// shards. Access is checked now, not when the request was made. `running` is dropped when the
 /// search ends.
-pub fn start(
-    (cluster, access, pages): (&Cluster, &Arc<Access>, &Arc<FirstPages>),
-    caller: &Caller,
+pub fn run_part(
+    cluster: &Cluster,
+    access: &Arc<Access>,
+    pages: &Arc<FirstPages>,
+    caller: &Actor,
     mut request: ParsedRequest,
     wanted: &ShardEpochs,
     running: Option<PartSlot>,
-) -> MessageStream {
+) -> PartStream {
     let (sender, parts) = mpsc::channel(PARTS_AHEAD);
     let (more, wanted_more) = mpsc::channel(1);
     let (map, wanted, caller) = (cluster.map(), wanted.clone(), caller.clone());
@@ -121,7 +131,7 @@ pub fn start(
         let _searching = traces::is_on().then(searching);
         let started = Instant::now();
         let (LocalShards { serving, away, stale: skipped }, visible) =
-            searchable_shards((&manager, &access), &map, &wanted, (&caller, &request.parsed()));
+            searchable_shards(&manager, &access, &map, &wanted, &caller, &request.query());
         request.shards = Some(serving);
         request.visible = visible;
         request.unindexed = manager.unindexed();
@@ -139,43 +149,43 @@ pub fn start(
             shards: wanted.len(),
         };
         let answer = match is_refused {
-            true => Err(SearchError::Incomplete(outbox.skipped.clone())),
-            false => outbox.run(LocalSearch::start(&pages, &request, Reader::Merger)),
+            true => Err(SearchFailure::Incomplete(outbox.skipped.clone())),
+            false => outbox.run(LocalRun::start(&pages, &request, Reader::Merger)),
         };
         outbox.end(match answer {
             Ok(response) => {
                 traces::searched(response.steps.iter().map(|step| (step.step, step.elapsed)));
-                Message::End(outbox.ending(response))
+                NodeMessage::End(outbox.ending(response))
             }
-            Err(SearchError::Index(error)) if error.is_unfetched() => {
+            Err(SearchFailure::Index(error)) if error.is_unfetched() => {
                 tracing::warn!(%error, "cannot search a shard that is being restored");
                 let why = "it is restoring a shard, and cold storage fails";
-                Message::Failed(PartFailure::Broken(why.to_owned()))
+                NodeMessage::Failed(NodeFailure::Broken(why.to_owned()))
             }
-            Err(SearchError::Index(error)) => {
+            Err(SearchFailure::Index(error)) => {
                 tracing::error!(%error, "a search failed");
-                Message::Failed(PartFailure::Broken(
+                NodeMessage::Failed(NodeFailure::Broken(
                     "its index failed; its log has the cause".to_owned(),
                 ))
             }
-            Err(error) => Message::Failed(PartFailure::Refused(error.into())),
+            Err(error) => NodeMessage::Failed(NodeFailure::Refused(error.into())),
         });
     });
-    MessageStream { parts, responded, more, _guard: guard }
+    PartStream { parts, responded, more, _guard: guard }
 }
 
 /// Sends the events of a search to a channel. Messages that follow each other quickly are sent together, so that the
 /// receiver wakes only once.
 struct Outbox {
-    sender: mpsc::Sender<Message>,
+    sender: mpsc::Sender<NodeMessage>,
     /// The slot of another node's search; `None` for this node's own searches.
     slot: Option<Slot>,
     begin: Begin,
     responded: Arc<AtomicBool>,
     more: mpsc::Receiver<()>,
     /// Warnings about this node's copies of shards.
-    skipped: Vec<Skipped>,
-    held: Vec<Message>,
+    skipped: Vec<Gap>,
+    held: Vec<NodeMessage>,
     /// Time of the last progress message.
     reported: Instant,
     /// When the search started or last resumed; `None` once that work has been logged.
@@ -185,18 +195,18 @@ struct Outbox {
 
 impl Outbox {
     /// Forwards the events of a search, and resumes the search whenever the receiver asks for more.
-    fn run(&mut self, mut search: LocalSearch) -> Result<SearchResponse, SearchError> {
+    fn run(&mut self, mut search: LocalRun) -> Result<SearchOutcome, SearchFailure> {
         loop {
             for event in &mut search {
                 if self.pass_on(event?).is_break() {
-                    return Err(SearchError::Cancelled);
+                    return Err(SearchFailure::Cancelled);
                 }
             }
             let response = search.response()?;
             if !search.can_resume() {
                 return Ok(response);
             }
-            self.end(Message::Paused(self.ending(response.clone())));
+            self.end(NodeMessage::Paused(self.ending(response.clone())));
             // The channel closes when the receiver has enough results, or has gone.
             if wait(self.slot.as_ref(), self.more.recv()).is_none() {
                 return Ok(response);
@@ -215,18 +225,18 @@ impl Outbox {
                 let moved = |shard| UnservedShard { shard, elsewhere: true };
                 begin.away.extend(closed.into_iter().map(moved));
                 let is_urgent = !begin.away.is_empty();
-                self.held.push(Message::Begin(begin));
+                self.held.push(NodeMessage::Begin(begin));
                 if is_urgent {
                     self.flush()?;
                 }
             }
-            SearchEvent::InParts(found) => self.held.push(Message::InParts(found)),
+            SearchEvent::InParts(found) => self.held.push(NodeMessage::InParts(found)),
             SearchEvent::Results(ranked) => self.pass_on_results(ranked)?,
             SearchEvent::Progress(progress) if self.reported.elapsed() >= PROGRESS_EVERY => {
                 self.reported = Instant::now();
                 self.flush()?;
                 // If the channel is full, a later progress message replaces this one.
-                let _ = self.sender.try_send(Message::Progress(Some(progress)));
+                let _ = self.sender.try_send(NodeMessage::Progress(Some(progress)));
             }
             SearchEvent::Progress(_) => {}
         }
@@ -240,19 +250,19 @@ impl Outbox {
             bytes += one.results.iter().map(Vec::len).sum::<usize>();
             batch.push(one);
             if bytes >= PART_BYTES {
-                self.held.push(Message::Ranked(mem::take(&mut batch)));
+                self.held.push(NodeMessage::Ranked(mem::take(&mut batch)));
                 self.flush()?;
                 bytes = 0;
             }
         }
         if !batch.is_empty() {
-            self.held.push(Message::Ranked(batch));
+            self.held.push(NodeMessage::Ranked(batch));
         }
         ControlFlow::Continue(())
     }
 
-    fn ending(&self, response: SearchResponse) -> Box<Ending> {
-        let mut ending = Ending::from(response);
+    fn ending(&self, response: SearchOutcome) -> Box<SourceEnd> {
+        let mut ending = SourceEnd::from(response);
         ending.summary.complete &= self.skipped.is_empty();
         ending.summary.skipped.extend(self.skipped.iter().cloned());
         Box::new(ending)
@@ -262,7 +272,10 @@ impl Outbox {
         for part in mem::take(&mut self.held) {
             if matches!(
                 part,
-                Message::Ranked(_) | Message::Paused(_) | Message::End(_) | Message::Failed(_)
+                NodeMessage::Ranked(_)
+                    | NodeMessage::Paused(_)
+                    | NodeMessage::End(_)
+                    | NodeMessage::Failed(_)
             ) {
                 self.responded.store(true, Ordering::Release);
             }
@@ -274,7 +287,7 @@ impl Outbox {
     }
 
     /// Sends the last message, or the last one before a pause.
-    fn end(&mut self, part: Message) {
+    fn end(&mut self, part: NodeMessage) {
         if let Some(started) = self.started.take() {
             let (duration_ms, shards) = (started.elapsed().as_secs_f64() * 1e3, self.shards);
             tracing::info!(target: ACCESS_LOG, duration_ms, shards, "searched a part");

@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::router::{SearchPlan, Target, Unavailable};
-use aeterna_index::search::{Place, SearchError, SearchRequest, SkipReason, Skipped, place_of};
+use aeterna_index::search::{Gap, GapReason, Place, SearchFailure, SearchRequest, place_of};
 use aeterna_node_service::cluster::Cluster;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::GatherError;
+use super::GatherFailure;
 use super::cursor::ClusterCursor;
 use super::part::ShardEpochs;
 
-/// Versions whose nodes know neither short cursors nor searches of only some shards.
+/// Versions whose nodes know neither short cursors nor searches of only some shards, and refuse long lists of repositories.
 const EARLIER_RELEASES: [&str; 2] = ["0.1.", "0.2."];
 
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub struct Plan {
     /// Shards that no node serves.
     pub missing: Vec<u32>,
     /// Warnings about the shards in `missing`.
-    pub skipped: Vec<Skipped>,
+    pub skipped: Vec<Gap>,
     /// Results of earlier pages that nodes will send again.
     pub repeats: Vec<u128>,
     /// Number of repositories on earlier pages that are indexed in several parts.
@@ -48,7 +48,7 @@ pub struct Assignment {
 
 impl Assignment {
     /// Returns a request for the first page, without shards yet.
-    fn of(target: Target, tried: Vec<NodeName>) -> Self {
+    fn to_node(target: Target, tried: Vec<NodeName>) -> Self {
         let Target { name: node, address, .. } = target;
         let shards = ShardEpochs::new();
         Self { node, address, shards, cursor: None, begin: Place::default(), tried }
@@ -66,21 +66,25 @@ impl Plan {
     /// # Errors
     ///
     /// When the cursor is invalid or its snapshots are gone.
-    pub fn of(cluster: &Arc<Cluster>, request: &SearchRequest) -> Result<Self, GatherError> {
+    pub fn for_request(
+        cluster: &Arc<Cluster>,
+        request: &SearchRequest,
+    ) -> Result<Self, GatherFailure> {
         let hash = xxh3_64(format!("{}\0{}", request.query, request.facets).as_bytes());
         if let Some(text) = &request.cursor {
-            let cursor = ClusterCursor::decode(text).ok_or(SearchError::BadCursor)?;
+            let cursor = ClusterCursor::decode(text).ok_or(SearchFailure::BadCursor)?;
             if cursor.request != hash {
-                return Err(SearchError::BadCursor.into());
+                return Err(SearchFailure::BadCursor.into());
             }
             let missing = cursor.missing.clone();
             let skipped = match missing.is_empty() {
                 true => Vec::new(),
-                false => vec![Skipped {
-                    reason: SkipReason::ShardUnavailable,
-                    message: "a part of the index was missing from earlier pages".to_owned(),
-                    items: shard_names(missing.iter().copied()),
-                }],
+                false => {
+                    let message = "a part of the index was missing from earlier pages";
+                    vec![
+                        Gap::new(GapReason::ShardUnavailable, message).with_shards(missing.clone()),
+                    ]
+                }
             };
             let (repeats, united) = (cursor.repeats.clone(), cursor.united);
             let parts = cursor.parts.iter().flat_map(|part| &part.shards);
@@ -91,7 +95,7 @@ impl Plan {
             if cursor.parts.iter().any(|part| part.shards.is_empty())
                 || BTreeSet::from_iter(&shards).len() < shards.len()
             {
-                return Err(SearchError::BadCursor.into());
+                return Err(SearchFailure::BadCursor.into());
             }
             let assignments = resumed(cluster, cursor)?;
             return Ok(Self {
@@ -114,7 +118,7 @@ impl Plan {
             let wanted = shards.iter().filter(|(shard, _)| is_wanted(shard));
             let shards: ShardEpochs = wanted.map(|(shard, epoch)| (shard.0, epoch.0)).collect();
             (!shards.is_empty())
-                .then(|| Assignment { shards, ..Assignment::of(target.clone(), Vec::new()) })
+                .then(|| Assignment { shards, ..Assignment::to_node(target.clone(), Vec::new()) })
         });
         let assignments = assignments.collect();
         let lacking = plan.unavailable.iter().filter(|(shard, _)| is_wanted(shard));
@@ -136,36 +140,39 @@ fn any_shard(cluster: &Cluster, plan: &SearchPlan) -> u32 {
 
 pub(crate) fn has_earlier_release(cluster: &Cluster) -> bool {
     let plan = cluster.router().plan_search();
-    let mut versions = plan.by_node.iter().filter_map(|(node, _)| cluster.version_of(&node.name));
-    versions.any(|version| EARLIER_RELEASES.iter().any(|start| version.starts_with(start)))
+    plan.by_node.iter().any(|(node, _)| runs_earlier_release(cluster, &node.name))
 }
 
-pub fn shard_names(shards: impl Iterator<Item = u32>) -> Vec<String> {
-    shards.map(|shard| format!("shard {shard}")).collect()
+pub fn runs_earlier_release(cluster: &Cluster, node: &NodeName) -> bool {
+    let version = cluster.version_of(node);
+    version.is_some_and(|version| EARLIER_RELEASES.iter().any(|start| version.starts_with(start)))
 }
 
 /// Returns the warnings about shards that no node serves.
-fn unavailable(shards: &[(ShardId, Unavailable)]) -> Vec<Skipped> {
+fn unavailable(shards: &[(ShardId, Unavailable)]) -> Vec<Gap> {
     let Some((_, why)) = shards.first() else { return Vec::new() };
     let message = format!("a part of the index is unavailable: {why}");
-    let items = shard_names(shards.iter().map(|(shard, _)| shard.0));
-    vec![Skipped { reason: SkipReason::ShardUnavailable, message, items }]
+    let shards = shards.iter().map(|(shard, _)| shard.0);
+    vec![Gap::new(GapReason::ShardUnavailable, message).with_shards(shards)]
 }
 
 /// Returns the requests that continue a cursor, to the same nodes or to others that hold the same
 /// shards. Each node checks itself whether it still has the snapshots.
-fn resumed(cluster: &Arc<Cluster>, cursor: ClusterCursor) -> Result<Vec<Assignment>, GatherError> {
+fn resumed(
+    cluster: &Arc<Cluster>,
+    cursor: ClusterCursor,
+) -> Result<Vec<Assignment>, GatherFailure> {
     let assignments = cursor.parts.into_iter().map(|part| {
-        let (window, within) = place_of(&part.cursor).ok_or(SearchError::BadCursor)?;
+        let (window, within) = place_of(&part.cursor).ok_or(SearchFailure::BadCursor)?;
         let shards: Vec<u32> = part.shards.iter().map(|(shard, _)| *shard).collect();
         let holders = holders_of_all(cluster, &shards, &[]);
         let place = holders.iter().position(|target| target.name == part.node).unwrap_or(0);
-        let target = holders.into_iter().nth(place).ok_or(SearchError::ExpiredCursor)?;
+        let target = holders.into_iter().nth(place).ok_or(SearchFailure::ExpiredCursor)?;
         Ok(Assignment {
             shards: with_epochs(cluster, &shards),
             cursor: Some(part.cursor),
             begin: Place { window, within },
-            ..Assignment::of(target, Vec::new())
+            ..Assignment::to_node(target, Vec::new())
         })
     });
     assignments.collect()
@@ -224,7 +231,7 @@ pub fn replacements(
         };
         let place =
             assignments.iter().position(|other| other.node == target.name).unwrap_or_else(|| {
-                assignments.push(Assignment::of(target, tried.clone()));
+                assignments.push(Assignment::to_node(target, tried.clone()));
                 assignments.len() - 1
             });
         assignments[place].shards.insert(*shard, epoch.0);

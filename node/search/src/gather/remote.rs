@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use aeterna_access::{Caller, SignIn};
+use aeterna_access::{Actor, SignIn};
 use aeterna_cluster::name::NodeName;
 use aeterna_cluster::peers::NodeClient;
-use aeterna_index::search::{Ending, Place, Progress, RankKey, Ranked, SearchRequest};
+use aeterna_index::search::{Place, Progress, RankKey, Ranked, SearchRequest, SourceEnd};
 use aeterna_node_api::json;
 use aeterna_node_api::problem::Refusal;
+use aeterna_node_request::problem::Problem;
 use aeterna_node_service::access::encode_caller;
 use aeterna_node_service::cluster::{Cluster, reason_of};
 use aeterna_node_service::telemetry::request::current;
@@ -23,10 +24,10 @@ use tonic::{Code, Status};
 use tracing::Instrument;
 use uuid::Uuid;
 
-use super::part::{CancelOnDrop, MessageStream};
+use super::part::{CancelOnDrop, PartStream};
 use super::plan::Assignment;
 use super::shards::UnservedShard;
-use super::{Begin, GatherError, Message, PartFailure};
+use super::{Begin, GatherFailure, NodeFailure, NodeMessage};
 use crate::parsed::ParsedRequest;
 
 /// Error text for a node that would ignore the caller's permissions.
@@ -48,11 +49,11 @@ const PARTS_AHEAD: usize = 4;
 /// Starts a search on another node. It fails if the node sends nothing for [`Cluster::peer_timeout`].
 pub fn start(
     cluster: &Arc<Cluster>,
-    caller: &Caller,
+    caller: &Actor,
     request: ParsedRequest,
     assignment: &Assignment,
     until: Instant,
-) -> MessageStream {
+) -> PartStream {
     let (sender, parts) = mpsc::channel(PARTS_AHEAD);
     let (more, wanted_more) = mpsc::channel(1);
     let guard = CancelOnDrop::new(request.cancel.clone());
@@ -83,10 +84,10 @@ pub fn start(
                 Err(failed) => {
                     traces::failed(|| match &failed {
                         // The reason may quote the query, which must not appear in traces.
-                        PartFailure::Refused(_) => format!("{} refuses", timer.node),
+                        NodeFailure::Refused(_) => format!("{} refuses", timer.node),
                         failed => failed.message(&timer.node),
                     });
-                    drop(sender.send(Message::Failed(failed)).await);
+                    drop(sender.send(NodeMessage::Failed(failed)).await);
                 }
             }
         };
@@ -97,7 +98,7 @@ pub fn start(
         }
     };
     tokio::spawn(call.instrument(span));
-    MessageStream { parts, responded, more, _guard: guard }
+    PartStream { parts, responded, more, _guard: guard }
 }
 
 /// Records the time to the first results, for metrics and hedging.
@@ -111,8 +112,8 @@ struct LatencyTimer {
 }
 
 impl LatencyTimer {
-    fn observe(&self, part: &Message) {
-        if matches!(part, Message::Ranked(_) | Message::Paused(_) | Message::End(_))
+    fn observe(&self, part: &NodeMessage) {
+        if matches!(part, NodeMessage::Ranked(_) | NodeMessage::Paused(_) | NodeMessage::End(_))
             && !self.responded.swap(true, Ordering::AcqRel)
         {
             let elapsed = self.since.elapsed();
@@ -133,7 +134,7 @@ impl Drop for LatencyTimer {
 }
 
 fn message(
-    caller: &Caller,
+    caller: &Actor,
     request: &SearchRequest,
     assignment: &Assignment,
     left: Duration,
@@ -196,8 +197,8 @@ async fn ask_node(
     (message, options): (proto::SearchRequest, &ParsedRequest),
     (left, peer_timeout): (Duration, Duration),
     timer: &LatencyTimer,
-    (sender, mut wanted_more): (&mpsc::Sender<Message>, mpsc::Receiver<()>),
-) -> Result<(), PartFailure> {
+    (sender, mut wanted_more): (&mpsc::Sender<NodeMessage>, mpsc::Receiver<()>),
+) -> Result<(), NodeFailure> {
     let mut client = client.map_err(failed)?;
     let search = message.search;
     let mut request = traced_request(message);
@@ -205,7 +206,7 @@ async fn ask_node(
     request.set_timeout(left);
     let peer_timeout = peer_timeout.min(left);
     let answered =
-        timeout(peer_timeout, client.search(request)).await.map_err(|_| PartFailure::Silent)?;
+        timeout(peer_timeout, client.search(request)).await.map_err(|_| NodeFailure::Silent)?;
     let mut stream = answered.map_err(failed)?.into_inner();
     loop {
         let part = tokio::select! {
@@ -215,48 +216,63 @@ async fn ask_node(
                 continue;
             }
         };
-        let Some(part) = part.map_err(|_| PartFailure::Silent)?.map_err(failed)? else { break };
+        let Some(part) = part.map_err(|_| NodeFailure::Silent)?.map_err(failed)? else { break };
         let part = decoded(part, timer.has_signed_in);
-        let part = part.map_err(|what| PartFailure::Broken(what.to_owned()))?;
+        let part = part.map_err(|what| NodeFailure::Broken(what.to_owned()))?;
         timer.observe(&part);
-        let ended = matches!(part, Message::End(_));
+        let ended = matches!(part, NodeMessage::End(_));
         if sender.send(part).await.is_err() || ended {
             return Ok(());
         }
     }
-    Err(PartFailure::Broken("it broke off".to_owned()))
+    Err(NodeFailure::Broken("it broke off".to_owned()))
 }
 
 async fn resume(
     client: &mut NodeClient,
     search: u64,
     peer_timeout: Duration,
-) -> Result<(), PartFailure> {
+) -> Result<(), NodeFailure> {
     let mut request = tonic::Request::new(proto::ResumeRequest { search });
     request.set_timeout(peer_timeout);
     let resumed = timeout(peer_timeout, client.resume(request)).await;
-    resumed.map_err(|_| PartFailure::Silent)?.map_err(failed)?;
+    resumed.map_err(|_| NodeFailure::Silent)?.map_err(failed)?;
     Ok(())
 }
 
-fn failed(status: Status) -> PartFailure {
+/// Converts a problem to a gRPC status, from which the calling node decodes it again.
+pub fn refusal_status(problem: Problem) -> Status {
+    let refusal = problem.into_refusal();
+    let details = json(&refusal).into();
+    Status::with_details(Code::Aborted, refusal.body.detail, details)
+}
+
+pub(super) fn failure_status(failed: NodeFailure) -> Status {
+    match failed {
+        NodeFailure::Refused(error) => refusal_status(error.into()),
+        NodeFailure::Silent => Status::deadline_exceeded("no answer"),
+        NodeFailure::Broken(what) => Status::unavailable(what),
+    }
+}
+
+fn failed(status: Status) -> NodeFailure {
     if let Ok(refusal) = serde_json::from_slice::<Refusal>(status.details()) {
-        return PartFailure::Refused(GatherError::Refused(refusal));
+        return NodeFailure::Refused(GatherFailure::Refused(refusal));
     }
     match status.code() {
-        Code::DeadlineExceeded | Code::Cancelled => PartFailure::Silent,
-        _ => PartFailure::Broken(reason_of(&status).to_owned()),
+        Code::DeadlineExceeded | Code::Cancelled => NodeFailure::Silent,
+        _ => NodeFailure::Broken(reason_of(&status).to_owned()),
     }
 }
 
 /// Decodes a message. Refuses a node without access control if the caller has signed in.
-fn decoded(part: proto::SearchPart, has_signed_in: bool) -> Result<Message, &'static str> {
+fn decoded(part: proto::SearchPart, has_signed_in: bool) -> Result<NodeMessage, &'static str> {
     const MALFORMED: &str = "it sent a malformed message";
     // Nodes of a later version may send other messages, which count as keepalives.
-    let Some(part) = part.part else { return Ok(Message::Progress(None)) };
+    let Some(part) = part.part else { return Ok(NodeMessage::Progress(None)) };
     Ok(match part {
-        search_part::Part::Found(found) => Message::Ranked(ranked(found).ok_or(MALFORMED)?),
-        search_part::Part::InParts(found) => Message::InParts(ranked(found).ok_or(MALFORMED)?),
+        search_part::Part::Found(found) => NodeMessage::Ranked(ranked(found).ok_or(MALFORMED)?),
+        search_part::Part::InParts(found) => NodeMessage::InParts(ranked(found).ok_or(MALFORMED)?),
         search_part::Part::Begin(begin) if has_signed_in && !begin.for_caller => {
             return Err(WITHOUT_ACCESS);
         }
@@ -265,16 +281,18 @@ fn decoded(part: proto::SearchPart, has_signed_in: bool) -> Result<Message, &'st
             let away =
                 away.map(|away| UnservedShard { shard: away.shard, elsewhere: away.elsewhere });
             let (map_version, pinned) = (begin.map_version, begin.pinned);
-            Message::Begin(Begin { map_version, away: away.collect(), pinned })
+            NodeMessage::Begin(Begin { map_version, away: away.collect(), pinned })
         }
         search_part::Part::Progress(progress) => {
-            Message::Progress(progress.known.then_some(Progress {
+            NodeMessage::Progress(progress.known.then_some(Progress {
                 verified: progress.verified,
                 candidates: progress.candidates,
             }))
         }
-        search_part::Part::End(end) => Message::End(Box::new(ending(end).ok_or(MALFORMED)?)),
-        search_part::Part::Paused(end) => Message::Paused(Box::new(ending(end).ok_or(MALFORMED)?)),
+        search_part::Part::End(end) => NodeMessage::End(Box::new(ending(end).ok_or(MALFORMED)?)),
+        search_part::Part::Paused(end) => {
+            NodeMessage::Paused(Box::new(ending(end).ok_or(MALFORMED)?))
+        }
     })
 }
 
@@ -297,15 +315,12 @@ fn encoded_ranked(ranked: Vec<Ranked>) -> proto::Found {
     proto::Found { ranked: ranked.collect() }
 }
 
-fn ending(end: proto::End) -> Option<Ending> {
-    Some(Ending {
-        summary: serde_json::from_slice(&end.summary).ok()?,
-        pinned: end.pinned,
-        next: end.more.then_some(Place { window: end.window, within: end.within }),
-    })
+fn ending(end: proto::End) -> Option<SourceEnd> {
+    let next = end.more.then_some(Place { window: end.window, within: end.within });
+    Some(SourceEnd::new(serde_json::from_slice(&end.summary).ok()?, end.pinned, next))
 }
 
-fn encoded_ending(end: &Ending) -> proto::End {
+fn encoded_ending(end: &SourceEnd) -> proto::End {
     let place = end.next.unwrap_or_default();
     proto::End {
         summary: json(&end.summary).into(),
@@ -317,26 +332,29 @@ fn encoded_ending(end: &Ending) -> proto::End {
 }
 
 /// Encodes a message. `for_caller` states whether this node has access control.
-pub fn encoded(part: Message, for_caller: bool) -> Result<proto::SearchPart, PartFailure> {
+pub(crate) fn encode_message(
+    part: NodeMessage,
+    for_caller: bool,
+) -> Result<proto::SearchPart, NodeFailure> {
     let part = match part {
-        Message::Ranked(ranked) => search_part::Part::Found(encoded_ranked(ranked)),
-        Message::InParts(ranked) => search_part::Part::InParts(encoded_ranked(ranked)),
-        Message::Begin(Begin { map_version, away, pinned }) => {
+        NodeMessage::Ranked(ranked) => search_part::Part::Found(encoded_ranked(ranked)),
+        NodeMessage::InParts(ranked) => search_part::Part::InParts(encoded_ranked(ranked)),
+        NodeMessage::Begin(Begin { map_version, away, pinned }) => {
             let away = away.into_iter();
             let away =
                 away.map(|away| proto::Away { shard: away.shard, elsewhere: away.elsewhere });
             let away = away.collect();
             search_part::Part::Begin(proto::Begin { map_version, away, pinned, for_caller })
         }
-        Message::Progress(None) => search_part::Part::Progress(proto::Progress::default()),
-        Message::Progress(Some(progress)) => search_part::Part::Progress(proto::Progress {
+        NodeMessage::Progress(None) => search_part::Part::Progress(proto::Progress::default()),
+        NodeMessage::Progress(Some(progress)) => search_part::Part::Progress(proto::Progress {
             known: true,
             verified: progress.verified,
             candidates: progress.candidates,
         }),
-        Message::Paused(end) => search_part::Part::Paused(encoded_ending(&end)),
-        Message::End(end) => search_part::Part::End(encoded_ending(&end)),
-        Message::Failed(failed) => return Err(failed),
+        NodeMessage::Paused(end) => search_part::Part::Paused(encoded_ending(&end)),
+        NodeMessage::End(end) => search_part::Part::End(encoded_ending(&end)),
+        NodeMessage::Failed(failed) => return Err(failed),
     };
     Ok(proto::SearchPart { part: Some(part) })
 }
@@ -348,8 +366,8 @@ mod tests {
     #[test]
     fn nodes_without_access_control_refuse_signed_in_callers() {
         let begin = || Begin { map_version: 7, away: Vec::new(), pinned: String::new() };
-        let guarded = encoded(Message::Begin(begin()), true).unwrap();
-        let open = encoded(Message::Begin(begin()), false).unwrap();
+        let guarded = encode_message(NodeMessage::Begin(begin()), true).unwrap();
+        let open = encode_message(NodeMessage::Begin(begin()), false).unwrap();
         let old = proto::Begin { map_version: 7, ..Default::default() };
         let old = proto::SearchPart { part: Some(search_part::Part::Begin(old)) };
         assert!(decoded(guarded, true).is_ok());

@@ -3,8 +3,8 @@
 use std::collections::{BTreeSet, HashSet};
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
-use aeterna_index::query::About;
+use aeterna_access::Actor;
+use aeterna_query::About;
 use aeterna_repo::catalog::{Record, without_waiting};
 use aeterna_repo::collection::{ISSUES, collection};
 use parking_lot::Mutex;
@@ -31,10 +31,10 @@ pub(crate) struct NameLookups {
 /// The catalog is asked for each search: with an outdated answer, the search would silently lack a repository.
 pub(crate) fn shards_of(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
 ) -> Option<Vec<u32>> {
-    let parsed = request.parsed();
+    let parsed = request.query();
     if !parsed.names_repositories()
         || parsed.about().is_of_accounts()
         // Such a node would report the other shards as missing from the next page.
@@ -42,15 +42,12 @@ pub(crate) fn shards_of(
     {
         return None;
     }
-    let names = Vec::from_iter(parsed.query().ok()?.root.repository_names()?);
+    let names = Vec::from_iter(parsed.tree().ok()?.root.repository_names()?);
     // The databases disagree with the engine on the case of other letters.
     if names.len() > MAX_NAMES || !names.iter().all(|name| name.is_ascii()) {
         return None;
     }
-    let tenant = match parsed.about() {
-        About::Code | About::Any => caller.tenant.clone(),
-        About::Tickets(_) => collection(&caller.tenant, ISSUES),
-    };
+    let tenant = searched_tenant(caller, parsed.about());
     let mut records = look_up(state, &tenant, &names)?;
     if !finds_everything(state, caller) {
         // A hidden repository must look like one that does not exist. Its holder may know of newer permissions, so
@@ -68,6 +65,14 @@ pub(crate) fn shards_of(
     let ids = parts.map(|part| part.id).chain(reached);
     let shards: BTreeSet<u32> = ids.map(|id| state.manager.index().number_of(id)).collect();
     Some(shards.into_iter().collect())
+}
+
+/// Returns the tenant under which the catalog lists the repositories with this kind of documents.
+pub(super) fn searched_tenant(caller: &Actor, about: About) -> String {
+    match about {
+        About::Code | About::Any => caller.tenant.clone(),
+        About::Tickets(_) => collection(&caller.tenant, ISSUES),
+    }
 }
 
 fn look_up(state: &ServerState, tenant: &str, names: &[String]) -> Option<Vec<Record>> {

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_cluster::name::ShardId;
 use aeterna_cluster::shard_map::ShardMap;
 use aeterna_index::RepositoryId;
-use aeterna_index::search::{ParsedQuery, SkipReason, Skipped, Visible};
+use aeterna_index::search::{Gap, GapReason, Visible};
 use aeterna_node_service::access::Access;
+use aeterna_query::Query;
 use aeterna_repo::RepoManager;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use super::ShardEpochs;
-use super::plan::shard_names;
 
 /// The requested shards, split into those that this node can search and those that it cannot.
 #[derive(Debug, Default)]
@@ -22,7 +22,7 @@ pub struct LocalShards {
     pub serving: Vec<u32>,
     pub away: Vec<UnservedShard>,
     /// Warnings about outdated shards and repositories.
-    pub stale: Vec<Skipped>,
+    pub stale: Vec<Gap>,
 }
 
 /// A shard that a node does not search.
@@ -34,16 +34,15 @@ pub struct UnservedShard {
 }
 
 /// Returns the warnings about shards that no queried node serves.
-pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Skipped> {
+pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Gap> {
     let kinds = [
-        (SkipReason::ShardRestoring, "is being restored", false),
-        (SkipReason::ShardUnavailable, "has just moved to another node", true),
+        (GapReason::ShardRestoring, "is being restored", false),
+        (GapReason::ShardUnavailable, "has just moved to another node", true),
     ];
     let warnings = kinds.into_iter().filter_map(|(reason, message, elsewhere)| {
         let of_kind = away.iter().filter(|away| away.elsewhere == elsewhere);
-        let items = shard_names(of_kind.map(|away| away.shard));
-        let message = format!("a part of the index {message}");
-        (!items.is_empty()).then_some(Skipped { reason, message, items })
+        let gap = Gap::new(reason, format!("a part of the index {message}"));
+        Some(gap.with_shards(of_kind.map(|away| away.shard))).filter(|gap| !gap.items.is_empty())
     });
     warnings.collect()
 }
@@ -59,10 +58,12 @@ pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Skipped> {
 /// everything that was indexed before the search. If the catalog does not answer, the copies are reported as possibly
 /// outdated.
 pub fn searchable_shards(
-    (manager, access): (&RepoManager, &Access),
+    manager: &RepoManager,
+    access: &Access,
     map: &ShardMap,
     wanted: &ShardEpochs,
-    (caller, query): (&Caller, &ParsedQuery),
+    caller: &Actor,
+    query: &Query,
 ) -> (LocalShards, Visible) {
     let before = classify(manager, map, wanted, true);
     let is_copy = |shard: u32| manager.searched_copy(shard).is_some();
@@ -114,13 +115,14 @@ const CATALOG_TIMEOUT: Duration = Duration::from_millis(500);
 const LISTED: usize = 10;
 
 /// Returns a warning about outdated repositories.
-fn warning(outdated: Vec<(String, RepositoryId)>, what: &str) -> Option<Skipped> {
+fn warning(outdated: Vec<(String, RepositoryId)>, what: &str) -> Option<Gap> {
     let message = match outdated.len() {
         1 => format!("1 repository has {what}"),
         count => format!("{count} repositories have {what}"),
     };
-    let items: Vec<String> = outdated.into_iter().take(LISTED).map(|(name, _)| name).collect();
-    (!items.is_empty()).then_some(Skipped { reason: SkipReason::IndexStale, message, items })
+    let names = outdated.into_iter().take(LISTED).map(|(name, _)| name);
+    Some(Gap::new(GapReason::IndexStale, message).with_names(names))
+        .filter(|gap| !gap.items.is_empty())
 }
 
 /// Checks each requested shard against the newer of the caller's shard map and this node's. A shard
@@ -157,11 +159,8 @@ fn classify(
         }
     }
     if !stale.is_empty() {
-        local.stale.push(Skipped {
-            reason: SkipReason::IndexStale,
-            message: "a part of the index was searched in copies that may be old".to_owned(),
-            items: shard_names(stale.into_iter()),
-        });
+        let message = "a part of the index was searched in copies that may be old";
+        local.stale.push(Gap::new(GapReason::IndexStale, message).with_shards(stale));
     }
     local
 }

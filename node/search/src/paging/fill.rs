@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::ops::ControlFlow;
 use std::time::Instant;
 
-use aeterna_index::search::{Progress, Ranked, SearchResponse};
+use aeterna_index::search::{Progress, Ranked, SearchOutcome};
 use aeterna_node_request::problem::Problem;
 
 use super::cursor::{Fingerprint, fingerprint, from_text, to_text};
@@ -55,7 +55,7 @@ impl Shortcut {
 }
 
 /// Runs one search with a cursor of the engine or the cluster.
-pub type Search<'a> = &'a dyn Fn(&ParsedRequest, &mut dyn Sink) -> Result<SearchResponse, Problem>;
+pub type Search<'a> = &'a dyn Fn(&ParsedRequest, &mut dyn Sink) -> Result<SearchOutcome, Problem>;
 
 pub struct Page<'a> {
     pub request: &'a ParsedRequest,
@@ -68,12 +68,9 @@ pub struct Page<'a> {
 impl Page<'_> {
     /// Sends results from `at` on until the page is full. Returns the response, and the place of the next page if there
     /// is one. After the deadline no further search begins, and the page is shorter.
-    pub fn fill(
-        &mut self,
-        mut at: Shortcut,
-    ) -> Result<(SearchResponse, Option<Shortcut>), Problem> {
+    pub fn fill(&mut self, mut at: Shortcut) -> Result<(SearchOutcome, Option<Shortcut>), Problem> {
         let started = Instant::now();
-        let mut earlier: Option<SearchResponse> = None;
+        let mut earlier: Option<SearchOutcome> = None;
         loop {
             let mut request = self.request.clone();
             request.cursor.clone_from(&at.cursor);
@@ -122,14 +119,14 @@ impl Page<'_> {
     }
 
     fn room(&self) -> usize {
-        // A query with `repo:has…` can be parsed only after that was resolved.
-        let size = self.request.page().unwrap_or(self.request.page_size);
+        // The search reports an invalid query.
+        let size = self.request.results_per_page().unwrap_or(self.request.page_size);
         size.saturating_sub(self.sent.len())
     }
 }
 
 /// Adds to a response what a later search for the same page lacks.
-fn with_gaps_of(mut response: SearchResponse, later: SearchResponse) -> SearchResponse {
+fn with_gaps_of(mut response: SearchOutcome, later: SearchOutcome) -> SearchOutcome {
     response.complete &= later.complete;
     response.elapsed += later.elapsed;
     for gap in later.skipped {

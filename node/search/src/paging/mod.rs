@@ -11,8 +11,8 @@ mod cursor;
 mod fill;
 mod store;
 
-use aeterna_access::Caller;
-use aeterna_index::search::{SearchError, SearchResponse, SkipReason};
+use aeterna_access::Actor;
+use aeterna_index::search::{GapReason, SearchFailure, SearchOutcome};
 use aeterna_node_request::problem::Problem;
 use aeterna_repo::catalog::PositionPage;
 use axum::http::StatusCode;
@@ -35,11 +35,11 @@ const MAX_RETRY_SIZE: i64 = 2_000;
 /// Sends one page of `search` to the sink. Blocks.
 pub(crate) fn page(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
     sink: &mut dyn Sink,
     search: Search<'_>,
-) -> Result<SearchResponse, Problem> {
+) -> Result<SearchOutcome, Problem> {
     // Other cursors are those of earlier releases.
     let is_other = request.cursor.as_ref().is_some_and(|text| !text.starts_with(START));
     if is_other || request.file_order.is_some() {
@@ -68,9 +68,9 @@ pub(crate) fn page(
     Ok(response)
 }
 
-fn lacks_shards(response: &SearchResponse) -> bool {
-    let reasons = [SkipReason::ShardUnavailable, SkipReason::ShardRestoring];
-    response.skipped.iter().any(|gap| reasons.contains(&gap.reason))
+fn lacks_shards(response: &SearchOutcome) -> bool {
+    let reasons = [GapReason::ShardUnavailable, GapReason::ShardRestoring];
+    response.skipped.iter().any(|gap| reasons.contains(&gap.reason.broad()))
 }
 
 /// The beginning of a page.
@@ -86,7 +86,7 @@ struct Position<'a> {
 impl<'a> Position<'a> {
     fn of(
         state: &'a ServerState,
-        caller: &Caller,
+        caller: &Actor,
         request: &ParsedRequest,
     ) -> Result<Self, Problem> {
         let owner = format!("{:?} {:?}", caller.tenant, caller.principal);
@@ -96,7 +96,7 @@ impl<'a> Position<'a> {
             return Ok(Self { state, owner, cursor, entry: Entry::default(), is_first: true });
         };
         let cursor = Cursor::decode(text).filter(|cursor| cursor.request == hash);
-        let cursor = cursor.ok_or(SearchError::BadCursor)?;
+        let cursor = cursor.ok_or(SearchFailure::BadCursor)?;
         let entry = match &cursor.listed {
             Some(listed) => {
                 let known = state.positions.remembered(&owner, cursor.id);
@@ -111,7 +111,7 @@ impl<'a> Position<'a> {
     fn results(&self) -> Result<Vec<Fingerprint>, Problem> {
         match &self.cursor.listed {
             Some(listed) => Ok(listed.clone()),
-            None if self.entry.size > MAX_RESTART_SIZE => Err(SearchError::ExpiredCursor.into()),
+            None if self.entry.size > MAX_RESTART_SIZE => Err(SearchFailure::ExpiredCursor.into()),
             None => self.state.positions.results(&self.owner, self.cursor.id),
         }
     }

@@ -4,7 +4,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_index::search::SearchError;
+use aeterna_index::search::SearchFailure;
 use aeterna_node_request::problem::Problem;
 use aeterna_repo::catalog::{Catalog, CatalogError, PositionPage, without_waiting};
 use aeterna_repo::{ManagerError, RepoManager};
@@ -108,7 +108,7 @@ impl Positions {
         }
         let row =
             self.runtime.block_on(without_waiting(self.manager.catalog().position(owner, id)));
-        let (size, shortcut) = row.map_err(failed)?.ok_or(SearchError::ExpiredCursor)?;
+        let (size, shortcut) = row.map_err(failed)?.ok_or(SearchFailure::ExpiredCursor)?;
         Ok(Entry { size, shortcut })
     }
 
@@ -116,9 +116,9 @@ impl Positions {
     pub(super) fn results(&self, owner: &str, id: i64) -> Result<Vec<Fingerprint>, Problem> {
         let pages =
             self.runtime.block_on(without_waiting(self.manager.catalog().results_up_to(owner, id)));
-        let pages = pages.map_err(failed)?.ok_or(SearchError::ExpiredCursor)?;
+        let pages = pages.map_err(failed)?.ok_or(SearchFailure::ExpiredCursor)?;
         let pages: Option<Vec<_>> = pages.iter().map(|text| from_text(text)).collect();
-        Ok(pages.ok_or(SearchError::ExpiredCursor)?.concat())
+        Ok(pages.ok_or(SearchFailure::ExpiredCursor)?.concat())
     }
 }
 

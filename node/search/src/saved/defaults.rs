@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_node_request::problem::Problem;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::saved::{SavedItem, SavedKind};
@@ -60,7 +60,7 @@ impl DefaultSets {
     }
 
     /// Returns the caller's default set. Blocks for up to [`WAIT_TIMEOUT`] if it is not cached.
-    pub(super) fn of(&self, catalog: &Catalog, caller: &Caller) -> Option<Arc<DefaultSet>> {
+    pub(super) fn for_caller(&self, catalog: &Catalog, caller: &Actor) -> Option<Arc<DefaultSet>> {
         let person = (caller.tenant.clone(), caller.principal.clone());
         let (changes, last) = {
             let cached = self.cached.lock();

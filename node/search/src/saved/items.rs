@@ -4,8 +4,7 @@
 
 use aeterna_access::audit::Object;
 use aeterna_access::policy::Resource;
-use aeterna_access::{Action, Caller, Scope};
-use aeterna_index::query::GLOBAL_SET;
+use aeterna_access::{Action, Actor, AsActor, Scope};
 use aeterna_node_api::saved::{SavedSummary, Sharing};
 use aeterna_node_api::time_of;
 use aeterna_node_request::access::check_scope;
@@ -13,6 +12,7 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_service::sets::names::{
     MAX_NAME_BYTES, MAX_TEXT, Reference, full_name, is_name, is_text,
 };
+use aeterna_query::GLOBAL_SET;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::saved::{
     MAX_PER_OWNER, MAX_PER_TENANT, SaveOutcome, SavedItem, SavedKind,
@@ -21,6 +21,7 @@ use aeterna_repo::catalog::{Catalog, without_waiting};
 use axum::http::StatusCode;
 use time::OffsetDateTime;
 
+pub use crate::compat::items::*;
 use crate::state::ServerState;
 
 /// Maximum number of people and groups that an item is shared with.
@@ -59,7 +60,7 @@ fn sharing_of(item: &SavedItem) -> Sharing {
     serde_json::from_str(&item.sharing).unwrap_or_default()
 }
 
-fn may_use(caller: &Caller, item: &SavedItem) -> bool {
+fn may_use(caller: &Actor, item: &SavedItem) -> bool {
     let is_shared = || {
         let Sharing { everyone, people, groups } = sharing_of(item);
         everyone || people.contains(&caller.principal) || !groups.is_disjoint(&caller.groups)
@@ -84,10 +85,11 @@ fn not_found(kind: SavedKind, name: &str) -> Problem {
 /// `candidates` may include unrelated items.
 pub fn choose<'a>(
     kind: SavedKind,
-    caller: &Caller,
+    caller: &dyn AsActor,
     name: &str,
     candidates: &'a [SavedItem],
 ) -> Result<&'a SavedItem, Problem> {
+    let caller = &*caller.as_actor();
     let reference = Reference::parse(name).ok_or_else(|| not_found(kind, name))?;
     let is_meant = |item: &&SavedItem| {
         item.name == reference.name
@@ -140,7 +142,7 @@ impl ItemView {
         Self { summary, definition: item.definition.clone() }
     }
 
-    fn among(kind: SavedKind, caller: &Caller, item: &SavedItem, others: &[SavedItem]) -> Self {
+    fn among(kind: SavedKind, caller: &Actor, item: &SavedItem, others: &[SavedItem]) -> Self {
         let meant = choose(kind, caller, &item.name, others);
         let is_unambiguous = meant.is_ok_and(|meant| meant.owner == item.owner);
         Self::new(item, is_unambiguous, item.owner == caller.principal)
@@ -155,13 +157,17 @@ pub struct Content {
 }
 
 /// The items of one kind, on behalf of a caller.
-pub struct Items<'a> {
-    pub state: &'a ServerState,
-    pub caller: &'a Caller,
-    pub kind: SavedKind,
+pub struct SavedItems<'a> {
+    state: &'a ServerState,
+    caller: &'a Actor,
+    kind: SavedKind,
 }
 
-impl Items<'_> {
+impl<'a> SavedItems<'a> {
+    pub fn new(state: &'a ServerState, caller: &'a Actor, kind: SavedKind) -> Self {
+        Self { state, caller, kind }
+    }
+
     fn catalog(&self) -> &Catalog {
         self.state.manager.catalog()
     }
@@ -262,7 +268,7 @@ impl Items<'_> {
 
     /// Makes a set the caller's default, and returns its full name.
     pub async fn make_default(&self, name: &str) -> Result<String, Problem> {
-        let Caller { tenant, principal, .. } = self.caller;
+        let Actor { tenant, principal, .. } = self.caller;
         check_scope(self.caller, Scope::Administration)?;
         let chosen = match name.eq_ignore_ascii_case(GLOBAL_SET) {
             true => None,

@@ -4,13 +4,13 @@
 //! policy names it.
 
 use aeterna_access::policy::PolicyEvaluator;
-use aeterna_access::{Caller, Scope};
+use aeterna_access::{AsActor, Scope};
 use aeterna_node_request::access::check_scope;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_service::sets::names::{MAX_NAME_BYTES, full_name};
 use aeterna_repo::catalog::saved::SavedKind;
 
-use super::items::{Items, candidates};
+use super::items::{SavedItems, candidates};
 use crate::state::ServerState;
 
 /// Maximum number of missing sets for which a similar name is looked for.
@@ -22,9 +22,10 @@ const MAX_EDITS: usize = 2;
 /// lacks. The caller must be allowed to view or change the policies.
 pub async fn policy_warnings(
     state: &ServerState,
-    caller: &Caller,
+    caller: &dyn AsActor,
     policies: &PolicyEvaluator,
 ) -> Result<Vec<String>, Problem> {
+    let caller = &*caller.as_actor();
     let mut warnings: Vec<String> = policies.warnings().iter().map(ToString::to_string).collect();
     let named: Vec<&str> = policies.sets().iter().map(String::as_str).collect();
     let stored = candidates(state.manager.catalog(), SavedKind::Set, &named).await?;
@@ -34,7 +35,7 @@ pub async fn policy_warnings(
         policies.sets().iter().filter(|name| !stored.contains(name)).collect();
     let mut visible = Vec::new();
     if !missing.is_empty() && check_scope(caller, Scope::Search).is_ok() {
-        let sets = Items { state, caller, kind: SavedKind::Set }.list().await?;
+        let sets = SavedItems::new(state, caller, SavedKind::Set).list().await?;
         visible.extend(sets.iter().map(|set| set.summary.full_name()));
     }
     for (number, name) in missing.into_iter().enumerate() {

@@ -6,56 +6,39 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use aeterna_access::Caller;
-use aeterna_index::query::{
-    AlertCode, GLOBAL_SET, ParseOptions, Query, named_sets, parse, restricted_to, simplify,
-    with_groups,
-};
-use aeterna_index::search::{Alert, Linguist, ParsedQuery, SearchResponse};
+use aeterna_access::{Actor, AsActor};
+use aeterna_index::search::{Alert, SearchOutcome};
 use aeterna_node_api::saved::DEFAULT_SET;
 use aeterna_node_api::search::Span;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_service::sets::definition::filter_of;
+use aeterna_query::{GLOBAL_SET, Qualifier, Query};
 use aeterna_repo::catalog::saved::{SavedItem, SavedKind};
 use axum::http::StatusCode;
 
 use super::defaults::DefaultSet;
 use super::items::{candidates, choose};
 use crate::parsed::ParsedRequest;
+use crate::resolved::search_resolved;
 use crate::state::ServerState;
 
-/// The start of a query that asks for all repositories, as the alert about a default set suggests it.
-const GLOBAL_PREFIX: &str = "set:global ";
 /// A filter that every repository satisfies, and that can be negated.
 const EVERY_REPOSITORY: &str = "(fork:yes)";
 
-fn options() -> ParseOptions<'static> {
-    ParseOptions::new(&Linguist)
-}
-
 /// Returns a query with the same meaning for the caller, without sets. The default set does not
 /// apply.
-pub async fn resolve(state: &ServerState, caller: &Caller, query: &str) -> Result<String, Problem> {
-    let resolved = without_sets(state, caller, &ParsedQuery::new(query)).await?;
-    Ok(resolved.text().to_owned())
-}
-
-async fn without_sets(
+pub async fn resolve_sets(
     state: &ServerState,
-    caller: &Caller,
-    parsed: &ParsedQuery,
-) -> Result<ParsedQuery, Problem> {
-    let (query, written) = (parsed.text(), parsed.named_sets());
+    caller: &Actor,
+    query: &Query,
+) -> Result<Query, Problem> {
+    let written = query.named_sets();
     if written.is_empty() {
-        return Ok(parsed.clone());
+        return Ok(query.clone());
     }
-    parsed.query()?;
-    let is_global = |name: &str| name.eq_ignore_ascii_case(GLOBAL_SET);
-    let plain = query.strip_prefix(GLOBAL_PREFIX).filter(|rest| {
-        written.len() == 1 && !matches!(rest.split_whitespace().next(), Some("AND" | "OR"))
-    });
-    if let Some(plain) = plain {
-        return Ok(ParsedQuery::new(plain));
+    query.tree()?;
+    if let Some(plain) = query.without_global_set() {
+        return Ok(plain);
     }
     let names: Vec<&str> =
         written.iter().map(|(name, _)| &**name).filter(|name| !is_global(name)).collect();
@@ -70,11 +53,11 @@ async fn without_sets(
             }
         });
     }
-    let mut text = with_groups(query, &options());
-    for ((_, position), filter) in named_sets(&text, &options()).into_iter().zip(filters).rev() {
-        text.replace_range(position, &filter);
-    }
-    checked(text)
+    checked(query.with_sets(&filters))
+}
+
+fn is_global(name: &str) -> bool {
+    name.eq_ignore_ascii_case(GLOBAL_SET)
 }
 
 /// Converts the error of a set lookup to a query error at the set's position.
@@ -95,58 +78,36 @@ fn stored_filter(item: &SavedItem) -> Result<String, Problem> {
 }
 
 /// Validates a resolved query before the search does, because the search's errors would quote the resolved text.
-fn checked(text: String) -> Result<ParsedQuery, Problem> {
-    let parsed = ParsedQuery::new(text);
-    let is_structured =
-        |query: &Query| !query.alerts.iter().any(|alert| alert.code == AlertCode::LiteralQuery);
-    if parsed.query().is_ok_and(is_structured) && parsed.named_sets().is_empty() {
-        return Ok(parsed);
+fn checked(query: Query) -> Result<Query, Problem> {
+    if query.tree().is_ok_and(|tree| !tree.is_literal()) && query.named_sets().is_empty() {
+        return Ok(query);
     }
     let detail = "the query is too long or too complex together with its sets; use fewer or \
                   smaller sets, or `set:global` in place of your default set";
     Err(Problem::new(StatusCode::BAD_REQUEST, "sets-too-large", detail))
 }
 
-/// Applies a filter to all alternatives of a query.
-///
-/// An `OR` beside an option has no effect, as in `x OR count:5`. It is removed first, because
-/// [`restricted_to`] moves options to the end, which would leave the `OR` without an operand.
-fn restrict(query: &str, filter: &str) -> String {
-    const OR: &str = " OR ";
-    let tree = |text: &str| parse(text, &options()).ok().map(|query| simplify(query.root));
-    let mut text = query.to_owned();
-    for (at, _) in query.rmatch_indices(OR) {
-        let (before, after) = (&text[..at], &text[at + OR.len()..]);
-        let words = [before.split_whitespace().next_back(), after.split_whitespace().next()];
-        let may_be_option = words.into_iter().flatten().any(|word| word.contains(':'));
-        // Parse trees contain the positions of terms, so the comparison replaces ` OR ` with as many spaces.
-        if may_be_option && tree(&format!("{before}    {after}")) == tree(&text) {
-            text = format!("{before} {after}");
-        }
-    }
-    restricted_to(&text, filter, &options())
-}
-
 /// Returns the caller's default set, unless the request ignores it or its query chooses its own repositories.
 fn default_for(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
 ) -> Option<Arc<DefaultSet>> {
-    let parsed = request.parsed();
+    let parsed = request.query();
     if request.ignores_default_set || !parsed.named_sets().is_empty() {
         return None;
     }
-    let default = state.default_sets.of(state.manager.catalog(), caller)?;
+    let default = state.default_sets.for_caller(state.manager.catalog(), caller)?;
     (!parsed.names_repositories() && !parsed.about().is_of_accounts()).then_some(default)
 }
 
 /// Returns the alert that names the default set, if one applies to the query. Blocks.
 pub fn default_alert(
     state: &ServerState,
-    caller: &Caller,
+    caller: &dyn AsActor,
     request: &ParsedRequest,
 ) -> Option<Alert> {
+    let caller = &*caller.as_actor();
     let default = default_for(state, caller, request)?;
     let name = &default.full_name;
     Some(match choose(SavedKind::Set, caller, name, &default.items) {
@@ -155,7 +116,9 @@ pub fn default_alert(
             message: format!(
                 "only your default set `{name}` was searched; `set:global` searches all repositories"
             ),
-            rewrite: Some(restrict(&request.query, GLOBAL_PREFIX.trim_end())),
+            rewrite: Some(
+                request.query().restricted_to(&Qualifier::Set.with(GLOBAL_SET)).to_string(),
+            ),
             position: None,
         },
         Err(_) => Alert {
@@ -171,12 +134,12 @@ pub fn default_alert(
 }
 
 /// Returns the query with its sets resolved, or in the caller's default set; `None` if no set applies. Blocks.
-pub fn searched_query(
+pub fn query_in_sets(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
-) -> Result<Option<ParsedQuery>, Problem> {
-    let typed = request.parsed();
+) -> Result<Option<Query>, Problem> {
+    let typed = request.query();
     let default = default_for(state, caller, request);
     let default = default.as_ref().and_then(|default| {
         choose(SavedKind::Set, caller, &default.full_name, &default.items).ok()
@@ -184,59 +147,34 @@ pub fn searched_query(
     if default.is_none() && typed.named_sets().is_empty() {
         return Ok(None);
     }
-    typed.query()?;
+    typed.tree()?;
     Ok(Some(match default {
-        Some(set) => checked(restrict(typed.text(), &stored_filter(set)?))?,
-        None => state.default_sets.runtime.block_on(without_sets(state, caller, &typed))?,
+        Some(set) => checked(typed.restricted_to(&stored_filter(set)?))?,
+        None => state.default_sets.runtime.block_on(resolve_sets(state, caller, &typed))?,
     }))
 }
 
-/// Runs a search for the [`searched_query`]. Blocks.
-pub fn with_sets(
+/// Runs a search for the [`query_in_sets`]. Blocks.
+pub fn search_in_sets(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     request: &ParsedRequest,
-    search: impl FnOnce(&ParsedRequest) -> Result<SearchResponse, Problem>,
-) -> Result<SearchResponse, Problem> {
-    let Some(query) = searched_query(state, caller, request)? else { return search(request) };
-    let typed = request.parsed();
-    let original = typed.query()?;
-    if !typed.text().starts_with(GLOBAL_PREFIX) {
+    search: impl FnOnce(&ParsedRequest) -> Result<SearchOutcome, Problem>,
+) -> Result<SearchOutcome, Problem> {
+    let Some(query) = query_in_sets(state, caller, request)? else { return search(request) };
+    // The alert about a default set suggests a query that begins so.
+    let sets = request.query().named_sets();
+    if !sets.first().is_some_and(|(name, position)| position.start == 0 && is_global(name)) {
         state.metrics.usage(&caller.tenant, "set_search");
     }
-    let mut resolved = request.with_query(query);
-    resolved.takes_lines = request.takes_lines;
-    match search(&resolved) {
-        Ok(mut response) => {
-            as_typed(&mut response, original.clone());
-            Ok(response)
-        }
-        Err(mut problem) => {
-            let body = problem.body_mut();
-            (body.position, body.rewrite) = (None, None);
-            Err(problem)
-        }
-    }
-}
-
-/// Rewrites the parts of a response that quote the resolved query, so that they refer to the typed query.
-fn as_typed(response: &mut SearchResponse, original: Query) {
-    let Query { root, alerts, unknown_attributes, .. } = original;
-    let is_reported = |message: &str| response.alerts.iter().any(|one| one.message == message);
-    let unknown = unknown_attributes.into_iter().map(|(_, alert)| alert);
-    let unknown = unknown.filter(|alert| is_reported(&alert.message));
-    let own: Vec<Alert> = alerts.into_iter().chain(unknown).map(Alert::from).collect();
-    response.alerts.retain(|alert| alert.position.is_none());
-    response.alerts.iter_mut().for_each(|alert| alert.rewrite = None);
-    response.alerts.splice(0..0, own);
-    if let Some(explain) = &mut response.explain {
-        explain.tree = simplify(root).to_string();
-    }
+    search_resolved(request, request.with_query(query), search)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{checked, restrict};
+    use aeterna_index::search::new_query;
+
+    use super::checked;
 
     #[test]
     fn a_default_set_applies_to_a_query_with_an_option_as_an_alternative() {
@@ -247,7 +185,7 @@ mod tests {
             ("x OR lang:go", "repo:a (x OR lang:go)"),
             (r#""x OR count:5""#, r#"repo:a "x OR count:5""#),
         ] {
-            let restricted = checked(restrict(query, "repo:a")).ok();
+            let restricted = checked(new_query(query).restricted_to("repo:a")).ok();
             assert_eq!(restricted.as_ref().map(|parsed| parsed.text()), Some(expected));
         }
     }

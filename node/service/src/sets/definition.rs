@@ -2,10 +2,12 @@
 //! for policies. Searches and policies thus agree on the members.
 
 use aeterna_access::policy::RepositoryAttributes;
-use aeterna_index::query::tree::{Filter, Inclusion, Node, Visibility};
-use aeterna_index::query::{NameMatcher, ParseOptions, in_slashes, named_sets, parse, quoted};
 use aeterna_index::search::Linguist;
 use aeterna_node_api::saved::SetDefinition;
+use aeterna_query::tree::{Filter, Inclusion, Node, Visibility};
+use aeterna_query::{
+    NameMatcher, ParseOptions, Qualifier, in_slashes, named_sets, parse, quoted, tokens,
+};
 
 /// Limits of a set's filter. They leave room for the rest of a query, which has at most 8 KiB and
 /// 256 terms.
@@ -92,7 +94,7 @@ impl Members {
             ..ParseOptions::new(&Linguist)
         };
         if !query.is_empty() {
-            Self::of_query(query, &options).map_err(|message| Invalid::new("query", message))?;
+            Self::from_query(query, &options).map_err(|message| Invalid::new("query", message))?;
         }
         let filter = filter_of(definition);
         if filter.len() > MAX_FILTER_BYTES {
@@ -104,23 +106,27 @@ impl Members {
             return Err(Invalid::new("repositories", message));
         }
         let field = if query.is_empty() { "repositories" } else { "query" };
-        Self::of_query(&filter, &options).map_err(|message| Invalid::new(field, message))
+        Self::from_query(&filter, &options).map_err(|message| Invalid::new(field, message))
     }
 
-    fn of_query(query: &str, options: &ParseOptions<'_>) -> Result<Self, String> {
+    fn from_query(query: &str, options: &ParseOptions<'_>) -> Result<Self, String> {
         if !named_sets(query, options).is_empty() {
             return Err("the query of a set cannot name a set".to_owned());
         }
         // This qualifier would change how the rest of a search's query is read.
-        if query.to_ascii_lowercase().contains("patterntype:") || query.contains(char::is_control) {
+        if tokens(query).iter().any(|token| token.qualifier == Some(Qualifier::PatternType))
+            || query.contains(char::is_control)
+        {
             return Err(ONLY_REPOSITORIES.to_owned());
         }
-        Self::of_node(parse(query, options).map_err(|error| error.message)?.root)
+        let tree = parse(query, options).map_err(|error| error.message)?;
+        tree.refuse_predicates().map_err(|error| error.message)?;
+        Self::from_node(tree.root)
     }
 
-    fn of_node(node: Node) -> Result<Self, String> {
+    fn from_node(node: Node) -> Result<Self, String> {
         let each = |nodes: Vec<Node>| -> Result<Vec<Self>, String> {
-            nodes.into_iter().map(Self::of_node).collect()
+            nodes.into_iter().map(Self::from_node).collect()
         };
         let not = |inner| Self::Not(Box::new(inner));
         let included = |inclusion, kind| match inclusion {
@@ -131,17 +137,18 @@ impl Members {
         Ok(match node {
             Node::And(nodes) => Self::All(each(nodes)?),
             Node::Or(nodes) => Self::Any(each(nodes)?),
-            Node::Not(node) => not(Self::of_node(*node)?),
-            Node::Filter(Filter::Repository(name)) => {
-                Self::Name(name.for_repositories().map_err(|error| error.message)?)
-            }
+            Node::Not(node) => not(Self::from_node(*node)?),
             Node::Filter(Filter::Organisation(owner)) => Self::Owner(owner),
             Node::Filter(Filter::Topic(topic)) => Self::Topic(topic),
             Node::Filter(Filter::Fork(inclusion)) => included(inclusion, Self::Fork),
             Node::Filter(Filter::Archived(inclusion)) => included(inclusion, Self::Archived),
             Node::Filter(Filter::Visibility(Visibility::Public)) => Self::Public,
             Node::Filter(Filter::Visibility(Visibility::Private)) => not(Self::Public),
-            Node::All | Node::Nothing | Node::Pattern(_) | Node::Filter(_) => {
+            Node::Filter(filter) => {
+                let name = filter.repository_matcher().ok_or(ONLY_REPOSITORIES)?;
+                Self::Name(name.map_err(|error| error.message)?)
+            }
+            Node::All | Node::Nothing | Node::Pattern(_) => {
                 return Err(ONLY_REPOSITORIES.to_owned());
             }
         })
