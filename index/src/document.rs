@@ -121,17 +121,21 @@ impl RepositoryInfo {
     /// Start of the names of the branches that hold the files of folders on disk.
     pub const ON_DISK: &str = "on-disk/";
 
-    /// Returns whether the default branch is a folder on disk. A query without `rev:` then searches only that branch,
-    /// because the others are other working trees.
-    pub(crate) fn is_on_disk(&self) -> bool {
-        self.default_branch.as_ref().is_some_and(|name| name.starts_with(Self::ON_DISK))
-            && self.name.starts_with("local/")
-    }
-
     /// Returns the repository's id or, for a part, the id of the whole repository.
     pub fn whole(&self) -> RepositoryId {
         self.part.map_or(self.id, |part| part.whole)
     }
+}
+
+/// What the branches of a repository are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum BranchKind {
+    /// Branches and tags, all of which a query without `rev:` searches.
+    Revisions,
+    /// The working trees of one project. A query without `rev:` searches only the default branch.
+    WorkingFolders,
 }
 
 /// Kind of a tree entry.

@@ -16,9 +16,9 @@
 //!
 //! # How a search runs
 //!
-//! [`query`] parses the text, and [`plan`] turns its patterns into trigrams. In a [`Snapshot`] of each shard, the
-//! trigrams select candidates, whose contents are then checked and ranked. [`ShardSet::search`] returns a whole page;
-//! [`ShardSet::start`] returns results as the caller asks for them.
+//! [`aeterna_query`] parses the text, and [`plan`] turns its patterns into trigrams. In a [`Snapshot`] of each shard, the
+//! trigrams select candidates, whose contents are then checked and ranked. [`ShardSet::find`] returns a whole page;
+//! [`ShardSet::run`] returns results as the caller asks for them.
 //!
 //! # Example
 //!
@@ -69,7 +69,7 @@
 //! let update = RepositoryUpdate { repository, revisions };
 //! index.shard_of(id)?.apply(&update, &OneText, &NoProgress)?;
 //!
-//! let found = index.search(&SearchRequest::new("needle", Visible::All))?;
+//! let found = index.find(&SearchRequest::new("needle", Visible::All))?;
 //! assert_eq!(found.results[0].path, b"src/main.rs");
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
@@ -119,9 +119,9 @@ pub mod symbols {
 pub use allocator::{configure_allocator, release_memory};
 pub use commit::{CommitKey, FileDiff, FileStatus, NewCommit, commit_subject};
 pub use document::{
-    ContentId, ContentReader, ContentSource, FileEntry, FileKind, ForgeTexts, OmitReason, Part,
-    PathAttributes, ReadError, RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange,
-    RevisionName,
+    BranchKind, ContentId, ContentReader, ContentSource, FileEntry, FileKind, ForgeTexts,
+    OmitReason, Part, PathAttributes, ReadError, RepositoryId, RepositoryInfo, RepositoryUpdate,
+    RevisionChange, RevisionName,
 };
 pub use error::IndexError;
 pub use mailmap::Mailmap;

@@ -107,7 +107,7 @@ impl CommitViews {
             segments,
             infos: code.infos.clone(),
             parts: code.parts.clone(),
-            has_folders: code.has_folders,
+            folders: code.folders.clone(),
             histories: BTreeMap::new(),
             gaps: code.manifest.repositories.iter().filter_map(gap).chain(outdated).collect(),
         }

@@ -431,6 +431,7 @@ fn record_update(
         info: update.repository.clone(),
         texts: ForgeTexts::default(),
         revisions: update.tips.iter().map(revision).collect(),
+        branch_kind: None,
         damaged: before.is_some_and(|state| state.damaged),
         own_contents: true,
         history: None,

@@ -12,7 +12,7 @@ use super::commits::Coverage;
 use super::exclusions::Exclusions;
 use super::history::HistoryEntry;
 use crate::IndexError;
-use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
+use crate::document::{BranchKind, ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
 use crate::segment::build::Built;
 
 /// Name of the file that lists all other files of a shard.
@@ -58,6 +58,9 @@ pub(crate) struct RepositoryState {
     #[serde(default)]
     pub(crate) texts: ForgeTexts,
     pub(crate) revisions: BTreeMap<RevisionName, RevisionState>,
+    /// `None` unless an update has stated it. Earlier versions did not record this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) branch_kind: Option<BranchKind>,
     /// Whether a damaged segment held some of its documents. The repository must be indexed again, and until then its
     /// results are incomplete.
     #[serde(default)]
@@ -75,6 +78,12 @@ pub(crate) struct RepositoryState {
 }
 
 impl RepositoryState {
+    /// Whether its default branch is one of several working folders.
+    pub(super) fn has_working_folders(&self) -> bool {
+        let kind = self.branch_kind.unwrap_or_else(|| super::compat::branch_kind(&self.info));
+        kind == BranchKind::WorkingFolders && self.info.default_branch.is_some()
+    }
+
     /// Whether some of its commits are not covered by the history yet.
     pub(crate) fn history_pending(&self) -> bool {
         let read = self.history.as_ref().map(|history| &history.commits);

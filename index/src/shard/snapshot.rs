@@ -1,6 +1,6 @@
 //! A shard's state at one commit. A search reads it unaffected by later changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use xxhash_rust::xxh3::xxh3_64;
@@ -42,8 +42,8 @@ pub struct Snapshot {
     pub(crate) infos: BTreeMap<RepositoryId, Arc<RepositoryInfo>>,
     /// Repositories that are parts of larger ones. Every search checks them, and there are few.
     pub(crate) parts: Vec<RepositoryId>,
-    /// Whether the default branch of any repository is a folder on disk.
-    pub(crate) has_folders: bool,
+    /// Repositories whose default branch is a folder on disk.
+    pub(crate) folders: BTreeSet<RepositoryId>,
     pub(crate) histories: Histories,
     /// For a search of the history, the repositories whose history is incomplete.
     pub(crate) gaps: Vec<(RepositoryId, Gap)>,
@@ -102,7 +102,8 @@ impl Snapshot {
             .collect();
         let is_part = |(_, info): &(&RepositoryId, &Arc<RepositoryInfo>)| info.part.is_some();
         let parts = infos.iter().filter(is_part).map(|(id, _)| *id).collect();
-        let has_folders = infos.values().any(|info| info.is_on_disk());
+        let folders = manifest.repositories.values().filter(|state| state.has_working_folders());
+        let folders = folders.map(|state| state.info.id).collect();
         let (gaps, past, mailmaps, code) = Default::default();
         Ok((
             Self {
@@ -110,7 +111,7 @@ impl Snapshot {
                 segments,
                 infos,
                 parts,
-                has_folders,
+                folders,
                 histories,
                 gaps,
                 past,

@@ -13,7 +13,8 @@ use super::{Shard, now_ms};
 use crate::IndexError;
 use crate::allocator::release_memory_of;
 use crate::document::{
-    ContentSource, ForgeTexts, RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange,
+    BranchKind, ContentSource, ForgeTexts, RepositoryId, RepositoryInfo, RepositoryUpdate,
+    RevisionChange,
 };
 use crate::options::ProgressSink;
 use crate::segment::build::{Builder, Built, NewDocument};
@@ -46,6 +47,7 @@ struct Entry<'a> {
     update: &'a RepositoryUpdate,
     texts: Option<&'a ForgeTexts>,
     source: &'a dyn ContentSource,
+    branch_kind: Option<BranchKind>,
 }
 
 impl<'a> Updates<'a> {
@@ -56,7 +58,12 @@ impl<'a> Updates<'a> {
         texts: Option<&'a ForgeTexts>,
         source: &'a dyn ContentSource,
     ) {
-        self.0.insert(update.repository.id, Entry { update, texts, source });
+        self.0.insert(update.repository.id, Entry { update, texts, source, branch_kind: None });
+    }
+
+    /// Makes the inserted update of a repository record what its branches are. Other updates keep that record.
+    pub fn set_branch_kind(&mut self, id: RepositoryId, kind: BranchKind) {
+        self.0.entry(id).and_modify(|entry| entry.branch_kind = Some(kind));
     }
 }
 
@@ -185,7 +192,7 @@ impl Shard {
         let limit = self.options.content_limit();
         let mut manifest = snapshot.manifest.clone();
         let (mut live, mut applied) = (BTreeMap::new(), counts_of(built));
-        for (&id, Entry { update, texts, .. }) in &updates.0 {
+        for (&id, entry @ Entry { update, .. }) in &updates.0 {
             check_bases(&snapshot.manifest, update)?;
             let changes = Changes::plan_after(live, &snapshot, (id, &update.revisions), limit)?;
             let applied = applied.entry(id).or_default();
@@ -195,7 +202,7 @@ impl Shard {
             }
             applied.documents_removed = changes.removed;
             live = changes.live;
-            update_revisions(&mut manifest, update, *texts);
+            update_revisions(&mut manifest, entry);
         }
         let written = self
             .write_live(&mut manifest, live)
@@ -330,16 +337,14 @@ fn check_bases(manifest: &Manifest, update: &RepositoryUpdate) -> Result<(), Ind
     Ok(())
 }
 
-fn update_revisions(
-    manifest: &mut Manifest,
-    update: &RepositoryUpdate,
-    texts: Option<&ForgeTexts>,
-) {
+fn update_revisions(manifest: &mut Manifest, entry: &Entry<'_>) {
+    let Entry { update, texts, branch_kind, .. } = *entry;
     let state =
         manifest.repositories.entry(update.repository.id).or_insert_with(|| RepositoryState {
             info: update.repository.clone(),
             texts: ForgeTexts::default(),
             revisions: BTreeMap::new(),
+            branch_kind: None,
             damaged: false,
             own_contents: true,
             history: None,
@@ -348,6 +353,7 @@ fn update_revisions(
         });
     state.info = update.repository.clone();
     state.texts = texts.unwrap_or(&state.texts).clone();
+    state.branch_kind = branch_kind.or(state.branch_kind);
     manifest.lost.remove(&update.repository.id);
     let mut replaced = HashSet::new();
     for change in &update.revisions {
