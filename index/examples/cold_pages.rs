@@ -145,7 +145,7 @@ impl RemoteFile for Remote {
 /// Returns the number of results and the time in milliseconds.
 fn search(index: &ShardSet, query: &str) -> Outcome<(usize, f64)> {
     let start = Instant::now();
-    let response = index.search(&SearchRequest::new(query, Visible::All))?;
+    let response = index.find(&SearchRequest::new(query, Visible::All))?;
     Ok((response.results.len(), start.elapsed().as_secs_f64() * 1e3))
 }
 

@@ -40,7 +40,7 @@ fn rank(set: &ShardSet, pair: &Pair, weights: Weights) -> Result<Option<usize>, 
         page_size: CUT,
         ..SearchRequest::new(&*pair.query, Visible::All)
     };
-    let found = set.search(&request)?;
+    let found = set.find(&request)?;
     let is_wanted = |wanted: &Document, path: &[u8], repository: &str| {
         wanted.path.as_bytes() == path && wanted.repository == repository
     };

@@ -106,7 +106,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             for (way, visible) in ways.iter().enumerate() {
                 let request = SearchRequest::new(*text, visible.clone());
                 let started = Instant::now();
-                let found = set.search(&request)?;
+                let found = set.find(&request)?;
                 times.entry((query, way)).or_default().push(started.elapsed());
                 if found.results.is_empty() {
                     return Err(format!("{text} finds nothing").into());

@@ -112,7 +112,7 @@ fn commits_of_a_batch_are_found_as_those_of_single_updates() {
     for fork in forks() {
         let visible = Visible::Only(Arc::new([fork.id].into()));
         let request = SearchRequest { visible, ..request("type:diff /common|forced/") };
-        let found = together.search(&request).unwrap().results;
+        let found = together.find(&request).unwrap().results;
         assert_eq!(found.iter().map(|one| one.repository.id).collect::<Vec<_>>(), [fork.id; 2]);
     }
     for set in [&singly, &together] {

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use aeterna_index::search::SkipReason;
+use aeterna_index::search::GapReason;
 use aeterna_index::{ContentId, HistoryUpdate, LastChange, NoProgress, RepositoryInfo, ShardSet};
 
 use crate::support::{
-    Memory, all, file, files_of, index, info, open, paths, replace, settle, skips,
+    Memory, all, file, files_of, index, info, items, open, paths, replace, settle, skips,
 };
 
 const ADA: &str = "Ada Lovelace <ada@example.org>";
@@ -90,7 +90,7 @@ fn files_are_found_by_their_last_change() {
     assert!(shard.history_pending(repository.id));
     let before = all(&set, "needle author:ada");
     assert!(before.results.is_empty() && !before.complete);
-    assert!(skips(&before, SkipReason::IndexStale), "{:?}", before.skipped);
+    assert!(skips(&before, GapReason::IndexStale), "{:?}", before.skipped);
     assert!(all(&set, "needle").complete);
 
     apply_history(&set, &source, &repository);
@@ -119,7 +119,8 @@ fn a_history_with_gaps_makes_an_answer_incomplete_if_a_file_without_a_change_may
         let response = all(&set, query);
         assert_eq!(paths(&response), ["ada.rs"], "{query}");
         assert_eq!(response.complete, unknown.is_none(), "{query}: {:?}", response.skipped);
-        assert_eq!(response.skipped.first().map(|gap| &gap.items[0][..3]), unknown, "{query}");
+        let first = response.skipped.first().map(items);
+        assert_eq!(first.as_ref().map(|listed| &listed[0][..3]), unknown, "{query}");
     }
 }
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use aeterna_index::ShardSet;
 use aeterna_index::search::{
-    Chunk, FileLines, Match, MatchKind, Position, Relation, SearchEvent, SearchRequest,
-    SearchResponse,
+    Chunk, FileLines, Finding, MatchKind, Position, Relation, SearchEvent, SearchOutcome,
+    SearchRequest,
 };
 
 use crate::naive::{Expected, Naive};
@@ -26,7 +26,7 @@ fn in_order(mut branches: Vec<String>, doc: &Doc) -> Vec<String> {
     branches
 }
 
-fn key_of_result(result: &Match) -> Key {
+fn key_of_result(result: &Finding) -> Key {
     let content = result.content.unwrap().to_string();
     (result.repository.name.clone(), result.path.clone(), content, result.branches.clone())
 }
@@ -55,7 +55,7 @@ pub fn check(set: &ShardSet, docs: &[Doc], query: &str, page_size: usize) -> Opt
 
     let pages = all_pages(set, &expected, &SearchRequest { page_size, ..request(query) });
     compare(query, &expected, &pages, 0);
-    let order = |results: &[Match]| results.iter().map(key_of_result).collect::<Vec<_>>();
+    let order = |results: &[Finding]| results.iter().map(key_of_result).collect::<Vec<_>>();
     let larger = all_pages(set, &expected, &SearchRequest { page_size: 1_000, ..request(query) });
     assert_eq!(order(&pages), order(&larger), "{query}: pages of {page_size} have another order");
     check_lines(set, &expected, query, &pages);
@@ -67,9 +67,9 @@ fn check_lines(
     set: &ShardSet,
     expected: &BTreeMap<Key, (&Doc, Expected)>,
     query: &str,
-    results: &[Match],
+    results: &[Finding],
 ) {
-    let write = |found: Match, into: &mut Vec<u8>| into.extend(found.path);
+    let write = |found: Finding, into: &mut Vec<u8>| into.extend(found.path);
     let write_lines = |file: FileLines<'_>, into: &mut Vec<u8>| {
         into.extend([file.repository.as_bytes(), file.path, file.text].join(&0));
     };
@@ -77,7 +77,7 @@ fn check_lines(
     // Without memory, the lines are listed after the verification.
     request.limits.held_bytes = [usize::MAX, 0][query.len() % 2];
     let mut written = Vec::new();
-    for event in set.start(&request, &write).with_lines(&write_lines) {
+    for event in set.run(&request, &write).with_lines(&write_lines) {
         if let SearchEvent::Results(ranked) = event.unwrap() {
             written.extend(ranked.into_iter().flat_map(|one| one.results));
         }
@@ -108,12 +108,12 @@ fn check_counting(
     set: &ShardSet,
     all: &SearchRequest,
     expected: &BTreeMap<Key, (&Doc, Expected)>,
-    every: &SearchResponse,
+    every: &SearchOutcome,
 ) {
     let query = &all.query;
     let counted = search(set, &SearchRequest { chunks: false, ..all.clone() }).unwrap();
-    let ranks = |response: &SearchResponse| {
-        let rank = |one: &Match| (key_of_result(one), one.match_count, one.score.to_bits());
+    let ranks = |response: &SearchOutcome| {
+        let rank = |one: &Finding| (key_of_result(one), one.match_count, one.score.to_bits());
         response.results.iter().map(rank).collect::<Vec<_>>()
     };
     assert_eq!(ranks(&counted), ranks(every), "{query}: without lines");
@@ -127,7 +127,7 @@ fn all_pages(
     set: &ShardSet,
     expected: &BTreeMap<Key, (&Doc, Expected)>,
     first: &SearchRequest,
-) -> Vec<Match> {
+) -> Vec<Finding> {
     let mut results = Vec::new();
     let mut request = first.clone();
     loop {
@@ -155,7 +155,7 @@ fn all_pages(
 fn compare(
     query: &str,
     expected: &BTreeMap<Key, (&Doc, Expected)>,
-    results: &[Match],
+    results: &[Finding],
     context: usize,
 ) {
     let mut found: Vec<Key> = results.iter().map(key_of_result).collect();
@@ -178,7 +178,7 @@ fn matches(found: &Expected) -> usize {
     if found.hits.is_empty() { found.path.len() } else { found.hits.len() }
 }
 
-fn check_result(place: &str, result: &Match, doc: &Doc, wanted: &Expected, context: usize) {
+fn check_result(place: &str, result: &Finding, doc: &Doc, wanted: &Expected, context: usize) {
     assert_eq!(result.match_count, matches(wanted) as u64, "{place}: matches");
     assert_eq!(result.path_ranges, wanted.path, "{place}: path");
     assert_eq!(result.language, doc.language.map(|language| language.name()), "{place}: language");
@@ -271,11 +271,7 @@ impl<'a> Lines<'a> {
     }
 }
 
-fn check_totals(
-    query: &str,
-    expected: &BTreeMap<Key, (&Doc, Expected)>,
-    response: &SearchResponse,
-) {
+fn check_totals(query: &str, expected: &BTreeMap<Key, (&Doc, Expected)>, response: &SearchOutcome) {
     let counts = &response.counts;
     let found = || expected.values().map(|(_, found)| found);
     let matches: usize = found().map(matches).sum();
@@ -286,11 +282,7 @@ fn check_totals(
     assert_eq!(counts.lines.value, lines, "{query}: lines");
 }
 
-fn check_facets(
-    query: &str,
-    expected: &BTreeMap<Key, (&Doc, Expected)>,
-    response: &SearchResponse,
-) {
+fn check_facets(query: &str, expected: &BTreeMap<Key, (&Doc, Expected)>, response: &SearchOutcome) {
     let facets = response.facets.as_ref().unwrap();
     let mut languages: BTreeMap<String, u64> = BTreeMap::new();
     let mut repositories: BTreeMap<String, u64> = BTreeMap::new();

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use aeterna_testkit::Random;
 use tempfile::TempDir;
 
-use aeterna_index::search::{SearchRequest, SkipReason, Visible};
+use aeterna_index::search::{GapReason, SearchRequest, Visible};
 use aeterna_index::{
     Damage, IndexError, NoProgress, RepositoryInfo, RepositoryUpdate, RevisionChange, ShardSet,
 };
@@ -71,7 +71,7 @@ fn damage(set: &ShardSet) -> Vec<Damage> {
 fn check_damaged(set: &ShardSet, source: &Memory, repository: &RepositoryInfo, place: &str) {
     let response = all(set, "needle");
     assert!(response.results.is_empty() && !response.complete, "{place}");
-    assert!(skips(&response, SkipReason::ShardRestoring), "{place}");
+    assert!(skips(&response, GapReason::ShardRestoring), "{place}");
     let shard = set.shard_of(repository.id).unwrap();
     assert_eq!(shard.revisions(repository.id), None, "{place}");
     let update = RepositoryUpdate {
@@ -239,7 +239,7 @@ fn damage_of_one_shard_leaves_the_others_alone() {
     let set = open(folder.path());
     assert_eq!(damage(&set).len(), 0, "opening does not see it");
     let response = all(&set, "needle");
-    assert!(!response.complete && skips(&response, SkipReason::ShardRestoring));
+    assert!(!response.complete && skips(&response, GapReason::ShardRestoring));
     assert_eq!(response.results.len(), 4, "those of the shard that is whole");
     assert!(response.results.iter().all(|result| result.repository.name == "a/1"));
     let damage = damage(&set);

@@ -1,7 +1,7 @@
 //! Tests that definitions are found by name once they are extracted, and ranked before their uses.
 
 use aeterna_index::ShardSet;
-use aeterna_index::search::{MatchKind, SkipReason, SymbolHit};
+use aeterna_index::search::{GapReason, MatchKind, SymbolHit};
 
 use crate::support::{
     Memory, all, index, info, open, path, paths, replace, request, search, settle, skips,
@@ -59,7 +59,7 @@ fn maintenance_adds_definitions() {
     let shard = set.shard_of(repository.id).unwrap();
     assert!(shard.symbols_pending(repository.id));
     let early = all(&set, "sym:main");
-    assert!(!early.complete && skips(&early, SkipReason::IndexStale), "{:?}", early.skipped);
+    assert!(!early.complete && skips(&early, GapReason::IndexStale), "{:?}", early.skipped);
     assert_eq!(all(&set, "\"fn main\"").results.len(), 4, "text is searched already");
     assert_eq!(settle(&set).0, 1);
     assert!(!shard.symbols_pending(repository.id));

@@ -1,9 +1,9 @@
 //! Tests for files whose definitions were not extracted. They are listed, reported in responses, and retried.
 
-use aeterna_index::search::SkipReason;
+use aeterna_index::search::GapReason;
 use aeterna_index::{OmitReason, ShardOptions, ShardSet};
 
-use crate::support::{Memory, all, index, info, open, options, paths, settle};
+use crate::support::{Memory, all, index, info, items, open, options, paths, settle};
 
 #[test]
 fn files_without_definitions_are_reported_and_tried_again() {
@@ -22,8 +22,8 @@ fn files_without_definitions_are_reported_and_tried_again() {
     for query in ["sym:wanted", "wanted type:symbol", "type:symbol lang:rust"] {
         let skipped = all(&set, query).skipped;
         assert_eq!(skipped.len(), 1, "{query}: {skipped:?}");
-        assert_eq!(skipped[0].reason, SkipReason::FileNotIndexed, "{query}");
-        assert!(skipped[0].items[0].starts_with("1: "), "{query}: {skipped:?}");
+        assert_eq!(skipped[0].reason, GapReason::FileNotIndexed, "{query}");
+        assert!(items(&skipped[0])[0].starts_with("1: "), "{query}: {skipped:?}");
     }
     // The file cannot match these queries, so it is not reported as skipped.
     for query in ["sym:absent", "sym:wanted lang:go", "sym:wanted path:b.rs", "wanted"] {

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use aeterna_index::search::{SearchError, SearchRequest};
+use aeterna_index::search::{SearchFailure, SearchRequest};
 use aeterna_index::{
     Exported, HistoryUpdate, IndexError, LastChange, MANIFEST_FILE, RepositoryInfo, Shard, ShardSet,
 };
@@ -142,7 +142,7 @@ fn commits_with_the_same_generation_are_distinguished() {
     let cursor = search(&set, &first).unwrap().next;
     let next = SearchRequest { cursor, ..first };
     assert_eq!(paths(&search(&set, &next).unwrap()), ["here2"]);
-    assert!(matches!(search(&copy, &next), Err(SearchError::ExpiredCursor)));
+    assert!(matches!(search(&copy, &next), Err(SearchFailure::ExpiredCursor)));
 }
 
 #[test]

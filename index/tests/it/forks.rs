@@ -110,7 +110,7 @@ fn the_files_of_a_private_repository_do_not_change_the_candidates_of_others() {
         assert_eq!(set.shards()[0].stats().segments, 1);
         let visible = Visible::Only(Arc::new([repository_id(1)].into()));
         let request = SearchRequest { visible, explain: true, ..request("content:file_2") };
-        let response = set.search(&request).unwrap();
+        let response = set.find(&request).unwrap();
         assert_eq!(response.results.iter().map(path).collect::<Vec<_>>(), ["2.rs"]);
         response.explain.unwrap().candidates
     };

@@ -7,25 +7,29 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use aeterna_index::search::{
-    Ending, Gather, Gathered, Match, Output, Place, Progress, RankKey, Ranked, Relation,
-    SearchRequest, SearchResponse, SkipReason, Skipped, Step, Summary, cursor_at, page_of,
+    Finding, Gap, GapReason, GatheredPage, Gatherer, Place, Progress, RankKey, Ranked, Relation,
+    SearchOutcome, SearchRequest, SourceEnd, SourceSummary, Step, cursor_at, new_query,
+    results_per_page,
 };
 use aeterna_index::{ContentId, HistoryUpdate, LastChange, NoProgress, RepositoryInfo, ShardSet};
 use aeterna_testkit::Random;
 
 use crate::generate::{self, Queries};
 use crate::naive::Naive;
-use crate::support::{Memory, Stored, file, info, options, replace, request, search, settle};
+use crate::released_results::{Receiver, search_into};
+use crate::support::{
+    Memory, Stored, file, info, items, options, replace, request, search, settle,
+};
 use crate::world::World;
 
 const SHARDS: u32 = 6;
 
 /// Buffers a part's output: its results in `Debug` form, its pinned cursor, and its pauses.
 #[derive(Default)]
-struct Kept(Mutex<VecDeque<Ranked>>, Mutex<String>, Mutex<VecDeque<(usize, Ending)>>);
+struct Kept(Mutex<VecDeque<Ranked>>, Mutex<String>, Mutex<VecDeque<(usize, SourceEnd)>>);
 
-impl Output for Kept {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
+impl Receiver for Kept {
+    fn write(&self, found: Finding, into: &mut Vec<u8>) {
         into.extend_from_slice(format!("{found:?}").as_bytes());
     }
 
@@ -34,7 +38,7 @@ impl Output for Kept {
         ControlFlow::Continue(())
     }
 
-    fn pause(&self, so_far: &SearchResponse) -> ControlFlow<()> {
+    fn pause(&self, so_far: &SearchOutcome) -> ControlFlow<()> {
         let sent = self.0.lock().unwrap().len();
         self.2.lock().unwrap().push_back((sent, over_the_wire(so_far.clone())));
         ControlFlow::Continue(())
@@ -51,16 +55,16 @@ impl Output for Kept {
 pub struct Part {
     pub pinned: String,
     pub ranked: VecDeque<Ranked>,
-    pub ending: Option<Ending>,
+    pub ending: Option<SourceEnd>,
     /// For each pause, the number of results before it, and the ending to use if the search stops there.
-    pauses: VecDeque<(usize, Ending)>,
+    pauses: VecDeque<(usize, SourceEnd)>,
     delivered: usize,
     pub is_paused: bool,
 }
 
 impl Part {
     /// Delivers the part's next message: up to `some` results, a pause, or its ending.
-    pub fn deliver(&mut self, gather: &mut Gather, source: usize, some: usize) {
+    pub fn deliver(&mut self, gather: &mut Gatherer, source: usize, some: usize) {
         let until = self.pauses.front().map(|(after, _)| after - self.delivered);
         let some = some.min(self.ranked.len()).min(until.unwrap_or(usize::MAX));
         match self.pauses.pop_front_if(|_| until == Some(0) && !self.is_paused) {
@@ -80,14 +84,14 @@ impl Part {
     }
 }
 
-fn over_the_wire(response: SearchResponse) -> Ending {
-    let ending = serde_json::to_vec(&Ending::from(response)).unwrap();
+fn over_the_wire(response: SearchOutcome) -> SourceEnd {
+    let ending = serde_json::to_vec(&SourceEnd::from(response)).unwrap();
     serde_json::from_slice(&ending).unwrap()
 }
 
 pub fn part(set: &ShardSet, request: &SearchRequest) -> Part {
     let output = Kept::default();
-    let response = set.search_into(request, &output).unwrap();
+    let response = search_into(set, request, &output).unwrap();
     let encoded = |ranked: Ranked| {
         let key = RankKey::decode(&ranked.key.encode()).unwrap();
         Ranked { key, ..ranked }
@@ -112,7 +116,7 @@ fn gather(
     whole: &SearchRequest,
     cursors: Option<&Cursors>,
     random: &mut Random,
-) -> (Vec<String>, Gathered) {
+) -> (Vec<String>, GatheredPage) {
     let at = |number: usize| cursors.map(|cursors| cursors[number].clone().unwrap());
     let mut sources: Vec<Part> = (0..parts.len())
         .map(|number| {
@@ -131,7 +135,8 @@ fn gather(
         .collect();
     let begin: Vec<Place> =
         (0..parts.len()).map(|n| at(n).map(|(_, place)| place).unwrap_or_default()).collect();
-    let mut gather = Gather::new(&begin, page_of(whole).unwrap());
+    let mut gather =
+        Gatherer::new(&begin, results_per_page(whole, &new_query(&whole.query)).unwrap());
     let mut taken = Vec::new();
     loop {
         // Deliver some results before the gatherer asks for them.
@@ -161,7 +166,7 @@ pub fn all_pages(
     parts: &[Vec<u32>],
     request: &SearchRequest,
     random: &mut Random,
-) -> (Vec<String>, Vec<SearchResponse>) {
+) -> (Vec<String>, Vec<SearchOutcome>) {
     let (mut results, mut responses, mut cursors) = (Vec::new(), Vec::new(), None);
     loop {
         let (page, gathered) = gather(set, parts, request, cursors.as_ref(), random);
@@ -181,17 +186,17 @@ pub fn split(random: &mut Random, parts: usize) -> Vec<Vec<u32>> {
     split
 }
 
-pub fn texts(response: &SearchResponse) -> Vec<String> {
+pub fn texts(response: &SearchOutcome) -> Vec<String> {
     response.results.iter().map(|result| format!("{result:?}")).collect()
 }
 
 /// Returns a response without its results, times and amounts of work.
-pub fn summarize(response: &SearchResponse) -> Summary {
-    let mut summary = Summary::from(response.clone());
+pub fn summarize(response: &SearchOutcome) -> SourceSummary {
+    let mut summary = SourceSummary::from(response.clone());
     summary.steps.clear();
     summary.explain = None;
     summary.skipped.sort_by_key(|skipped| skipped.reason.as_str());
-    summary.skipped.iter_mut().for_each(|skipped| skipped.items.sort());
+    summary.skipped.iter_mut().for_each(|skipped| skipped.items.sort_by_key(ToString::to_string));
     summary
 }
 
@@ -221,8 +226,9 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) {
     assert_eq!(paged, results, "{place}, pages of {}", exhaustive.page_size);
     for response in &responses {
         // Alerts quote the query, which differs from that of `wanted`.
-        let alerts = summarize(response).alerts;
-        assert_eq!(summarize(response), Summary { alerts, ..summarize(&wanted) }, "{place}");
+        let (found, mut expected) = (summarize(response), summarize(&wanted));
+        expected.alerts.clone_from(&found.alerts);
+        assert_eq!(found, expected, "{place}");
     }
 
     // Other searches may order their pages differently, but return each result exactly once.
@@ -300,7 +306,7 @@ fn a_paused_part_searches_no_further() {
     let update = replace(&repository, "1", files.collect());
     set.shard_of(repository.id).unwrap().apply(&update, &source, &NoProgress).unwrap();
     let asked = SearchRequest { share: 20, page_size: 200, explain: true, ..request("word") };
-    let verified = |ending: &Ending| ending.summary.explain.as_ref().unwrap().verified;
+    let verified = |ending: &SourceEnd| ending.summary.explain.as_ref().unwrap().verified;
     let at_once = part(&set, &asked);
     assert!(at_once.pauses.is_empty());
     let in_turn = part(&set, &SearchRequest { first: Some(12), ..asked.clone() });
@@ -365,8 +371,8 @@ fn omissions_of_all_parts_are_reported() {
         wanted.skipped
     };
     let lost = ask("word");
-    assert!(lost[0].items[0].starts_with("5: "), "numbers add up: {lost:?}");
-    assert!(ask("word rev:dev").iter().all(|s| s.reason != SkipReason::RevisionNotIndexed));
+    assert!(items(&lost[0])[0].starts_with("5: "), "numbers add up: {lost:?}");
+    assert!(ask("word rev:dev").iter().all(|s| s.reason != GapReason::RevisionNotIndexed));
     for (query, share, refused) in [("word rev:dev", 1, true), ("word rev:dev", 2, false)] {
         let shards = Some(parts[0].clone());
         let request = SearchRequest { shards, share, require_complete: true, ..request(query) };
@@ -374,16 +380,12 @@ fn omissions_of_all_parts_are_reported() {
         assert_eq!(answer.is_err(), refused, "{query}, share {share}: {answer:?}");
     }
     let unknown = ask("word (rev:nowhere OR rev:main)");
-    let unknown = unknown.iter().find(|s| s.reason == SkipReason::RevisionNotIndexed).unwrap();
-    assert_eq!(unknown.items, ["nowhere"]);
+    let unknown = unknown.iter().find(|s| s.reason == GapReason::RevisionNotIndexed).unwrap();
+    assert_eq!(items(unknown), ["nowhere"]);
 }
 
-fn unavailable() -> Skipped {
-    Skipped {
-        reason: SkipReason::ShardUnavailable,
-        message: "the node is gone".to_owned(),
-        items: vec!["shard 7".to_owned()],
-    }
+fn unavailable() -> Gap {
+    Gap::new(GapReason::ShardUnavailable, "the node is gone").with_shards([7])
 }
 
 #[test]
@@ -397,7 +399,7 @@ fn a_failed_part_is_reported_and_the_rest_answers() {
         part(&set, &SearchRequest { shards, ..request.clone() })
     };
     let (mut one, two) = (of(0), of(1));
-    let mut gather = Gather::new(&[Place::default(); 3], 10);
+    let mut gather = Gatherer::new(&[Place::default(); 3], 10);
     gather.push(0, one.ranked.drain(..).collect());
     assert!(matches!(gather.step(), Step::Wait(1)), "it may have the first");
     gather.end(0, one.ending.unwrap());
@@ -419,7 +421,7 @@ fn a_failed_part_is_reported_and_the_rest_answers() {
     assert_eq!(known, [true, false, false]);
 
     // Without waiting for the part's ending, the response must not claim to be complete.
-    let gathered = Gather::new(&[Place::default()], 10).finish(Duration::ZERO);
+    let gathered = Gatherer::new(&[Place::default()], 10).finish(Duration::ZERO);
     assert!(!gathered.response.complete && !gathered.more);
     assert_eq!(gathered.response.counts.documents.relation, Relation::GreaterOrEqual);
 }
@@ -430,9 +432,9 @@ fn unserved_shards_make_counts_a_lower_bound() {
     let set = ShardSet::open(folder.path(), SHARDS, options()).unwrap();
     let parts = two_parts(&set, &source);
     let request = SearchRequest { shards: Some(parts[0].clone()), facets: true, ..request("word") };
-    let missed_by = |says: fn(&mut Gather, &mut Ending)| {
+    let missed_by = |says: fn(&mut Gatherer, &mut SourceEnd)| {
         let part = part(&set, &request);
-        let mut gather = Gather::new(&[Place::default()], 10);
+        let mut gather = Gatherer::new(&[Place::default()], 10);
         let mut ending = part.ending.unwrap();
         says(&mut gather, &mut ending);
         gather.push(0, part.ranked.into_iter().collect());
@@ -441,7 +443,7 @@ fn unserved_shards_make_counts_a_lower_bound() {
         gather.finish(Duration::ZERO).response
     };
     let whole = missed_by(|_, _| {});
-    assert!(whole.skipped.iter().all(|s| s.reason == SkipReason::FileNotIndexed));
+    assert!(whole.skipped.iter().all(|s| s.reason == GapReason::FileNotIndexed));
     assert!(whole.facets.unwrap().exact);
     assert_eq!(whole.counts.documents.relation, Relation::Equal);
     // Either the gathering node or the part itself can report the unavailable shard.
@@ -465,11 +467,11 @@ fn a_replacement_answers_for_a_failed_part() {
         let shards = Some(parts[number].clone());
         part(&set, &SearchRequest { shards, facet_values: usize::MAX, ..request.clone() })
     };
-    let whole = |gather: &mut Gather, source: usize, part: Part| {
+    let whole = |gather: &mut Gatherer, source: usize, part: Part| {
         gather.push(source, part.ranked.into_iter().collect());
         gather.end(source, part.ending.unwrap());
     };
-    let mut gather = Gather::new(&[Place::default(); 2], 10);
+    let mut gather = Gatherer::new(&[Place::default(); 2], 10);
     whole(&mut gather, 0, of(0));
     // The part fails after sending a result that the gatherer has not consumed yet.
     gather.push(1, of(1).ranked.into_iter().take(1).collect());
@@ -502,7 +504,7 @@ fn a_part_that_reached_a_limit_is_not_continued() {
     let whole = part(&set, &SearchRequest { shards: Some(parts[0].clone()), ..request.clone() });
     request.limits.matches = 0;
     let stopped = part(&set, &SearchRequest { shards: Some(parts[1].clone()), ..request });
-    let mut gather = Gather::new(&[Place::default(); 2], 1);
+    let mut gather = Gatherer::new(&[Place::default(); 2], 1);
     for (source, part) in [whole, stopped].into_iter().enumerate() {
         gather.push(source, part.ranked.into_iter().collect());
         gather.end(source, part.ending.unwrap());
@@ -557,7 +559,7 @@ fn facets_are_cut_after_they_are_added_up() {
 
 #[test]
 fn progress_adds_up() {
-    let mut gather = Gather::new(&[Place::default(); 2], 10);
+    let mut gather = Gatherer::new(&[Place::default(); 2], 10);
     let at = |verified| Progress { verified, candidates: 2 * verified };
     gather.progress(0, at(3));
     gather.progress(1, at(4));

@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use aeterna_index::search::{
-    Gather, Place, SearchRequest, SearchResponse, SkipReason, Step, Summary, cursor_at, page_of,
+    GapReason, Gatherer, Place, SearchOutcome, SearchRequest, Step, cursor_at, new_query,
+    results_per_page,
 };
 use aeterna_index::{NoProgress, ShardSet};
 use aeterna_testkit::Random;
 
 use crate::gathered::{Part, indexed, part, split, summarize, texts};
 use crate::generate;
-use crate::support::{Memory, file, info, options, replace, request, search};
+use crate::support::{Memory, file, info, items, options, replace, request, search};
 
 /// A part of the index, and the cursor from which it continues.
 #[derive(Clone)]
@@ -65,7 +66,7 @@ struct Gathering<'a> {
     set: &'a ShardSet,
     whole: &'a SearchRequest,
     share: usize,
-    gather: Gather,
+    gather: Gatherer,
     sources: Vec<Source>,
     streams: Vec<Part>,
     taken: Vec<String>,
@@ -131,7 +132,7 @@ fn all_pages(
     parts: &[Vec<u32>],
     whole: &SearchRequest,
     random: &mut Random,
-) -> (Vec<String>, Vec<SearchResponse>, usize) {
+) -> (Vec<String>, Vec<SearchOutcome>, usize) {
     let (mut results, mut responses, mut broken, mut repeats) = Default::default();
     let sources = parts.iter().map(|shards| Source::new(shards.clone(), None, random));
     let mut sources: Vec<Source> = sources.collect();
@@ -143,7 +144,10 @@ fn all_pages(
             set,
             whole,
             share: parts.len(),
-            gather: Gather::new(&begin, page_of(whole).unwrap()),
+            gather: Gatherer::new(
+                &begin,
+                results_per_page(whole, &new_query(&whole.query)).unwrap(),
+            ),
             sources: Vec::new(),
             streams: Vec::new(),
             taken: Vec::new(),
@@ -183,8 +187,9 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) -> usize {
     assert_eq!(paged, results, "{place}, pages of {page_size}");
     for response in &responses {
         // Alerts quote the query, which differs from that of the expected response.
-        let alerts = summarize(response).alerts;
-        assert_eq!(summarize(response), Summary { alerts, ..summarize(&wanted) }, "{place}");
+        let (found, mut expected) = (summarize(response), summarize(&wanted));
+        expected.alerts.clone_from(&found.alerts);
+        assert_eq!(found, expected, "{place}");
     }
     broken += more;
     // Non-exhaustive searches may order their pages differently, but return each result exactly once.
@@ -258,7 +263,7 @@ fn a_replacement_at_another_commit_is_reported() {
     let shard = before.number_of(repository.id);
     let whole = SearchRequest { facets: true, ..request("word") };
     for taken in 0..3 {
-        let mut gather = Gather::new(&[Place::default()], 10);
+        let mut gather = Gatherer::new(&[Place::default()], 10);
         let ask = |set| part(set, &SearchRequest { shards: Some(vec![shard]), ..whole.clone() });
         let first = ask(&before);
         gather.begin(0, first.pinned);
@@ -284,12 +289,8 @@ fn a_replacement_at_another_commit_is_reported() {
         assert!(found.is_superset(&wanted), "none is missed");
         let response = gather.finish(Duration::ZERO).response;
         assert_eq!(response.counts.documents.value, 3, "as the copy counts");
-        let stale =
-            response.skipped.iter().find(|skipped| skipped.reason == SkipReason::IndexStale);
-        assert_eq!(
-            stale.map(|stale| stale.items.clone()),
-            (taken > 0).then(|| vec![format!("shard {shard}")])
-        );
+        let stale = response.skipped.iter().find(|skipped| skipped.reason == GapReason::IndexStale);
+        assert_eq!(stale.map(items), (taken > 0).then(|| vec![format!("shard {shard}")]));
         assert_eq!(response.complete, taken == 0);
     }
 }

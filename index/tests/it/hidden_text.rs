@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use aeterna_index::search::{SearchRequest, SearchResponse, Visible};
+use aeterna_index::search::{SearchOutcome, SearchRequest, Visible};
 use aeterna_index::{NoProgress, RepositoryId, ShardSet};
 
 use crate::support::{Memory, file, info, options, path, replace, repository_id, request, settle};
@@ -40,7 +40,7 @@ fn indexed(hidden: &str) -> (tempfile::TempDir, ShardSet) {
 }
 
 /// Formats a response without its times.
-fn describe(answer: &SearchResponse) -> String {
+fn describe(answer: &SearchOutcome) -> String {
     let paths: Vec<String> = answer.results.iter().map(path).collect();
     let explain = answer.explain.as_ref().unwrap();
     let looked_at = (explain.candidates, explain.verified);
@@ -60,7 +60,7 @@ fn hidden_text_does_not_affect_a_response() {
                 page_size: 1,
                 ..request(query)
             };
-            describe(&set.search(&request).unwrap())
+            describe(&set.find(&request).unwrap())
         };
         QUERIES.map(search)
     };

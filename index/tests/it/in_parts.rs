@@ -5,11 +5,12 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use aeterna_index::search::{
-    Ending, Gather, Match, Output, Place, Ranked, SearchRequest, SearchResponse, SkipReason, Step,
+    Finding, GapReason, Gatherer, Place, Ranked, SearchOutcome, SearchRequest, SourceEnd, Step,
 };
 use aeterna_index::{NoProgress, Part, RepositoryInfo, ShardSet};
 
-use crate::support::{Memory, all, file, info, options, replace, repository_id, request};
+use crate::released_results::{Receiver, search_into};
+use crate::support::{Memory, all, file, info, items, options, replace, repository_id, request};
 
 const SHARDS: u32 = 16;
 const FILES: usize = 40;
@@ -68,7 +69,7 @@ fn with_small(folder: &std::path::Path, source: &Memory) -> ShardSet {
 }
 
 /// Formats a result without the properties that depend on its part.
-fn shown(found: &Match) -> String {
+fn shown(found: &Finding) -> String {
     let mut found = found.clone();
     let repository = &found.repository;
     let repository =
@@ -84,8 +85,8 @@ struct Kept {
     in_parts: Mutex<Vec<Ranked>>,
 }
 
-impl Output for Kept {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
+impl Receiver for Kept {
+    fn write(&self, found: Finding, into: &mut Vec<u8>) {
         into.extend_from_slice(shown(&found).as_bytes());
     }
 
@@ -100,13 +101,13 @@ impl Output for Kept {
     }
 }
 
-fn gathered(set: &ShardSet, query: &str) -> (Vec<Ranked>, SearchResponse) {
-    let mut gather = Gather::new(&[Place::default(); 2], 1_000);
+fn gathered(set: &ShardSet, query: &str) -> (Vec<Ranked>, SearchOutcome) {
+    let mut gather = Gatherer::new(&[Place::default(); 2], 1_000);
     for source in 0..2 {
         let shards = (0..SHARDS).filter(|shard| shard % 2 == source).collect();
         let request = SearchRequest { shards: Some(shards), share: 2, ..request(query) };
         let output = Kept::default();
-        let ending = Ending::from(set.search_into(&request, &output).unwrap());
+        let ending = SourceEnd::from(search_into(set, &request, &output).unwrap());
         let source = source as usize;
         gather.in_parts(source, output.in_parts.into_inner().unwrap());
         gather.push(source, output.ranked.into_inner().unwrap());
@@ -137,7 +138,7 @@ fn parts_are_found_as_one() {
     for query in QUERIES {
         let wanted = all(&whole, query);
         let found = all(&split, query);
-        let shown = |response: &SearchResponse| -> Vec<String> {
+        let shown = |response: &SearchOutcome| -> Vec<String> {
             response.results.iter().map(self::shown).collect()
         };
         assert!(!wanted.results.is_empty(), "{query}");
@@ -168,9 +169,9 @@ fn uneven_parts_are_reported() {
     let parts = parts(&set);
     let incomplete = |set: &ShardSet| {
         let (_, response) = gathered(set, "needle count:all");
-        let stale = response.skipped.iter().find(|one| one.reason == SkipReason::IndexStale);
+        let stale = response.skipped.iter().find(|one| one.reason == GapReason::UnevenParts);
         assert_eq!(response.complete, stale.is_none(), "{:?}", response.skipped);
-        stale.map(|stale| stale.items.clone())
+        stale.map(items)
     };
     let expected = Some(vec!["acme/large".to_owned()]);
     assert_eq!(incomplete(&set), None);
@@ -211,6 +212,6 @@ fn uneven_parts_are_reported_only_to_queries_that_select_their_repository() {
     for query in ["needle repo:large", "needle (repo:zoo/last OR lang:rust)"] {
         let (_, response) = gathered(&set, &format!("{query} count:all"));
         assert!(!response.complete, "{query}");
-        assert_eq!(response.skipped[0].items, ["acme/large"], "{query}");
+        assert_eq!(items(&response.skipped[0]), ["acme/large"], "{query}");
     }
 }

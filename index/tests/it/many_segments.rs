@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use aeterna_index::search::{SearchRequest, SearchResponse};
+use aeterna_index::search::{SearchOutcome, SearchRequest};
 use aeterna_index::{ShardOptions, ShardSet};
 use tempfile::TempDir;
 
@@ -38,7 +38,7 @@ fn many_segments() -> (TempDir, ShardSet) {
     (folder, set)
 }
 
-fn segments(response: &SearchResponse) -> usize {
+fn segments(response: &SearchOutcome) -> usize {
     response.explain.as_ref().unwrap().segments
 }
 

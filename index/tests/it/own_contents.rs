@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use aeterna_index::encoding::Encoding;
-use aeterna_index::search::{SearchError, SearchRequest, SkipReason, Visible};
+use aeterna_index::search::{GapReason, SearchFailure, SearchRequest, Visible};
 use aeterna_index::{
     ContentId, FileEntry, FileKind, NoProgress, OmitReason, RepositoryId, RepositoryInfo, ShardSet,
 };
@@ -254,7 +254,7 @@ fn contents_that_earlier_merges_joined_are_separated() {
     // Other contents are still found. Responses are marked incomplete until the repository is indexed again.
     let found = all(&set, "hereby");
     assert_eq!(found.results.len(), 4);
-    assert!(skips(&found, SkipReason::ShardRestoring));
+    assert!(skips(&found, GapReason::ShardRestoring));
     for number in [0, 2] {
         let Joined { info, files, .. } = &repositories[number];
         assert_eq!(set.shards()[0].revisions(info.id), None, "it is to be sent whole");
@@ -266,7 +266,7 @@ fn contents_that_earlier_merges_joined_are_separated() {
     assert_eq!(paths(&all(&set, "zorkmid")), ["f.txt"]);
     let found = all(&set, "hereby");
     assert_eq!(found.results.len(), 4);
-    assert!(!skips(&found, SkipReason::ShardRestoring));
+    assert!(!skips(&found, GapReason::ShardRestoring));
     assert_eq!(set.shards()[0].stats().segments, 1);
 }
 
@@ -279,7 +279,7 @@ fn cursors_expire_when_contents_are_separated() {
     assert!(next.is_some());
     compare(&set, &joined());
     let second = SearchRequest { cursor: next, ..first };
-    assert!(matches!(search(&set, &second), Err(SearchError::ExpiredCursor)));
+    assert!(matches!(search(&set, &second), Err(SearchFailure::ExpiredCursor)));
 }
 
 #[test]

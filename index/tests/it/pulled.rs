@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use aeterna_index::ShardSet;
-use aeterna_index::search::{Match, ParsedQuery, Search, SearchError, SearchEvent, SearchRequest};
+use aeterna_index::search::{
+    Finding, Search, SearchEvent, SearchFailure, SearchRequest, new_query,
+};
 use tempfile::TempDir;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -15,12 +17,12 @@ fn needles(count: usize) -> (TempDir, ShardSet) {
     indexed(&files.iter().map(|(path, text)| (&**path, text.as_bytes())).collect::<Vec<_>>())
 }
 
-fn write_path(found: Match, into: &mut Vec<u8>) {
+fn write_path(found: Finding, into: &mut Vec<u8>) {
     into.extend(found.path);
 }
 
 /// Returns the results up to the end of the events.
-fn pull(search: &mut Search) -> Vec<String> {
+fn pull(search: &mut SearchRun) -> Vec<String> {
     let mut results = Vec::new();
     for event in search {
         if let SearchEvent::Results(ranked) = event.unwrap() {
@@ -33,8 +35,8 @@ fn pull(search: &mut Search) -> Vec<String> {
 #[test]
 fn pulled_results_equal_those_of_a_whole_response() {
     let (_folder, set) = needles(80);
-    let whole = set.search(&request("needle")).unwrap();
-    let mut search = set.start(&request("needle"), &write_path);
+    let whole = set.find(&request("needle")).unwrap();
+    let mut search = set.run(&request("needle"), &write_path);
     let Some(Ok(SearchEvent::Pinned { cursor, .. })) = search.next() else { panic!("not pinned") };
     assert_eq!(cursor, whole.pinned);
     assert!(search.repositories().is_empty());
@@ -48,17 +50,16 @@ fn pulled_results_equal_those_of_a_whole_response() {
 #[test]
 fn a_search_ignores_the_parse_of_another_text() {
     let (_folder, set) = needles(5);
-    let parsed = ParsedQuery::new("needle count:2");
+    let parsed = new_query("needle count:2");
     let found =
-        |query: &str| pull(&mut set.start(&request(query), &write_path).with_parsed(&parsed)).len();
+        |query: &str| pull(&mut set.run(&request(query), &write_path).with_query(&parsed)).len();
     assert_eq!([found("needle count:2"), found("needle"), found("haystack")], [2, 5, 0]);
 }
 
 #[test]
 fn a_resumed_search_returns_every_result_once() {
     let (_folder, set) = needles(80);
-    let mut search =
-        set.start(&SearchRequest { first: Some(10), ..request("needle") }, &write_path);
+    let mut search = set.run(&SearchRequest { first: Some(10), ..request("needle") }, &write_path);
     let mut batches = vec![pull(&mut search)];
     while search.can_resume() {
         search.resume();
@@ -73,7 +74,7 @@ fn a_slow_caller_does_not_use_up_the_deadline() {
     let (_folder, set) = needles(10);
     let mut request = request("needle count:all");
     request.limits.deadline = Duration::from_secs(5);
-    let mut search = set.start(&request, &write_path);
+    let mut search = set.run(&request, &write_path);
     // This is the progress before the first candidate is verified.
     assert!(matches!(search.nth(1), Some(Ok(SearchEvent::Progress(at))) if at.verified == 0));
     std::thread::sleep(request.limits.deadline);
@@ -84,8 +85,8 @@ fn a_slow_caller_does_not_use_up_the_deadline() {
 #[test]
 fn an_error_is_the_last_event() {
     let (_folder, set) = needles(1);
-    let mut search = set.start(&request("/(/"), &write_path);
-    assert!(matches!(search.next(), Some(Err(SearchError::Query { .. }))));
+    let mut search = set.run(&request("/(/"), &write_path);
+    assert!(matches!(search.next(), Some(Err(SearchFailure::Query { .. }))));
     assert!(search.next().is_none());
     assert!(search.response().is_err());
 }
@@ -97,7 +98,7 @@ fn later_windows_are_small_unless_the_cursor_is_of_an_earlier_release() {
     let page = |cursor| {
         let request =
             SearchRequest { page_size: 2_100, explain: true, cursor, ..request("needle") };
-        set.search(&request).unwrap()
+        set.find(&request).unwrap()
     };
     let current = page(None);
     let earlier = page(Some(of_earlier_release(&current.pinned, "needle", set.count())));

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_index::search::{
-    Intent, Limits, Match, MatchKind, Relation, SearchError, SearchRequest, SearchResponse,
-    SkipReason, Visible, intent,
+    Finding, GapReason, Intent, Limits, MatchKind, Relation, SearchFailure, SearchOutcome,
+    SearchRequest, Visible, new_query,
 };
 use aeterna_index::{NoProgress, RepositoryUpdate, RevisionChange, ShardSet};
 use aeterna_testkit::Random;
@@ -53,15 +53,15 @@ fn question(text: &str) -> SearchRequest {
     request(&format!("patterntype:question {text}"))
 }
 
-fn ask(set: &ShardSet, text: &str) -> SearchResponse {
-    set.search(&question(text)).unwrap()
+fn ask(set: &ShardSet, text: &str) -> SearchOutcome {
+    set.find(&question(text)).unwrap()
 }
 
 fn ranked(set: &ShardSet, text: &str) -> Vec<String> {
     ask(set, text).results.iter().map(path).collect()
 }
 
-fn marked(result: &Match) -> Vec<String> {
+fn marked(result: &Finding) -> Vec<String> {
     let of_chunks = result.chunks.iter().flat_map(|chunk| {
         chunk.ranges.iter().map(|range| {
             let at = |offset: u64| (offset - chunk.start.offset) as usize;
@@ -76,14 +76,14 @@ fn marked(result: &Match) -> Vec<String> {
 fn a_file_need_not_have_every_word() {
     let (_folder, set) = library();
     let text = "how does the timer wheel track sleep deadlines exactly?";
-    assert!(set.search(&request(text)).unwrap().results.is_empty());
+    assert!(set.find(&request(text)).unwrap().results.is_empty());
     let answer = ask(&set, text);
     assert_eq!(path(&answer.results[0]), "src/time/wheel.rs");
     assert!(answer.complete && answer.alerts.is_empty());
     assert_eq!(answer.counts.documents.relation, Relation::Equal);
     assert!(!ranked(&set, text).contains(&"src/other.rs".to_owned()), "it has only stop words");
     assert_eq!(
-        texts(&set.search(&request(&format!("{text} patternType:nls"))).unwrap()),
+        texts(&set.find(&request(&format!("{text} patternType:nls"))).unwrap()),
         texts(&answer)
     );
 }
@@ -117,7 +117,7 @@ fn the_passage_is_the_definition_with_its_comment() {
     assert_eq!(chunk.symbols[0].name, "insert_deadline");
 
     let wider = SearchRequest { context_lines: 2, ..question("sleeping tasks") };
-    assert_eq!(set.search(&wider).unwrap().results[0].chunks[0].start.line, 6);
+    assert_eq!(set.find(&wider).unwrap().results[0].chunks[0].start.line, 6);
 }
 
 #[test]
@@ -201,7 +201,7 @@ fn qualifiers_filter() {
         found.sort();
         assert_eq!(found, expected, "{qualifiers}");
     }
-    let refused = set.search(&question("timer wheel type:issue")).unwrap_err();
+    let refused = set.find(&question("timer wheel type:issue")).unwrap_err();
     assert!(refused.to_string().contains("`type:issue` does not apply"), "{refused}");
 }
 
@@ -219,8 +219,8 @@ fn revisions_are_searched_and_missing_text_is_reported() {
     assert_eq!(ranked(&set, "eviction rev:main"), ["old.rs"]);
     assert_eq!(ranked(&set, "eviction rev:dev"), ["new.rs"]);
     assert!(ask(&set, "eviction rev:main").complete);
-    assert!(skips(&ask(&set, "eviction rev:dev"), SkipReason::FileNotIndexed));
-    assert!(skips(&ask(&set, "eviction rev:none"), SkipReason::RevisionNotIndexed));
+    assert!(skips(&ask(&set, "eviction rev:dev"), GapReason::FileNotIndexed));
+    assert!(skips(&ask(&set, "eviction rev:none"), GapReason::RevisionNotIndexed));
 }
 
 #[test]
@@ -229,8 +229,8 @@ fn limits_make_an_answer_incomplete() {
     let usual = question("timer wheel");
     let late = Limits { deadline: Duration::ZERO, ..usual.limits.clone() };
     let small = Limits { bytes: 1, ..usual.limits.clone() };
-    for (limits, reason) in [(late, SkipReason::ShardTimeout), (small, SkipReason::MatchLimit)] {
-        let answer = set.search(&SearchRequest { limits, ..usual.clone() }).unwrap();
+    for (limits, reason) in [(late, GapReason::ShardTimeout), (small, GapReason::MatchLimit)] {
+        let answer = set.find(&SearchRequest { limits, ..usual.clone() }).unwrap();
         assert!(!answer.complete && skips(&answer, reason), "{answer:?}");
     }
 }
@@ -262,8 +262,7 @@ fn hidden_repositories_change_neither_results_nor_scores() {
         let visible = Visible::Only(Arc::new([1, 3].map(repository_id).into()));
         ["how are zombie cache entries evicted", "io flush"].map(|text| {
             let request = question(&format!("{text} count:all"));
-            let answer =
-                set.search(&SearchRequest { visible: visible.clone(), ..request }).unwrap();
+            let answer = set.find(&SearchRequest { visible: visible.clone(), ..request }).unwrap();
             assert!(!answer.results.is_empty());
             let results = answer.results.iter().map(|result| (path(result), result.score));
             (results.collect::<Vec<_>>(), answer.counts)
@@ -286,7 +285,7 @@ fn pages_have_each_result_once_and_a_cut_list_has_a_lower_bound() {
     let mut request = SearchRequest { page_size: 70, ..question("evicting cache entries") };
     let mut paged = Vec::new();
     loop {
-        let page = set.search(&request).unwrap();
+        let page = set.find(&request).unwrap();
         paged.extend(texts(&page));
         request.cursor = page.next;
         if request.cursor.is_none() {
@@ -309,7 +308,7 @@ fn answers_of_several_nodes_are_merged_by_score() {
     let (results, _) = all_pages(&set, &[vec![0], vec![1], vec![2]], &request, &mut Random::new(1));
     assert!(results[0].contains("a/best"), "{}", results[0]);
     assert_eq!(results.iter().collect::<HashSet<_>>().len(), results.len());
-    let alone = set.search(&SearchRequest { page_size: 100, ..request }).unwrap();
+    let alone = set.find(&SearchRequest { page_size: 100, ..request }).unwrap();
     assert_eq!(results.len(), alone.results.len());
 }
 
@@ -352,7 +351,9 @@ fn intents() {
             ],
         ),
     ] {
-        queries.iter().for_each(|query| assert_eq!(intent(query), expected, "{query}"));
+        queries
+            .iter()
+            .for_each(|query| assert_eq!(Intent::from(&new_query(*query)), expected, "{query}"));
     }
 }
 
@@ -360,10 +361,10 @@ fn intents() {
 fn exact_is_the_default_reading() {
     let (_folder, set) = library();
     for query in ["timer wheel", "slot_of(when", "deadline -lang:go"] {
-        let expected = texts(&set.search(&request(query)).unwrap());
+        let expected = texts(&set.find(&request(query)).unwrap());
         assert!(!expected.is_empty());
         for query in [format!("patterntype:exact {query}"), format!("{query} patterntype:exact")] {
-            assert_eq!(texts(&set.search(&request(&query)).unwrap()), expected, "{query}");
+            assert_eq!(texts(&set.find(&request(&query)).unwrap()), expected, "{query}");
         }
     }
 }
@@ -402,12 +403,12 @@ fn any_text_is_a_question() {
         "langauge:go",
     ]);
     proptest!(|(words in prop::collection::vec(word, 0..12), at in 0..12usize)| {
-        prop_assert!(set.search(&question(&words.concat())).is_ok());
+        prop_assert!(set.find(&question(&words.concat())).is_ok());
         let mut words = words;
         words.insert(at.min(words.len()), "path:src");
-        intent(&words.concat());
-        let answer = set.search(&question(&words.concat()));
-        let is_answered = matches!(answer, Ok(_) | Err(SearchError::Query { .. }));
+        let _ = Intent::from(&new_query(words.concat()));
+        let answer = set.find(&question(&words.concat()));
+        let is_answered = matches!(answer, Ok(_) | Err(SearchFailure::Query { .. }));
         prop_assert!(is_answered);
     });
 }

@@ -5,20 +5,23 @@ use std::path::Path;
 use std::sync::Mutex;
 
 use aeterna_index::search::{
-    Match, Output, RankKey, Ranked, Relation, SearchError, SearchRequest, SearchResponse,
-    SkipReason, cursor_at, place_of,
+    Finding, GapReason, RankKey, Ranked, Relation, SearchFailure, SearchOutcome, SearchRequest,
+    cursor_at, place_of,
 };
 use aeterna_index::{NoProgress, ShardSet};
 use aeterna_testkit::Random;
 
-use crate::support::{Memory, file, info, open, options, replace, request, search, settle, skips};
+use crate::released_results::{Receiver, search_into};
+use crate::support::{
+    Memory, file, info, items, open, options, replace, request, search, settle, skips,
+};
 
 /// Collects sent results as text: repository, path and, for a definition, its name.
 #[derive(Default)]
 struct Collected(Mutex<Vec<Ranked>>);
 
-impl Output for Collected {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
+impl Receiver for Collected {
+    fn write(&self, found: Finding, into: &mut Vec<u8>) {
         into.extend_from_slice(found.repository.name.as_bytes());
         into.extend_from_slice(b" ");
         into.extend_from_slice(&found.path);
@@ -32,9 +35,9 @@ impl Output for Collected {
     }
 }
 
-fn ranked(set: &ShardSet, request: &SearchRequest) -> (Vec<Ranked>, SearchResponse) {
+fn ranked(set: &ShardSet, request: &SearchRequest) -> (Vec<Ranked>, SearchOutcome) {
     let output = Collected::default();
-    let response = set.search_into(request, &output).unwrap();
+    let response = search_into(set, request, &output).unwrap();
     (output.0.into_inner().unwrap(), response)
 }
 
@@ -226,11 +229,11 @@ fn some_shards_are_searched() {
     set.close_shard(0);
     let (found, response) = ranked(&set, &of_shards(&[0, 1, 9], "word count:all"));
     assert_eq!(texts(&found), second);
-    assert!(!response.complete && skips(&response, SkipReason::ShardUnavailable));
-    assert_eq!(response.skipped[0].items, ["shard 0", "shard 9"]);
+    assert!(!response.complete && skips(&response, GapReason::ShardUnavailable));
+    assert_eq!(items(&response.skipped[0]), ["shard 0", "shard 9"]);
     assert_eq!(response.counts.documents.relation, Relation::GreaterOrEqual);
     let refusing = SearchRequest { require_complete: true, ..of_shards(&[0, 1], "word") };
-    assert!(matches!(search(&set, &refusing), Err(SearchError::Incomplete(_))));
+    assert!(matches!(search(&set, &refusing), Err(SearchFailure::Incomplete(_))));
     assert!(ranked(&set, &all_of("word")).1.complete, "nobody asked for the other");
 }
 
@@ -255,10 +258,10 @@ fn a_cursor_requires_its_shards() {
     );
     for shards in [&[1][..], &[0], &[]] {
         let expired = resume(&of_both, Some(shards));
-        assert!(matches!(expired, Err(SearchError::ExpiredCursor)), "{shards:?}: {expired:?}");
+        assert!(matches!(expired, Err(SearchFailure::ExpiredCursor)), "{shards:?}: {expired:?}");
     }
     set.close_shard(0);
-    assert!(matches!(resume(&of_both, None), Err(SearchError::ExpiredCursor)));
+    assert!(matches!(resume(&of_both, None), Err(SearchFailure::ExpiredCursor)));
     assert!(resume(&of_one, None).is_ok());
     set.open_shard(0).unwrap();
     assert_eq!(rest(&set, &first, of_both), whole, "it is back as it was");
@@ -300,5 +303,5 @@ fn options_of_another_set_make_another_cursor() {
     let other = tempfile::tempdir().unwrap();
     let more = ShardSet::open(other.path(), 3, options()).unwrap();
     let refused = search(&more, &SearchRequest { cursor: next, ..request("word") });
-    assert!(matches!(refused, Err(SearchError::BadCursor)), "{refused:?}");
+    assert!(matches!(refused, Err(SearchFailure::BadCursor)), "{refused:?}");
 }

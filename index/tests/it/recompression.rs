@@ -8,7 +8,7 @@ use crate::support::{Memory, all, file, files_of, info, many_files, options, rep
 /// Describes the results of several searches, and their numbers of candidates.
 fn answers(set: &ShardSet) -> Vec<String> {
     let answer = |query: &str| {
-        let response = set.search(&SearchRequest { explain: true, ..request(query) }).unwrap();
+        let response = set.find(&SearchRequest { explain: true, ..request(query) }).unwrap();
         assert!(response.complete && !response.results.is_empty(), "{query}");
         format!("{:?} {}", response.results, response.explain.unwrap().candidates)
     };

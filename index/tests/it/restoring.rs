@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use aeterna_index::search::{
-    Match, Relation, SearchError, SearchEvent, SearchRequest, SearchResponse, SkipReason,
+    Finding, GapReason, Relation, SearchEvent, SearchFailure, SearchOutcome, SearchRequest,
 };
 use aeterna_index::{
     CommitKey, CommitNode, CommitUpdate, FileDiff, FileStatus, HistoryUpdate, IndexError,
@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 use crate::bucket::{Bucket, Health, Restoring};
 use crate::support::{
-    Memory, file, id_of, index, info, open, paths, replace, repository_id, request, settle,
+    Memory, file, id_of, index, info, items, open, paths, replace, repository_id, request, settle,
 };
 
 const AUTHOR: &str = "Ada <old@example.org>";
@@ -122,18 +122,18 @@ fn half_restored(whole: &ShardSet) -> (Bucket, Restoring) {
     (bucket, copy)
 }
 
-fn described(response: &SearchResponse) -> String {
-    let SearchResponse { results, counts, complete, skipped, facets, next, .. } = response;
+fn described(response: &SearchOutcome) -> String {
+    let SearchOutcome { results, counts, complete, skipped, facets, next, .. } = response;
     format!("{complete} {skipped:?} {counts:?} {facets:?} {next:?} {results:?}")
 }
 
 fn answer(set: &ShardSet, query: &str) -> String {
-    described(&set.search(&request(query)).unwrap())
+    described(&set.find(&request(query)).unwrap())
 }
 
-fn lacks_shard_0(response: &SearchResponse) -> bool {
+fn lacks_shard_0(response: &SearchOutcome) -> bool {
     let mut skipped = response.skipped.iter();
-    skipped.any(|one| one.reason == SkipReason::ShardRestoring && one.items == ["shard 0"])
+    skipped.any(|one| one.reason == GapReason::ShardRestoring && items(one) == ["shard 0"])
         && !response.complete
         && response.counts.documents.relation == Relation::GreaterOrEqual
 }
@@ -143,14 +143,14 @@ fn every_kind_of_search_gives_the_answer_of_the_whole_shard_even_after_a_failure
     let (_folder, whole) = prepared(200);
     let mut failures = 0;
     for query in QUERIES {
-        let wanted = whole.search(&request(query)).unwrap();
+        let wanted = whole.find(&request(query)).unwrap();
         assert!(!wanted.results.is_empty() || query.contains("00000"), "{query}");
         let wanted = described(&wanted);
         assert_eq!(answer(&Bucket::restoring(&whole).1, query), wanted, "{query}");
 
         let (bucket, copy) = half_restored(&whole);
         bucket.set(Health::Failing);
-        let response = copy.search(&request(query)).unwrap();
+        let response = copy.find(&request(query)).unwrap();
         assert!(lacks_shard_0(&response) || described(&response) == wanted, "{query}");
         failures += usize::from(lacks_shard_0(&response));
         bucket.set(Health::Working);
@@ -171,7 +171,7 @@ fn a_rare_word_needs_a_small_share_and_the_restored_shard_keeps_cursors() {
     let shard = bucket.open(&copy, 0).unwrap();
     assert!(bucket.rounds() <= 8, "opening takes {} rounds", bucket.rounds());
     bucket.install(&copy, 1);
-    assert_eq!(paths(&copy.search(&request("device_77_probe")).unwrap()), ["77.c"]);
+    assert_eq!(paths(&copy.find(&request("device_77_probe")).unwrap()), ["77.c"]);
     let (fetched, stored) = (bucket.fetched(), bucket.stored());
     assert!(fetched < stored / 5, "{fetched} of {stored} bytes");
 
@@ -181,12 +181,12 @@ fn a_rare_word_needs_a_small_share_and_the_restored_shard_keeps_cursors() {
     let refused = shard.apply(&update, &Memory::default(), &NoProgress);
     assert!(matches!(refused, Err(IndexError::Closed { shard: 0 })), "{refused:?}");
 
-    let cursor = copy.search(&request("needle")).unwrap().next;
+    let cursor = copy.find(&request("needle")).unwrap().next;
     assert!(cursor.is_some());
     bucket.install(&copy, 0);
     assert!(!copy.shard(0).unwrap().is_restoring());
     let second = SearchRequest { cursor, ..request("needle") };
-    let [restored, wanted] = [&*copy, &whole].map(|set| described(&set.search(&second).unwrap()));
+    let [restored, wanted] = [&*copy, &whole].map(|set| described(&set.find(&second).unwrap()));
     assert_eq!(restored, wanted);
 }
 
@@ -196,7 +196,7 @@ fn a_broken_bucket_leaves_the_results_of_other_shards() {
     for health in [Health::Failing, Health::Stalled, Health::Corrupting] {
         let (bucket, copy) = half_restored(&whole);
         bucket.set(health);
-        let response = copy.search(&request("needle timeout:3s")).unwrap();
+        let response = copy.find(&request("needle timeout:3s")).unwrap();
         assert!(lacks_shard_0(&response), "{health:?}: {:?}", response.skipped);
         assert_eq!(paths(&response), ["small.txt"], "{health:?}");
         assert!(copy.shard(0).unwrap().take_damage().is_empty(), "{health:?}");
@@ -205,13 +205,13 @@ fn a_broken_bucket_leaves_the_results_of_other_shards() {
 
     let (bucket, copy) = half_restored(&whole);
     bucket.set(Health::Failing);
-    let refused = copy.search(&SearchRequest { require_complete: true, ..request("needle") });
-    assert!(matches!(refused, Err(SearchError::Incomplete(_))), "{refused:?}");
+    let refused = copy.find(&SearchRequest { require_complete: true, ..request("needle") });
+    assert!(matches!(refused, Err(SearchFailure::Incomplete(_))), "{refused:?}");
 
     // A search that has sent results cannot start again.
     bucket.set(Health::Working);
-    let write = |found: Match, into: &mut Vec<u8>| into.extend(found.path);
-    let mut search = copy.start(&SearchRequest { first: Some(1), ..request("hay") }, &write);
+    let write = |found: Finding, into: &mut Vec<u8>| into.extend(found.path);
+    let mut search = copy.run(&SearchRequest { first: Some(1), ..request("hay") }, &write);
     assert!(search.any(|event| matches!(event, Ok(SearchEvent::Results(_)))));
     bucket.set(Health::Failing);
     let mut response = search.response().unwrap();
@@ -231,17 +231,17 @@ fn searches_that_wait_for_the_bucket_let_others_work_and_can_be_cancelled() {
     let waiting = request("needle");
     thread::scope(|scope| {
         // There are two processors.
-        let searches: Vec<_> = (0..3).map(|_| scope.spawn(|| copy.search(&waiting))).collect();
+        let searches: Vec<_> = (0..3).map(|_| scope.spawn(|| copy.find(&waiting))).collect();
         let until = Instant::now() + Duration::from_secs(60);
         while bucket.stalls() < 12 {
             assert!(Instant::now() < until, "no search waits");
             thread::sleep(Duration::from_millis(5));
         }
-        let other = copy.search(&SearchRequest { shards: Some(vec![1]), ..request("needle") });
+        let other = copy.find(&SearchRequest { shards: Some(vec![1]), ..request("needle") });
         assert!(other.unwrap().complete);
         waiting.cancel.cancel();
         for search in searches {
-            assert!(matches!(search.join().unwrap(), Err(SearchError::Cancelled)));
+            assert!(matches!(search.join().unwrap(), Err(SearchFailure::Cancelled)));
         }
     });
 }

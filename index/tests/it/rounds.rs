@@ -89,7 +89,7 @@ fn cost(whole: &ShardSet, request: &SearchRequest) -> (usize, usize) {
     let (bucket, copy) = Bucket::restoring(whole);
     bucket.forget();
     let before = (bucket.rounds(), bucket.fetched());
-    let (found, expected) = (copy.search(request).unwrap(), whole.search(request).unwrap());
+    let (found, expected) = (copy.find(request).unwrap(), whole.find(request).unwrap());
     assert_eq!(format!("{:?}", found.results), format!("{:?}", expected.results));
     let is_blind = matches!(&request.visible, Visible::Only(ids) if ids.is_empty());
     assert_eq!(found.results.is_empty(), is_blind, "{}", request.query);

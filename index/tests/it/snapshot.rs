@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use aeterna_index::search::{SearchError, SearchRequest, SearchResponse};
+use aeterna_index::search::{SearchFailure, SearchOutcome, SearchRequest};
 use aeterna_index::{NoProgress, RepositoryInfo, RepositoryUpdate, RevisionChange, ShardSet};
 
 use crate::support::{Memory, all, file, index, info, open, path, replace, request, search};
@@ -23,13 +23,13 @@ fn branch(source: &Memory, update: u64) -> Branch {
 }
 
 /// Returns the number in a result's file.
-fn number_in(result: &aeterna_index::search::Match) -> u64 {
+fn number_in(result: &aeterna_index::search::Finding) -> u64 {
     let text = String::from_utf8_lossy(&result.chunks[0].content).into_owned();
     text.trim().parse().unwrap()
 }
 
 /// Checks that a response shows exactly one update.
-fn check_whole(response: &SearchResponse) -> Option<u64> {
+fn check_whole(response: &SearchOutcome) -> Option<u64> {
     let numbers: Vec<u64> = response.results.iter().map(number_in).collect();
     let first = *numbers.first()?;
     assert_eq!(numbers, vec![first; TOGETHER], "files of several updates, or not all of one");
@@ -96,7 +96,7 @@ fn searches_see_whole_updates_only() {
 }
 
 /// Indexes ten files with one word, and returns the first page of three.
-fn paged(set: &ShardSet, source: &Memory) -> (RepositoryInfo, SearchResponse) {
+fn paged(set: &ShardSet, source: &Memory) -> (RepositoryInfo, SearchOutcome) {
     let repository = info(1, "a/b");
     let names: Vec<String> = (0..10).map(|number| format!("file{number}")).collect();
     let files: Vec<(&str, &[u8])> = names.iter().map(|name| (&name[..], &b"word\n"[..])).collect();
@@ -110,7 +110,7 @@ fn page(
     set: &ShardSet,
     query: &str,
     cursor: Option<String>,
-) -> Result<SearchResponse, SearchError> {
+) -> Result<SearchOutcome, SearchFailure> {
     search(set, &SearchRequest { page_size: 3, cursor, ..request(query) })
 }
 
@@ -146,11 +146,11 @@ fn a_cursor_expires_when_its_state_is_gone() {
         set.shard_of(repository.id).unwrap().apply(&update, &source, &NoProgress).unwrap();
     }
     let expired = page(&set, "word", next.clone());
-    assert!(matches!(expired, Err(SearchError::ExpiredCursor)), "{expired:?}");
+    assert!(matches!(expired, Err(SearchFailure::ExpiredCursor)), "{expired:?}");
     drop(set);
     set = open(folder.path());
     let expired = page(&set, "word", next);
-    assert!(matches!(expired, Err(SearchError::ExpiredCursor)), "{expired:?}");
+    assert!(matches!(expired, Err(SearchFailure::ExpiredCursor)), "{expired:?}");
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn a_cursor_outlives_a_restart_when_nothing_changed() {
     let folder = tempfile::tempdir().unwrap();
     let (mut set, source) = (open(folder.path()), Memory::default());
     let (_, first) = paged(&set, &source);
-    let paths = |response: &SearchResponse| response.results.iter().map(path).collect::<Vec<_>>();
+    let paths = |response: &SearchOutcome| response.results.iter().map(path).collect::<Vec<_>>();
     assert_eq!(paths(&first), ["file0", "file1", "file2"]);
     drop(set);
     set = open(folder.path());
@@ -177,15 +177,15 @@ fn cursors_of_other_queries_and_garbage_are_refused() {
     let nothing_like_it = ["", "garbage", "ééé", "00", &next[2..], &altered, &long];
     for cursor in nothing_like_it {
         let refused = page(&set, "word", Some(cursor.to_owned()));
-        assert!(matches!(refused, Err(SearchError::BadCursor)), "{cursor:.40}: {refused:?}");
+        assert!(matches!(refused, Err(SearchFailure::BadCursor)), "{cursor:.40}: {refused:?}");
     }
     let refused = page(&set, "other", Some(next.clone()));
-    assert!(matches!(refused, Err(SearchError::BadCursor)), "{refused:?}");
+    assert!(matches!(refused, Err(SearchFailure::BadCursor)), "{refused:?}");
     let (other_folder, source) = (tempfile::tempdir().unwrap(), Memory::default());
     let more_shards = ShardSet::open(other_folder.path(), 3, Default::default()).unwrap();
     paged(&more_shards, &source);
     let refused = page(&more_shards, "word", Some(next));
-    assert!(matches!(refused, Err(SearchError::BadCursor)), "{refused:?}");
+    assert!(matches!(refused, Err(SearchFailure::BadCursor)), "{refused:?}");
 }
 
 #[test]
@@ -207,7 +207,7 @@ fn a_cursor_expires_if_its_caller_sees_other_repositories_of_its_state() {
     }
     for seen in [&[2][..], &[1, 3], &[1, 2, 3]] {
         let expired = page(seen, next.clone());
-        assert!(matches!(expired, Err(SearchError::ExpiredCursor)), "{seen:?}: {expired:?}");
+        assert!(matches!(expired, Err(SearchFailure::ExpiredCursor)), "{seen:?}: {expired:?}");
     }
 }
 

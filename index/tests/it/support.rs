@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::io::Write;
-use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
 
 use aeterna_index::search::{
-    Limits, Match, Output, Ranked, SearchError, SearchRequest, SearchResponse, SkipReason, Visible,
+    Finding, Gap, GapReason, Limits, SearchEvent, SearchFailure, SearchOutcome, SearchRequest,
+    Visible,
 };
 use aeterna_index::{
     ContentId, ContentReader, ContentSource, FileEntry, FileKind, Maintenance, NoProgress,
@@ -186,51 +186,47 @@ pub fn request(query: &str) -> SearchRequest {
     SearchRequest { limits, ..SearchRequest::new(query, Visible::All) }
 }
 
-pub fn all(set: &ShardSet, query: &str) -> SearchResponse {
+pub fn all(set: &ShardSet, query: &str) -> SearchOutcome {
     search(set, &request(&format!("{query} count:all"))).unwrap()
 }
 
-pub fn search(set: &ShardSet, request: &SearchRequest) -> Result<SearchResponse, SearchError> {
-    set.search(request)
-}
-
-#[derive(Default)]
-struct Sent(Mutex<Vec<Vec<u8>>>);
-
-impl Output for Sent {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
-        write!(into, "{found:?}").unwrap();
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        self.0.lock().unwrap().extend(ranked.into_iter().flat_map(|ranked| ranked.results));
-        ControlFlow::Continue(())
-    }
+pub fn search(set: &ShardSet, request: &SearchRequest) -> Result<SearchOutcome, SearchFailure> {
+    set.find(request)
 }
 
 /// Returns the results that a search with this limit on held bytes sends, in their `Debug` form.
 pub fn sent(set: &ShardSet, request: &SearchRequest, held_bytes: usize) -> Vec<String> {
     let limits = Limits { held_bytes, ..request.limits.clone() };
-    let output = Sent::default();
     let request = SearchRequest { limits, ..request.clone() };
-    let response = set.search_into(&request, &output).unwrap();
+    let write = |found: Finding, into: &mut Vec<u8>| write!(into, "{found:?}").unwrap();
+    let (mut search, mut sent) = (set.run(&request, &write), Vec::new());
+    for event in &mut search {
+        if let SearchEvent::Results(ranked) = event.unwrap() {
+            sent.extend(ranked.into_iter().flat_map(|ranked| ranked.results));
+        }
+    }
+    let response = search.response().unwrap();
     assert!(response.results.is_empty(), "{}: sent, and given back too", request.query);
-    let sent = output.0.into_inner().unwrap();
     sent.into_iter().map(|result| String::from_utf8(result).unwrap()).collect()
 }
 
-pub fn paths(response: &SearchResponse) -> Vec<String> {
+pub fn paths(response: &SearchOutcome) -> Vec<String> {
     let mut paths: Vec<String> = response.results.iter().map(path).collect();
     paths.sort();
     paths
 }
 
-pub fn path(result: &Match) -> String {
+pub fn path(result: &Finding) -> String {
     String::from_utf8_lossy(&result.path).into_owned()
 }
 
-pub fn skips(response: &SearchResponse, reason: SkipReason) -> bool {
+pub fn skips(response: &SearchOutcome, reason: GapReason) -> bool {
     response.skipped.iter().any(|skipped| skipped.reason == reason)
+}
+
+/// Returns the items of a gap as the API lists them.
+pub fn items(gap: &Gap) -> Vec<String> {
+    gap.items.iter().map(ToString::to_string).collect()
 }
 
 pub fn files_of(folder: &Path) -> BTreeMap<String, Vec<u8>> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aeterna_index::search::{EVERY_ACCOUNT, SearchRequest, Visible, of_each_kind};
+use aeterna_index::search::{EVERY_ACCOUNT, SearchRequest, Visible, new_query};
 use aeterna_index::{
     NoProgress, RepositoryId, RepositoryUpdate, RevisionChange, ShardSet, Ticket, TicketKind,
 };
@@ -65,8 +65,8 @@ fn numbers(set: &ShardSet, query: &str) -> Vec<u64> {
     found
 }
 
-fn number(found: &aeterna_index::search::Match) -> u64 {
-    Ticket::of_path(&found.path).unwrap().number.unwrap()
+fn number(found: &aeterna_index::search::Finding) -> u64 {
+    found.ticket.as_ref().unwrap().number.unwrap()
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn recent_tickets_come_first() {
         (ticket, format!("panic {number} {}", "word ".repeat(200)))
     });
     let (_folder, set) = indexed(&tickets.collect::<Vec<_>>(), &[]);
-    let found = set.search(&request("type:issue panic")).unwrap();
+    let found = set.find(&request("type:issue panic")).unwrap();
     assert!(!found.results.is_empty());
     for one in &found.results {
         assert!(number(one) > 2000, "{}", number(one));
@@ -120,8 +120,8 @@ fn recent_tickets_come_first() {
 #[test]
 fn type_any_expands_to_the_kinds_that_support_its_qualifiers() {
     let kinds = |query: &str| -> Vec<String> {
-        let each = of_each_kind(query).ok().unwrap_or_else(|| panic!("{query}"));
-        each.queries.into_iter().map(|(_, query)| query).collect()
+        let each = new_query(query).of_each_kind().expect(query);
+        each.iter().map(|(_, query)| query.text().to_owned()).collect()
     };
     let all = ["file", "issue", "pr", "wiki", "user", "org"];
     assert_eq!(kinds("a type:any b"), all.map(|kind| format!("a type:{kind} b")));
@@ -129,7 +129,7 @@ fn type_any_expands_to_the_kinds_that_support_its_qualifiers() {
     assert_eq!(kinds("type:any milestone:1"), ["type:issue milestone:1", "type:pr milestone:1"]);
     assert_eq!(kinds("type:any path:src"), ["type:file path:src"]);
     for refused in ["type:any path:src label:a", "type:any select:repo", "type:any /(/"] {
-        assert!(of_each_kind(refused).is_err(), "{refused}");
+        assert!(new_query(refused).of_each_kind().is_err(), "{refused}");
     }
 }
 
@@ -158,10 +158,9 @@ fn accounts_are_visible_one_by_one() {
     settle(&set);
     let found = |visible: &[RepositoryId]| -> Vec<String> {
         let visible = Visible::Only(Arc::new(visible.iter().copied().collect()));
-        let found = set.search(&SearchRequest::new("type:user here", visible)).unwrap();
+        let found = set.find(&SearchRequest::new("type:user here", visible)).unwrap();
         assert_eq!(found.counts.documents.value, found.results.len() as u64);
-        let login =
-            |found: &aeterna_index::search::Match| Ticket::of_path(&found.path).unwrap().author;
+        let login = |found: &aeterna_index::search::Finding| found.ticket.clone().unwrap().author;
         found.results.iter().map(login).collect()
     };
     assert_eq!(found(&[people, id(102)]), ["bob"]);

@@ -78,7 +78,7 @@ fn forget_symbols(shard: &Shard) {
 }
 
 fn found(set: &ShardSet) -> (usize, bool, usize) {
-    let response = set.search(&SearchRequest::new("sym:lost", Visible::All)).unwrap();
+    let response = set.find(&SearchRequest::new("sym:lost", Visible::All)).unwrap();
     (response.results.len(), response.complete, response.alerts.len())
 }
 
