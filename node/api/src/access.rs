@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use aeterna_access::audit::{AuditRecord, BrokenLog, Detail};
 use aeterna_access::token::TokenRecord;
-use aeterna_access::{Caller, Scope, SignIn};
+use aeterna_access::{Actor, Scope, SignIn};
 use aeterna_repo::catalog::{PolicySet, PolicyVersion as StoredVersion, UnreadableRecord};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -28,8 +28,8 @@ pub struct Me {
     pub sign_in: String,
 }
 
-impl From<&Caller> for Me {
-    fn from(caller: &Caller) -> Self {
+impl From<&Actor> for Me {
+    fn from(caller: &Actor) -> Self {
         let sign_in = match caller.sign_in {
             SignIn::Local => "local",
             SignIn::Node => "node",

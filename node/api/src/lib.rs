@@ -6,7 +6,7 @@
 //! - Other groups of routes have a module each, such as [`repos`] and [`alerts`].
 //!
 //! A handler parses its parameters into one of these types, converts the answer of the engine or the catalog into
-//! another, and serialises it. Search results are too many for that: [`result::write_result`] writes their JSON
+//! another, and serialises it. Search results are too many for that: [`result::write_finding`] writes their JSON
 //! directly.
 //!
 //! # Example
@@ -32,10 +32,12 @@ pub mod changes;
 pub mod cluster;
 pub mod cluster_events;
 pub mod commits;
+mod compat;
 pub mod connections;
 pub mod counts;
 pub mod credentials;
 mod decoded;
+mod gaps;
 pub mod history;
 pub mod limits;
 pub mod lines;

@@ -1,13 +1,14 @@
 //! The choice between an exact search and a question.
 
-use aeterna_index::search::{Intent, intent};
+use aeterna_index::search::Intent;
+use aeterna_query::Query;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::search::SearchResult;
+#[allow(deprecated)]
+pub use crate::compat::QUESTION_PREFIX;
 
-/// Prefix that turns a query into a question.
-pub const QUESTION_PREFIX: &str = "patterntype:question ";
 /// Alert code: the search for related results failed.
 pub const RELATED_FAILED: &str = "related-failed";
 /// Alert code: the related results have gaps that `skipped` does not list.
@@ -28,11 +29,11 @@ pub enum SearchMode {
 
 impl SearchMode {
     /// Returns how a query is answered in this mode.
-    pub fn intent(self, query: &str) -> Intent {
+    pub fn intent_for(self, query: &Query) -> Intent {
         if self == Self::Question {
             return Intent::Question;
         }
-        match intent(query) {
+        match Intent::from(query) {
             Intent::Either if self == Self::Exact => Intent::Exact,
             intent => intent,
         }

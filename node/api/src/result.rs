@@ -4,17 +4,18 @@
 //! The output equals the serialisation of those types.
 
 use aeterna_index::Ticket;
-use aeterna_index::search::{FoundChange, Match, MatchKind, values_of};
+use aeterna_index::search::{Finding, MatchKind};
 use aeterna_json::{
     write_bytes, write_chunks, write_list, write_number, write_string, write_symbol,
 };
-use aeterna_repo::collection::is_of_documents;
 use serde::Serialize;
 use time::OffsetDateTime;
 
 use super::changes::{Change, MatchedHunk};
 use super::search::{ForgePage, SearchResult};
 use super::{json, time_of};
+#[allow(deprecated)]
+pub use crate::compat::write_result;
 
 /// Estimated JSON sizes, for reserving memory: a result without chunks, a chunk without content, and a range.
 const RESULT_BYTES: usize = 512;
@@ -22,7 +23,7 @@ const CHUNK_BYTES: usize = 128;
 const RANGE_BYTES: usize = 112;
 
 /// Writes a result as the JSON of a [`SearchResult`].
-pub fn write_result(found: &Match, into: &mut Vec<u8>) {
+pub fn write_finding(found: &Finding, into: &mut Vec<u8>) {
     into.reserve(
         RESULT_BYTES
             + found
@@ -31,10 +32,10 @@ pub fn write_result(found: &Match, into: &mut Vec<u8>) {
                 .map(|chunk| CHUNK_BYTES + chunk.content.len() + RANGE_BYTES * chunk.ranges.len())
                 .sum::<usize>(),
     );
-    let ticket = ticket_of(found);
-    let change = FoundChange::of(found);
-    let kind = match (&ticket, found.kind) {
-        _ if change.as_ref().is_some_and(|change| change.status.is_some()) => "diff",
+    let ticket = found.ticket.as_deref();
+    let change = found.change.as_deref().filter(|_| found.values.is_none());
+    let kind = match (ticket, found.kind) {
+        _ if change.is_some_and(|change| change.status.is_some()) => "diff",
         _ if change.is_some() => "commit",
         (Some(ticket), _) => ticket.kind.as_str(),
         (None, MatchKind::Content) => "content",
@@ -45,8 +46,8 @@ pub fn write_result(found: &Match, into: &mut Vec<u8>) {
     write_string(into, "{\"type\":", kind);
     write_string(into, ",\"repository\":", &found.repository.name);
     write_string(into, ",\"repositoryId\":", &found.repository.whole().to_string());
-    match &ticket {
-        Some(ticket) => write_ticket_location(ticket, into),
+    match ticket {
+        Some(_) => write_ticket_location(found, into),
         None => write_place(found, into),
     }
     field(into, ",\"language\":", &found.language);
@@ -61,17 +62,17 @@ pub fn write_result(found: &Match, into: &mut Vec<u8>) {
         write_symbol(into, symbol);
     }
     if let Some(ticket) = ticket {
-        field(into, ",\"page\":", &ForgePage::from(ticket));
+        field(into, ",\"page\":", &ForgePage::from(ticket.clone()));
     }
-    if let Some(mut change) = change {
+    if let Some(mut change) = change.cloned() {
         let hunks = std::mem::take(&mut change.hunks).into_iter().map(MatchedHunk::from);
         let hunks: Vec<MatchedHunk> = hunks.collect();
         field(into, ",\"change\":", &Change::from(change));
         if !hunks.is_empty() {
             field(into, ",\"hunks\":", &hunks);
         }
-    } else if let Some(values) = values_of(found) {
-        field(into, ",\"values\":", &values);
+    } else if let Some(values) = &found.values {
+        field(into, ",\"values\":", values);
     } else if !found.description.is_empty() {
         write_string(into, ",\"description\":", &found.description);
     }
@@ -79,13 +80,7 @@ pub fn write_result(found: &Match, into: &mut Vec<u8>) {
     into.push(b'}');
 }
 
-/// Returns the metadata if the result is an issue, a pull request, a wiki page or an account.
-fn ticket_of(found: &Match) -> Option<Ticket> {
-    let is_one = found.kind != MatchKind::Repository && is_of_documents(&found.repository.tenant);
-    is_one.then(|| Ticket::of_path(&found.path)).flatten()
-}
-
-fn write_place(found: &Match, into: &mut Vec<u8>) {
+fn write_place(found: &Finding, into: &mut Vec<u8>) {
     write_string(into, ",\"commit\":", &found.commit);
     field(into, ",\"branches\":", &found.branches);
     write_bytes(into, ",\"path\":", ",\"pathBase64\":", &found.path);
@@ -100,13 +95,8 @@ fn write_place(found: &Match, into: &mut Vec<u8>) {
 }
 
 /// Writes the location of an issue, wiki page or account: no commit, no branches, and a synthetic path.
-fn write_ticket_location(ticket: &Ticket, into: &mut Vec<u8>) {
-    let name = match ticket.number {
-        Some(number) => number.to_string(),
-        None if ticket.kind.is_account() => ticket.author.clone(),
-        None => ticket.title.clone(),
-    };
-    let path = format!("{}/{name}", ticket.kind.branch());
+fn write_ticket_location(found: &Finding, into: &mut Vec<u8>) {
+    let path = String::from_utf8_lossy(&found.path);
     field(into, ",\"commit\":\"\",\"branches\":[],\"path\":", &path);
     into.extend_from_slice(b",\"pathRanges\":[]");
 }
@@ -198,8 +188,8 @@ mod tests {
         }
     }
 
-    fn full() -> Match {
-        let repository = RepositoryInfo {
+    fn repository() -> Arc<RepositoryInfo> {
+        Arc::new(RepositoryInfo {
             id: RepositoryId(uuid::Uuid::from_u128(7)),
             tenant: "default".to_owned(),
             name: "o/r".to_owned(),
@@ -209,47 +199,37 @@ mod tests {
             public: true,
             license: None,
             part: None,
-        };
-        Match {
-            kind: MatchKind::Symbol,
-            repository: Arc::new(repository),
-            description: String::new(),
-            commit: "c0ffee".to_owned(),
-            branches: vec!["main".to_owned(), "b\u{1}\\".to_owned()],
-            path: b"caf\xe9/\"x\n".to_vec(),
-            path_ranges: vec![(0, 3), (4, 5)],
-            content: Some(ContentId::from_bytes(&[7; 20]).unwrap()),
-            language: Some("C++"),
-            indexed_at: SystemTime::UNIX_EPOCH + Duration::from_millis(1_234_567),
-            chunks: vec![chunk("ü\t\u{2028}\n".as_bytes(), false), chunk(b"\xff", true)],
-            ranges_cut: true,
-            match_count: 5,
-            symbol: Some(symbol(Some("C"))),
-            score: 1.5,
-        }
+        })
     }
 
-    fn empty() -> Match {
-        Match {
-            kind: MatchKind::Repository,
-            description: "Plans \"x\"".to_owned(),
-            branches: Vec::new(),
-            path: Vec::new(),
-            path_ranges: Vec::new(),
-            content: None,
-            language: None,
-            chunks: Vec::new(),
-            ranges_cut: false,
-            symbol: None,
-            ..full()
-        }
+    fn full() -> Finding {
+        let mut found = Finding::new(MatchKind::Symbol, repository());
+        found.commit = "c0ffee".to_owned();
+        found.branches = vec!["main".to_owned(), "b\u{1}\\".to_owned()];
+        found.path = b"caf\xe9/\"x\n".to_vec();
+        found.path_ranges = vec![(0, 3), (4, 5)];
+        found.content = ContentId::from_bytes(&[7; 20]);
+        found.language = Some("C++");
+        found.indexed_at = SystemTime::UNIX_EPOCH + Duration::from_millis(1_234_567);
+        found.chunks = vec![chunk("ü\t\u{2028}\n".as_bytes(), false), chunk(b"\xff", true)];
+        found.ranges_cut = true;
+        found.match_count = 5;
+        found.symbol = Some(symbol(Some("C")));
+        found.score = 1.5;
+        found
+    }
+
+    fn empty() -> Finding {
+        let mut found = Finding::new(MatchKind::Repository, repository());
+        found.description = "Plans \"x\"".to_owned();
+        found
     }
 
     #[test]
     fn what_is_written_is_what_is_described() {
         for found in [full(), empty()] {
             let mut written = Vec::new();
-            write_result(&found, &mut written);
+            write_finding(&found, &mut written);
             let read: SearchResult = serde_json::from_slice(&written).unwrap();
             let again = serde_json::to_vec(&read).unwrap();
             assert_eq!(String::from_utf8(written).unwrap(), String::from_utf8(again).unwrap());

@@ -414,11 +414,11 @@ pub struct Step {
 }
 
 impl SearchAnswer {
-    /// Converts the engine's response, without the results, which [`write_result`] writes. `shards`
+    /// Converts the engine's response, without the results, which [`write_finding`] writes. `shards`
     /// is the total number of shards.
     ///
-    /// [`write_result`]: super::result::write_result
-    pub fn new(response: engine::SearchResponse, shards: u64) -> Self {
+    /// [`write_finding`]: super::result::write_finding
+    pub fn from_outcome(response: engine::SearchOutcome, shards: u64) -> Self {
         let failed = failed_shards(&response.skipped).min(shards);
         let steps: Vec<Step> = response
             .steps
@@ -439,7 +439,7 @@ impl SearchAnswer {
                 shards: Shards { total: shards, answered: shards - failed, failed },
             },
             complete: response.complete,
-            skipped: response.skipped.into_iter().map(Skipped::shortened).collect(),
+            skipped: response.skipped.into_iter().map(Skipped::from_gap).collect(),
             alerts: response.alerts.into_iter().map(SearchNotice::from).collect(),
             facets: response.facets.map(Facets::from),
             explain: response.explain.map(|explain| Explain::new(explain, steps)),
@@ -450,21 +450,11 @@ impl SearchAnswer {
 }
 
 /// Counts the shards that `skipped` reports as unreadable.
-fn failed_shards(skipped: &[engine::Skipped]) -> u64 {
-    use engine::SkipReason::{
-        FileNotIndexed, IndexStale, MatchLimit, RepositoryNotIndexed, RevisionNotIndexed,
-        ShardRestoring, ShardTimeout, ShardUnavailable,
-    };
-    skipped
-        .iter()
-        .map(|entry| match entry.reason {
-            ShardRestoring | ShardUnavailable => {
-                entry.items.iter().filter_map(|item| shard_of(item)).count().max(1) as u64
-            }
-            ShardTimeout | MatchLimit | RevisionNotIndexed | FileNotIndexed | IndexStale
-            | RepositoryNotIndexed => 0,
-        })
-        .sum()
+fn failed_shards(skipped: &[engine::Gap]) -> u64 {
+    use engine::GapReason::{ShardRestoring, ShardUnavailable};
+    let failed =
+        skipped.iter().filter(|gap| matches!(gap.reason, ShardRestoring | ShardUnavailable));
+    failed.map(|gap| gap.shards().count().max(1) as u64).sum()
 }
 
 fn milliseconds(duration: std::time::Duration) -> f64 {
@@ -489,57 +479,6 @@ impl From<engine::Count> for Count {
 
 /// Maximum number of items in an entry of `skipped`.
 pub const LISTED_ITEMS: usize = 10;
-
-fn shard_of(item: &str) -> Option<u32> {
-    item.strip_prefix("shard ")?.parse().ok()
-}
-
-impl Skipped {
-    /// Returns the numbers of the shards among the items.
-    pub fn shards(&self) -> impl Iterator<Item = u32> {
-        self.items.iter().filter_map(|item| shard_of(item))
-    }
-
-    /// Lists what is missing for a searcher, to whom the numbers of shards mean nothing. The text may be empty.
-    pub fn subjects(&self) -> String {
-        let Some(MissingRepositories { names, count }) = &self.repositories else {
-            let items = self.items.iter().filter(|item| shard_of(item).is_none());
-            return items.map(String::as_str).collect::<Vec<_>>().join(", ");
-        };
-        let names_text = names.join(", ");
-        match (count.value.saturating_sub(names.len() as u64), count.relation) {
-            (0, _) => names_text,
-            (more, Relation::Eq) => format!("{names_text} and {more} more"),
-            (more, Relation::Gte) => format!("{names_text} and at least {more} more"),
-        }
-    }
-
-    /// Returns the message, followed by the [subjects](Self::subjects).
-    pub fn sentence(&self) -> String {
-        match (self.subjects().as_str(), &self.repositories) {
-            ("", _) => self.message.clone(),
-            (subjects, Some(_)) => format!("{}; repositories: {subjects}", self.message),
-            (subjects, None) => format!("{}: {subjects}", self.message),
-        }
-    }
-
-    pub fn shortened(skipped: engine::Skipped) -> Self {
-        let mut shortened = Self::from(skipped);
-        shortened.items.truncate(LISTED_ITEMS);
-        shortened
-    }
-}
-
-impl From<engine::Skipped> for Skipped {
-    fn from(skipped: engine::Skipped) -> Self {
-        Self {
-            reason: skipped.reason.as_str().to_owned(),
-            message: skipped.message,
-            items: skipped.items,
-            repositories: None,
-        }
-    }
-}
 
 impl From<engine::Alert> for SearchNotice {
     fn from(alert: engine::Alert) -> Self {
