@@ -217,6 +217,9 @@ pub(crate) struct FaultRecord {
     pub(crate) fault: String,
     /// The exact fault, with the affected nodes.
     pub(crate) detail: String,
+    /// Whether the operation that the fault is aimed at was not seen, so that it was not tested.
+    #[serde(default)]
+    pub(crate) is_missed: bool,
     /// From the preparation of the fault until the cluster has recovered.
     pub(crate) span: Span,
     /// A rolling restart has one for each node, and every other fault has one.

@@ -71,7 +71,10 @@ fn head(options: &Options, entries: &[Entry], verdict: &Verdict) -> Result<Strin
     });
     let version = version.context("the history lacks the program's version")?;
     let cores = std::thread::available_parallelism()?;
-    let faults = entries.iter().filter(|entry| matches!(entry, Entry::Fault(_))).count();
+    let faults = entries
+        .iter()
+        .filter(|entry| matches!(entry, Entry::Fault(fault) if !fault.is_missed))
+        .count();
     let Verdict { answers, long_answers, greens, stepped_back, .. } = verdict;
     let mut text = format!(
         "# Chaos report: {copies}\n\n\
@@ -82,10 +85,28 @@ fn head(options: &Options, entries: &[Entry], verdict: &Verdict) -> Result<Strin
          commit that an earlier one had.\n\n",
         verdict.violations.len()
     );
+    if let Some(missed) = missed_faults(entries) {
+        writeln!(text, "{missed}\n")?;
+    }
     for violation in verdict.violations.iter().take(SHOWN) {
         writeln!(text, "- {violation}\n")?;
     }
     Ok(text)
+}
+
+/// Returns a sentence that counts the faults whose restore or upload was not seen, if there are any.
+pub(crate) fn missed_faults(entries: &[Entry]) -> Option<String> {
+    let mut kinds: BTreeMap<&str, usize> = BTreeMap::new();
+    for entry in entries {
+        if let Entry::Fault(fault) = entry
+            && fault.is_missed
+        {
+            *kinds.entry(&fault.fault).or_default() += 1;
+        }
+    }
+    let counts = Vec::from_iter(kinds.iter().map(|(kind, count)| format!("{count} of `{kind}`")));
+    (!counts.is_empty())
+        .then(|| format!("Not done, as their operation was not seen: {}.", counts.join(", ")))
 }
 
 fn distribution(of: &[&Recovery], seconds: fn(&Recovery) -> f64) -> Distribution {

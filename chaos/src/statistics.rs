@@ -204,6 +204,7 @@ mod tests {
             number: 1,
             fault: "pause".to_owned(),
             detail: String::new(),
+            is_missed: false,
             span: Span { begun: 0, ended: 100 * SECOND },
             outages: outages.iter().map(outage).collect(),
         })

@@ -277,7 +277,14 @@ fn long(format: Format, ending: Ending, change: fn(&mut Vec<String>)) -> Entry {
 
 fn fault(kind: &str, span: Span) -> Entry {
     let (fault, detail) = (kind.to_owned(), String::new());
-    Entry::Fault(FaultRecord { number: 1, fault, detail, span, outages: Vec::new() })
+    Entry::Fault(FaultRecord {
+        number: 1,
+        fault,
+        detail,
+        is_missed: false,
+        span,
+        outages: Vec::new(),
+    })
 }
 
 #[test]

@@ -26,11 +26,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 struct Injected {
     detail: String,
     nodes: Vec<usize>,
+    is_missed: bool,
 }
 
 impl Injected {
     fn new(detail: impl Into<String>, nodes: &[usize]) -> Self {
-        Self { detail: detail.into(), nodes: nodes.to_vec() }
+        Self { detail: detail.into(), nodes: nodes.to_vec(), is_missed: false }
     }
 }
 
@@ -56,6 +57,7 @@ pub(crate) fn inject(
         number,
         fault: kind.name(),
         detail: done.detail,
+        is_missed: done.is_missed,
         span: Span { begun, ended: testbed.history.now() },
         outages: fault.outages.into_inner(),
     })
@@ -255,7 +257,8 @@ impl Fault<'_> {
         for victim in &victims {
             testbed.nodes[*victim].start()?;
         }
-        Ok(Injected::new(format!("{names} killed with shard {shard}; {}", done.detail), &victims))
+        let detail = format!("{names} killed with shard {shard}; {}", done.detail);
+        Ok(Injected { detail, nodes: victims, is_missed: heir.is_none() })
     }
 
     fn kill_heir(&mut self, heir: usize) -> Result<Injected> {
@@ -293,7 +296,7 @@ impl Fault<'_> {
         self.strike();
         let done = self.kill(&[victim])?;
         let unseen = if seen { "" } else { "; no upload was seen" };
-        Ok(Injected { detail: format!("{}{unseen}", done.detail), ..done })
+        Ok(Injected { detail: format!("{}{unseen}", done.detail), is_missed: !seen, ..done })
     }
 
     fn kill_during_drain(&mut self) -> Result<Injected> {
