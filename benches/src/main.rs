@@ -35,6 +35,7 @@ mod report;
 mod results;
 mod scale;
 mod structure;
+mod subject;
 mod traces;
 mod web;
 

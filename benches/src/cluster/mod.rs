@@ -16,18 +16,19 @@ mod spread;
 use std::path::PathBuf;
 
 use aeterna_xtask::cluster::world::{Backing, HEARTBEAT_TIMEOUT, Part, SHARDS, Size, World};
-use aeterna_xtask::{build, children, paths};
+use aeterna_xtask::{children, paths};
 use anyhow::{Context, Result};
 use clap::ValueEnum;
 
 use self::load::Expectation;
 use self::results::ClusterRun;
 use self::scatter::Set;
-use super::corpus::{Corpus, Source};
+use super::corpus::Corpus;
 use super::engines::Want;
-use super::machine::{self, Origin};
+use super::machine;
 use super::patterns::{Pattern, Sampler};
 use super::results::Kept;
+use super::subject::Subject;
 
 const NODES: usize = 5;
 const NODES_BEFORE: usize = 3;
@@ -44,10 +45,7 @@ const LARGE: &str = "corpus/whole";
 #[derive(clap::Args)]
 pub(super) struct Options {
     #[command(flatten)]
-    source: Source,
-    /// The `aeterna` binary to measure, with `aeterna-model` beside it; default: release builds of this tree
-    #[arg(long, value_name = "FILE")]
-    aeterna: Option<PathBuf>,
+    subject: Subject,
     /// Measure only these rows, and keep the last run's figures for the others
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Row>,
@@ -79,7 +77,7 @@ enum Row {
     Rolling,
     /// Two more nodes, and shards moved to them
     Rebalance,
-    /// A model of 500 nodes
+    /// A model of 500 nodes; with `--aeterna`, `aeterna-model` must be beside that binary
     Model,
     /// Every kind of request while a node is killed, paused or restarted, with two copies; needs no corpus
     Faults,
@@ -107,7 +105,7 @@ struct Bench<'a> {
 }
 
 pub(super) fn run(options: &Options) -> Result<()> {
-    let binary = build::release(options.aeterna.as_deref())?;
+    let binary = options.subject.binary()?;
     let rows = Row::value_variants().iter().copied().filter(|row| options.wants(*row));
     let (small, others): (Vec<Row>, Vec<Row>) =
         rows.filter(|row| *row != Row::Rolling).partition(|row| availability::ROWS.contains(row));
@@ -128,11 +126,11 @@ pub(super) fn run(options: &Options) -> Result<()> {
             ClusterRun::default()
         }),
     };
-    let version = machine::version_of(&binary, Origin::of(options.aeterna.as_deref()))?;
+    let version = options.subject.version(&binary)?;
     run.machine = machine::with_versions(vec![("aeterna".into(), version)])?;
     if options.wants(Row::Model) {
         let section = children::section("bench: the model");
-        run.model = model::measure(&binary, options.aeterna.is_some())?;
+        run.model = model::measure(&binary, options.subject.is_given())?;
         run.save(&file)?;
         section.done();
     }
@@ -155,7 +153,7 @@ fn results_file() -> Result<PathBuf> {
 impl<'a> Bench<'a> {
     fn prepare(options: &'a Options, binary: PathBuf) -> Result<Self> {
         let section = children::section("bench: corpus");
-        let corpus = Corpus::prepare(&options.source)?;
+        let corpus = Corpus::prepare(&options.subject.source)?;
         let folder = paths::cache()?.join("bench").join(&corpus.name).join("cluster");
         std::fs::create_dir_all(&folder)?;
         let parts = spread::repositories(&corpus, &folder.join("repositories"))?;

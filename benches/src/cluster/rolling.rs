@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::results::Served;
 use super::{Bench, NODES, load};
-use crate::machine::{self, Origin};
+use crate::machine;
 use crate::measure::to_f64;
 use crate::report::{COMPONENTS, bytes, print_verdict, write_tables};
 
@@ -46,7 +46,7 @@ struct Figures {
 }
 
 pub(super) fn run(bench: &Bench) -> Result<()> {
-    let version = machine::version_of(&bench.binary, Origin::of(bench.options.aeterna.as_deref()))?;
+    let version = bench.options.subject.version(&bench.binary)?;
     let machine = machine::with_versions(Vec::new())?;
     let section = children::section(&format!("bench: {NODES} nodes with two copies"));
     let size = Size { nodes: NODES, shards: SHARDS, replicas: 2 };

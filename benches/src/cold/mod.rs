@@ -10,19 +10,20 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use aeterna_xtask::http::Answer;
-use aeterna_xtask::{build, children, paths};
+use aeterna_xtask::{children, paths};
 use anyhow::{Result, ensure};
 use clap::ValueEnum;
 use serde::Deserialize;
 
 use crate::connection::Connection;
-use crate::corpus::{Corpus, Source};
+use crate::corpus::Corpus;
 use crate::engines::PAGE;
-use crate::machine::{self, Origin};
+use crate::machine;
 use crate::measure::to_f64;
 use crate::patterns::{Pattern, Sampler};
 use crate::quick::kept;
 use crate::report::{COMPONENTS, write_tables};
+use crate::subject::Subject;
 
 const DISK_MARKS: (&str, &str) = (
     "<!-- disk, written by `cargo xtask bench cold`: begin -->",
@@ -38,10 +39,7 @@ const REGEX_EVERY: usize = 4;
 #[derive(clap::Args)]
 pub(super) struct Options {
     #[command(flatten)]
-    source: Source,
-    /// The `aeterna` to measure; the release binary is built when none is given
-    #[arg(long, value_name = "FILE")]
-    aeterna: Option<PathBuf>,
+    subject: Subject,
     /// Another `aeterna`, which searches a copy of the same index in turns with the first
     #[arg(long, value_name = "FILE")]
     baseline: Option<PathBuf>,
@@ -95,8 +93,8 @@ impl Bench<'_> {
 
 pub(super) fn run(options: &Options) -> Result<()> {
     let whole = children::section("bench: cold first pages");
-    let binary = build::release(options.aeterna.as_deref())?;
-    let corpus = Corpus::prepare(&options.source)?;
+    let binary = options.subject.binary()?;
+    let corpus = Corpus::prepare(&options.subject.source)?;
     let cache = paths::cache()?.join("bench").join(&corpus.name);
     std::fs::create_dir_all(cache.join("cold"))?;
     let data = match &options.data {
@@ -104,7 +102,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         None => kept::finished_index(&corpus, &binary, cache.join("cold/indexed"))?,
     };
     let patterns = sample(&corpus, options)?;
-    let version = machine::version_of(&binary, Origin::of(options.aeterna.as_deref()))?;
+    let version = options.subject.version(&binary)?;
     let machine = machine::with_versions(Vec::new())?;
     let heading = format!(
         "{}, {} cores, {}; {version}. Corpus: {}, {}. Seed {}.",

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 pub(super) use self::faults::Fault;
 use super::{NODES, Options, Row};
-use crate::machine::{self, Origin};
+use crate::machine;
 use crate::results::{Kept, Machine};
 
 pub(super) const ROWS: [Row; 4] = [Row::Faults, Row::Takeover, Row::Idle, Row::Pushes];
@@ -44,7 +44,7 @@ pub(super) fn run(options: &Options, binary: &Path) -> Result<()> {
     let (folder, file) = (paths::cache()?.join("bench/availability"), results_file()?);
     std::fs::create_dir_all(&folder)?;
     let mut figures = if file.is_file() { Figures::load(&file)? } else { Figures::default() };
-    let version = machine::version_of(binary, Origin::of(options.aeterna.as_deref()))?;
+    let version = options.subject.version(binary)?;
     figures.machine = machine::with_versions(vec![("aeterna".into(), version)])?;
     let start = |backing: Backing, shards, replicas, repositories| -> Result<(World, Workload)> {
         let section =
