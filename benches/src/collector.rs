@@ -75,10 +75,10 @@ mod tests {
     #[test]
     fn traces_are_taken_and_counted() {
         let collector = Collector::start().unwrap();
-        let agent = ureq::Agent::new_with_defaults();
-        for body in ["12345", "678"] {
-            let answer = agent.post(format!("{}/v1/traces", collector.url())).send(body).unwrap();
-            assert_eq!(answer.status(), 200);
+        let client = aeterna_xtask::http::Client::new(collector.address);
+        for body in [12345, 678] {
+            let answer = client.post("/v1/traces", &body.into()).unwrap();
+            assert_eq!(answer.status, 200);
         }
         assert_eq!(collector.received(), 8);
     }

@@ -1,23 +1,30 @@
-//! An HTTP client for servers on loopback, which measures response times.
+//! Timed requests to servers on this machine, with JSON bodies and reused connections.
 
 use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+pub use aeterna_testkit::http::escape;
+use aeterna_testkit::http::{Connection, Reply, Request};
+use anyhow::{Context, Result, bail, ensure};
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
 use crate::children::Running;
 
 /// Longer than the slowest answer of any engine.
-const DEADLINE: Duration = Duration::from_secs(120);
-/// Size limit in bytes, which guards against an endless response.
-const LARGEST_ANSWER: u64 = 4 << 30;
+pub const DEADLINE: Duration = Duration::from_secs(120);
+const MAX_IDLE_CONNECTIONS: usize = 8;
+/// Shorter than the time after which a node closes an idle connection.
+const MAX_IDLE_TIME: Duration = Duration::from_secs(10);
+const MAX_REDIRECTS: usize = 10;
 
-/// A client that keeps its connection open between requests.
+/// A client that keeps its connections open between requests. Its clones share them.
 #[derive(Clone)]
 pub struct Client {
-    agent: ureq::Agent,
-    root: String,
+    address: SocketAddr,
+    /// With the end of their last requests, the newest last.
+    idle: Arc<Mutex<Vec<(Instant, Connection)>>>,
     authorization: Option<String>,
 }
 
@@ -29,6 +36,10 @@ pub struct Answer {
 }
 
 impl Answer {
+    fn new(reply: Reply, started: Instant) -> Self {
+        Self { status: reply.status, body: reply.body, elapsed: started.elapsed() }
+    }
+
     pub fn json(&self) -> Result<serde_json::Value> {
         self.read()
     }
@@ -43,49 +54,40 @@ impl Answer {
 
 impl Client {
     pub fn new(address: SocketAddr) -> Self {
-        let config = ureq::Agent::config_builder()
-            .timeout_global(Some(DEADLINE))
-            .http_status_as_error(false)
-            .proxy(None)
-            .build();
-        Self { agent: config.into(), root: format!("http://{address}"), authorization: None }
+        Self { address, idle: Arc::default(), authorization: None }
     }
 
     pub(crate) fn with_authorization(self, authorization: String) -> Self {
         Self { authorization: Some(authorization), ..self }
     }
 
-    fn authorized<B>(&self, request: ureq::RequestBuilder<B>) -> ureq::RequestBuilder<B> {
-        match &self.authorization {
-            Some(authorization) => request.header("Authorization", authorization),
-            None => request,
-        }
-    }
-
     pub fn get(&self, path: &str, query: &[(&str, &str)]) -> Result<Answer> {
         self.get_with(path, query, &[])
     }
 
+    /// Follows redirects to other paths of the server.
     pub fn get_with(
         &self,
         path: &str,
         query: &[(&str, &str)],
         headers: &[(&str, &str)],
     ) -> Result<Answer> {
+        let first = self.request("GET", path, headers);
+        let mut request = query.iter().fold(first, |all, (name, value)| all.query(name, value));
         let started = Instant::now();
-        let mut request = self.authorized(self.agent.get(format!("{}{path}", self.root)));
-        for (name, value) in headers {
-            request = request.header(*name, *value);
+        for _ in 0..=MAX_REDIRECTS {
+            let reply = self.send(&request).with_context(|| format!("GET {path}"))?;
+            let is_redirect = (300..400).contains(&reply.status);
+            match reply.header("location").filter(|to| is_redirect && to.starts_with('/')) {
+                Some(to) => request = self.request("GET", to, headers),
+                None => return Ok(Answer::new(reply, started)),
+            }
         }
-        for (name, value) in query {
-            request = request.query(*name, *value);
-        }
-        let response = request.call().with_context(|| format!("GET {path}"))?;
-        Self::finish(started, response)
+        bail!("GET {path} is redirected more than {MAX_REDIRECTS} times")
     }
 
     pub fn post(&self, path: &str, body: &serde_json::Value) -> Result<Answer> {
-        self.send(self.agent.post(format!("{}{path}", self.root)), path, body)
+        self.post_with(path, body, &[])
     }
 
     pub fn post_with(
@@ -94,48 +96,66 @@ impl Client {
         body: &serde_json::Value,
         headers: &[(&str, &str)],
     ) -> Result<Answer> {
-        let request = self.agent.post(format!("{}{path}", self.root));
-        let request =
-            headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
-        self.send(request, path, body)
+        let request = self.request("POST", path, headers);
+        self.timed(&with_json(request, body)).with_context(|| format!("POST {path}"))
     }
 
     pub fn patch(&self, path: &str, body: &serde_json::Value) -> Result<Answer> {
-        self.send(self.agent.patch(format!("{}{path}", self.root)), path, body)
-    }
-
-    fn send(
-        &self,
-        request: ureq::RequestBuilder<ureq::typestate::WithBody>,
-        path: &str,
-        body: &serde_json::Value,
-    ) -> Result<Answer> {
-        let body = serde_json::to_vec(body)?;
-        let started = Instant::now();
-        let response = self
-            .authorized(request)
-            .header("Content-Type", "application/json")
-            .send(&body[..])
-            .with_context(|| format!("sending to {path}"))?;
-        Self::finish(started, response)
+        let request = self.request("PATCH", path, &[]);
+        self.timed(&with_json(request, body)).with_context(|| format!("PATCH {path}"))
     }
 
     pub fn delete(&self, path: &str) -> Result<Answer> {
-        let started = Instant::now();
-        let request = self.authorized(self.agent.delete(format!("{}{path}", self.root)));
-        Self::finish(started, request.call().with_context(|| format!("DELETE {path}"))?)
+        self.timed(&self.request("DELETE", path, &[])).with_context(|| format!("DELETE {path}"))
     }
 
-    fn finish(started: Instant, mut response: ureq::http::Response<ureq::Body>) -> Result<Answer> {
-        let status = response.status().as_u16();
-        let body = response
-            .body_mut()
-            .with_config()
-            .limit(LARGEST_ANSWER)
-            .read_to_vec()
-            .context("the answer broke off")?;
-        Ok(Answer { status, body, elapsed: started.elapsed() })
+    fn request(&self, method: &str, path: &str, headers: &[(&str, &str)]) -> Request {
+        let authorization = self.authorization.as_deref().map(|value| ("Authorization", value));
+        let headers = headers.iter().copied().chain(authorization);
+        headers.fold(Request::new(method, path), |all, (name, value)| all.header(name, value))
     }
+
+    fn timed(&self, request: &Request) -> Result<Answer> {
+        let started = Instant::now();
+        Ok(Answer::new(self.send(request)?, started))
+    }
+
+    fn send(&self, request: &Request) -> Result<Reply> {
+        let mut connection = match self.take_idle() {
+            Some(connection) => connection,
+            None => Connection::open(self.address, DEADLINE)?,
+        };
+        let reply = connection.send(request, DEADLINE)?;
+        let mut idle = self.idle.lock();
+        if reply.header("connection") != Some("close") && idle.len() < MAX_IDLE_CONNECTIONS {
+            idle.push((Instant::now(), connection));
+        }
+        Ok(reply)
+    }
+
+    fn take_idle(&self) -> Option<Connection> {
+        loop {
+            let (since, connection) = self.idle.lock().pop()?;
+            if since.elapsed() < MAX_IDLE_TIME && connection.is_idle() {
+                return Some(connection);
+            }
+        }
+    }
+}
+
+fn with_json(request: Request, body: &serde_json::Value) -> Request {
+    request.body("application/json", body.to_string().as_bytes())
+}
+
+/// Sends a request without a body to a URL of the form `http://ADDRESS:PORT/PATH`, and fails on an error status.
+pub(crate) fn call(method: &str, url: &str, headers: &[(&str, &str)]) -> Result<()> {
+    let rest = url.strip_prefix("http://").with_context(|| format!("{url} is no HTTP URL"))?;
+    let (address, path) = rest.split_once('/').unwrap_or((rest, ""));
+    let client = Client::new(address.parse().with_context(|| format!("{url} has no address"))?);
+    let sent = client.send(&client.request(method, &format!("/{path}"), headers));
+    let status = sent.with_context(|| format!("{method} {url}"))?.status;
+    ensure!(status < 400, "{method} {url}: status {status}");
+    Ok(())
 }
 
 pub fn wait_for_listener(
@@ -154,27 +174,4 @@ pub fn wait_for_listener(
         std::thread::sleep(Duration::from_millis(2));
     }
     Ok(())
-}
-
-/// Escapes a segment of a path, or a value in a query.
-pub fn escape(text: &str) -> String {
-    let mut escaped = String::new();
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            escaped.push(char::from(byte));
-        } else {
-            escaped.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    escaped
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn paths_are_escaped() {
-        assert_eq!(escape("a/b c"), "a%2Fb%20c");
-    }
 }

@@ -11,7 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, User};
 
 use crate::children::Running;
-use crate::paths;
+use crate::{http, paths};
 
 const STOP_DEADLINE: Duration = Duration::from_secs(20);
 const START_DEADLINE: Duration = Duration::from_secs(60);
@@ -133,7 +133,7 @@ pub(crate) fn as_account(account: Option<&User>, program: &Path) -> Command {
 pub(crate) fn start_http(command: &mut Command, ready: &str, log: &Path) -> Result<Running> {
     let mut server = Running::start(command.stdout(Stdio::null()).stderr(File::create(log)?))?;
     let until = Instant::now() + START_DEADLINE;
-    while ureq::get(ready).call().is_err() {
+    while http::call("GET", ready, &[]).is_err() {
         if server.has_ended()? || Instant::now() >= until {
             bail!("not ready within {START_DEADLINE:?}; its log:\n{}", fs::read_to_string(log)?);
         }

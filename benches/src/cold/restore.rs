@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::cluster::node_settings;
 use aeterna_xtask::children;
 use aeterna_xtask::cluster::world::HEARTBEAT_TIMEOUT;
 use aeterna_xtask::http::{Client, escape};
@@ -73,17 +74,13 @@ impl<'a> Cluster<'a> {
     }
 
     fn start(&self, node: usize) -> Result<Aeterna> {
-        let settings = [
-            format!("node_name=node-{node}"),
-            "cluster.listen=127.0.0.1:0".to_owned(),
-            format!("cluster.gossip={}", self.gossip[node]),
-            format!("cluster.join={}", self.gossip[0]),
-            format!("cluster.shards={}", self.shards),
+        let name = format!("node-{node}");
+        let mut settings = node_settings(&name, self.gossip[node], &self.gossip[..1], self.shards);
+        settings.extend([
             format!("cluster.heartbeat_timeout_seconds={HEARTBEAT_TIMEOUT}"),
-            "cluster.disk_high_percent=100".to_owned(),
             "rebalance.auto=false".to_owned(),
             format!("database_url=sqlite://{}", self.folder.join(CATALOG).display()),
-        ];
+        ]);
         Aeterna::serve_with(&self.bench.binary, &self.data(node), |command, _| {
             without_polls(command).env("no_proxy", "127.0.0.1").envs(self.environment.clone());
             for setting in &settings {

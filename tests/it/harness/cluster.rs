@@ -8,6 +8,7 @@ use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::cluster::{node_settings, storage_settings};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -103,21 +104,12 @@ impl Cluster {
 
     /// Returns a command with the same configuration that `cluster dev` gives to a node.
     pub fn command_of(&self, node: usize, arguments: &[&str]) -> Command {
-        let path = |name: &str| self.path.join(name).display().to_string();
-        let gossip: Vec<&str> = self.nodes.iter().map(|node| node.gossip.as_str()).collect();
-        let own = [
-            "listen=127.0.0.1:0".to_owned(),
-            "cluster.listen=127.0.0.1:0".to_owned(),
-            format!("cluster.gossip={}", gossip[node]),
-            format!("cluster.join={}", gossip.join(",")),
-            "cluster.shards=12".to_owned(),
-            format!("cluster.key_file={}", path("cluster.key")),
-            "cluster.disk_high_percent=100".to_owned(),
-            "cold_storage.provider=local".to_owned(),
-            format!("cold_storage.path={}", path("cold")),
-            format!("database_url=sqlite://{}", path("catalog.db")),
-            format!("node_name=node-{}", node + 1),
-        ];
+        let gossip: Vec<SocketAddr> =
+            self.nodes.iter().map(|node| node.gossip.parse().unwrap()).collect();
+        let mut own = node_settings(&format!("node-{}", node + 1), gossip[node], &gossip, 12);
+        own.extend(storage_settings(&self.path));
+        own.push("listen=127.0.0.1:0".to_owned());
+        own.push(format!("cluster.key_file={}", self.path.join("cluster.key").display()));
         let mut command = aeterna(arguments);
         command.arg("--data").arg(self.data(node));
         for setting in own.iter().chain(&self.settings) {

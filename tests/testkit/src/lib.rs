@@ -1,7 +1,9 @@
-//! Seeded random numbers, free ports and servers for tests, the simulation, chaos runs and benchmarks.
+//! Seeded random numbers, free ports, an HTTP client and servers for tests, the simulation, chaos runs and benchmarks.
 //!
 //! - [`Random`] returns the same numbers for the same seed, so that a failed run can be repeated.
 //! - [`free_address`] and [`free_ports`] choose ports for servers that cannot choose their own.
+//! - [`http`] sends requests to servers on this machine.
+//! - [`cluster`] configures the nodes of a cluster on this machine.
 //! - [`services::require`] asks `cargo xtask test` for a server, such as PostgreSQL, which starts at the first request.
 //!
 //! # Example
@@ -17,6 +19,8 @@
 //! assert!(rolls(42).iter().all(|roll| (1..=6).contains(roll)));
 //! ```
 
+pub mod cluster;
+pub mod http;
 mod ports;
 mod random;
 pub mod services;

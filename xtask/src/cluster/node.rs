@@ -31,7 +31,7 @@ pub struct Node {
 
 pub(crate) struct Launch<'a> {
     pub(crate) binary: &'a Path,
-    /// Settings that all nodes share, as `KEY=VALUE`.
+    /// Settings other than the HTTP address, as `KEY=VALUE`.
     pub(crate) settings: &'a [String],
     /// Environment variables for secrets, because other users can see a process's arguments.
     pub(crate) environment: &'a [(&'static str, String)],
@@ -83,12 +83,8 @@ impl Node {
     pub(crate) fn command(&self, launch: &Launch, words: &[&str]) -> Command {
         let mut command = servers::as_account(None, launch.binary);
         command.args(words).arg("--data").arg(&self.data);
-        let own = [
-            format!("listen={}", self.address),
-            format!("cluster.gossip={}", self.gossip),
-            format!("node_name={}", self.name),
-        ];
-        for setting in own.iter().chain(launch.settings) {
+        command.arg("--set").arg(format!("listen={}", self.address));
+        for setting in launch.settings {
             command.arg("--set").arg(setting);
         }
         // Queries repeat, and must not be answered from the cache.

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::cluster::{node_settings, storage_settings};
 use anyhow::{Context, Result, bail};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
@@ -63,11 +64,7 @@ impl Backing {
     fn settings(&self, folder: &Path) -> Vec<String> {
         match self {
             Self::Servers(_) => Vec::new(),
-            Self::Files => vec![
-                "cold_storage.provider=local".to_owned(),
-                format!("cold_storage.path={}", folder.join("cold").display()),
-                format!("database_url=sqlite://{}", folder.join("catalog.db").display()),
-            ],
+            Self::Files => storage_settings(folder),
         }
     }
 
@@ -133,7 +130,7 @@ impl World {
     }
 
     pub fn start_node(&mut self, number: usize) -> Result<()> {
-        let settings = self.settings();
+        let settings = self.settings(number);
         let environment = self.backing.environment();
         let launch =
             Launch { binary: &self.binary, settings: &settings, environment: &environment };
@@ -150,7 +147,7 @@ impl World {
 
     /// Runs a command with a stopped node's configuration.
     pub(crate) fn run_on_stopped(&self, number: usize, command: &[&str]) -> Result<()> {
-        let settings = self.settings();
+        let settings = self.settings(number);
         let environment = self.backing.environment();
         let launch =
             Launch { binary: &self.binary, settings: &settings, environment: &environment };
@@ -167,21 +164,18 @@ impl World {
         self.folder.join(KEY)
     }
 
-    fn settings(&self) -> Vec<String> {
-        let join: Vec<String> = self.nodes.iter().map(|node| node.gossip().to_string()).collect();
-        let mut settings = vec![
-            "cluster.listen=127.0.0.1:0".to_owned(),
-            format!("cluster.join={}", join.join(",")),
-            format!("cluster.shards={}", self.size.shards),
+    fn settings(&self, number: usize) -> Vec<String> {
+        let join: Vec<_> = self.nodes.iter().map(Node::gossip).collect();
+        let shards = self.size.shards as usize;
+        let mut settings = node_settings(&self.nodes[number].name, join[number], &join, shards);
+        settings.extend([
             format!("cluster.replicas={}", self.size.replicas),
             format!("cluster.heartbeat_timeout_seconds={HEARTBEAT_TIMEOUT}"),
             format!("cluster.key_file={}", self.key_file().display()),
-            // The nodes share a disk that may be nearly full, which must not block placement.
-            "cluster.disk_high_percent=100".to_owned(),
             // For the forge and the alert of the workload.
             "git.allow_http=true".to_owned(),
             "alerts.private_hosts=127.0.0.1".to_owned(),
-        ];
+        ]);
         settings.extend(self.backing.settings(&self.folder));
         settings
     }

@@ -178,10 +178,10 @@ mod tests {
         });
         assert_eq!(first, second);
         let discovery = format!("{first}/.well-known/openid-configuration");
-        ureq::get(&discovery).call().unwrap();
+        crate::http::call("GET", &discovery, &[]).unwrap();
 
         drop(services);
-        assert!(ureq::get(&discovery).call().is_err());
+        assert!(crate::http::call("GET", &discovery, &[]).is_err());
         assert!(!socket.exists());
     }
 }
