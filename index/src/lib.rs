@@ -1,6 +1,6 @@
 //! The search engine of Aeterna Code Search: documents in, ranked exact matches out.
 //!
-//! The crate does not depend on git, networks or tenants. A caller passes repositories as lists of files with opaque
+//! The crate does not depend on git, networks or permissions. A caller passes repositories as lists of files with opaque
 //! content ids, a [`ContentSource`] that reads the contents and, for a search, the set of visible repositories.
 //!
 //! Layers, lowest first: [`document`] (what goes in), `segment` (immutable files of content and
