@@ -35,7 +35,7 @@ impl Default for ChangeLog {
 }
 
 impl ChangeLog {
-    /// Appends a change.
+    /// Records that a repository has changed.
     pub fn push(&mut self, id: RepositoryId) {
         let entries = Arc::make_mut(&mut self.entries);
         if entries.len() >= MAX_ENTRIES

@@ -88,7 +88,7 @@ pub(crate) fn is_visible(loaded: &Loaded, visible: &Visible) -> bool {
     loaded.segment.meta.repositories.iter().any(|id| visible.contains(id))
 }
 
-/// Requests what a search reads first in each visible segment, and what is kept in memory afterwards.
+/// Requests the tables and directories of each visible segment, which stay in memory after the first search.
 pub(crate) fn request_tables(snapshots: &[Arc<Snapshot>], visible: &Visible) {
     let all = snapshots.iter().flat_map(|snapshot| &snapshot.segments);
     for loaded in all.filter(|loaded| is_visible(loaded, visible)) {

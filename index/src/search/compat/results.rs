@@ -217,7 +217,7 @@ pub enum SearchError {
         message: String,
         /// Byte range of the fault in the query.
         position: Option<(usize, usize)>,
-        /// Query that may be what was meant.
+        /// A corrected query.
         rewrite: Option<String>,
     },
     /// This server did not make the cursor, or made it for another query.

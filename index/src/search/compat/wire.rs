@@ -94,7 +94,7 @@ pub struct Skipped {
     pub reason: SkipReason,
     /// Explanation for people.
     pub message: String,
-    /// Names of what is missing: all shards, or at most ten other items.
+    /// The missing items: all shards, or at most ten other items.
     pub items: Vec<String>,
 }
 

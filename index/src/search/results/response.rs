@@ -325,7 +325,7 @@ pub struct Alert {
     pub code: String,
     /// Explanation for people.
     pub message: String,
-    /// Query that may be what was meant.
+    /// A corrected query.
     pub rewrite: Option<String>,
     /// Byte range in the query.
     pub position: Option<(usize, usize)>,
@@ -448,7 +448,7 @@ pub enum SearchFailure {
         message: String,
         /// Byte range of the fault in the query.
         position: Option<(usize, usize)>,
-        /// Query that may be what was meant.
+        /// A corrected query.
         rewrite: Option<String>,
     },
     /// This server did not make the cursor, or made it for another query.
