@@ -5,12 +5,14 @@ use std::path::Path;
 
 use aeterna_node_api::counts::{CountAnswer, CountedValue, TrendAnswer};
 use aeterna_node_api::search::{SearchNotice, Skipped};
+use aeterna_query::Query;
 use clap::Args;
 use serde::de::DeserializeOwned;
 
 use super::access::{get, print_json};
 use super::client::{Client, ClientError};
 use super::outcome::{exit_status, lacks_results};
+use super::query::{index_needs, typed_query};
 use super::search::skipped_line;
 use super::search_args::SearchArgs;
 use super::server_args::ServerArgs;
@@ -57,7 +59,7 @@ pub struct TrendArgs {
 pub async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
     let client = match args.local {
         true => {
-            let needs = local::needs_of(&args.query);
+            let needs = index_needs(&typed_query(args.query.as_str()));
             local::client(&local::session(Path::new("."), needs, (false, true)).await?)?
         }
         false => Client::new(&args.server.server)?,
@@ -76,13 +78,14 @@ pub async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
 pub async fn by_value(
     client: &Client,
     args: &SearchArgs,
-    (query, by): (&str, &str),
+    query: &Query,
+    by: &str,
 ) -> Result<Exit, CommandError> {
     let is_for_people = io::stdout().is_terminal() && !args.json;
     let limit = args.limit.unwrap_or(if is_for_people { SHOWN_VALUES } else { MAX_VALUES });
     let limit = limit.min(MAX_VALUES).to_string();
     let answer: CountAnswer =
-        ask(client, "counts", query, &[("by", by), ("limit", &limit)]).await?;
+        ask(client, "counts", query.text(), &[("by", by), ("limit", &limit)]).await?;
     if args.require_complete && !answer.complete {
         let reasons = Vec::from_iter(answer.skipped.iter().map(skipped_line));
         return Err(CommandError::Other(reasons.join("; ")));

@@ -1,10 +1,10 @@
 //! Options of `aeterna search` that have the same name and meaning as in ripgrep.
 
-use aeterna_index::query::{
-    AnyLanguage, ParseOptions, as_phrase, in_slashes, quoted, with_whole_words,
-};
-use aeterna_node_api::query::{Narrowed, filter};
+use aeterna_query::regex::escaped;
+use aeterna_query::{Qualifier, Query, as_phrase, in_slashes, quoted};
 use clap::Args;
+
+use super::query::typed_query;
 
 /// Heading of these options in the help. `query_words.rs` uses the heading to tell them from excluded words such as
 /// `-type`.
@@ -63,31 +63,37 @@ pub struct GrepArgs {
 impl GrepArgs {
     /// Builds the query from its words and these options.
     pub fn query(&self, words: &[String]) -> String {
-        let mut query = words.join(" ");
-        if self.fixed_strings {
-            query = as_phrase(&query);
-        }
+        self.applied_to(&typed_query(words.join(" "))).text().to_owned()
+    }
+
+    /// Returns the query with these options written in it.
+    pub(crate) fn applied_to(&self, typed: &Query) -> Query {
+        let words = match self.fixed_strings {
+            true => as_phrase(typed.text()),
+            false => typed.text().to_owned(),
+        };
         let pattern = |pattern: &String| match self.fixed_strings {
             true => quoted(pattern),
             false => in_slashes(pattern),
         };
         let patterns = any_of(self.regexp.iter().map(pattern).collect());
-        query = [query, patterns].join(" ").trim().to_owned();
+        let mut query = typed.for_text([words.trim_end(), &patterns].join(" ").trim());
         if self.word_regexp {
-            query = with_whole_words(&query, &ParseOptions::new(&AnyLanguage));
+            query = query.with_whole_words();
         }
         let (without, globs): (Vec<&str>, Vec<&str>) =
             self.glob.iter().map(String::as_str).partition(|glob| glob.starts_with('!'));
-        let languages = self.types.iter().map(|language| filter("lang", language)).collect();
+        let language = |name: &String| Qualifier::Language.with(name);
+        let languages = self.types.iter().map(language).collect();
         let filters = [any_of(globs.into_iter().map(path_filter).collect()), any_of(languages)];
         let without = without.iter().map(|glob| format!("-{}", path_filter(&glob[1..])));
         let without =
-            without.chain(self.type_not.iter().map(|name| format!("-{}", filter("lang", name))));
+            without.chain(self.type_not.iter().map(|name| format!("-{}", language(name))));
         let case = [(self.case_sensitive, "case:yes"), (self.smart_case, "case:auto")];
         let case = case.into_iter().filter(|(is_set, _)| *is_set).map(|(_, case)| case.to_owned());
         let filters =
             filters.into_iter().filter(|filter| !filter.is_empty()).chain(without).chain(case);
-        filters.fold(query, |query, filter| Narrowed::new(&query).with(&filter))
+        filters.fold(query, |query, filter| query.with_filter(&filter))
     }
 }
 
@@ -108,7 +114,7 @@ fn path_filter(glob: &str) -> String {
         if name.contains(['*', '?', '{']) || name.starts_with('/') {
             return format!("path:{glob}");
         }
-        let name = aeterna_index::query::regex::escaped(name);
+        let name = escaped(name);
         return format!(r"path:/(^|\/){name}(\/|$)/");
     }
     format!("path:/{glob}")

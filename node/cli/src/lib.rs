@@ -57,6 +57,7 @@ mod outcome;
 mod preview;
 mod print;
 pub mod progress;
+mod query;
 mod repo_args;
 pub mod repos;
 mod request_args;

@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, IsTerminal, Stdout};
 
-use aeterna_index::query::About;
-use aeterna_index::search::about;
 use aeterna_node_api::search::{Count, Relation, ResultType, SearchResult};
+use aeterna_query::{About, Query};
 
 use super::CommandError;
 use super::grep_args::GrepArgs;
@@ -130,7 +129,7 @@ impl Listing {
     }
 
     /// Ends the output, and reports omitted results.
-    pub fn end(self, query: &str, count: Count, has_more: bool) -> Result<(), CommandError> {
+    pub fn end(self, query: &Query, count: Count, has_more: bool) -> Result<(), CommandError> {
         self.printer.finish()?;
         self.cut.warn();
         warn_of_several_repositories(&self.repositories);
@@ -217,14 +216,14 @@ pub fn total(count: Count) -> String {
     }
 }
 
-fn rest(query: &str, count: Count, kind: Option<ResultType>, shown: u64) {
+fn rest(query: &Query, count: Count, kind: Option<ResultType>, shown: u64) {
     let value = match count.relation {
         Relation::Eq => count.value,
         Relation::Gte => count.value.max(shown),
     };
     let total = total(Count { value, ..count });
     let advice = "use --limit N for more, or add count:all for all";
-    if about(query) == About::Any {
+    if query.about() == About::Any {
         eprintln!("{shown} of {total} results shown; {advice}");
         return;
     }

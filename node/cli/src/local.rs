@@ -4,8 +4,8 @@ use std::io::{self, IsTerminal};
 use std::path::{Component, Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use aeterna_index::search::{self as engine, Intent};
 use aeterna_node_control::{Home, Needs, Reply, Request, Session};
+use aeterna_query::Query;
 use clap::Args;
 use indicatif::ProgressBar;
 
@@ -27,16 +27,6 @@ pub struct OpenArgs {
     /// Only print the address.
     #[arg(long)]
     pub no_browser: bool,
-}
-
-/// Returns what must be indexed for a query to be complete. It errs on the side of waiting.
-pub fn needs_of(query: &str) -> Needs {
-    let lower = query.to_ascii_lowercase();
-    let has = |words: &[&str]| words.iter().any(|word| lower.contains(word));
-    Needs {
-        symbols: has(&["sym:", "symbol", "def:"]) || engine::intent(query) == Intent::Question,
-        history: engine::history_kind(query).is_some() || has(&["author:", "updated:", "type:any"]),
-    }
 }
 
 /// Starts the server if necessary, and waits until a folder is indexed. Progress is shown if `is_shown`.
@@ -123,6 +113,11 @@ impl LocalPaths {
     pub fn of(session: &Session) -> io::Result<Self> {
         let roots = session.repositories.iter().map(|one| (one.name.clone(), one.root.clone()));
         Ok(Self { roots: roots.collect(), start: std::env::current_dir()? })
+    }
+
+    /// Returns the paths for the results of a query. The lines of another revision are not those of the file on disk.
+    pub fn for_query(&self, query: &Query) -> Self {
+        if query.names_revision() { Self::default() } else { self.clone() }
     }
 
     pub fn is_empty(&self) -> bool {

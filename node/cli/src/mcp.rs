@@ -15,6 +15,7 @@ use rmcp::service::ServerInitializeError;
 use tokio::time::timeout;
 
 use super::client::{Client, ClientError};
+use super::query::{index_needs, typed_query};
 use super::{CommandError, Exit, local};
 use crate::server_args::ServerArgs;
 
@@ -75,7 +76,7 @@ impl Api for Local {
     async fn ask(&self, call: Call) -> Result<Vec<u8>, Failure> {
         let needs = match &call {
             Call::Position(..) => Needs { symbols: true, history: false },
-            _ => call.query().map(local::needs_of).unwrap_or_default(),
+            _ => call.query().map(|text| index_needs(&typed_query(text))).unwrap_or_default(),
         };
         self.client(needs).await?.ask(call).await
     }

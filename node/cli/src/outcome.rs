@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use aeterna_index::search::SkipReason;
+use aeterna_index::search::GapReason;
 use aeterna_node_api::search::{SearchAnswer, Skipped};
 
 use super::Exit;
@@ -31,16 +31,16 @@ pub fn is_cut_short(answer: &SearchAnswer) -> bool {
 
 fn hides_results(skipped: &Skipped) -> bool {
     let reasons = [
-        SkipReason::ShardRestoring.as_str(),
-        SkipReason::ShardUnavailable.as_str(),
-        SkipReason::ShardTimeout.as_str(),
-        SkipReason::MatchLimit.as_str(),
+        GapReason::ShardRestoring.as_str(),
+        GapReason::ShardUnavailable.as_str(),
+        GapReason::ShardTimeout.as_str(),
+        GapReason::MatchLimit.as_str(),
         // A lookup of references has this reason if one of its searches has failed.
         "requestFailed",
     ];
     // Repositories that wait for their indexing are named; one that disappears during a pipe cannot be.
     let is_gone =
-        skipped.reason == SkipReason::RepositoryNotIndexed.as_str() && skipped.items.is_empty();
+        skipped.reason == GapReason::RepositoryNotIndexed.as_str() && skipped.items.is_empty();
     is_gone || reasons.contains(&skipped.reason.as_str())
 }
 

@@ -6,18 +6,15 @@ mod related;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::Path;
 
-use aeterna_index::TicketKind;
-use aeterna_index::query::tree::Count;
-use aeterna_index::query::{
-    About, AnyLanguage, ParseOptions, Together, parse as parse_query, restricted_to,
-};
-use aeterna_index::search::{self as engine, Intent, SkipReason};
+use aeterna_index::search::{GapReason, Intent, reads_as_sentence};
 use aeterna_node_api::json as api_json;
 use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
-use aeterna_node_api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
+use aeterna_node_api::question::{SearchMode, remove_repeated};
 use aeterna_node_api::search::{
     MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped,
 };
+use aeterna_query::tree::ResultType;
+use aeterna_query::{About, Query, TicketKind, Together};
 use reqwest::Method;
 use reqwest::header::ACCEPT;
 use serde_json::Value;
@@ -28,6 +25,7 @@ use super::grep_args::GrepArgs;
 use super::listing::{Listing, PAGE, total};
 use super::local::{self, LocalPaths};
 use super::outcome::{Gaps, exit_status, is_cut_short};
+use super::query::{count, index_needs, limited, narrowed, together, typed_query, wants_all};
 use super::saved::find_search;
 use super::search_args::SearchArgs;
 use super::spool::SpooledAnswer;
@@ -35,21 +33,21 @@ use super::terminal::{printable, use_colors};
 use super::{CommandError, Exit, print};
 
 pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
-    let mut words = args.query.clone();
+    let mut query = typed_query(args.query.join(" "));
     if let Some(name) = &args.saved {
         let (client, _) = connect(args, None).await?;
-        words = vec![narrowed(find_search(&client, name).await?.query, &words.join(" "))];
+        query = narrowed(typed_query(find_search(&client, name).await?.query), &query);
     }
     if args.question {
-        words.insert(0, QUESTION_PREFIX.trim_end().to_owned());
+        query = query.as_question();
     }
+    let query = args.grep.applied_to(&query);
     if let Some(by) = &args.count_by {
-        let query = args.grep.query(&words);
         let (client, _) = connect(args, Some(&query)).await?;
-        return super::counts::by_value(&client, args, (&query, by)).await;
+        return super::counts::by_value(&client, args, &query, by).await;
     }
-    let (query, limit) = limited(args.grep.query(&words), args.limit);
-    let is_question = engine::intent(&query) == Intent::Question;
+    let (query, limit) = limited(query, args.limit);
+    let is_question = Intent::from(&query) == Intent::Question;
     let (client, paths) = connect(args, Some(&query)).await?;
     let search = Search { args, client: &client, paths, limit, is_question };
     let outcome = match (args.json, is_question) {
@@ -59,8 +57,8 @@ pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
     };
     match outcome {
         Err(CommandError::Client(ClientError::Problem(problem))) => {
-            search.related(&problem.related, false)?;
-            Err(CommandError::Search { problem, query })
+            search.related(&query, &problem.related, false)?;
+            Err(CommandError::Search { problem, query: query.text().to_owned() })
         }
         other => other,
     }
@@ -69,62 +67,15 @@ pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
 /// The local server first indexes what the query needs.
 async fn connect(
     args: &SearchArgs,
-    query: Option<&str>,
+    query: Option<&Query>,
 ) -> Result<(Client, LocalPaths), CommandError> {
     if !args.local {
         return Ok((Client::new(&args.server.server)?, LocalPaths::default()));
     }
-    let mut needs = query.map(local::needs_of).unwrap_or_default();
+    let mut needs = query.map(index_needs).unwrap_or_default();
     needs.history |= args.facets;
     let session = local::session(Path::new("."), needs, (false, true)).await?;
-    // The lines of another revision are not those of the file on disk.
-    let is_on_disk = !query.is_some_and(|query| query.contains("rev:"));
-    let paths = if is_on_disk { LocalPaths::of(&session)? } else { LocalPaths::default() };
-    Ok((local::client(&session)?, paths))
-}
-
-/// Combines a saved query with more terms; results must match both.
-fn narrowed(saved: String, more: &str) -> String {
-    if more.is_empty() {
-        return saved;
-    }
-    let options = ParseOptions::new(&AnyLanguage);
-    restricted_to(&saved, restricted_to(more, "", &options).trim(), &options)
-}
-
-/// Limits the search to the smaller of `--limit` and the query's `count:`. Returns the limit and a query with that
-/// count, because the server prefers `count:` to the page size.
-fn limited(query: String, limit: Option<u64>) -> (String, Option<u64>) {
-    let options = ParseOptions::new(&AnyLanguage);
-    let (Some(limit), Ok(parsed)) = (limit, parse_query(&query, &options)) else {
-        return (query, limit);
-    };
-    match parsed.options.count {
-        None => return (query, Some(limit)),
-        Some(Count::Limit(count)) if count as u64 <= limit => return (query, Some(count as u64)),
-        Some(_) => {}
-    }
-    let lower = query.to_ascii_lowercase();
-    let replaced = lower.rmatch_indices("count:").find_map(|(at, name)| {
-        let value = at + name.len();
-        let length = query[value..].find(char::is_whitespace).unwrap_or(query.len() - value);
-        let text = format!("{}{limit}{}", &query[..value], &query[value + length..]);
-        let same = parse_query(&text, &options).ok()?;
-        let is_limited = same.options.count == usize::try_from(limit).ok().map(Count::Limit);
-        (is_limited && same.root == parsed.root).then_some(text)
-    });
-    (replaced.unwrap_or(query), Some(limit))
-}
-
-/// Returns whether the query asks for all results, so that every page must be fetched.
-fn wants_all(query: &str, limit: Option<u64>) -> bool {
-    let parsed = parse_query(query, &ParseOptions::new(&AnyLanguage));
-    limit.is_none() && parsed.is_ok_and(|parsed| parsed.options.count == Some(Count::All))
-}
-
-fn has_count(query: &str) -> bool {
-    let parsed = parse_query(query, &ParseOptions::new(&AnyLanguage));
-    parsed.is_ok_and(|parsed| parsed.options.count.is_some())
+    Ok((local::client(&session)?, LocalPaths::of(&session)?))
 }
 
 /// The start of every serialised answer.
@@ -161,7 +112,7 @@ impl Search<'_> {
     }
 
     /// Returns whether all matching lines of each file are printed, as for a pipe or `count:all`.
-    fn wants_every_line(&self, query: &str) -> bool {
+    fn wants_every_line(&self, query: &Query) -> bool {
         let args = self.args;
         let has_lines = !(args.json || args.files_with_matches || args.count || self.is_question);
         has_lines && (!io::stdout().is_terminal() || wants_all(query, None))
@@ -181,7 +132,7 @@ impl Search<'_> {
 
     async fn ask(
         &self,
-        query: &str,
+        query: &Query,
         page_size: Option<u64>,
         cursor: Option<String>,
     ) -> Result<SpooledAnswer, CommandError> {
@@ -191,7 +142,7 @@ impl Search<'_> {
     async fn ask_in(
         &self,
         order: Order,
-        query: &str,
+        query: &Query,
         page_size: Option<u64>,
         cursor: Option<String>,
     ) -> Result<SpooledAnswer, CommandError> {
@@ -202,7 +153,7 @@ impl Search<'_> {
         }
         // Do not make the server search for related results that would not be printed.
         let wants_related = self.shows_related() || self.args.json && !self.args.exact;
-        if !wants_related && engine::intent(query) == Intent::Either {
+        if !wants_related && Intent::from(query) == Intent::Either {
             body.mode = Some(SearchMode::Exact);
         }
         let takes_lines = self.takes_lines(&body);
@@ -211,7 +162,7 @@ impl Search<'_> {
 
     /// Prints the server's JSON. With `count:all`, the results of all pages are joined into one
     /// answer.
-    async fn json(&self, query: &str) -> Result<Exit, CommandError> {
+    async fn json(&self, query: &Query) -> Result<Exit, CommandError> {
         let mut found = self.ask(query, self.limit, self.args.cursor.clone()).await?;
         let (mut pipe, wants_all) = (Pipe::new(self), wants_all(query, self.limit));
         if wants_all && self.args.cursor.is_none() && !self.is_question {
@@ -251,13 +202,13 @@ impl Search<'_> {
         Ok(exit_status(has_results || !is_first, gaps.is_cut_short))
     }
 
-    async fn text(&self, typed: &str) -> Result<Exit, CommandError> {
+    async fn text(&self, typed: &Query) -> Result<Exit, CommandError> {
         let Self { args, client, limit, .. } = *self;
         let is_about = args.facets || args.explain;
-        let mut listing = Listing::new(args, limit, self.paths.clone());
+        let mut listing = Listing::new(args, limit, self.paths.for_query(typed));
         let mut cursor = args.cursor.clone();
         // As with grep, a pipe gets every result unless a limit or a single page was asked for.
-        let is_unlimited = limit.is_none() && !has_count(typed) || wants_all(typed, limit);
+        let is_unlimited = limit.is_none() && count(typed).is_none() || wants_all(typed, limit);
         let is_piped_whole = is_unlimited && cursor.is_none() && !io::stdout().is_terminal();
         let wants_all = is_piped_whole || wants_all(typed, limit);
         // On a terminal, prefer lines that contain the words as a phrase. A script gets every line with one of the
@@ -265,12 +216,12 @@ impl Search<'_> {
         let is_for_people = listing.is_for_people() && cursor.is_none() && !is_about;
         let (mut query, apart) = match is_for_people {
             true => self.together(typed).await?,
-            false => (typed.to_owned(), None),
+            false => (typed.clone(), None),
         };
         if is_for_people
             && apart.is_none()
             && self.shows_related()
-            && engine::is_sentence(typed)
+            && reads_as_sentence(typed)
             && let Some(exit) = self.typed_question(typed).await?
         {
             return Ok(exit);
@@ -297,8 +248,9 @@ impl Search<'_> {
                 let corrected = found.rest.corrected.take().filter(|_| !args.explain);
                 if let Some(corrected) = corrected {
                     remove_repeated(&mut related, &corrected.results);
-                    query = corrected.query;
-                    let shown = printable(query.as_bytes());
+                    query = typed_query(corrected.query);
+                    listing = Listing::new(args, limit, self.paths.for_query(&query));
+                    let shown = printable(query.text().as_bytes());
                     eprintln!("no results for the query as typed; showing results for: {shown}");
                     continue;
                 }
@@ -333,13 +285,13 @@ impl Search<'_> {
             if let Some(apart) = apart {
                 let files = self.ask(&apart, Some(1), None).await?.rest.stats.document_count;
                 if files != count {
-                    let (files, apart) = (total(files), printable(apart.as_bytes()));
+                    let (files, apart) = (total(files), printable(apart.text().as_bytes()));
                     eprintln!(
                         "showing exact phrase matches; {files} files contain all the words: {apart}"
                     );
                 }
             }
-            self.related(&related, shown > 0)?;
+            self.related(typed, &related, shown > 0)?;
             if is_for_people && args.cursor.is_none() {
                 print_other_counts(client, typed, shown == 0).await;
             }
@@ -349,13 +301,14 @@ impl Search<'_> {
 
     /// If the words of the query occur as a phrase, returns the query for the phrase and the query for the separate
     /// words. Otherwise returns the query unchanged.
-    async fn together(&self, query: &str) -> Result<(String, Option<String>), CommandError> {
-        if let Some(Together { phrase, apart }) = engine::together(query)
-            && self.ask(&phrase, Some(1), None).await?.results > 0
-        {
-            return Ok((phrase, Some(apart)));
+    async fn together(&self, query: &Query) -> Result<(Query, Option<Query>), CommandError> {
+        if let Some(Together { phrase, apart }) = together(query) {
+            let phrase = typed_query(phrase);
+            if self.ask(&phrase, Some(1), None).await?.results > 0 {
+                return Ok((phrase, Some(typed_query(apart))));
+            }
         }
-        Ok((query.to_owned(), None))
+        Ok((query.clone(), None))
     }
 }
 
@@ -395,7 +348,7 @@ async fn post(
 
 fn parameters(
     args: &SearchArgs,
-    query: &str,
+    query: &Query,
     page_size: Option<u64>,
     cursor: Option<String>,
 ) -> SearchParameters {
@@ -404,7 +357,7 @@ fn parameters(
     let around = [args.context, after_context.unwrap_or(0), before_context.unwrap_or(0)];
     let context = around.into_iter().max().filter(|context| *context > 0);
     SearchParameters {
-        q: query.to_owned(),
+        q: query.text().to_owned(),
         page_size: page_size.map(|size| i64::try_from(size).unwrap_or(i64::MAX)),
         cursor,
         context: context.map(|context| i64::try_from(context).unwrap_or(i64::MAX)),
@@ -464,7 +417,7 @@ pub fn skipped_line(skipped: &Skipped) -> String {
     let (message, subjects) = (&skipped.message, skipped.subjects());
     let line = if subjects.is_empty() {
         format!("incomplete: {message}")
-    } else if skipped.repositories.is_some() && skipped.reason != SkipReason::IndexStale.as_str() {
+    } else if skipped.repositories.is_some() && skipped.reason != GapReason::IndexStale.as_str() {
         // Only the JSON output has the full reason.
         let reason = message.split(": ").next().unwrap_or_default();
         format!("not searched: {subjects} ({reason})")
@@ -476,16 +429,17 @@ pub fn skipped_line(skipped: &Skipped) -> String {
 
 /// Prints how many issues, pull requests, wiki pages and accounts match the query of a code search, if any. If no code
 /// was found, also counts the changes that added or removed the text.
-async fn print_other_counts(client: &Client, query: &str, is_empty: bool) {
-    if engine::about(query) != About::Code || engine::history_kind(query).is_some() {
+async fn print_other_counts(client: &Client, query: &Query, is_empty: bool) {
+    let finds_files = query.options().is_none_or(|options| options.result_type == ResultType::File);
+    if !finds_files || query.about() != About::Code || query.history_kind().is_some() {
         return;
     }
     let history = is_empty.then_some(("diff", ("change in the history", "changes in the history")));
     let tickets = TicketKind::ALL.map(|kind| (kind.as_str(), kind.names()));
     for (kind, (one, several)) in history.into_iter().chain(tickets) {
-        let query = format!("type:{kind} {query}");
+        let query = query.with_type(kind);
         let parameters = SearchParameters {
-            q: query.clone(),
+            q: query.text().to_owned(),
             page_size: Some(1),
             chunks: Some(false),
             ..SearchParameters::default()
@@ -496,7 +450,7 @@ async fn print_other_counts(client: &Client, query: &str, is_empty: bool) {
         let Some(SearchAnswer { stats, .. }) = answer else { continue };
         let count = stats.document_count;
         if count.value > 0 {
-            let query = printable(query.as_bytes());
+            let query = printable(query.text().as_bytes());
             let kinds = if count.value == 1 { one } else { several };
             eprintln!("also {} {kinds}: {query}", total(count));
         }

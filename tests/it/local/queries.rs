@@ -36,6 +36,17 @@ fn a_query_finds_what_is_on_disk_and_the_history() {
     assert!(found.contains(&commit[..7]) && found.contains("+2:pub fn unsaved_helper"), "{found}");
     let found = user.search(&root, &["--question", "where is the unsaved helper"]).join("\n");
     assert!(found.contains("src/parse.rs"), "{found}");
+
+    for revision in ["rev:HEAD~1", "branch:HEAD~1", "b:HEAD~1", "REV:HEAD~1"] {
+        assert_eq!(user.search(&root, &["committed_word", revision]), committed, "{revision}");
+    }
+    // As typed this is one literal text. Only the server's correction names a revision.
+    let found = user.search(&root, &["parse( rev:HEAD~1"]);
+    let is_committed = |line: &String| line.starts_with("local/shop:");
+    assert!(!found.is_empty() && found.iter().all(is_committed), "{found:?}");
+    git.write("notes.txt", b"prev: x\nan rev:main\n");
+    assert_eq!(user.search(&root, &["\"prev: x\""]), ["notes.txt:1:prev: x"]);
+    assert_eq!(user.search(&root, &["\"an rev:main\""]), ["notes.txt:2:an rev:main"]);
 }
 
 #[test]

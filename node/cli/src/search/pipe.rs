@@ -6,9 +6,10 @@
 
 use std::time::{Duration, Instant};
 
-use aeterna_index::search::SkipReason;
+use aeterna_index::search::GapReason;
 use aeterna_node_api::lines::MAX_LINES_PAGE;
 use aeterna_node_api::search::{Count, Relation, SearchAnswer};
+use aeterna_query::Query;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
@@ -41,7 +42,7 @@ impl<'a> Pipe<'a> {
     /// Takes the first page in rank order, and returns the page with which the output begins.
     pub(super) async fn begin(
         &mut self,
-        query: &str,
+        query: &Query,
         mut page: SpooledAnswer,
     ) -> Result<SpooledAnswer, CommandError> {
         self.waits_for_shards = !lacks_shards(&page.rest);
@@ -52,7 +53,7 @@ impl<'a> Pipe<'a> {
             page = self.ask(query, size, None, Order::Rank).await?;
         }
         // In rank order, a copy that stands in for a failed node may repeat a file that it has at another commit.
-        if page.rest.next_cursor.is_some() || names_shards(&page.rest, SkipReason::IndexStale) {
+        if page.rest.next_cursor.is_some() || names_shards(&page.rest, GapReason::IndexStale) {
             page = self.ask(query, size, None, Order::Files).await?;
         }
         Ok(page)
@@ -64,7 +65,7 @@ impl<'a> Pipe<'a> {
         &mut self,
         mut listing: Listing,
         mut page: SpooledAnswer,
-        query: &str,
+        query: &Query,
         cursor: String,
     ) -> Result<(Listing, SpooledAnswer), CommandError> {
         let size = size_after(&page);
@@ -78,7 +79,7 @@ impl<'a> Pipe<'a> {
 
     pub(super) async fn next(
         &mut self,
-        query: &str,
+        query: &Query,
         size: u64,
         cursor: String,
     ) -> Result<SpooledAnswer, CommandError> {
@@ -88,7 +89,7 @@ impl<'a> Pipe<'a> {
 
     async fn ask(
         &mut self,
-        query: &str,
+        query: &Query,
         size: u64,
         cursor: Option<String>,
         order: Order,
@@ -144,13 +145,12 @@ fn may_pass(error: &CommandError) -> bool {
 }
 
 fn lacks_shards(answer: &SearchAnswer) -> bool {
-    names_shards(answer, SkipReason::ShardUnavailable)
-        || names_shards(answer, SkipReason::ShardRestoring)
+    names_shards(answer, GapReason::ShardUnavailable)
+        || names_shards(answer, GapReason::ShardRestoring)
 }
 
-fn names_shards(answer: &SearchAnswer, reason: SkipReason) -> bool {
-    let gaps = answer.skipped.iter().filter(|one| one.reason == reason.as_str());
-    gaps.flat_map(|one| &one.items).any(|item| item.starts_with("shard "))
+fn names_shards(answer: &SearchAnswer, reason: GapReason) -> bool {
+    answer.skipped.iter().any(|one| one.reason == reason.as_str() && one.is_of_shards())
 }
 
 /// Returns the size of the page after this one. Each page plans the search again, so few pages are faster.

@@ -2,13 +2,14 @@
 
 use std::io::{self, Write};
 
-use aeterna_node_api::question::QUESTION_PREFIX;
 use aeterna_node_api::search::SearchResult;
+use aeterna_query::Query;
 use anstyle::Style;
 
 use super::{Search, print_facets_or_plan, print_notices};
 use crate::listing::Listing;
 use crate::outcome::{exit_status, is_cut_short};
+use crate::query::{count, wants_all};
 use crate::terminal::{paint, use_colors};
 use crate::{CommandError, Exit};
 
@@ -21,11 +22,11 @@ const DEFAULT_RESULTS: u64 = 10;
 
 impl Search<'_> {
     /// Prints the answer to a question, in the same forms as matches.
-    pub(super) async fn question(&self, query: &str) -> Result<Exit, CommandError> {
+    pub(super) async fn question(&self, query: &Query) -> Result<Exit, CommandError> {
         let args = self.args;
-        let default = (!super::has_count(query)).then_some(DEFAULT_RESULTS);
-        let wants_all = super::wants_all(query, self.limit);
-        let mut listing = Listing::new(args, self.limit.or(default), self.paths.clone());
+        let default = count(query).is_none().then_some(DEFAULT_RESULTS);
+        let wants_all = wants_all(query, self.limit);
+        let mut listing = Listing::new(args, self.limit.or(default), self.paths.for_query(query));
         let (mut cursor, mut is_first, mut is_cut) = (args.cursor.clone(), true, false);
         loop {
             let answer = self.ask(query, listing.left(), cursor.take()).await?.rest;
@@ -53,15 +54,15 @@ impl Search<'_> {
 
     /// Prints the passages for a sentence that no file has. Returns `None` if there are none, or the server cannot answer
     /// questions; the exact search then reports the error.
-    pub(super) async fn typed_question(&self, typed: &str) -> Result<Option<Exit>, CommandError> {
-        let count = Some(self.limit.unwrap_or(TYPED_RESULTS));
-        let found = self.ask(&format!("{QUESTION_PREFIX}{typed}"), count, None).await;
+    pub(super) async fn typed_question(&self, typed: &Query) -> Result<Option<Exit>, CommandError> {
+        let question = typed.as_question();
+        let found = self.ask(&question, Some(self.limit.unwrap_or(TYPED_RESULTS)), None).await;
         let Some(answer) = found.ok().map(|found| found.rest).filter(|one| !one.related.is_empty())
         else {
             return Ok(None);
         };
         print_notices(&answer);
-        let mut listing = Listing::new(self.args, None, self.paths.clone());
+        let mut listing = Listing::new(self.args, None, self.paths.for_query(&question));
         listing.passages(&answer.related)?;
         listing.finish()?;
         eprintln!(
@@ -73,6 +74,7 @@ impl Search<'_> {
     /// Prints the best partial matches under a heading, if a person reads the output.
     pub(super) fn related(
         &self,
+        typed: &Query,
         related: &[SearchResult],
         after_matches: bool,
     ) -> Result<(), CommandError> {
@@ -90,7 +92,7 @@ impl Search<'_> {
             true => related.len().min(MAX_AFTER_MATCHES),
             false => related.len(),
         };
-        let mut listing = Listing::new(self.args, None, self.paths.clone());
+        let mut listing = Listing::new(self.args, None, self.paths.for_query(&typed.as_question()));
         listing.passages(&related[..shown])?;
         listing.finish()?;
         eprintln!("these are not matches; `--question` shows more of them, and `--exact` none");
