@@ -1,13 +1,13 @@
 //! Replaces a query that has no results with a corrected query, and tells the agent about the correction.
 
-use aeterna_index::query::{AlertCode, as_phrase};
 use aeterna_node_api::saved::DEFAULT_SET;
 use aeterna_node_api::search::SearchNotice;
+use aeterna_query::{AlertCode, Query, as_phrase};
 
 use super::answer::Answer;
 use super::api::{Api, Failure};
 use super::gaps::note_replaced;
-use super::query::{is_malformed, refuse_count};
+use super::query::{refuse_count, tool_query};
 use super::results::{Content, Page, sample};
 
 /// Maximum number of suggested queries that one call tries.
@@ -19,15 +19,15 @@ const MATCHES_NOTHING: &str = "matches-nothing";
 /// results.
 pub async fn first_page(
     api: &impl Api,
-    typed: &str,
+    typed: &Query,
     content: Content,
     answer: &mut Answer,
 ) -> Result<Page, Failure> {
     refuse_count(typed)?;
     let mut page = Page::first(api, typed, content).await?;
     // The qualifiers of a malformed query count as text, so the server cannot tell which of them selects nothing.
-    if page.is_empty() && page.found.corrected.is_none() && is_malformed(typed) {
-        let phrase = as_phrase(typed);
+    if page.is_empty() && page.found.corrected.is_none() && typed.is_literal() {
+        let phrase = tool_query(as_phrase(typed.text()));
         refuse_count(&phrase)?;
         page = Page::first(api, &phrase, content).await?;
     }
@@ -35,6 +35,7 @@ pub async fn first_page(
         return Ok(page);
     }
     for (query, note) in corrections(&page).into_iter().take(MAX_SUGGESTIONS) {
+        let query = tool_query(query);
         refuse_count(&query)?;
         let corrected = Page::first(api, &query, content).await?;
         if !corrected.is_empty() {
@@ -72,9 +73,10 @@ pub async fn note_alerts(api: &impl Api, page: &Page, answer: &mut Answer) -> Re
     let is_needed = |alert: &&SearchNotice| page.is_empty() || !is(alert, AlertCode::LiteralQuery);
     for (number, alert) in page.found.alerts.iter().filter(is_needed).enumerate() {
         let mut note = alert.message.clone();
-        if let Some(rewrite) = alert.rewrite.as_ref().filter(|_| number < MAX_SUGGESTIONS)
-            && refuse_count(rewrite).is_ok()
-            && !sample(api, rewrite, 1).await?.results.is_empty()
+        let rewrite = alert.rewrite.as_deref().filter(|_| number < MAX_SUGGESTIONS);
+        if let Some(rewrite) = rewrite.map(tool_query)
+            && refuse_count(&rewrite).is_ok()
+            && !sample(api, &rewrite, 1).await?.results.is_empty()
         {
             note.push_str(&format!(" (try: {rewrite})"));
         }

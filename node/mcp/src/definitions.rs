@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use aeterna_index::query::regex::escaped;
 use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::search::{SearchResult, Symbol};
+use aeterna_query::regex::escaped;
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};

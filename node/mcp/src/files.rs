@@ -1,12 +1,13 @@
 //! The tools that read files and folders.
 
-use aeterna_index::query::quoted;
 use aeterna_node_api::repos::{File, Tree};
+use aeterna_query::{Query, quoted};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, Location, ask};
 use super::cursor::{Cursor, Digest, outdated};
 use super::notebook;
+use super::query::tool_query;
 use super::rows::{one_line, pieces};
 
 /// Parses `owner/name:path`, the format of titles in answers.
@@ -20,7 +21,7 @@ pub fn location(text: &str, revision: Option<&str>) -> Location {
 }
 
 /// Returns the query for the files that match a glob; `None` if the path is not a glob.
-pub fn glob(location: &Location) -> Option<String> {
+pub fn glob(location: &Location) -> Option<Query> {
     if !location.path.contains(['*', '?', '{']) {
         return None;
     }
@@ -30,7 +31,8 @@ pub fn glob(location: &Location) -> Option<String> {
     let path: String = path.chars().map(|c| if is_plain(c) { c } else { '?' }).collect();
     let revision = location.revision.as_ref();
     let revision = revision.map_or(String::new(), |name| format!(" rev:{}", quoted(name)));
-    Some(format!("type:path repo:{} path:{path}{revision}", quoted(&location.repository)))
+    let repository = quoted(&location.repository);
+    Some(tool_query(format!("type:path repo:{repository} path:{path}{revision}")))
 }
 
 pub async fn folder(
@@ -126,8 +128,6 @@ fn range(lines: Option<&str>, total: usize) -> Result<(usize, usize), Failure> {
 
 #[cfg(test)]
 mod tests {
-    use aeterna_index::query::{AnyLanguage, ParseOptions, parse};
-
     use super::*;
 
     #[test]
@@ -143,11 +143,10 @@ mod tests {
 
     #[test]
     fn globs_become_queries_without_alerts() {
-        assert_eq!(glob(&location("a/b:src", None)), None);
+        assert!(glob(&location("a/b:src", None)).is_none());
         for text in ["a/b:src/**/*.rs", "a/b:*.{c,h}", "a/b:my files/(x) \"y\"*", "a/b:ä?"] {
             let query = glob(&location(text, Some("release/1"))).unwrap();
-            let parsed = parse(&query, &ParseOptions::new(&AnyLanguage)).unwrap();
-            assert_eq!(parsed.alerts.len(), 0, "{query}");
+            assert_eq!(query.tree().unwrap().alerts.len(), 0, "{query}");
         }
     }
 

@@ -1,14 +1,14 @@
 //! Tells the agent what a search left out.
 
-use aeterna_index::query::quoted;
-use aeterna_index::query::regex::escaped;
-use aeterna_index::search::SkipReason;
+use aeterna_index::search::GapReason;
 use aeterna_node_api::repos::NotIndexedList;
 use aeterna_node_api::search::{SearchAnswer, Skipped};
+use aeterna_query::quoted;
+use aeterna_query::regex::escaped;
 
 use super::answer::Answer;
 use super::api::{Api, Call, Failure, ask};
-use super::query::{repository_qualifiers, restricted};
+use super::query::{repository_qualifiers, restricted, tool_query};
 use super::results::{Page, sample};
 use super::rows::one_line;
 
@@ -57,7 +57,7 @@ pub fn note_replaced(found: &SearchAnswer, answer: &mut Answer) {
 }
 
 fn is_about_files(skipped: &Skipped) -> bool {
-    skipped.reason == SkipReason::FileNotIndexed.as_str()
+    skipped.reason == GapReason::FileNotIndexed.as_str()
 }
 
 pub fn describe(skipped: &Skipped) -> String {
@@ -77,21 +77,19 @@ async fn name_files(
     page: &Page,
     skipped: &Skipped,
 ) -> Result<Option<String>, Failure> {
-    // Each item is `COUNT: reason`.
-    let items = skipped.items.iter().filter_map(|item| item.split_once(": "));
-    let (counts, reasons): (Vec<&str>, Vec<&str>) = items.unzip();
-    let counts = counts.into_iter().map(|count| count.parse().unwrap_or(usize::MAX));
+    let (counts, causes): (Vec<u64>, Vec<String>) = skipped.omitted_files().into_iter().unzip();
+    let counts = counts.into_iter().map(|count| usize::try_from(count).unwrap_or(usize::MAX));
     let count = counts.fold(0, usize::saturating_add);
     if !(1..=MAX_NAMED).contains(&count) {
         return Ok(None);
     }
-    let selection = format!("type:repo {}", repository_qualifiers(&page.query));
+    let selection = tool_query(repository_qualifiers(&page.query)).with_type("repo");
     let repositories = sample(api, &selection, MAX_REPOSITORIES).await?;
     let mut names = Vec::new();
     let mut tested = 0;
     for repository in repositories.results.into_iter().map(|result| result.repository) {
         let list: NotIndexedList = ask(api, Call::NotIndexed(repository.clone())).await?;
-        for file in list.files.iter().filter(|file| reasons.contains(&file.message.as_str())) {
+        for file in list.files.iter().filter(|file| causes.contains(&file.message)) {
             let only = format!("repo:{} path:/^{}$/", quoted(&repository), escaped(&file.path));
             let Some(query) = restricted(&page.query, &only).filter(|_| tested < MAX_TESTED) else {
                 return Ok(None);

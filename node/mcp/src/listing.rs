@@ -2,14 +2,15 @@
 
 use std::collections::{HashMap, HashSet};
 
-use aeterna_index::search::{Intent, intent, together};
+use aeterna_index::search::Intent;
 use aeterna_node_api::search::{Count, Relation, SearchResult};
+use aeterna_query::Query;
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
 use super::cursor::{Cursor, Digest, outdated};
 use super::definitions::{self, Names};
-use super::query::known_prefix;
+use super::query::{known_prefix, phrase_of_words};
 use super::references::Uses;
 use super::results::{Content, Results, Section};
 use super::rows::{self, Context, one_line};
@@ -133,7 +134,7 @@ impl View {
 pub struct Listing {
     pub answer: Answer,
     /// The query that was run, which may be a corrected one.
-    pub query: String,
+    pub query: Query,
     /// How much was shown, and the cursor for the rest, if the answer is full.
     pub rest: Option<(String, Cursor)>,
     /// The definitions that the matching lines belong to, if [`View::Matches`] asks for them.
@@ -161,15 +162,15 @@ pub async fn write(
         Content::Lines(context) => context,
         Content::None => 0,
     };
-    let mut digest = Digest::default().with(&[&results.query, &context.to_string()]);
+    let mut digest = Digest::default().with(&[results.query.text(), &context.to_string()]);
     let mut is_checked = from == Cursor::default();
     let mut sources = Sources::default();
     let mut versions = Versions::default();
     let (mut count, mut owners, mut rest) = (0, Vec::new(), None);
     let prefix = known_prefix(&results.query).filter(|_| !matches!(view, View::Paths));
-    let (has_words, mut has_passage) = (together(&results.query).is_some(), false);
+    let (has_words, mut has_passage) = (phrase_of_words(&results.query).is_some(), false);
     // With `patterntype:question`, every passage is shown whole.
-    let is_brief = intent(&results.query) != Intent::Question;
+    let is_brief = Intent::from(&results.query) != Intent::Question;
     while let Some((result, section)) = results.next(api, &mut answer).await? {
         let (position, before) = (count, digest);
         count += 1;

@@ -1,10 +1,11 @@
 //! Finds the file or folder that a text means if it is no exact `owner/name:path`: a title from an earlier answer, a
 //! place with a line, or a path as in a shell.
 
-use aeterna_index::query::quoted;
-use aeterna_index::query::regex::escaped;
+use aeterna_query::quoted;
+use aeterna_query::regex::escaped;
 
 use super::api::{Api, Failure, Location};
+use super::query::tool_query;
 use super::results::sample;
 
 /// Maximum number of leading folders that are dropped from an absolute path.
@@ -59,7 +60,7 @@ fn normal(path: &str) -> String {
 }
 
 async fn repositories(api: &impl Api, query: &str) -> Result<Vec<String>, Failure> {
-    let found = sample(api, query, MAX_REPOSITORIES).await?;
+    let found = sample(api, &tool_query(query), MAX_REPOSITORIES).await?;
     Ok(found.results.into_iter().map(|result| result.repository).collect())
 }
 

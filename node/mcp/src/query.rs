@@ -1,41 +1,46 @@
 //! Builds and inspects the queries that the tools send.
 
-use aeterna_index::query::regex::escaped;
-use aeterna_index::query::tree::{Matcher, Node, ResultType, Scope};
-use aeterna_index::query::{
-    About, AlertCode, AnyLanguage, ConditionOn, ParseOptions, Query, parse, quoted, simplify,
+use aeterna_index::search::new_query;
+use aeterna_query::regex::escaped;
+use aeterna_query::tree::{Matcher, Node, ResultType, Scope};
+use aeterna_query::{
+    About, AnyLanguage, ConditionOn, Qualifier, Query, Token, TokenKind, quoted, simplify,
 };
-use aeterna_index::search::{about, conditions, history_kind};
 
 use super::api::Failure;
 
-fn parsed(query: &str) -> Option<Query> {
-    parse(query, &ParseOptions::new(&AnyLanguage)).ok()
+/// Accepts every language, since the server may be of a release that knows more of them. Only the server rejects a
+/// query.
+pub fn tool_query(text: impl Into<String>) -> Query {
+    Query::new(text, &AnyLanguage)
 }
 
-/// Whether the parser rejected the structure of a query, and treats the whole query as literal text.
-pub fn is_malformed(query: &str) -> bool {
-    parsed(query)
-        .is_some_and(|query| query.alerts.iter().any(|alert| alert.code == AlertCode::LiteralQuery))
+fn simplified(query: &Query) -> Option<Node> {
+    query.tree().ok().map(|tree| simplify(tree.root.clone()))
+}
+
+/// Returns a query of consecutive words as a phrase. This checks languages too, so that the server reports an unknown
+/// one in the query as typed.
+pub fn phrase_of_words(query: &Query) -> Option<Query> {
+    new_query(query.text()).together().map(|readings| tool_query(readings.phrase))
 }
 
 /// Whether each result of a query is a file of a repository.
-pub fn lists_files(query: &str) -> bool {
-    let has_files = |Query { options, .. }: Query| {
-        options.result_type == ResultType::File && options.select.is_none()
-    };
-    about(query) == About::Code
-        && history_kind(query).is_none()
-        && parsed(query).is_some_and(has_files)
+pub fn lists_files(query: &Query) -> bool {
+    query.about() == About::Code
+        && query.history_kind().is_none()
+        && query.options().is_some_and(|options| {
+            options.result_type == ResultType::File && options.select.is_none()
+        })
 }
 
-pub fn selects(query: &str) -> bool {
-    parsed(query).is_some_and(|query| query.options.select.is_some())
+pub fn selects(query: &Query) -> bool {
+    query.options().is_some_and(|options| options.select.is_some())
 }
 
 /// Refuses `count:`, because it could put all results on a single page.
-pub fn refuse_count(query: &str) -> Result<(), Failure> {
-    match parsed(query).is_some_and(|query| query.options.count.is_some()) {
+pub fn refuse_count(query: &Query) -> Result<(), Failure> {
+    match query.options().is_some_and(|options| options.count.is_some()) {
         true => Err(Failure(
             "leave out `count:`: the argument `tokens` limits the answer, and its cursor leads to all other results"
                 .to_owned(),
@@ -44,56 +49,65 @@ pub fn refuse_count(query: &str) -> Result<(), Failure> {
     }
 }
 
-/// Adds qualifiers that every result must satisfy. Returns `None` if that would change the meaning of the query, as it
-/// would for a malformed one.
-pub fn restricted(query: &str, qualifiers: &str) -> Option<String> {
-    let options = ParseOptions::new(&AnyLanguage);
-    let tree = |text: &str| parse(text, &options).ok().map(|query| query.root);
-    let wanted = simplify(Node::And(vec![tree(query)?, tree(qualifiers)?]));
-    let candidates = [format!("{query} {qualifiers}"), format!("({query}) {qualifiers}")];
-    candidates.into_iter().find(|text| tree(text).map(simplify).as_ref() == Some(&wanted))
+/// Adds qualifiers that every result must satisfy. Returns `None` for a malformed query, whose meaning would change,
+/// and if the result is invalid.
+pub fn restricted(query: &Query, qualifiers: &str) -> Option<Query> {
+    let restricted = query.restricted_to(qualifiers);
+    (!query.is_literal() && restricted.tree().is_ok()).then_some(restricted)
+}
+
+/// Returns the query with its first group in parentheses negated.
+pub fn with_first_group_negated(query: &Query) -> Option<Query> {
+    let open = query.tokens().into_iter().find(|token| token.kind == TokenKind::Open)?;
+    let (before, group) = query.text().split_at_checked(open.position.start)?;
+    Some(tool_query(format!("{before}-{group}")))
 }
 
 /// Returns the qualifiers of a query that select repositories.
-pub fn repository_qualifiers(query: &str) -> String {
-    let all = conditions(query).into_iter();
+pub fn repository_qualifiers(query: &Query) -> String {
+    let all = query.conditions().into_iter();
     let selecting =
         all.filter(|one| matches!(one.on, ConditionOn::Repository | ConditionOn::Organisation));
-    selecting.filter_map(|one| query.get(one.position)).collect::<Vec<_>>().join(" ")
+    selecting.filter_map(|one| query.text().get(one.position)).collect::<Vec<_>>().join(" ")
 }
 
 /// Returns the qualifiers of a query that select or exclude repositories, revisions, languages and paths.
-pub fn file_qualifiers(query: &str) -> String {
-    let tree = |text: &str| parsed(text).map(|query| simplify(query.root));
-    let required = match tree(query) {
+pub fn file_qualifiers(query: &Query) -> String {
+    use Qualifier::{File, Language, Organisation, Path, Repository, Revision};
+    let required = match simplified(query) {
         Some(Node::And(all)) => all,
         _ => Vec::new(),
     };
-    let is_exclusion = |word: &&str| {
-        word.strip_prefix('-').is_some_and(|qualifier| !conditions(qualifier).is_empty())
-            && tree(word).is_some_and(|node| required.contains(&node))
+    let exclusion = |token: Token<'_>| {
+        let is_of_files = matches!(
+            token.qualifier?,
+            Repository | Organisation | Revision | Language | Path | File
+        );
+        let text = (is_of_files && token.is_negated).then(|| format!("-{}", token.text))?;
+        required.contains(&simplified(&tool_query(text.as_str()))?).then_some(text)
     };
-    let selecting = conditions(query).into_iter().filter_map(|one| query.get(one.position));
-    selecting.chain(query.split_whitespace().filter(is_exclusion)).collect::<Vec<_>>().join(" ")
+    let selecting = query.conditions().into_iter().filter_map(|one| query.text().get(one.position));
+    let exclusions = query.tokens().into_iter().filter_map(exclusion);
+    selecting.map(str::to_owned).chain(exclusions).collect::<Vec<_>>().join(" ")
 }
 
 /// Returns `owner/name:` if the query names exactly one repository in full. Titles can then omit this prefix.
-pub fn known_prefix(query: &str) -> Option<String> {
-    let mut all = conditions(query).into_iter();
+pub fn known_prefix(query: &Query) -> Option<String> {
+    let mut all = query.conditions().into_iter();
     all.find(|one| one.on == ConditionOn::Repository).map(|one| format!("{}:", one.value))
 }
 
-/// Joins a query and the argument `filter`, which may contain `OR`.
-pub fn filtered(query: &str, filter: Option<&str>) -> Result<String, Failure> {
+/// Joins the terms of a tool and the argument `filter`, which may contain `OR`.
+pub fn filtered(terms: &str, filter: Option<&str>) -> Result<Query, Failure> {
     let Some(filter) = filter.map(str::trim).filter(|filter| !filter.is_empty()) else {
-        return Ok(query.to_owned());
+        return Ok(tool_query(terms));
     };
-    if is_malformed(filter) {
+    if tool_query(filter).is_literal() {
         return Err(Failure(format!(
             "`filter` has a stray parenthesis, quote or operator: {filter}; write it like `repo:owner/name lang:go`"
         )));
     }
-    Ok(format!("{query} ({filter})"))
+    Ok(tool_query(format!("{terms} ({filter})")))
 }
 
 /// Returns the query term for definitions whose names contain `name`. A qualifier must match exactly.
@@ -106,7 +120,7 @@ pub fn symbol(name: &str) -> String {
 
 /// Splits `module::Type::method` into `Type` and `method`, as the parser of queries does.
 pub fn split_name(name: &str) -> (Option<String>, String) {
-    if let Some(Node::Pattern(pattern)) = parsed(&symbol(name)).map(|query| simplify(query.root))
+    if let Some(Node::Pattern(pattern)) = simplified(&tool_query(symbol(name)))
         && let (Scope::Symbol { container }, Matcher::Literal(last)) =
             (pattern.scope, pattern.matcher)
     {
@@ -149,10 +163,10 @@ mod tests {
         ] {
             for query in [symbol(name), format!("content:/{}/", word(name))] {
                 let query = filtered(&query, Some(" repo:a/b OR repo:c/d ")).unwrap();
-                assert_eq!(parsed(&query).unwrap().alerts.len(), 0, "{query}");
+                assert_eq!(query.tree().unwrap().alerts.len(), 0, "{query}");
             }
         }
-        assert_eq!(filtered("x", Some(" ")).unwrap(), "x");
+        assert_eq!(filtered("x", Some(" ")).unwrap().text(), "x");
         assert!(filtered("x", Some("(repo:a")).is_err());
     }
 
@@ -173,14 +187,23 @@ mod tests {
     #[test]
     fn qualifiers_of_files_are_kept_without_the_patterns() {
         let query = "no space -path:_test.go repo:a/b -content:x lang:go (y OR -path:z)";
-        assert_eq!(file_qualifiers(query), "repo:a/b lang:go -path:_test.go");
+        assert_eq!(file_qualifiers(&tool_query(query)), "repo:a/b lang:go -path:_test.go");
+        let query = r#"x NOT f:a -path:"b c" "d -path:e f""#;
+        assert_eq!(file_qualifiers(&tool_query(query)), r#"-f:a -path:"b c""#);
+    }
+
+    #[test]
+    fn a_parenthesis_in_a_pattern_starts_no_group() {
+        let negated = with_first_group_negated(&tool_query("content:/(a)/ (b OR c) (d)")).unwrap();
+        assert_eq!(negated.text(), "content:/(a)/ -(b OR c) (d)");
     }
 
     #[test]
     fn added_qualifiers_hold_for_the_whole_query() {
-        let of = |query| restricted(query, "-is:generated");
-        assert_eq!(of("a timeout:5s").unwrap(), "a timeout:5s -is:generated");
-        assert_eq!(of("a OR b").unwrap(), "(a OR b) -is:generated");
+        let of =
+            |text: &str| restricted(&tool_query(text), "-is:generated").map(|one| one.to_string());
+        assert_eq!(of("a timeout:5s").unwrap(), "-is:generated a timeout:5s");
+        assert_eq!(of("a OR b").unwrap(), "-is:generated (a OR b)");
         assert_eq!(of("printf(\"x\");"), None);
     }
 }

@@ -3,9 +3,9 @@
 //! The index has definitions, but not the types of expressions. So the qualifier of a name is compared as text: with
 //! the qualifier written before each use, and with the imports and package of that use's file.
 
-use aeterna_index::query::quoted;
 use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::search::{Chunk, Range, SearchResult};
+use aeterna_query::{Query, quoted};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
@@ -13,7 +13,10 @@ use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
 use super::definitions::{Names, exact_query};
 use super::listing::{View, describe, write};
-use super::query::{filtered, is_word_character, repository_qualifiers, split_name, word};
+use super::query::{
+    filtered, is_word_character, repository_qualifiers, split_name, tool_query,
+    with_first_group_negated, word,
+};
 use super::results::{Content, Page, Results, sample};
 use super::rows;
 
@@ -60,7 +63,7 @@ pub async fn find(
     let mention = qualifier.as_ref().map(|qualifier| {
         format!("(content:/(?i){}/ OR path:{})", word(qualifier), quoted(qualifier))
     });
-    let query = format!("{any_use} {}", mention.as_deref().unwrap_or_default());
+    let query = format!("{any_use} {}", mention.unwrap_or_default());
     let query = filtered(&query, filter)?;
     let page = first_page(api, &query, Content::Lines(context), answer).await?;
     note_alerts(api, &page, answer).await?;
@@ -68,8 +71,10 @@ pub async fn find(
         Some(qualifier) => Some(classify(api, (typed, &name), qualifier, &page.query).await?),
         None => None,
     };
-    if let (Some(Qualifier::Type(name_of_type)), Some(mention)) = (&qualifier, mention) {
-        let others = page.query.replacen(&mention, &format!("-{mention}"), 1);
+    // The first group is the mention, also if the query was corrected.
+    if let Some(Qualifier::Type(name_of_type)) = &qualifier
+        && let Some(others) = with_first_group_negated(&page.query)
+    {
         let files = sample(api, &others, 1).await?.stats.document_count;
         if files.value > 0 {
             let files = describe(files);
@@ -87,10 +92,10 @@ async fn classify(
     api: &impl Api,
     (typed, name): (&str, &str),
     qualifier: String,
-    query: &str,
+    query: &Query,
 ) -> Result<Qualifier, Failure> {
     let query = format!("{} {}", exact_query(&[typed.to_owned()]), repository_qualifiers(query));
-    let page = Page::first(api, &query, Content::Lines(0)).await?;
+    let page = Page::first(api, &tool_query(query), Content::Lines(0)).await?;
     let names = Names::exactly(vec![name.to_owned()]);
     let mut files = Vec::new();
     for result in &page.found.results {

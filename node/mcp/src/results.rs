@@ -2,11 +2,12 @@
 
 use std::collections::VecDeque;
 
-use aeterna_index::search::{Intent, intent};
+use aeterna_index::search::Intent;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::search::{
     Count, Relation, ResultType, SearchAnswer, SearchParameters, SearchResult,
 };
+use aeterna_query::Query;
 
 use super::answer::Answer;
 use super::api::{Api, Call, Failure, ask};
@@ -23,15 +24,15 @@ pub enum Content {
 
 #[derive(Debug)]
 pub struct Page {
-    pub query: String,
+    pub query: Query,
     pub content: Content,
     pub found: SearchAnswer,
 }
 
 impl Page {
-    pub async fn first(api: &impl Api, query: &str, content: Content) -> Result<Self, Failure> {
-        let found = search(api, parameters(query, content)).await?;
-        Ok(Self { query: query.to_owned(), content, found })
+    pub async fn first(api: &impl Api, query: &Query, content: Content) -> Result<Self, Failure> {
+        let found = search(api, query, parameters(query, content)).await?;
+        Ok(Self { query: query.clone(), content, found })
     }
 
     pub fn is_empty(&self) -> bool {
@@ -55,23 +56,31 @@ impl Page {
 }
 
 /// Fetches at most `size` results of a query, without their content.
-pub async fn sample(api: &impl Api, query: &str, size: i64) -> Result<SearchAnswer, Failure> {
-    search(api, SearchParameters { page_size: Some(size), ..parameters(query, Content::None) })
-        .await
+pub async fn sample(api: &impl Api, query: &Query, size: i64) -> Result<SearchAnswer, Failure> {
+    search(
+        api,
+        query,
+        SearchParameters { page_size: Some(size), ..parameters(query, Content::None) },
+    )
+    .await
 }
 
-fn parameters(query: &str, content: Content) -> SearchParameters {
+fn parameters(query: &Query, content: Content) -> SearchParameters {
     let (context, chunks) = match content {
         Content::Lines(0) => (None, None),
         Content::Lines(context) => (Some(i64::try_from(context).unwrap_or(i64::MAX)), None),
         Content::None => (None, Some(false)),
     };
-    SearchParameters { q: query.to_owned(), context, chunks, ..SearchParameters::default() }
+    SearchParameters { q: query.text().to_owned(), context, chunks, ..SearchParameters::default() }
 }
 
 /// Searches without related results, unless the parameters or the query ask for them.
-async fn search(api: &impl Api, mut parameters: SearchParameters) -> Result<SearchAnswer, Failure> {
-    if parameters.mode.is_some() || intent(&parameters.q) != Intent::Either {
+async fn search(
+    api: &impl Api,
+    query: &Query,
+    mut parameters: SearchParameters,
+) -> Result<SearchAnswer, Failure> {
+    if parameters.mode.is_some() || Intent::from(query) != Intent::Either {
         return ask(api, Call::Search(Box::new(parameters))).await;
     }
     parameters.mode = Some(SearchMode::Exact);
@@ -85,13 +94,14 @@ async fn search(api: &impl Api, mut parameters: SearchParameters) -> Result<Sear
 }
 
 /// Fetches the `size` files that answer a query best, if it is read as a question.
-pub async fn best_answers(api: &impl Api, query: &str, size: i64) -> Result<Page, Failure> {
+pub async fn best_answers(api: &impl Api, query: &Query, size: i64) -> Result<Page, Failure> {
     let content = Content::Lines(0);
     let (mode, page_size) = (Some(SearchMode::Question), Some(size));
     let mut found =
-        search(api, SearchParameters { mode, page_size, ..parameters(query, content) }).await?;
+        search(api, query, SearchParameters { mode, page_size, ..parameters(query, content) })
+            .await?;
     found.next_cursor = None;
-    Ok(Page { query: query.to_owned(), content, found })
+    Ok(Page { query: query.clone(), content, found })
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,7 +117,7 @@ pub enum Section {
 #[derive(Debug)]
 struct Queue {
     section: Section,
-    query: String,
+    query: Query,
     results: VecDeque<SearchResult>,
     next_page: Option<String>,
 }
@@ -122,7 +132,7 @@ impl Queue {
 /// The results of a query, in the order in which they are shown.
 #[derive(Debug)]
 pub struct Results {
-    pub query: String,
+    pub query: Query,
     pub content: Content,
     /// Number of results on all pages.
     pub total: Count,
@@ -207,7 +217,9 @@ impl Results {
                 continue;
             };
             let first = parameters(&queue.query, self.content);
-            let found = search(api, SearchParameters { cursor: Some(cursor), ..first }).await?;
+            let found =
+                search(api, &queue.query, SearchParameters { cursor: Some(cursor), ..first })
+                    .await?;
             self.gaps.note(&found, answer);
             queue.fill(found);
         }

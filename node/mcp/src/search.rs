@@ -1,14 +1,15 @@
 //! The tool `search`, which runs a query exactly, as a phrase or as a question.
 
-use aeterna_index::search::{Intent, intent, together};
+use aeterna_index::search::Intent;
 use aeterna_node_api::search::{Count, Relation, SearchResult};
+use aeterna_query::{Query, TokenKind};
 
 use super::answer::Answer;
 use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
 use super::listing::{Listing, View, describe, write};
-use super::query::refuse_count;
+use super::query::{phrase_of_words, refuse_count};
 use super::results::{Content, Page, Results, best_answers, sample};
 use super::rows::Context;
 
@@ -20,7 +21,8 @@ const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who
 
 pub async fn search(
     api: &impl Api,
-    (query, context): (&str, Context),
+    query: &Query,
+    context: Context,
     view: &View,
     mut answer: Answer,
     from: Option<Cursor>,
@@ -42,16 +44,16 @@ pub async fn search(
 /// contains the phrase or the question has no results.
 async fn as_question(
     api: &impl Api,
-    query: &str,
+    query: &Query,
     content: Content,
 ) -> Result<Option<Page>, Failure> {
-    match intent(query) {
+    match Intent::from(query) {
         Intent::Question => return Ok(Some(Page::first(api, query, content).await?)),
         Intent::Either if begins_like_a_question(query) => {}
         Intent::Either | Intent::Exact => return Ok(None),
     }
-    if let Some(readings) = together(query)
-        && !sample(api, &readings.phrase, 1).await?.results.is_empty()
+    if let Some(phrase) = phrase_of_words(query)
+        && !sample(api, &phrase, 1).await?.results.is_empty()
     {
         return Ok(None);
     }
@@ -60,8 +62,10 @@ async fn as_question(
     Ok(page.filter(|page| !page.found.related.is_empty()))
 }
 
-fn begins_like_a_question(query: &str) -> bool {
-    let first = query.split_whitespace().find(|word| !word.contains(':'));
+fn begins_like_a_question(query: &Query) -> bool {
+    let is_text = |kind| matches!(kind, TokenKind::Word | TokenKind::Quoted | TokenKind::Regex);
+    let first =
+        query.tokens().into_iter().find(|token| is_text(token.kind)).map(|token| token.text);
     first.is_some_and(|first| QUESTION_WORDS.iter().any(|word| word.eq_ignore_ascii_case(first)))
 }
 
@@ -69,7 +73,7 @@ fn begins_like_a_question(query: &str) -> bool {
 /// of the words are appended.
 async fn matches(
     api: &impl Api,
-    query: &str,
+    query: &Query,
     content: Content,
     answer: &mut Answer,
 ) -> Result<Results, Failure> {
@@ -90,7 +94,7 @@ async fn matches(
 async fn related(api: &impl Api, page: &Page, answer: &mut Answer) -> Option<Page> {
     let matched = &page.found.results;
     let has_few = matched.len() < ENOUGH_FILES && page.found.next_cursor.is_none();
-    if !has_few || intent(&page.query) != Intent::Either {
+    if !has_few || Intent::from(&page.query) != Intent::Either {
         return None;
     }
     let best = best_answers(api, &page.query, ANSWERS).await;
@@ -106,7 +110,7 @@ async fn related(api: &impl Api, page: &Page, answer: &mut Answer) -> Option<Pag
 /// Lists the results of a query that a tool has built.
 pub async fn list(
     api: &impl Api,
-    query: &str,
+    query: &Query,
     view: View,
     mut answer: Answer,
     from: Option<Cursor>,
@@ -119,10 +123,10 @@ pub async fn list(
 
 /// Searches the words of a query as one phrase. Returns `None` for a single word, or if no file contains the phrase.
 async fn as_phrase(api: &impl Api, page: &Page) -> Result<Option<Page>, Failure> {
-    let Some(readings) = together(&page.query).filter(|_| !page.is_empty()) else {
+    let Some(phrase) = phrase_of_words(&page.query).filter(|_| !page.is_empty()) else {
         return Ok(None);
     };
-    let phrase = Page::first(api, &readings.phrase, page.content).await?;
+    let phrase = Page::first(api, &phrase, page.content).await?;
     Ok((!phrase.is_empty()).then_some(phrase))
 }
 

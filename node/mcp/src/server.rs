@@ -20,7 +20,7 @@ use super::follow_up::{with_owners_uses, with_uses};
 use super::listing::View;
 use super::locate::{Written, locate};
 use super::positions;
-use super::query::file_qualifiers;
+use super::query::{file_qualifiers, tool_query};
 use super::references::references;
 use super::rows::Context;
 use super::search::{list, search};
@@ -70,7 +70,8 @@ impl<A: Api> Tools<A> {
                         with_owners: matches!(then, Some(Task::References)),
                     },
                 };
-                let listing = search(api, (text("query"), context), &view, answer, from).await?;
+                let query = tool_query(text("query"));
+                let listing = search(api, &query, context, &view, answer, from).await?;
                 match view {
                     View::Matches { with_owners: true, .. } => {
                         let filter = file_qualifiers(&listing.query);
@@ -117,7 +118,7 @@ impl<A: Api> Tools<A> {
                 return Err(Failure("`revision` needs a `path`".to_owned()));
             }
             let view = View::Matches { context: Context::default(), with_owners: false };
-            return list(&self.api, "type:repo", view, answer, from).await;
+            return list(&self.api, &tool_query("type:repo"), view, answer, from).await;
         };
         let list = |location, _| async move {
             let answer = answer_for(arguments);
