@@ -8,7 +8,7 @@ use std::sync::Arc;
 use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_mcp::Tools;
 use aeterna_node_mcp::api::{Api, Call, Failure};
-use aeterna_node_request::access::{refused, sign_in};
+use aeterna_node_request::access::{authenticate, refused};
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
@@ -105,7 +105,7 @@ async fn answer(
     mut request: Request,
 ) -> Response {
     accept_events(request.headers_mut());
-    let caller = match sign_in(&state.access, request.headers()).await {
+    let caller = match authenticate(&state.access, request.headers()).await {
         Ok(caller) => caller,
         Err(failure) => return with_challenge(refused(&failure), &state.config, &request),
     };

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
-use aeterna_node_request::access::SignedIn;
+use aeterna_access::Actor;
+use aeterna_node_request::access::SignedInActor;
 use aeterna_node_request::limits::holding;
 use aeterna_node_request::problem::{self, Problem};
 use axum::extract::{Request, State};
@@ -75,12 +75,12 @@ pub(crate) async fn admit(
     }
     let caller = caller_of(&session);
     server.state.access.confine(&caller.principal, Some(ids));
-    request.extensions_mut().insert(SignedIn(Arc::new(caller)));
+    request.extensions_mut().insert(SignedInActor::new(Arc::new(caller)));
     holding(next.run(request).await, (project, busy))
 }
 
-pub(crate) fn caller_of(session: &Session) -> Caller {
-    Caller { principal: session.root.display().to_string(), ..Caller::local() }
+pub(crate) fn caller_of(session: &Session) -> Actor {
+    Actor::local().with_principal(session.root.display().to_string())
 }
 
 /// Returns the session of a request, and whether it came with a cookie.

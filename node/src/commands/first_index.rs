@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_index::search::{Limits, SearchRequest};
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::time_of;
@@ -100,7 +100,7 @@ async fn start(
     manager: &RepoManager,
     url: &str,
 ) -> Result<(Receiver<aeterna_repo::Repository>, Option<String>), ManagerError> {
-    let caller = Caller::local();
+    let caller = Actor::local();
     let repositories = manager.for_caller(&caller);
     let new = NewUrl { url: url.to_owned(), name: None, branches: Vec::new() };
     let added = repositories.add(new).await?;
@@ -118,7 +118,7 @@ async fn start(
 /// Returns a query that has results in this repository.
 async fn example(manager: &Arc<RepoManager>, name: &str) -> String {
     let everything = format!("repo:{name}");
-    let visible = manager.for_caller(&Caller::local()).visible();
+    let visible = manager.for_caller(&Actor::local()).visible();
     let index = Arc::clone(manager.index());
     let request = move |query: String, facets: bool| SearchRequest {
         page_size: 1,
@@ -129,14 +129,14 @@ async fn example(manager: &Arc<RepoManager>, name: &str) -> String {
     };
     let all = everything.clone();
     let found = tokio::task::spawn_blocking(move || {
-        let languages = index.search(&request(all, true)).ok()?.facets?.language;
+        let languages = index.find(&request(all, true)).ok()?.facets?.language;
         let examples = languages.iter().take(3).filter_map(|language| {
             EXAMPLES.iter().find(|(name, _)| *name == language.value).map(|(_, query)| *query)
         });
         examples
             .into_iter()
             .find(|query| {
-                let search = index.search(&request((*query).to_owned(), false));
+                let search = index.find(&request((*query).to_owned(), false));
                 search.is_ok_and(|response| !response.results.is_empty())
             })
             .map(str::to_owned)

@@ -5,9 +5,9 @@
 
 use std::ffi::OsString;
 
-use aeterna_index::query::quoted;
 use aeterna_node_cli::grep_args::HEADING;
 use aeterna_node_cli::search_args::QUESTIONS;
+use aeterna_query::quoted;
 use clap::error::ErrorKind;
 use clap::{Arg, Command, CommandFactory};
 

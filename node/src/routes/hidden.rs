@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::{Action, Caller, SignIn};
+use aeterna_access::{Action, Actor, SignIn};
 use aeterna_index::RepositoryId;
 use aeterna_node_request::access::resource_of;
 use aeterna_node_search::state::ServerState;
@@ -291,13 +291,11 @@ async fn check(case: &Case, repositories: &Path) {
     for target in &case.targets {
         with_hidden.push(server.answer(target).await);
     }
-    let ann = Caller {
-        principal: "ann".to_owned(),
-        roles: ["developer".to_owned()].into(),
-        groups: case.groups.iter().map(|group| (*group).to_owned()).collect(),
-        sign_in: SignIn::OpenId,
-        ..Caller::local()
-    };
+    let ann = Actor::local()
+        .with_principal("ann")
+        .with_roles(["developer".to_owned()].into())
+        .with_groups(case.groups.iter().map(|group| (*group).to_owned()).collect())
+        .with_sign_in(SignIn::OpenId);
     let Server { state, .. } = &server;
     let ids = ids(state);
     let mut visible: Vec<usize> = Vec::new();

@@ -1,7 +1,7 @@
 //! Tests of the joined routes and their layers.
 
-use aeterna_access::{Caller, SignIn};
-use aeterna_node_request::access::{self, Forwarded};
+use aeterna_access::{Actor, SignIn};
+use aeterna_node_request::access::{self, ForwardedActor};
 use aeterna_node_search::first_pages::FirstPages;
 use aeterna_node_service::access::{Access, SignInFailure};
 use aeterna_node_service::cache::Cache;
@@ -157,7 +157,7 @@ async fn a_request_counts_until_its_answer_is_sent_and_once_in_a_cluster() {
     assert!(detail.contains("`access.principal_concurrent_requests`"), "{detail}");
 
     let mut forwarded = who();
-    forwarded.extensions_mut().insert(Forwarded(Arc::new(Caller::local())));
+    forwarded.extensions_mut().insert(ForwardedActor::new(Arc::new(Actor::local())));
     assert_eq!(ask(forwarded).await.status(), StatusCode::OK);
     assert_eq!(json_of(unread).await["principal"], "ann");
     assert_eq!(ask(who()).await.status(), StatusCode::OK);
@@ -172,11 +172,11 @@ async fn a_renewal_without_an_id_token_signs_in_until_it_expires() {
     config.openid_issuer.0 = Some("https://login.example.com".to_owned());
     config.openid_client_id.0 = Some("aeterna".to_owned());
     let state = open(config).await;
-    let ann = Caller { principal: "ann".to_owned(), sign_in: SignIn::OpenId, ..Caller::local() };
+    let ann = Actor::local().with_principal("ann").with_sign_in(SignIn::OpenId);
     let now = OffsetDateTime::now_utc();
     let begin = async |expires_at| {
         let token = state.access.begin_command_session(&ann, expires_at).await.unwrap();
-        state.access.sign_in(Some(token.expose()), String::new()).await
+        state.access.authenticate(Some(token.expose()), String::new()).await
     };
     assert_eq!(begin(now + Duration::MINUTE).await.unwrap().principal, "ann");
     let expired = begin(now - Duration::MINUTE).await.unwrap_err();

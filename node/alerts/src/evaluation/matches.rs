@@ -3,8 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 
-use aeterna_index::Ticket;
-use aeterna_index::search::{FoundChange, Match};
+use aeterna_index::search::Finding;
 use aeterna_repo::catalog::alerts::AlertMatch;
 
 /// Number of characters kept before the first match of a line. Events truncate long lines, which
@@ -27,7 +26,7 @@ fn shown(line: &str, offset: usize) -> String {
     }
 }
 
-fn lines(found: &Match) -> Vec<Line> {
+fn lines(found: &Finding) -> Vec<Line> {
     let mut lines = Vec::new();
     for chunk in &found.chunks {
         let content = match &chunk.decoded {
@@ -70,7 +69,7 @@ impl<K: Eq + Hash> Unpaired<K> {
 /// Returns the new matches in code. A line is new if its text matches more often in the changed
 /// files than before the push. A file that matches without lines is new unless its path or its
 /// content matched before.
-pub(super) fn in_code(old: &[Match], new: &[Match]) -> Vec<AlertMatch> {
+pub(super) fn in_code(old: &[Finding], new: &[Finding]) -> Vec<AlertMatch> {
     let old_lines = old.iter().flat_map(|found| {
         lines(found).into_iter().map(|line| ((found.path.as_slice(), line.text), 1))
     });
@@ -102,11 +101,11 @@ pub(super) fn in_code(old: &[Match], new: &[Match]) -> Vec<AlertMatch> {
 
 /// Returns the issues or pull requests that did not match before or have a new matching line,
 /// unless they were last changed before `since`, in seconds since 1970.
-pub(super) fn in_tickets(old: &[Match], new: &[Match], since: i64) -> Vec<AlertMatch> {
-    let numbered = |found: &Match| Some((Ticket::of_path(&found.path)?.number, lines(found)));
+pub(super) fn in_tickets(old: &[Finding], new: &[Finding], since: i64) -> Vec<AlertMatch> {
+    let numbered = |found: &Finding| Some((found.ticket.as_ref()?.number, lines(found)));
     let mut old: HashMap<_, _> = old.iter().filter_map(numbered).collect();
-    let new_match = |found: &Match| {
-        let ticket = Ticket::of_path(&found.path).filter(|ticket| ticket.updated_at >= since)?;
+    let new_match = |found: &Finding| {
+        let ticket = found.ticket.as_ref().filter(|ticket| ticket.updated_at >= since)?;
         let before = old.remove(&ticket.number);
         let has_matched = before.is_some();
         let mut known = Unpaired::new(before.into_iter().flatten().map(|line| (line.text, 1)));
@@ -114,10 +113,10 @@ pub(super) fn in_tickets(old: &[Match], new: &[Match], since: i64) -> Vec<AlertM
             lines(found).into_iter().find(|line| !known.take(&line.text)).map(|line| line.shown);
         (text.is_some() || !has_matched).then(|| AlertMatch {
             text: text.unwrap_or_default(),
-            title: Some(ticket.title),
-            author: Some(ticket.author),
+            title: Some(ticket.title.clone()),
+            author: Some(ticket.author.clone()),
             number: ticket.number,
-            url: Some(ticket.url),
+            url: Some(ticket.url.clone()),
             ..AlertMatch::default()
         })
     };
@@ -127,16 +126,16 @@ pub(super) fn in_tickets(old: &[Match], new: &[Match], since: i64) -> Vec<AlertM
 }
 
 /// Returns one match for each commit of `type:commit`, and for each changed line of `type:diff`.
-pub(super) fn in_history(results: &[Match]) -> Vec<AlertMatch> {
+pub(super) fn in_history(results: &[Finding]) -> Vec<AlertMatch> {
     let mut matches = Vec::new();
     for found in results {
-        let Some(change) = FoundChange::of(found) else { continue };
+        let Some(change) = &found.change else { continue };
         let whole = AlertMatch {
             path: String::from_utf8_lossy(&found.path).into_owned(),
             text: lines(found).into_iter().next().map(|line| line.shown).unwrap_or_default(),
             commit: Some(found.commit.clone()),
-            title: Some(change.subject),
-            author: Some(change.author),
+            title: Some(change.subject.clone()),
+            author: Some(change.author.clone()),
             ..AlertMatch::default()
         };
         let before = matches.len();

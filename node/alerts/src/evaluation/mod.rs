@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
-use aeterna_index::search::SearchError;
+use aeterna_index::search::SearchFailure;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::PermissionsUnavailable;
 use aeterna_repo::ManagerError;
@@ -41,7 +41,7 @@ enum EvaluationError {
     #[error(transparent)]
     Permissions(#[from] PermissionsUnavailable),
     #[error(transparent)]
-    Search(#[from] SearchError),
+    Search(#[from] SearchFailure),
     #[error("cannot resolve a set: {0}")]
     Set(String),
     #[error(transparent)]

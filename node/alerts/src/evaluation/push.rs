@@ -8,11 +8,12 @@ use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_index::search::{
-    Limits, Match, PreparedQuery, SearchError, SearchRequest, SkipReason, Visible,
+    Finding, GapReason, Limits, PreparedQuery, SearchFailure, SearchRequest, Visible, new_query,
 };
 use aeterna_index::{FileEntry, ForgeTexts, Maintenance, Scratch};
+use aeterna_node_search::saved::resolve_sets;
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::catalog::Record;
 use aeterna_repo::catalog::alerts::{Alert, EventContent, MAX_MATCHES, MatchKind, NewAlertEvent};
@@ -22,7 +23,7 @@ use aeterna_repo::manager::PushReader;
 use aeterna_repo::{ManagerError, RepoManager};
 use tokio::task::spawn_blocking;
 
-use super::query::{Queries, covers_revision, kind_of, names_set};
+use super::query::{Queries, covers_revision, kind_of};
 use super::{EvaluationError, matches};
 
 /// Limits of one search. Once the searches of a push have taken `PUSH_TIME` in total, each further
@@ -84,16 +85,16 @@ pub(super) async fn evaluate(
 /// The owners of alerts, by their credentials.
 struct Owners<'a> {
     state: &'a ServerState,
-    known: HashMap<String, Result<Caller, &'static str>>,
+    known: HashMap<String, Result<Actor, &'static str>>,
 }
 
 impl Owners<'_> {
     /// Pauses the alert and returns `None` if its owner is gone.
-    async fn of(&mut self, alert: &Alert) -> Result<Option<Caller>, EvaluationError> {
+    async fn of(&mut self, alert: &Alert) -> Result<Option<Actor>, EvaluationError> {
         let owner = match self.known.entry(alert.credential.clone()) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => {
-                new.insert(self.state.access.alert_owner(&alert.credential).await?)
+                new.insert(self.state.access.alert_actor(&alert.credential).await?)
             }
         };
         if let Err(reason) = owner {
@@ -107,10 +108,11 @@ impl Owners<'_> {
     async fn resolve_sets(&mut self, alerts: Vec<Alert>) -> Result<Vec<Alert>, EvaluationError> {
         let mut resolved = Vec::with_capacity(alerts.len());
         for mut alert in alerts {
-            if names_set(&alert.query) {
+            let query = new_query(alert.query.as_str());
+            if !query.named_sets().is_empty() {
                 let Some(owner) = self.of(&alert).await? else { continue };
-                match aeterna_node_search::saved::resolve(self.state, &owner, &alert.query).await {
-                    Ok(query) => alert.query = query,
+                match resolve_sets(self.state, &owner, &query).await {
+                    Ok(query) => query.text().clone_into(&mut alert.query),
                     Err(problem) if problem.status().is_client_error() => {
                         let catalog = self.state.manager.catalog();
                         catalog.pause_alert(alert.id, Some(problem.detail())).await?;
@@ -139,7 +141,7 @@ fn watches(alerts: Vec<Alert>, queries: &Queries, record: &Record, push: &Push) 
         description: repository.description.clone(),
     };
     let watch = |alert: Alert| {
-        let invalid = |_: &SearchError| {
+        let invalid = |_: &SearchFailure| {
             // The error is not logged, because it may quote the repositories of a set.
             tracing::error!(alert = %alert.id, "this release cannot read the query of an alert");
         };
@@ -205,15 +207,15 @@ impl Changes {
 
     /// Keeps the alerts that may match. If a limit has left files or commits out of the index,
     /// every alert that covers the pushed revision may match.
-    fn candidates(&self, watches: Vec<Watch>) -> Result<Vec<Watch>, SearchError> {
+    fn candidates(&self, watches: Vec<Watch>) -> Result<Vec<Watch>, SearchFailure> {
         let revision = self.push.revision.as_str();
         let default_branch = self.record.repository.default_branch.as_deref();
         let mut candidates = Vec::new();
         for watch in watches {
             let Some(added) = self.added(&watch) else { continue };
             let may_match = match added.cut {
-                Some(_) => covers_revision(watch.query.parsed(), revision, default_branch),
-                None => added.index.may_match(&watch.query)?,
+                Some(_) => covers_revision(watch.query.query(), revision, default_branch),
+                None => added.index.has_candidates(&watch.query)?,
             };
             if may_match {
                 candidates.push(watch);
@@ -276,15 +278,15 @@ impl Changes {
         index: &Scratch,
         watch: &Watch,
         cut: &mut Option<String>,
-    ) -> Result<Vec<Match>, EvaluationError> {
+    ) -> Result<Vec<Finding>, EvaluationError> {
         let is_cancelled = || self.reader.is_cancelled();
         if is_cancelled() {
-            return Err(SearchError::Cancelled.into());
+            return Err(SearchFailure::Cancelled.into());
         }
         if watch.query.asks_for_definitions() {
             // Later steps of maintenance, such as recompression, are wasted on a temporary index.
             while index.shard().stats().segments_without_symbols > 0
-                && index.shard().maintain(&is_cancelled).map_err(SearchError::from)?
+                && index.shard().maintain(&is_cancelled).map_err(SearchFailure::from)?
                     != Maintenance::Idle
             {}
         }
@@ -300,9 +302,11 @@ impl Changes {
         };
         // No permission filter is needed: the index holds one repository, which the alert's owner may see.
         let request = SearchRequest::new(&watch.alert.query, Visible::All);
-        let answer = index.search(&SearchRequest { page_size: MAX_RESULTS, limits, ..request })?;
-        let is_limit = |reason| matches!(reason, SkipReason::ShardTimeout | SkipReason::MatchLimit);
-        if answer.next.is_some() || answer.skipped.iter().any(|skipped| is_limit(skipped.reason)) {
+        let answer = index.find(&SearchRequest { page_size: MAX_RESULTS, limits, ..request })?;
+        let is_limit = |reason| matches!(reason, GapReason::ShardTimeout | GapReason::MatchLimit);
+        if answer.next.is_some()
+            || answer.skipped.iter().any(|skipped| is_limit(skipped.reason.broad()))
+        {
             cut.get_or_insert_with(|| SEARCH_CUT.to_owned());
         }
         Ok(answer.results)

@@ -3,15 +3,15 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use aeterna_access::Caller;
-use aeterna_index::TicketKind;
-use aeterna_index::query::tree::{Count, Filter, Node, ResultType};
-use aeterna_index::query::{About, HistoryKind};
-use aeterna_index::search::{ParsedQuery, PreparedQuery, SearchError};
+use aeterna_access::AsActor;
+use aeterna_index::search::{PreparedQuery, SearchFailure, new_query};
 use aeterna_node_request::blocking;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::execute as search;
+use aeterna_node_search::saved::resolve_sets;
 use aeterna_node_search::state::ServerState;
+use aeterna_query::tree::{Count, Node, ResultType};
+use aeterna_query::{About, HistoryKind, Query, TicketKind};
 use aeterna_repo::catalog::alerts::MatchKind;
 use axum::http::StatusCode;
 use parking_lot::Mutex;
@@ -23,12 +23,12 @@ const MAX_COMPILED: usize = 20_000;
 pub(super) struct Queries(Mutex<HashMap<String, Arc<PreparedQuery>>>);
 
 impl Queries {
-    pub(super) fn get(&self, text: &str) -> Result<Arc<PreparedQuery>, SearchError> {
+    pub(super) fn get(&self, text: &str) -> Result<Arc<PreparedQuery>, SearchFailure> {
         if let Some(known) = self.0.lock().get(text) {
             return Ok(Arc::clone(known));
         }
-        let query = Arc::new(PreparedQuery::new(text)?);
-        if !query.parsed().depends_on_time() {
+        let query = Arc::new(PreparedQuery::compile(&new_query(text))?);
+        if !query.query().depends_on_time() {
             let mut all = self.0.lock();
             if all.len() >= MAX_COMPILED {
                 all.clear();
@@ -51,18 +51,10 @@ pub(super) fn kind_of(query: &PreparedQuery) -> Option<MatchKind> {
     }
 }
 
-pub(super) fn names_set(text: &str) -> bool {
-    !ParsedQuery::new(text).named_sets().is_empty()
-}
-
 /// Returns false if the query's `rev:` filters exclude a branch or tag.
-pub(super) fn covers_revision(
-    parsed: &ParsedQuery,
-    revision: &str,
-    default_branch: Option<&str>,
-) -> bool {
-    let Ok(query) = parsed.query() else { return true };
-    matches_revision(&query.root, revision, default_branch == Some(revision)) != Some(false)
+pub(super) fn covers_revision(query: &Query, revision: &str, default_branch: Option<&str>) -> bool {
+    let Ok(tree) = query.tree() else { return true };
+    matches_revision(&tree.root, revision, default_branch == Some(revision)) != Some(false)
 }
 
 /// Evaluates only the `rev:` filters of a condition; `None` if the result depends on other terms.
@@ -78,8 +70,8 @@ fn matches_revision(node: &Node, revision: &str, is_default: bool) -> Option<boo
             }
         }
         Node::Not(child) => evaluate(child.as_ref()).map(|matches| !matches),
-        Node::Filter(Filter::Revision(name)) => {
-            let name = name.for_revisions().ok()?;
+        Node::Filter(filter) => {
+            let name = filter.revision()?.for_revisions().ok()?;
             Some(name.is_match(revision) || is_default && name.is_match("HEAD"))
         }
         _ => None,
@@ -87,15 +79,20 @@ fn matches_revision(node: &Node, revision: &str, is_default: bool) -> Option<boo
 }
 
 /// Refuses a query that is invalid or cannot be an alert.
-pub async fn check_query(state: &ServerState, caller: &Caller, query: &str) -> Result<(), Problem> {
+pub async fn check_query(
+    state: &ServerState,
+    caller: &dyn AsActor,
+    query: &str,
+) -> Result<(), Problem> {
     search::check_query(query, state.config.max_query_bytes)?;
-    let (text, has_history) = (query.to_owned(), state.config.history_max_commits > 0);
-    let check = move || PreparedQuery::new(&text).map(|query| refusal(&query, has_history));
+    let query = new_query(query);
+    let (shared, has_history) = (query.clone(), state.config.history_max_commits > 0);
+    let check = move || PreparedQuery::compile(&shared).map(|query| refusal(&query, has_history));
     if let Some(reason) = blocking::run(check).await?? {
         let detail = format!("this query cannot be an alert: {reason}");
         return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
     }
-    aeterna_node_search::saved::resolve(state, caller, query).await.map(drop)
+    resolve_sets(state, &caller.as_actor(), &query).await.map(drop)
 }
 
 fn refusal(query: &PreparedQuery, has_history: bool) -> Option<&'static str> {
@@ -106,7 +103,7 @@ fn refusal(query: &PreparedQuery, has_history: bool) -> Option<&'static str> {
         "an alert watches code, `type:commit`, `type:diff`, `type:issue` or `type:pr`; choose one"
     } else if query.history().is_some() && !has_history {
         "the history is not indexed on this server; `history.max_commits` turns it on"
-    } else if query.parsed().names_past_revision() {
+    } else if query.query().names_past_revision() {
         "a past commit never changes; name a branch in `rev:`"
     } else if query.asks_for_changes() {
         "`author:` and dates describe commits; add `type:diff` or `type:commit`"
@@ -124,7 +121,7 @@ fn refusal(query: &PreparedQuery, has_history: bool) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use super::{ParsedQuery, covers_revision};
+    use super::{covers_revision, new_query};
 
     #[test]
     fn only_rev_filters_exclude_a_revision() {
@@ -143,7 +140,7 @@ mod tests {
             ("type:commit hotfix rev:next", "main", false),
             ("type:diff needle rev:next", "main", false),
         ] {
-            let found = covers_revision(&ParsedQuery::new(query), revision, Some("main"));
+            let found = covers_revision(&new_query(query), revision, Some("main"));
             assert_eq!(found, is_covered, "{query} in {revision}");
         }
     }
