@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::{Caller, SignIn};
+use aeterna_access::{Actor, AsActor, SignIn};
 use aeterna_index::RepositoryId;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::{Cluster, Location};
@@ -22,7 +22,7 @@ const MAX_SKEW: Duration = Duration::from_secs(10);
 /// Permanent errors are stored in the request.
 pub async fn add(
     manager: &RepoManager,
-    caller: &Caller,
+    caller: &dyn AsActor,
     request: &RepositoryRequest,
     id: RepositoryId,
     may_find: impl Fn(&Repository) -> bool,
@@ -100,8 +100,7 @@ async fn finish(
 ) -> Result<(), ManagerError> {
     let mut outcome = Ok(());
     for request in manager.catalog().unfulfilled_requests(MAX_AT_ONCE).await? {
-        let tenant = request.tenant.clone();
-        let node = Caller { tenant, sign_in: SignIn::Node, ..Caller::local() };
+        let node = Actor::local().with_tenant(&request.tenant).with_sign_in(SignIn::Node);
         let may_find = |repository: &Repository| may_be_added_by(&request, repository);
         // The approver's rights are unknown here, so only what is public may affect the shard.
         let is_public = |repository: &Repository| repository.public;
@@ -194,7 +193,7 @@ mod tests {
         let folder = git_folder(data.path());
         let url = folder.display().to_string();
         let new = NewUrl { url, name: None, branches: vec!["main".to_owned()] };
-        let caller = Caller::local();
+        let caller = Actor::local();
         let earlier = manager.for_caller(&caller).add(new).await.unwrap().repository;
         let mut failures = Vec::new();
         for branches in [["main"], ["other"]] {

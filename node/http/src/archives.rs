@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_node_api::repos::{Repository, Transition, TransitionList};
 use aeterna_node_api::usage::{DayUsage, RepositoryUsage, Usage};
 use aeterna_node_request::access::Authorized;
@@ -26,7 +26,7 @@ const MAX_REPOSITORIES: u32 = 1000;
 
 pub async fn shown(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     repositories: Vec<aeterna_repo::Repository>,
 ) -> Result<Vec<Repository>, Problem> {
     let keepings = state.manager.for_caller(caller).archive_statuses(&repositories).await?;
@@ -43,7 +43,7 @@ pub async fn shown(
 
 pub async fn shown_one(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     repository: aeterna_repo::Repository,
 ) -> Result<Json<Repository>, Problem> {
     let shown = shown(state, caller, vec![repository]).await?.pop();

@@ -1,6 +1,6 @@
 //! Reports the status of a forge connection's repositories.
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_access::policy::RepositoryAttributes;
 use aeterna_forge::{ListedRepository, Visibility};
 use aeterna_node_api::connections::RepositoryError;
@@ -25,7 +25,7 @@ enum Source {
 impl Connected {
     pub async fn read(
         state: &ServerState,
-        caller: &Caller,
+        caller: &Actor,
         connection: &Connection,
     ) -> Result<Self, Problem> {
         let catalog = state.manager.catalog();
@@ -88,7 +88,7 @@ impl Connected {
 /// Returns whether a caller may find a repository of a connection, or could if it were added.
 fn finds(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     connection: &Connection,
     (one, restrictions): (&ConnectedStatus, &Restrictions),
 ) -> bool {
@@ -116,13 +116,13 @@ fn finds(
 
 /// Returns whether the policies would let a caller find one of the forge's private repositories, ignoring the forge's
 /// permissions.
-pub fn finds_private(state: &ServerState, caller: &Caller, listed: &[ListedRepository]) -> bool {
+pub fn finds_private(state: &ServerState, caller: &Actor, listed: &[ListedRepository]) -> bool {
     let mut private = listed.iter().filter(|one| one.shown_to != Visibility::Everyone);
     private.any(|one| would_find(state, caller, one))
 }
 
 /// Returns whether the policies would let a caller find a repository of a forge.
-pub fn would_find(state: &ServerState, caller: &Caller, listed: &ListedRepository) -> bool {
+pub fn would_find(state: &ServerState, caller: &Actor, listed: &ListedRepository) -> bool {
     let attributes = RepositoryAttributes {
         id: Uuid::nil(),
         tenant: &caller.tenant,

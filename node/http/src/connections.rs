@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_access::policy::Resource;
 use aeterna_forge::{Kind, Visibility};
 use aeterna_node_api::connections::{
     ConnectRequest, Connection, ConnectionList, ConnectionPreview, PreviewedRepository, Webhook,
 };
-use aeterna_node_follow::{ConnectError, ConnectOutcome, Forges, Requester, WIDEN, webhook_path};
+use aeterna_node_follow::{ChangedBy, ConnectError, ConnectOutcome, Forges, WIDEN, webhook_path};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::Problem;
@@ -22,14 +22,18 @@ use uuid::Uuid;
 use super::connected::{Connected, finds_private, would_find};
 use super::repos::NoParameters;
 
-fn requester<'a>(state: &ServerState, caller: &'a Caller) -> Requester<'a> {
-    Requester { caller, may_widen: state.access.allows(caller, WIDEN, &Resource::Cluster) }
+fn may_widen(state: &ServerState, caller: &Actor) -> bool {
+    state.access.allows(caller, WIDEN, &Resource::Cluster)
+}
+
+fn requester<'a>(state: &ServerState, caller: &'a Actor) -> ChangedBy<'a> {
+    ChangedBy::new(caller, may_widen(state, caller))
 }
 
 async fn shown(
     state: &ServerState,
     forges: &Forges,
-    caller: &Caller,
+    caller: &Actor,
     found: catalog::Connection,
 ) -> Result<Connection, Problem> {
     let counts = Connected::read(state, caller, &found).await?.counts();
@@ -55,7 +59,7 @@ async fn described(
 /// Finds a connection of the caller's tenant by id or URL.
 async fn find(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     which: &str,
 ) -> Result<catalog::Connection, Problem> {
     let all = state.manager.catalog().connections(Some(&caller.tenant)).await;
@@ -134,7 +138,7 @@ pub async fn preview(
 ) -> Result<Json<ConnectionPreview>, Problem> {
     let (address, page) = forges.preview(&caller, &body).await.map_err(problem_of)?;
     // The forge's permissions may hide a private repository from the caller.
-    let shows_private = requester(&state, &caller).may_widen;
+    let shows_private = may_widen(&state, &caller);
     let found = page.repositories.into_iter().filter(|one| would_find(&state, &caller, one));
     let found = found.map(|one| PreviewedRepository {
         public: one.shown_to == Visibility::Everyone,

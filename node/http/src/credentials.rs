@@ -81,7 +81,7 @@ pub async fn add(
 /// Retries the repositories that the new secret may give access to.
 async fn changed(
     state: &ServerState,
-    caller: &aeterna_access::Caller,
+    caller: &aeterna_access::Actor,
     credential: Stored,
 ) -> Result<Json<CredentialChanged>, Problem> {
     let operations = state.manager.for_caller(caller);

@@ -5,11 +5,11 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_cluster::name::NodeName;
 use aeterna_index::RepositoryId;
 use aeterna_node_api::repos::AddRequest;
-use aeterna_node_request::access::{Authorized, Forwarded};
+use aeterna_node_request::access::{Authorized, ForwardedActor};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::visible::may_find;
 use aeterna_node_search::gather::WITHOUT_ACCESS;
@@ -68,7 +68,7 @@ pub struct NewId(pub RepositoryId);
 /// Chooses the id for a repository that a caller adds. In a cluster, it maps to a shard that is being served.
 pub(crate) async fn new_id(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     url: &str,
     name: Option<&str>,
 ) -> Result<RepositoryId, Problem> {
@@ -89,7 +89,7 @@ pub async fn add_at_owner(
     request: Request,
     next: Next,
 ) -> Response {
-    if state.cluster.is_none() || request.extensions().get::<Forwarded>().is_some() {
+    if state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
         return next.run(request).await;
     }
     let (parts, body) = request.into_parts();
@@ -117,7 +117,7 @@ pub async fn to_owner(
     request: Request,
     next: Next,
 ) -> Response {
-    if state.cluster.is_none() || request.extensions().get::<Forwarded>().is_some() {
+    if state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
         return next.run(request).await;
     }
     match named_repository(&state, &by, &parameters).await {
@@ -128,7 +128,7 @@ pub async fn to_owner(
 
 async fn forward_or_run(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     id: RepositoryId,
     request: Request,
     next: Next,
@@ -167,11 +167,11 @@ pub enum Forwarding {
 /// changing its owner, this waits up to [`SHARD_OPEN_TIMEOUT`].
 pub async fn forward(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     id: RepositoryId,
     request: Request,
 ) -> Result<Forwarding, Problem> {
-    let is_forwarded = request.extensions().get::<Forwarded>().is_some();
+    let is_forwarded = ForwardedActor::find(request.extensions()).is_some();
     let Some(cluster) = state.cluster.as_ref().filter(|_| !is_forwarded) else {
         return Ok(Forwarding::Here(request));
     };
@@ -235,7 +235,7 @@ pub fn not_served(place: Location) -> Problem {
 }
 
 /// Encodes a request, without its shard and its body.
-pub fn message_of(caller: &Caller, parts: &request::Parts) -> proto::ForwardRequest {
+pub fn message_of(caller: &Actor, parts: &request::Parts) -> proto::ForwardRequest {
     let mut headers = parts.headers.clone();
     for (name, value) in traces::outgoing_headers() {
         if let (Ok(name), Ok(value)) =
@@ -417,8 +417,8 @@ pub async fn answer(
     if let Ok(id) = HeaderValue::from_str(&message.request_id) {
         request.headers_mut().insert(REQUEST_ID, id);
     }
-    let caller = state.access.decode_caller(&message.caller, &message.request_id)?;
-    request.extensions_mut().insert(Forwarded(caller));
+    let caller = state.access.decode_actor(&message.caller, &message.request_id)?;
+    request.extensions_mut().insert(ForwardedActor::new(caller));
     if let Some(id) = repository {
         request.extensions_mut().insert(NewId(id));
     }

@@ -9,11 +9,10 @@ use aeterna_cluster::name::NodeName;
 use aeterna_cluster::peers::{Caller as CallingNode, ControlService};
 use aeterna_cluster::shard_map::MAX_SHARDS;
 use aeterna_index::search::{FilePosition, Limits, SearchRequest, Visible};
-use aeterna_node_api::json;
 use aeterna_node_api::search::{MAX_LINE_BYTES, MAX_RANGES_PER_FILE};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::execute::{number_of, permit_of};
-use aeterna_node_search::gather::{self, PartFailure, PartSlot, ShardEpochs};
+use aeterna_node_search::gather::{self, PartSlot, ShardEpochs};
 use aeterna_node_search::lines;
 use aeterna_node_search::parsed::ParsedRequest;
 use aeterna_node_search::state::ServerState;
@@ -25,7 +24,7 @@ use axum::Router;
 use futures_util::{Stream, StreamExt, stream};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 
 use crate::forward;
 
@@ -68,21 +67,6 @@ impl Drop for ResumeGuard {
 fn calling_node<T>(request: &Request<T>) -> Result<NodeName, Status> {
     let node = request.extensions().get::<CallingNode>();
     node.map(|node| node.0.clone()).ok_or_else(|| Status::unauthenticated("nobody calls"))
-}
-
-/// Converts a problem to a gRPC status, from which the calling node decodes it again.
-fn refused(problem: Problem) -> Status {
-    let refusal = problem.into_refusal();
-    let details = json(&refusal).into();
-    Status::with_details(Code::Aborted, refusal.body.detail, details)
-}
-
-fn failed(failed: PartFailure) -> Status {
-    match failed {
-        PartFailure::Refused(error) => refused(error.into()),
-        PartFailure::Silent => Status::deadline_exceeded("no answer"),
-        PartFailure::Broken(what) => Status::unavailable(what),
-    }
 }
 
 impl NodeService {
@@ -128,7 +112,7 @@ impl Node for NodeService {
             return Err(Status::invalid_argument("the request names too many shards"));
         }
         let permit = permit_of(state, &state.parts, PART_WAIT).await.ok_or_else(|| {
-            refused(Problem::too_many(format!(
+            gather::refusal_status(Problem::too_many(format!(
                 "{} is already running {} searches for other nodes (`search.concurrent_parts`)",
                 self.cluster.name(),
                 state.config.concurrent_parts
@@ -141,7 +125,7 @@ impl Node for NodeService {
             &span,
             traces::HEADERS.map(|name| metadata.get(name)?.to_str().ok()),
         );
-        let by = state.access.decode_caller(&message.caller, &message.request_id)?;
+        let by = state.access.decode_actor(&message.caller, &message.request_id)?;
         let key = (node, message.search);
         let takes_lines = metadata.contains_key(gather::LINES_METADATA);
         let mut request = ParsedRequest::new(engine_request(state, message, takes_lines));
@@ -162,16 +146,23 @@ impl Node for NodeService {
         let running = PartSlot { _permit: permit, _counted: self.cluster.metrics().part_running() };
         let pauses = request.first.is_some();
         let start = || {
-            let here = (&*self.cluster, &state.access, &state.pages);
-            gather::start_part(here, &by, request, &wanted, Some(running))
+            gather::run_part(
+                &self.cluster,
+                &state.access,
+                &state.pages,
+                &by,
+                request,
+                &wanted,
+                Some(running),
+            )
         };
         let parts = span.in_scope(start);
-        let may_resume = pauses.then(|| ResumeGuard::new(&self.searches, key, parts.more.clone()));
+        let may_resume = pauses.then(|| ResumeGuard::new(&self.searches, key, parts.resumer()));
         let for_caller = state.access.is_on();
         let parts =
             stream::unfold((parts, may_resume), move |(mut parts, may_resume)| async move {
-                let part = parts.next_or_keepalive().await?;
-                Some((gather::encoded(part, for_caller).map_err(failed), (parts, may_resume)))
+                let part = parts.next_encoded(for_caller).await?;
+                Some((part, (parts, may_resume)))
             });
         Ok(Response::new(parts.boxed()))
     }
@@ -238,7 +229,7 @@ fn engine_request(
             matches: message.max_matches,
             ..Limits::default()
         },
-        // `gather::start_part` replaces this set, once it has determined which shards are searched.
+        // `gather::run_part` replaces this set, once it has determined which shards are searched.
         ..SearchRequest::new(message.query, Visible::Only(Arc::default()))
     }
 }

@@ -4,7 +4,7 @@
 
 use std::net::IpAddr;
 
-use aeterna_node_request::access::Forwarded;
+use aeterna_node_request::access::ForwardedActor;
 use aeterna_node_request::problem::Problem;
 use axum::extract::{Request, State};
 use axum::http::uri::Authority;
@@ -25,7 +25,7 @@ pub struct Guard {
 /// Refuses requests with a foreign `Host`, and cross-site requests that change something. Forwarded
 /// requests have passed the guard of the first node.
 pub async fn guard(State(guard): State<Guard>, request: Request, next: Next) -> Response {
-    if request.extensions().get::<Forwarded>().is_some() {
+    if ForwardedActor::find(request.extensions()).is_some() {
         return next.run(request).await;
     }
     let authority = request.uri().authority().map(|authority| authority.to_string());

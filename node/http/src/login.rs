@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::audit::Digest;
 use aeterna_access::oidc::{
-    CLOCK_SKEW, DevicePoll, DeviceSignIn, Provider, ProviderError, SignInError, Tokens,
+    CLOCK_SKEW, DeviceSignIn, Provider, ProviderError, SignInError, Tokens,
 };
-use aeterna_access::session::Session;
+use aeterna_access::session::StoredSession;
 use aeterna_node_api::access::{Credential, LoginPoll, LoginSession, LoginStarted};
 use aeterna_node_api::{json, time_of};
 use aeterna_node_request::extract::{JsonBody, Parameters};
@@ -109,12 +109,10 @@ pub async fn poll(
     JsonBody(session): JsonBody<LoginSession>,
 ) -> Result<Json<LoginPoll>, Problem> {
     let mut started: DeviceSignIn = unpacked(&session)?;
-    let polled = provider(&state)?.poll_device(&mut started).await.map_err(failed)?;
-    Ok(Json(match polled {
-        DevicePoll::SignedIn(signed_in) => {
-            LoginPoll::SignedIn { credential: credential(&signed_in.tokens) }
-        }
-        DevicePoll::Pending(after) => {
+    let polled = provider(&state)?.poll_device_login(&mut started).await.map_err(failed)?;
+    Ok(Json(match polled.into_result() {
+        Ok(login) => LoginPoll::SignedIn { credential: credential(&login.tokens) },
+        Err(after) => {
             LoginPoll::Pending { poll_after_seconds: after.as_secs(), session: packed(&started) }
         }
     }))
@@ -136,7 +134,7 @@ pub async fn refresh(
 
 async fn renew(state: &ServerState, session: &LoginSession) -> Result<Credential, Problem> {
     let tokens: Tokens = unpacked(session)?;
-    let renewed = provider(state)?.refresh(&tokens).await.map_err(failed)?;
+    let renewed = provider(state)?.refresh_login(&tokens).await.map_err(failed)?;
     if state.access.is_signed_out(&renewed.caller, tokens.id_token.expose()).await {
         let detail = "an administrator has signed you out; sign in again with `aeterna login`";
         return Err(Problem::new(StatusCode::UNAUTHORIZED, "not-signed-in", detail));
@@ -175,7 +173,7 @@ impl Renewals {
         session: &LoginSession,
         renew: impl FnOnce() -> F,
     ) -> Result<Credential, Problem> {
-        let key = Session::hash(&session.session);
+        let key = StoredSession::hash(&session.session);
         let credential = {
             let mut all = self.0.lock();
             all.retain(|_, renewal| renewal.begun.elapsed() < RENEWAL_REUSE_TIME);

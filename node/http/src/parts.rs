@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
 use aeterna_node_api::repos::NotIndexedList;
 use aeterna_node_request::checked::CheckedRepository;
@@ -25,7 +25,7 @@ use super::reads::read;
 #[expect(clippy::disallowed_methods, reason = "the check of a repository covers its parts")]
 pub async fn remove_further(
     state: &Arc<ServerState>,
-    caller: &Arc<Caller>,
+    caller: &Arc<Actor>,
     repository: &CheckedRepository,
 ) -> Result<(), Problem> {
     for part in repository.parts.iter().filter(|part| part.id != repository.id) {
@@ -48,7 +48,7 @@ pub async fn remove_further(
 #[expect(clippy::disallowed_methods, reason = "the check of a repository covers its parts")]
 pub async fn not_indexed_further(
     state: &Arc<ServerState>,
-    caller: &Arc<Caller>,
+    caller: &Arc<Actor>,
     repository: &CheckedRepository,
     (after, cursor, limit): (Option<&[u8]>, Option<&str>, usize),
 ) -> Result<Vec<NotIndexedList>, Problem> {
@@ -81,7 +81,7 @@ pub async fn not_indexed_further(
 /// Asks the owner of a part to remove it; returns `None` if this node is the owner.
 async fn remove_at_owner(
     state: &Arc<ServerState>,
-    caller: &Arc<Caller>,
+    caller: &Arc<Actor>,
     id: RepositoryId,
 ) -> Result<Option<Response>, Problem> {
     match forward(state, caller, id, request_for(id, Method::DELETE, "")?).await? {

@@ -8,7 +8,7 @@ use aeterna_access::policy::{
     self, DEFAULT_DOCUMENT, DEFAULT_POLICIES, Holder, Permission, PolicyEvaluator,
     RequestAttributes, Resource, host_of,
 };
-use aeterna_access::{Action, Caller, SignIn};
+use aeterna_access::{Action, Actor, SignIn};
 use aeterna_node_api::access::{
     CheckRequest, Checked, DecisionChange, PermissionChange, Policies, PolicyChanged,
     PolicyPreview, PolicyRequest, PolicyVersion, PolicyVersionList,
@@ -163,7 +163,7 @@ fn evaluator(documents: &BTreeMap<String, String>) -> Result<PolicyEvaluator, Pr
 
 /// Decisions reveal the members of a set, which may be private. So only callers who could put a set
 /// into the policies may test one that is not there yet.
-fn may_resolve_sets(state: &ServerState, caller: &Caller, policies: &PolicyEvaluator) -> bool {
+fn may_resolve_sets(state: &ServerState, caller: &Actor, policies: &PolicyEvaluator) -> bool {
     let is_in_force =
         |now: Arc<PolicyEvaluator>| policies.sets().iter().all(|name| now.sets().contains(name));
     state.access.policies_in_force().is_some_and(is_in_force)
@@ -184,15 +184,9 @@ pub async fn check(
 ) -> Result<Json<Checked>, Problem> {
     let action: Action =
         request.action.parse().map_err(|error| Problem::parameter("action", format!("{error}")))?;
-    let caller = Caller {
-        principal: request.principal,
-        tenant: checks.tenant.clone(),
-        roles: request.roles,
-        groups: request.groups,
-        sign_in: SignIn::OpenId,
-        scopes: None,
-        request_id: String::new(),
-    };
+    let caller = Actor::new(&checks.tenant, request.principal, SignIn::OpenId)
+        .with_roles(request.roles)
+        .with_groups(request.groups);
     let others = match request.documents.as_ref().map(evaluator).transpose()? {
         Some(others) if may_resolve_sets(&state, &checks, &others) => {
             Some(state.access.with_sets(others).await?)

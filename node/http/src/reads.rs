@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_cluster::name::{Epoch, NodeName, ShardId};
 use aeterna_cluster::router::Target;
 use aeterna_index::RepositoryId;
-use aeterna_node_request::access::{Authorized, Forwarded};
+use aeterna_node_request::access::{Authorized, ForwardedActor};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::{Cluster, map_version_of};
@@ -53,7 +53,7 @@ pub async fn to_holder(
     request: Request,
     next: Next,
 ) -> Response {
-    if state.cluster.is_none() || request.extensions().get::<Forwarded>().is_some() {
+    if state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
         return next.run(request).await;
     }
     let id = match named_repository(&state, &by, &parameters).await {
@@ -83,7 +83,7 @@ fn is_status(request: &Parts) -> bool {
 /// When no holder has responded.
 pub async fn read<'a>(
     state: &'a ServerState,
-    caller: &'a Caller,
+    caller: &'a Actor,
     (id, request): (RepositoryId, &'a Parts),
     here: &'a Here<'a>,
 ) -> Result<Response, Problem> {
@@ -251,7 +251,7 @@ fn is_fault_of_node(status: StatusCode) -> bool {
 struct Holders<'a> {
     state: &'a ServerState,
     cluster: &'a Arc<Cluster>,
-    caller: &'a Caller,
+    caller: &'a Actor,
     request: &'a Parts,
     here: &'a Here<'a>,
     started: Instant,

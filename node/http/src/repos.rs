@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use aeterna_access::audit::Object;
 use aeterna_access::policy::Resource;
-use aeterna_access::{Action, Caller};
+use aeterna_access::{Action, Actor};
 use aeterna_index::RepositoryId;
-use aeterna_index::query::About;
 use aeterna_node_api::encode_cursor;
 use aeterna_node_api::repos::{
     AddRequest, ChangeRequest, Event, EventList, NotIndexedList, Repository, RepositoryList,
@@ -19,6 +18,7 @@ use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_request::visible::{may_find, visible_repositories_in};
 use aeterna_node_search::restricted::finds_everything;
 use aeterna_node_search::state::ServerState;
+use aeterna_query::About;
 use aeterna_repo::catalog::CatalogError;
 use aeterna_repo::catalog::naming::RepositoryChanges;
 use aeterna_repo::{ListFilter, ManagerError, NewUrl, Stage};
@@ -133,7 +133,7 @@ pub async fn list(
 /// Recomputes queue positions, counting only the repositories that the caller may find.
 pub async fn recount_queue_positions(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     repositories: &mut [aeterna_repo::Repository],
 ) -> Result<(), Problem> {
     let is_behind = |one: &aeterna_repo::Repository| one.queue_position > Some(0);
@@ -147,7 +147,7 @@ pub async fn recount_queue_positions(
 
 async fn shown_to(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     mut repository: aeterna_repo::Repository,
 ) -> Result<Json<Repository>, Problem> {
     recount_queue_positions(state, caller, std::slice::from_mut(&mut repository)).await?;
@@ -352,7 +352,7 @@ pub async fn reindex(
 /// Returns the repository with the job that was just queued.
 pub async fn queued(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     repository: &CheckedRepository,
 ) -> Result<(StatusCode, Json<Repository>), Problem> {
     let repository = repository.get().await?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aeterna_access::policy::{RequestAttributes, Resource, host_of};
-use aeterna_access::{Action, Caller};
+use aeterna_access::{Action, Actor};
 use aeterna_node_api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
 use aeterna_node_follow::Forges;
 use aeterna_node_request::access::Authorized;
@@ -53,12 +53,12 @@ fn resource_of<'a>(request: &'a Stored, host: &'a str) -> Resource<'a> {
     })
 }
 
-fn allows(state: &ServerState, caller: &Caller, action: Action, request: &Stored) -> bool {
+fn allows(state: &ServerState, caller: &Actor, action: Action, request: &Stored) -> bool {
     state.access.allows(caller, action, &resource_of(request, &host_of(&request.url)))
 }
 
 /// Finds a request by id. A request that the caller may not see is reported as missing.
-async fn visible(state: &ServerState, caller: &Caller, id: &str) -> Result<Stored, Problem> {
+async fn visible(state: &ServerState, caller: &Actor, id: &str) -> Result<Stored, Problem> {
     let id = Uuid::parse_str(id).map_err(|_| {
         Problem::parameter("id", "expected the id of a request, as `aeterna request list` shows it")
     })?;
@@ -69,7 +69,7 @@ async fn visible(state: &ServerState, caller: &Caller, id: &str) -> Result<Store
         .ok_or_else(|| ManagerError::from(CatalogError::RequestNotFound { id }).into())
 }
 
-fn shown(state: &ServerState, caller: &Caller, request: Stored) -> RepositoryRequest {
+fn shown(state: &ServerState, caller: &Actor, request: Stored) -> RepositoryRequest {
     // The reason may name repositories that the caller may not see.
     let shows_failure =
         request.failure.is_none() || allows(state, caller, Action::ApproveRepository, &request);
@@ -87,7 +87,7 @@ fn shown(state: &ServerState, caller: &Caller, request: Stored) -> RepositoryReq
 )]
 async fn answer(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     request: Stored,
 ) -> Result<Json<RepositoryRequest>, Problem> {
     let repository = match request.repository {
@@ -201,7 +201,7 @@ pub async fn create(
 
 /// Replaces errors about a server folder with a generic message for callers who may not add repositories, so that they
 /// learn only whether the folder holds a readable repository.
-fn url_problem(state: &ServerState, caller: &Caller, error: ManagerError) -> Problem {
+fn url_problem(state: &ServerState, caller: &Actor, error: ManagerError) -> Problem {
     let is_of_folder = matches!(error.code(), "not-a-git-repository" | "repository-not-readable");
     let tenant = Resource::Tenant(&caller.tenant);
     if is_of_folder && !state.access.allows(caller, Action::AddRepository, &tenant) {
@@ -332,7 +332,7 @@ pub async fn approve(
 async fn admit(
     state: &ServerState,
     forges: &Forges,
-    caller: &Caller,
+    caller: &Actor,
     id: &str,
 ) -> Result<Option<String>, Problem> {
     let request = visible(state, caller, id).await?;

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use aeterna_index::query::{ParseOptions, parse};
-use aeterna_index::search::Linguist;
+use aeterna_index::search::new_query;
 use aeterna_node_api::saved::{
     DefaultSet, RepositorySet, RepositorySets, SavedSearch, SavedSearchRequest, SavedSearches,
     SetRequest,
@@ -12,8 +11,8 @@ use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::execute::check_query;
-use aeterna_node_search::saved::items::{Content, ItemView, Items};
-use aeterna_node_search::saved::resolve;
+use aeterna_node_search::saved::items::{Content, ItemView, SavedItems};
+use aeterna_node_search::saved::resolve_sets;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::sets::definition::{Invalid, Members};
 use aeterna_repo::ManagerError;
@@ -34,12 +33,12 @@ pub struct SaveParameters {
     replace: Option<bool>,
 }
 
-fn sets<'a>(state: &'a ServerState, by: &'a Authorized) -> Items<'a> {
-    Items { state, caller: &by.caller, kind: SavedKind::Set }
+fn sets<'a>(state: &'a ServerState, by: &'a Authorized) -> SavedItems<'a> {
+    SavedItems::new(state, &by.caller, SavedKind::Set)
 }
 
-fn searches<'a>(state: &'a ServerState, by: &'a Authorized) -> Items<'a> {
-    Items { kind: SavedKind::Search, ..sets(state, by) }
+fn searches<'a>(state: &'a ServerState, by: &'a Authorized) -> SavedItems<'a> {
+    SavedItems::new(state, &by.caller, SavedKind::Search)
 }
 
 fn set_of(ItemView { summary, definition }: ItemView) -> RepositorySet {
@@ -188,9 +187,9 @@ pub async fn save_search(
         return Err(Problem::parameter("query", "a saved query must be one non-empty line"));
     }
     check_query(&query, state.config.max_query_bytes)?;
-    parse(&query, &ParseOptions::new(&Linguist))
-        .map_err(|error| Problem::parameter("query", error.message))?;
-    resolve(&state, &by.caller, &query).await.map_err(|problem| match problem.status() {
+    let parsed = new_query(&query);
+    parsed.tree().map_err(|error| Problem::parameter("query", error.message))?;
+    resolve_sets(&state, &by.caller, &parsed).await.map_err(|problem| match problem.status() {
         StatusCode::BAD_REQUEST => Problem::parameter("query", problem.detail()),
         _ => problem,
     })?;

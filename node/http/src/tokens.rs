@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use aeterna_access::policy::Resource;
 use aeterna_access::token::{self, MAX_LINEAGE, NewToken, NewTokenError, Origin, Ownership};
-use aeterna_access::{Action, Caller, Memberships, Scope, SignIn};
+use aeterna_access::{Action, Actor, Memberships, Scope, SignIn};
 use aeterna_node_api::access::{
     CreatedToken, Me, SignOutCounts, SignOutRequest, Token, TokenList, TokenRequest,
 };
@@ -54,7 +54,7 @@ pub async fn me(
     Json(Me::from(&*caller))
 }
 
-fn manages(state: &ServerState, caller: &Caller) -> bool {
+fn manages(state: &ServerState, caller: &Actor) -> bool {
     state.access.allows(caller, Action::ManageTokens, &Resource::Tenant(&caller.tenant))
 }
 
@@ -158,7 +158,7 @@ fn check_access_control(state: &ServerState) -> Result<(), Problem> {
 
 /// The flags say whether the request named the token's roles and its groups.
 fn origin_of(
-    caller: &Caller,
+    caller: &Actor,
     new: &NewToken,
     (narrows_roles, narrows_groups): (bool, bool),
 ) -> Origin {
@@ -193,7 +193,7 @@ async fn expiry_of_parent(
 }
 
 fn new_token(
-    caller: &Caller,
+    caller: &Actor,
     request: TokenRequest,
     now: OffsetDateTime,
 ) -> Result<NewToken, Problem> {
@@ -228,7 +228,7 @@ fn scope(name: &str) -> Result<Scope, Problem> {
 
 /// Returns whether a new token would belong to another principal, or have roles, groups or scopes that its
 /// creator lacks.
-fn exceeds_caller(caller: &Caller, new: &NewToken) -> bool {
+fn exceeds_caller(caller: &Actor, new: &NewToken) -> bool {
     let exceeds = |scopes: &BTreeSet<Scope>| match &new.scopes {
         Some(new) => !new.is_subset(scopes),
         None => true,
@@ -305,7 +305,7 @@ pub async fn sign_out(
 mod tests {
     use super::*;
 
-    fn exceeds(caller: &Caller, change: impl FnOnce(&mut TokenRequest)) -> bool {
+    fn exceeds(caller: &Actor, change: impl FnOnce(&mut TokenRequest)) -> bool {
         let mut request = TokenRequest::default();
         change(&mut request);
         exceeds_caller(caller, &new_token(caller, request, OffsetDateTime::now_utc()).unwrap())
@@ -314,13 +314,13 @@ mod tests {
     #[test]
     fn a_token_gives_no_more_than_its_creator_has() {
         let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-        let all = Caller { roles: names(&["developer"]), ..Caller::local() };
+        let all = Actor::local().with_roles(names(&["developer"]));
         assert!(!exceeds(&all, |_| {}));
         assert!(!exceeds(&all, |request| request.scopes = Some(names(&["search"]))));
         assert!(exceeds(&all, |request| request.roles = Some(names(&["lead"]))));
         assert!(exceeds(&all, |request| request.groups = Some(names(&["payments"]))));
         assert!(exceeds(&all, |request| request.principal = Some("ann".to_owned())));
-        let restricted = Caller { scopes: Some([Scope::Search].into()), ..all };
+        let restricted = all.with_scopes(Some([Scope::Search].into()));
         assert!(!exceeds(&restricted, |_| {}));
         assert!(exceeds(&restricted, |request| request.scopes = Some(names(&["cluster"]))));
     }

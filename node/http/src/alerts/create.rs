@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aeterna_access::token::Secret;
-use aeterna_access::{Caller, Scope};
+use aeterna_access::{Actor, Scope};
 use aeterna_node_alerts::delivery::channels::{self, ChannelSecrets, EMAIL, SLACK, TEAMS, WEBHOOK};
 use aeterna_node_alerts::evaluation::check_query;
 use aeterna_node_api::alerts::{AlertChange, AlertRequest, CreatedAlert, SavedAlert};
@@ -192,7 +192,7 @@ fn feed_url(state: &ServerState, alert: Uuid, token: &Secret) -> Secret {
 /// Refuses the query of one of the caller's held alerts, whatever the order and case of its words.
 async fn check_replaces_no_held(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     query: &str,
 ) -> Result<(), Problem> {
     let words = |query: &str| -> BTreeSet<String> {

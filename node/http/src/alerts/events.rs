@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
 use aeterna_node_alerts::delivery::{Alerts, SEND_TIMEOUT, TESTS_PER_HOUR};
 use aeterna_node_api::alerts::{AlertDeliveryList, AlertEventList};
@@ -49,7 +49,7 @@ pub(super) fn permissions_unavailable(error: PermissionsUnavailable) -> Problem 
 /// Drops the entries about repositories that the caller may not see now.
 pub(super) async fn visible<T>(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     mut entries: Vec<T>,
     repository_of: fn(&T) -> Option<RepositoryId>,
 ) -> Result<Vec<T>, Problem> {

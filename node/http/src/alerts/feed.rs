@@ -76,7 +76,7 @@ async fn visible_events(
     alert: &stored::Alert,
     hash: &str,
 ) -> Result<Vec<stored::AlertEvent>, Problem> {
-    let owner = state.access.alert_owner(&alert.credential).await;
+    let owner = state.access.alert_actor(&alert.credential).await;
     let owner = owner.map_err(permissions_unavailable)?.map_err(|_| not_found())?;
     let maker = state.access.destination_owner(&alert.credential, hash).await;
     let maker = maker.map_err(permissions_unavailable)?.map_err(|_| not_found())?;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use aeterna_access::audit::Object;
 use aeterna_access::policy::Resource;
-use aeterna_access::{Action, Caller, Scope};
+use aeterna_access::{Action, Actor, Scope};
 use aeterna_node_alerts::evaluation::check_query;
 use aeterna_node_api::alerts::{AlertList, SavedAlert};
 use aeterna_node_request::access::{Authorized, check_scope, forbidden};
@@ -55,7 +55,7 @@ pub(crate) fn routes() -> OpenApiRouter<RouteState> {
 }
 
 /// Needs the administration scope, so that a search-only token cannot make the server send code to other hosts.
-fn check_may_change(caller: &Caller) -> Result<(), Problem> {
+fn check_may_change(caller: &Actor) -> Result<(), Problem> {
     check_scope(caller, Scope::Administration)
 }
 
@@ -65,7 +65,7 @@ fn not_found() -> Problem {
 }
 
 /// Finds one of the caller's alerts by id or name.
-async fn own(state: &ServerState, caller: &Caller, what: &str) -> Result<stored::Alert, Problem> {
+async fn own(state: &ServerState, caller: &Actor, what: &str) -> Result<stored::Alert, Problem> {
     check_scope(caller, Scope::Search)?;
     let all = state.manager.catalog().alerts(&caller.tenant, Some(&caller.principal)).await;
     let id = Uuid::parse_str(what).ok();
@@ -77,7 +77,7 @@ async fn own(state: &ServerState, caller: &Caller, what: &str) -> Result<stored:
 /// request adds in between would otherwise get the alert's former sign-in.
 async fn own_channels(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
 ) -> Result<Vec<stored::Channel>, Problem> {
     let all = state.manager.catalog().alert_channels(&caller.tenant, Some(&caller.principal)).await;
     Ok(all.map_err(ManagerError::from)?)
@@ -86,7 +86,7 @@ async fn own_channels(
 /// Like [`own`], but an administrator also finds the alerts of others by id.
 async fn managed(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     what: &str,
 ) -> Result<stored::Alert, Problem> {
     match Uuid::parse_str(what) {
@@ -98,13 +98,13 @@ async fn managed(
     }
 }
 
-fn is_administrator(state: &ServerState, caller: &Caller) -> bool {
+fn is_administrator(state: &ServerState, caller: &Actor) -> bool {
     state.access.allows(caller, Action::ManageTokens, &Resource::Tenant(&caller.tenant))
 }
 
 async fn described(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     alert: stored::Alert,
 ) -> Result<SavedAlert, Problem> {
     let catalog = state.manager.catalog();
@@ -118,7 +118,7 @@ async fn described(
 /// Reads an alert again after a change, since a concurrent one may have prevailed.
 async fn changed(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     id: Uuid,
 ) -> Result<Json<SavedAlert>, Problem> {
     let alert = state.manager.catalog().alert(id).await.map_err(ManagerError::from)?;
@@ -128,7 +128,7 @@ async fn changed(
 /// Refuses an operation on a held alert and records the refusal, unless the caller is an administrator.
 async fn check_not_held(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     operation: &str,
     alert: &SavedAlert,
 ) -> Result<(), Problem> {
@@ -146,7 +146,7 @@ async fn check_not_held(
 /// Records an operation in the audit log, before it is performed.
 async fn audit(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     operation: &str,
     alert: &SavedAlert,
 ) -> Result<(), Problem> {
@@ -155,7 +155,7 @@ async fn audit(
 
 async fn record(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     operation: &str,
     alert: &SavedAlert,
     is_allowed: bool,
