@@ -7,10 +7,11 @@ use std::collections::{HashSet, VecDeque};
 use std::fmt;
 use std::str::FromStr;
 
+use aeterna_query::tree::Node;
 use aeterna_syntax::navigation::{FileId, distance};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::workspace::{HOME, Workspace};
+use super::workspace::{FileSearch, HOME, Workspace};
 
 /// Maximum number of files on all pages together.
 const MAX_FILES: usize = 5_000;
@@ -44,9 +45,9 @@ enum Step {
     /// A search that has yet to run. If its results span several pages, files that match the `preferred` terms come
     /// first.
     Search {
-        query: String,
+        query: FileSearch,
         cursor: Option<String>,
-        preferred: Vec<String>,
+        preferred: Vec<Node>,
     },
 }
 
@@ -69,7 +70,7 @@ impl<'a> Candidates<'a> {
         self.steps.push_back(Step::Files(files));
     }
 
-    pub fn add_search(&mut self, query: String, preferred: Vec<String>) {
+    pub fn add_search(&mut self, query: FileSearch, preferred: Vec<Node>) {
         self.steps.push_back(Step::Search { query, cursor: None, preferred });
     }
 
@@ -103,8 +104,8 @@ impl<'a> Candidates<'a> {
                 let found = self.workspace.search(&query, FILES_OF_SEARCH, cursor);
                 let mut steps = Vec::new();
                 if found.next.is_some() {
-                    steps.extend(preferred.iter().map(|term| Step::Search {
-                        query: format!("{query} {term}"),
+                    steps.extend(preferred.into_iter().map(|term| Step::Search {
+                        query: query.and([term]),
                         cursor: None,
                         preferred: Vec::new(),
                     }));

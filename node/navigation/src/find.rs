@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use aeterna_index::query::in_slashes;
+use aeterna_query::tree::{Node, ResultType, Select};
 use aeterna_repo::Readiness;
 use aeterna_syntax::navigation::{FileId, Files, Kinds, ParsedFile, Paths, Search, distance};
 
-use super::workspace::{FilePage, HOME, Workspace, folder_of, symbol, word};
+use super::terms::{defines, folder_of, has_word, path_matches};
+use super::workspace::{FilePage, FileSearch, HOME, Workspace};
 
 /// Number of search results from which the files nearest to the current file are chosen.
 const NEAREST_AMONG: usize = 100;
@@ -14,11 +15,13 @@ const NEAREST_AMONG: usize = 100;
 impl Workspace {
     /// Returns all files of a repository that define a name, unless there are too many. One such
     /// search serves every file that uses the name, and needs no condition on paths.
-    fn all_defining(&self, query: &str, select: &str, kinds: Kinds) -> Option<FilePage> {
-        let mut found = self.search_once(&format!("{query} {select}"), NEAREST_AMONG);
-        if found.next.is_some() && kinds == Kinds::Tags && !select.is_empty() {
-            let of_kind =
-                |kind| self.search_once(&format!("{query} {select}.{kind}"), NEAREST_AMONG);
+    fn all_defining(&self, search: &FileSearch, kinds: Kinds) -> Option<FilePage> {
+        let mut found = self.search_once(search, NEAREST_AMONG);
+        if found.next.is_some() && kinds == Kinds::Tags && search.select.is_some() {
+            let of_kind = |kind| {
+                let select = Some(Select::Symbol(Some(kind)));
+                self.search_once(&FileSearch { select, ..search.clone() }, NEAREST_AMONG)
+            };
             found = Kinds::TAGS
                 .into_iter()
                 .map(of_kind)
@@ -32,38 +35,35 @@ impl Workspace {
         let near = search.near;
         let has_symbols =
             search.everywhere || self.root(near.root).repository.symbols == Readiness::Ready;
-        let mut terms = Vec::new();
-        terms.extend(search.defines.map(if has_symbols { symbol } else { word }));
-        terms.extend(search.mentions.map(word));
-        if terms.is_empty() {
-            terms.push("type:path".to_owned());
+        let definition = search.defines.map(if has_symbols { defines } else { has_word });
+        let mut terms =
+            FileSearch::new(definition.into_iter().chain(search.mentions.map(has_word)));
+        if terms.conditions.is_empty() {
+            terms.result_type = ResultType::Path;
         }
         // `select:symbol` cannot be combined with `mentions`: it would match that word only in symbol names.
         let has_kinds = search.kinds != Kinds::Any && has_symbols && search.mentions.is_none();
-        let select = if has_kinds { "select:symbol" } else { "" };
+        terms.select = has_kinds.then_some(Select::Symbol(None));
         let scope =
             if search.everywhere { self.outside(near.root) } else { self.within(near.root) };
         if search.defines.is_some()
             && !search.everywhere
             && (has_kinds || *search.paths == Paths::Any)
-            && let Some(all) =
-                self.all_defining(&format!("{scope} {}", terms.join(" ")), select, search.kinds)
+            && let Some(all) = self.all_defining(&terms.and(scope.clone()), search.kinds)
         {
             return vec![all];
         }
         let paths = Some(search.path_regex()).filter(|paths| !paths.is_empty());
-        terms.extend(paths.map(|paths| format!("path:{}", in_slashes(&paths))));
-        let terms = terms.join(" ");
-        let find =
-            |scope: &str| self.search_once(&format!("{scope} {terms} {select}"), NEAREST_AMONG);
-        let found = find(&scope);
+        terms.conditions.extend(paths.map(path_matches));
+        let find = |scope: Vec<Node>| self.search_once(&terms.and(scope), NEAREST_AMONG);
+        let found = find(scope.clone());
         let more = match search.everywhere {
             true => (near.root != HOME).then(|| self.within(HOME)),
             false => folder_of(&near.path)
                 .filter(|_| found.next.is_some())
-                .map(|folder| format!("{scope} {folder}")),
+                .map(|folder| [scope, vec![folder]].concat()),
         };
-        std::iter::once(found).chain(more.as_deref().map(find)).collect()
+        std::iter::once(found).chain(more.map(find)).collect()
     }
 }
 

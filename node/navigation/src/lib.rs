@@ -29,8 +29,9 @@ mod references;
 mod routes;
 pub mod scip;
 mod source;
+mod terms;
 mod workspace;
 
 pub use self::families::family;
 pub use self::routes::routes;
-pub use self::workspace::{symbol, word};
+pub use self::terms::{symbol, word};

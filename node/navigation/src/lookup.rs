@@ -4,9 +4,9 @@ use std::collections::HashSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use aeterna_index::query::quoted;
 use aeterna_node_api::navigation::{Confidence, Lookup, REPOSITORY_ARCHIVED};
 use aeterna_node_request::problem::Problem;
+use aeterna_query::tree::{Filter, Node};
 use aeterna_syntax::SymbolKind;
 use aeterna_syntax::navigation::{FileId, Limits, Resolver};
 
@@ -14,7 +14,8 @@ use super::candidates::Cursor;
 use super::exact::{Indexes, Known, Verdict, Word};
 use super::families::family;
 use super::references::Page;
-use super::workspace::{HOME, Workspace, symbol};
+use super::terms;
+use super::workspace::{FileSearch, HOME, Workspace};
 
 /// Time after which the resolver stops following imports and types.
 const RESOLVER_TIME: Duration = Duration::from_secs(10);
@@ -157,7 +158,8 @@ impl<'a> Subject<'a> {
             return hits;
         }
         for scope in [self.workspace.within(HOME), self.workspace.outside(HOME)] {
-            let query = format!("{scope} {} {}", symbol(&self.name), self.languages());
+            let query =
+                FileSearch::new([terms::defines(&self.name)]).and(self.languages()).and(scope);
             for (file, _) in self.workspace.search(&query, MAX_EXTERNAL_FILES, None).files {
                 let words = self.indexes.words(&file, &self.name, &symbols);
                 let defines = |word: &Word| word.is_definition && word.verdict == Verdict::Wanted;
@@ -204,10 +206,11 @@ impl<'a> Subject<'a> {
         self.indexed_definitions(symbols)
     }
 
-    /// Returns a query term for the languages that can refer to the name.
-    pub(super) fn languages(&self) -> String {
+    /// Selects the languages that can refer to the name; `None` if any language can.
+    pub(super) fn languages(&self) -> Option<Node> {
         let family = family(self.workspace.source(&self.file).and_then(|source| source.language));
-        let terms: Vec<String> = family.iter().map(|one| format!("lang:{}", quoted(one))).collect();
-        if terms.is_empty() { String::new() } else { format!("({})", terms.join(" OR ")) }
+        let any: Vec<Node> =
+            family.into_iter().map(|one| Node::Filter(Filter::Language(one))).collect();
+        (!any.is_empty()).then_some(Node::Or(any))
     }
 }

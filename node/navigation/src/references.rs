@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_node_api::navigation::Confidence;
 use aeterna_node_request::problem::Problem;
+use aeterna_query::tree::Node;
 use aeterna_syntax::navigation::{FileId, Target};
 use axum::http::StatusCode;
 
@@ -12,7 +13,8 @@ use super::candidates::{Candidates, Cursor};
 use super::exact::Verdict;
 use super::lookup::{Hit, MAX_HITS, Subject, doubted};
 use super::mentions::{is_template, mentions};
-use super::workspace::{HOME, folder_of, word};
+use super::terms::{folder_of, has_word};
+use super::workspace::{FileSearch, HOME};
 
 /// [`Page::bytes`] for a first page that must return quickly.
 pub const QUICK_PAGE_BYTES: usize = 96 << 10;
@@ -139,19 +141,19 @@ impl<'a> Subject<'a> {
         if is_local {
             return candidates;
         }
-        let uses = format!("{} {}", word(&self.name), self.languages());
+        let uses = FileSearch::new([has_word(&self.name)]).and(self.languages());
         // Files that name the type or the module of the definition are more likely to use it.
         let container = definition.and_then(|one| one.container.as_deref());
         let parts = container.into_iter().chain(origin.path.rsplit(['/', '.']).skip(1).take(2));
-        let hints: Vec<String> = parts.filter(|part| !part.is_empty()).map(word).collect();
+        let hints: Vec<Node> = parts.filter(|part| !part.is_empty()).map(has_word).collect();
         for root in std::iter::once(HOME).chain((origin.root != HOME).then_some(origin.root)) {
             let own = [&self.file, &origin].into_iter().filter(|file| file.root == root);
-            let mut preferred: Vec<String> = own.filter_map(|file| folder_of(&file.path)).collect();
+            let mut preferred: Vec<Node> = own.filter_map(|file| folder_of(&file.path)).collect();
             preferred.dedup();
             preferred.extend_from_slice(&hints);
-            candidates.add_search(format!("{} {uses}", workspace.within(root)), preferred);
+            candidates.add_search(uses.and(workspace.within(root)), preferred);
         }
-        candidates.add_search(format!("{} {uses}", workspace.outside(origin.root)), hints);
+        candidates.add_search(uses.and(workspace.outside(origin.root)), hints);
         candidates
     }
 }

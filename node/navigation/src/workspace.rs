@@ -10,10 +10,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
-use aeterna_index::query::quoted;
-use aeterna_index::query::regex::escaped;
+use aeterna_index::search::Linguist;
 use aeterna_node_api::json;
 use aeterna_node_api::navigation::{add_gap, gaps_of};
 use aeterna_node_api::question::SearchMode;
@@ -24,6 +23,8 @@ use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
+use aeterna_query::Tree;
+use aeterna_query::tree::{Node, ResultType, Select};
 use aeterna_repo::catalog::without_waiting;
 use aeterna_syntax::SymbolKind;
 use aeterna_syntax::navigation::{FileId, MAX_FILE_BYTES};
@@ -34,6 +35,7 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use super::source::Source;
+use super::terms::{repository, revision};
 use crate::navigator::Navigator;
 
 /// Time after which a lookup makes no further request.
@@ -57,10 +59,36 @@ pub struct Root {
     pub commit: String,
 }
 
+/// A search for the files that satisfy all conditions.
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+pub struct FileSearch {
+    pub conditions: Vec<Node>,
+    pub select: Option<Select>,
+    pub result_type: ResultType,
+}
+
+impl FileSearch {
+    pub fn new(conditions: impl IntoIterator<Item = Node>) -> Self {
+        Self::default().and(conditions)
+    }
+
+    pub fn and(&self, more: impl IntoIterator<Item = Node>) -> Self {
+        let mut search = self.clone();
+        search.conditions.extend(more);
+        search
+    }
+
+    fn printed(&self) -> Result<String, Problem> {
+        let mut tree = Tree::new(Node::And(self.conditions.clone()));
+        (tree.options.select, tree.options.result_type) = (self.select.clone(), self.result_type);
+        Ok(tree.to_query(&Linguist).ok_or_else(Problem::internal)?.to_string())
+    }
+}
+
 pub struct Workspace {
     pub state: Arc<ServerState>,
     pub navigator: Arc<Navigator>,
-    caller: Arc<Caller>,
+    caller: Arc<Actor>,
     api: InProcess,
     runtime: Handle,
     cancel: CancellationToken,
@@ -71,7 +99,7 @@ pub struct Workspace {
     /// The object id of each file that a search has found, and a commit that has it.
     found: RefCell<HashMap<FileId, (String, String)>>,
     sources: RefCell<HashMap<FileId, Option<Arc<Source>>>>,
-    searches: RefCell<HashMap<String, FilePage>>,
+    searches: RefCell<HashMap<FileSearch, FilePage>>,
     held_bytes: Cell<usize>,
     work: Cell<usize>,
     gaps: RefCell<Vec<Skipped>>,
@@ -134,7 +162,7 @@ impl Workspace {
     pub fn new(
         state: Arc<ServerState>,
         navigator: Arc<Navigator>,
-        caller: Arc<Caller>,
+        caller: Arc<Actor>,
         api: InProcess,
         home: Root,
         cancel: CancellationToken,
@@ -220,16 +248,16 @@ impl Workspace {
         None
     }
 
-    pub fn within(&self, root: u32) -> String {
+    pub fn within(&self, root: u32) -> Vec<Node> {
         let root = self.root(root);
-        format!("repo:{} rev:{}", quoted(&root.repository.name), quoted(&root.revision))
+        vec![repository(&root.repository.name), revision(&root.revision)]
     }
 
-    /// Returns the qualifiers that select the default branches of all repositories except this root and [`HOME`].
-    pub fn outside(&self, root: u32) -> String {
-        let [home, other] = [HOME, root].map(|one| quoted(&self.root(one).repository.name));
-        let other = if root == HOME { String::new() } else { format!(" -repo:{other}") };
-        format!("-repo:{home}{other} rev:HEAD")
+    /// Selects the default branches of all repositories except this root and [`HOME`].
+    pub fn outside(&self, root: u32) -> Vec<Node> {
+        let roots = std::iter::once(HOME).chain((root != HOME).then_some(root));
+        let excluded = |one| Node::Not(Box::new(repository(&self.root(one).repository.name)));
+        roots.map(excluded).chain([revision("HEAD")]).collect()
     }
 
     /// Returns the work so far: the bytes of text loaded, plus [`SEARCH_BYTES`] for each search.
@@ -238,15 +266,14 @@ impl Workspace {
     }
 
     /// Returns the first page of a search. The result is cached for the rest of the lookup.
-    pub fn search_once(&self, query: &str, files: usize) -> FilePage {
+    pub fn search_once(&self, search: &FileSearch, files: usize) -> FilePage {
         let mut searches = self.searches.borrow_mut();
-        searches.entry(query.to_owned()).or_insert_with(|| self.search(query, files, None)).clone()
+        searches.entry(search.clone()).or_insert_with(|| self.search(search, files, None)).clone()
     }
 
-    pub fn search(&self, query: &str, files: usize, cursor: Option<String>) -> FilePage {
+    pub fn search(&self, search: &FileSearch, files: usize, cursor: Option<String>) -> FilePage {
         self.work.set(self.work.get() + SEARCH_BYTES);
-        let parameters = SearchParameters {
-            q: format!("{query} case:yes"),
+        let mut parameters = SearchParameters {
             page_size: i64::try_from(self.state.config.max_page_size.min(files as u64)).ok(),
             cursor,
             chunks: Some(false),
@@ -254,6 +281,7 @@ impl Workspace {
             ..SearchParameters::default()
         };
         let answer = self.wait(async {
+            parameters.q = search.printed()?;
             let body =
                 self.api.ask(Method::POST, "/api/v1/search", Some(json(&parameters))).await?;
             serde_json::from_slice::<SearchAnswer>(&body).map_err(|error| {
@@ -408,22 +436,4 @@ pub async fn read(
     let file = api.file(&repository.to_string(), path.as_bytes(), revision).await?;
     let at = (file.revision.clone(), file.commit.clone());
     Ok((Fetched::of(navigator, repository, path, file)?.parse(navigator).await?, at))
-}
-
-/// Returns a term that matches a name as a whole word.
-pub fn word(name: &str) -> String {
-    let is_word = |character: char| character.is_alphanumeric() || character == '_';
-    let edges = [name.starts_with(is_word), name.ends_with(is_word)];
-    let [start, end] = edges.map(|is_word| if is_word { "\\b" } else { "" });
-    format!("content:/{start}{}{end}/", escaped(name))
-}
-
-/// Returns a term that matches the files that define a name.
-pub fn symbol(name: &str) -> String {
-    format!("sym:/^{}$/", escaped(name))
-}
-
-/// Returns a term that matches the files in and below the folder of a path, unless that is the root.
-pub fn folder_of(path: &str) -> Option<String> {
-    path.rsplit_once('/').map(|(folder, _)| format!("path:/^{}\\//", escaped(folder)))
 }

@@ -1,0 +1,55 @@
+//! The conditions with which names and files are searched. All of them tell upper from lower case.
+
+use aeterna_query::regex::escaped;
+use aeterna_query::tree::{Case, Filter, Matcher, Node, Pattern, Scope};
+use aeterna_query::{NameMatch, Qualifier, in_slashes};
+
+/// Returns a term that matches a name as a whole word.
+pub fn word(name: &str) -> String {
+    format!("{}:{}", Qualifier::Content.name(), in_slashes(&whole_word(name)))
+}
+
+/// Returns a term that matches the files that define a name.
+pub fn symbol(name: &str) -> String {
+    format!("{}:{}", Qualifier::Symbol.name(), in_slashes(&whole_name(name)))
+}
+
+fn whole_word(name: &str) -> String {
+    let is_word = |character: char| character.is_alphanumeric() || character == '_';
+    let edges = [name.starts_with(is_word), name.ends_with(is_word)];
+    let [start, end] = edges.map(|is_word| if is_word { "\\b" } else { "" });
+    format!("{start}{}{end}", escaped(name))
+}
+
+fn whole_name(name: &str) -> String {
+    format!("^{}$", escaped(name))
+}
+
+fn regex(scope: Scope, source: String) -> Node {
+    Node::Pattern(Pattern::new(Matcher::Regex(source), Case::Sensitive, scope, 0..0))
+}
+
+pub fn has_word(name: &str) -> Node {
+    regex(Scope::Content, whole_word(name))
+}
+
+pub fn defines(name: &str) -> Node {
+    regex(Scope::Symbol { container: None }, whole_name(name))
+}
+
+pub fn path_matches(source: String) -> Node {
+    regex(Scope::Path, source)
+}
+
+/// Matches the files in and below the folder of a path, unless that is the root.
+pub fn folder_of(path: &str) -> Option<Node> {
+    path.rsplit_once('/').map(|(folder, _)| path_matches(format!("^{}\\/", escaped(folder))))
+}
+
+pub fn repository(name: &str) -> Node {
+    Node::Filter(Filter::Repository(NameMatch::Exact(name.to_owned())))
+}
+
+pub fn revision(name: &str) -> Node {
+    Node::Filter(Filter::Revision(NameMatch::Exact(name.to_owned())))
+}
