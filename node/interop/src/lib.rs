@@ -1,14 +1,14 @@
 //! The APIs of Zoekt and Sourcegraph, so that their clients work with this server.
 //!
 //! [`routes()`] is the only entry. A handler in `zoekt` or `sourcegraph` parses a query in the other tool's language,
-//! translates it to this server's, runs it through `aeterna_node_search`, and converts the results to the other tool's
-//! types. So permissions and limits are those of any search, and other nodes see only one query language.
+//! translates it to a tree of `aeterna_query`, runs that through `aeterna_node_search`, and converts the results to the
+//! other tool's types. So permissions and limits are those of any search, and other nodes see only one query language.
 //!
 //! # Example
 //!
 //! ```
 //! # use std::sync::Arc;
-//! # use aeterna_access::Caller;
+//! # use aeterna_access::Actor;
 //! # use aeterna_node_search::first_pages::FirstPages;
 //! # use aeterna_node_request::{Server, access::admit, in_process::InProcess};
 //! # use aeterna_node_search::state::ServerState;
@@ -31,7 +31,7 @@
 //! // `state` is the `ServerState` of a server without repositories.
 //! let (routes, _) = aeterna_node_interop::routes(&state).split_for_parts();
 //! let routes = routes.layer(from_fn_with_state(state.clone() as Arc<dyn Server>, admit));
-//! let api = InProcess::new(routes, Arc::new(Caller::local()));
+//! let api = InProcess::new(routes, Arc::new(Actor::local()));
 //!
 //! let json = api.ask(Method::POST, "/api/list", Some(br#"{"Q": ""}"#.to_vec())).await;
 //! let json = json.map_err(|problem| problem.detail().to_owned())?;
@@ -44,6 +44,7 @@
 
 mod contents;
 mod sourcegraph;
+mod translated;
 mod zoekt;
 
 use std::sync::Arc;

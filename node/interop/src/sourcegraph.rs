@@ -15,8 +15,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Caller;
-use aeterna_index::search::{Ranked, Relation, SearchResponse, SkipReason};
+use aeterna_access::Actor;
+use aeterna_index::search::{GapReason, Ranked, Relation, SearchOutcome};
 use aeterna_node_api::search::{ResultType, SearchParameters, SearchResult, Skipped};
 use aeterna_node_api::{json as written, links};
 use aeterna_node_request::access::Authorized;
@@ -24,10 +24,11 @@ use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::read_results;
 use aeterna_node_search::body::{self, Sender};
-use aeterna_node_search::execute::{check_query, request_of, search, start};
+use aeterna_node_search::execute::{check_query, find, spawn};
 use aeterna_node_search::parsed::ParsedRequest;
 use aeterna_node_search::sink::Sink;
 use aeterna_node_search::state::ServerState;
+use aeterna_query::AlertCode;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::sse::{Event, KeepAlive, Sse};
@@ -39,6 +40,7 @@ use utoipa::IntoParams;
 
 use self::parse::{Count, PatternType, Search, parse};
 use self::types::{Filter, Found, LeftOut, Progress, SourcegraphAlert, is_of_same_diff};
+use super::translated;
 use super::zoekt::{Missing, replace_repositories};
 
 /// Default number of matches, without `count:` and `display`.
@@ -107,7 +109,7 @@ pub async fn sourcegraph_stream(
 
 async fn run(
     state: &Arc<ServerState>,
-    caller: Arc<Caller>,
+    caller: Arc<Actor>,
     parameters: &StreamParameters,
 ) -> Result<Response, Problem> {
     let kind = parameters.pattern_type()?;
@@ -125,9 +127,9 @@ async fn run(
         Sent { left: display.map_or(matches, |display| display.min(matches)), ..Sent::default() };
     let mut events =
         Events { sender, in_chunks, started: Instant::now(), sent, commit: Vec::new() };
-    let search = start(state, caller, request, move |state, caller, request| {
+    let search = spawn(state, caller, request, move |state, caller, request| {
         // Errors are ignored, as they only mean that the client has disconnected.
-        let _ = match search(state, caller, request, &mut events) {
+        let _ = match find(state, caller, request, &mut events) {
             Ok(mut response) => {
                 missing.add_to(&mut response);
                 events.end(&response)
@@ -155,21 +157,23 @@ struct Plan {
 
 async fn plan(
     state: &Arc<ServerState>,
-    caller: &Arc<Caller>,
+    caller: &Arc<Actor>,
     query: &str,
     kind: PatternType,
     default: u64,
 ) -> Result<Plan, Problem> {
     check_query(query, state.config.max_query_bytes)?;
     let mut asked: Search = parse(query, kind).map_err(refused)?;
-    let missing = replace_repositories(state, caller, &mut asked.query).await?;
+    let mut missing = replace_repositories(state, caller, &mut asked.query).await?;
     let matches = match asked.count {
         None => default,
         Some(Count::Matches(matches)) => matches.min(state.config.max_results),
         Some(Count::All) => u64::MAX,
     };
-    let parameters = SearchParameters { q: asked.written(matches), ..SearchParameters::default() };
-    let request = request_of(state, caller, parameters)?;
+    let mut tree = asked.tree(matches)?;
+    let repeated = tree.alerts.drain(..).filter(|alert| alert.code == AlertCode::RepeatedOption);
+    missing.alerts.extend(repeated.map(Into::into));
+    let request = translated::request(state, caller, tree, SearchParameters::default())?;
     Ok(Plan { request, matches, missing })
 }
 
@@ -262,7 +266,7 @@ impl Events {
         }
     }
 
-    fn end(&mut self, response: &SearchResponse) -> ControlFlow<()> {
+    fn end(&mut self, response: &SearchOutcome) -> ControlFlow<()> {
         let last = self.take_commit();
         self.send_matches(last.as_slice())?;
         let sent = &self.sent;
@@ -318,7 +322,7 @@ fn page_of(result: &SearchResult) -> String {
 }
 
 /// Counts matches. A file that is selected only by its path or by a qualifier counts as one match.
-fn matches_of(response: &SearchResponse) -> u64 {
+fn matches_of(response: &SearchOutcome) -> u64 {
     response.counts.matches.value.max(response.counts.documents.value)
 }
 
@@ -327,14 +331,14 @@ fn milliseconds(duration: Duration) -> u64 {
 }
 
 /// Converts alerts. Their rewrites are dropped, as they are not in Sourcegraph's language.
-fn alert_of(response: &SearchResponse) -> Option<SourcegraphAlert> {
+fn alert_of(response: &SearchOutcome) -> Option<SourcegraphAlert> {
     let mut messages = response.alerts.iter().map(|alert| alert.message.as_str());
     let first = messages.next()?;
     Some(SourcegraphAlert::new(first, messages.collect::<Vec<_>>().join("\n")))
 }
 
 /// Returns the reasons why results may be missing.
-fn left_out(response: &SearchResponse, sent: u64) -> Vec<LeftOut> {
+fn left_out(response: &SearchOutcome, sent: u64) -> Vec<LeftOut> {
     let mut all: Vec<LeftOut> = response
         .skipped
         .iter()
@@ -365,14 +369,12 @@ fn left_out(response: &SearchResponse, sent: u64) -> Vec<LeftOut> {
     all
 }
 
-fn reason_of(reason: SkipReason) -> &'static str {
-    match reason {
-        SkipReason::ShardTimeout => "shard-timeout",
-        SkipReason::MatchLimit => "shard-match-limit",
-        SkipReason::RepositoryNotIndexed | SkipReason::IndexStale => "repository-cloning",
-        SkipReason::ShardRestoring
-        | SkipReason::ShardUnavailable
-        | SkipReason::RevisionNotIndexed => "repository-missing",
-        SkipReason::FileNotIndexed => "document-not-indexed",
+fn reason_of(reason: GapReason) -> &'static str {
+    match reason.broad() {
+        GapReason::ShardTimeout => "shard-timeout",
+        GapReason::MatchLimit => "shard-match-limit",
+        GapReason::RepositoryNotIndexed | GapReason::IndexStale => "repository-cloning",
+        GapReason::FileNotIndexed => "document-not-indexed",
+        _ => "repository-missing",
     }
 }

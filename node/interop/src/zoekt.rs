@@ -15,8 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::Caller;
-use aeterna_index::search::{SearchRequest, SearchResponse, Skipped};
+use aeterna_access::Actor;
+use aeterna_index::search::{Alert, Gap, SearchOutcome, SearchRequest};
 use aeterna_node_api::repos::File;
 use aeterna_node_api::search::{SearchParameters, SearchResult};
 use aeterna_node_request::access::Authorized;
@@ -25,9 +25,11 @@ use aeterna_node_request::in_process::{InProcess, Routes};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::visible::visible_repositories;
 use aeterna_node_search::answer::Collected;
-use aeterna_node_search::execute::{check_query, request_of, search, start};
+use aeterna_node_search::execute::{check_query, find, spawn};
 use aeterna_node_search::parsed::ParsedRequest;
 use aeterna_node_search::state::ServerState;
+use aeterna_query::Tree;
+use aeterna_query::tree::{Count, Select};
 use aeterna_repo::{ListFilter, ManagerError, Repository};
 use axum::body::Bytes;
 use axum::extract::State;
@@ -42,6 +44,7 @@ use self::types::{
     Returned, ZoektError, ZoektOptions, ZoektReply, ZoektRequest, current, number_of, read,
 };
 use super::contents::contents;
+use super::translated;
 
 /// Maximum number of `type:repo` terms in a query; each needs a search of its own.
 const MAX_REPOSITORY_SEARCHES: usize = 8;
@@ -67,7 +70,7 @@ pub async fn zoekt_search(
 
 pub struct Requester {
     state: Arc<ServerState>,
-    caller: Arc<Caller>,
+    caller: Arc<Actor>,
     api: InProcess,
 }
 
@@ -121,17 +124,20 @@ async fn answer(
     Ok(ZoektReply::new(response, files, &returned).with_urls(&urls))
 }
 
-/// The items that the `type:repo` sub-searches skipped.
+/// What the response to a translated query lacks: the items that the `type:repo` sub-searches skipped, and the alerts
+/// of the translation.
 pub struct Missing {
-    skipped: Vec<Skipped>,
+    skipped: Vec<Gap>,
     is_complete: bool,
+    pub alerts: Vec<Alert>,
 }
 
 impl Missing {
-    pub fn add_to(mut self, response: &mut SearchResponse) {
+    pub fn add_to(mut self, response: &mut SearchOutcome) {
         response.complete &= self.is_complete;
         self.skipped.retain(|skipped| !response.skipped.contains(skipped));
         response.skipped.extend(self.skipped);
+        response.alerts.splice(..0, self.alerts);
     }
 }
 
@@ -142,7 +148,7 @@ async fn plan(
 ) -> Result<(ParsedRequest, Missing), Problem> {
     let Requester { state, caller, .. } = by;
     let missing = replace_repositories(state, caller, &mut query).await?;
-    let mut request = request_for(state, caller, query.written())?;
+    let mut request = zoekt_request(state, caller, Tree::new(query.node()))?;
     apply(state, options, &mut request);
     request.chunks = !query.wants_names() && !options.estimate_doc_count;
     Ok((request, missing))
@@ -165,7 +171,7 @@ async fn whole_files(
 #[expect(clippy::disallowed_methods, reason = "the caller has found these repositories")]
 async fn urls_of(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     results: &[SearchResult],
 ) -> Result<BTreeMap<String, String>, Problem> {
     let ids: BTreeSet<&str> = results.iter().map(|one| one.repository_id.as_str()).collect();
@@ -185,16 +191,14 @@ async fn urls_of(
 /// Replaces each `type:repo` term by the repositories that it finds.
 pub async fn replace_repositories(
     state: &Arc<ServerState>,
-    caller: &Arc<Caller>,
+    caller: &Arc<Actor>,
     query: &mut Query,
 ) -> Result<Missing, Problem> {
-    let mut missing = Missing { skipped: Vec::new(), is_complete: true };
+    let mut missing = Missing { skipped: Vec::new(), is_complete: true, alerts: Vec::new() };
     for _ in 0..MAX_REPOSITORY_SEARCHES {
         let Some(part) = query.find_repositories() else { break };
-        let text = format!("select:repo count:all {}", part.written());
-        let (response, results) = found(state, caller, text).await?;
-        let names: BTreeSet<&str> = results.iter().map(|one| one.repository.as_str()).collect();
-        *part = query::repositories(names);
+        let (response, results) = matching_repositories(state, caller, part).await?;
+        *part = query::found_repositories(results.into_iter().map(|one| one.repository).collect());
         missing.skipped.extend(response.skipped);
         missing.is_complete &= response.complete;
     }
@@ -210,40 +214,40 @@ fn refused(detail: impl Into<String>) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail)
 }
 
-/// Builds the request for a query in this server's language.
-fn request_for(
+fn zoekt_request(
     state: &ServerState,
-    caller: &Caller,
-    query: String,
+    caller: &Actor,
+    tree: Tree,
 ) -> Result<ParsedRequest, Problem> {
     // Zoekt's statistics are derived from the explanation.
-    let parameters =
-        SearchParameters { q: query, explain: Some(true), ..SearchParameters::default() };
-    let mut request = request_of(state, caller, parameters)?;
+    let parameters = SearchParameters { explain: Some(true), ..SearchParameters::default() };
+    let mut request = translated::request(state, caller, tree, parameters)?;
     // Zoekt's responses cannot report that a default set was applied.
     request.ignores_default_set = true;
     Ok(request)
 }
 
-/// Runs a query in this server's language, and returns results without content.
-async fn found(
+/// Finds all repositories in which a document matches.
+async fn matching_repositories(
     state: &Arc<ServerState>,
-    caller: &Arc<Caller>,
-    query: String,
-) -> Result<(SearchResponse, Vec<SearchResult>), Problem> {
-    let mut request = request_for(state, caller, query)?;
+    caller: &Arc<Actor>,
+    query: &Query,
+) -> Result<(SearchOutcome, Vec<SearchResult>), Problem> {
+    let mut tree = Tree::new(query.node());
+    (tree.options.select, tree.options.count) = (Some(Select::Repository), Some(Count::All));
+    let mut request = zoekt_request(state, caller, tree)?;
     request.chunks = false;
     collected(state, caller, request).await
 }
 
 async fn collected(
     state: &Arc<ServerState>,
-    caller: &Arc<Caller>,
+    caller: &Arc<Actor>,
     request: ParsedRequest,
-) -> Result<(SearchResponse, Vec<SearchResult>), Problem> {
-    start(state, Arc::clone(caller), request, move |state, caller, request| {
+) -> Result<(SearchOutcome, Vec<SearchResult>), Problem> {
+    spawn(state, Arc::clone(caller), request, move |state, caller, request| {
         let mut results = Collected::default();
-        let response = search(state, caller, request, &mut results)?;
+        let response = find(state, caller, request, &mut results)?;
         Ok((response, results.take()))
     })?
     .finish()
@@ -253,7 +257,7 @@ async fn collected(
 /// Returns the names of the repositories with these Zoekt ids.
 async fn names_of(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     ids: &BTreeSet<u32>,
 ) -> Result<BTreeMap<u32, String>, Problem> {
     let id_of = |one: &Repository| number_of(one.id.0);
@@ -264,7 +268,7 @@ async fn names_of(
 /// Returns the repositories that pass the filter and that the caller may find, by name.
 async fn repositories_where(
     state: &ServerState,
-    caller: &Caller,
+    caller: &Actor,
     is_wanted: impl Fn(&Repository) -> bool,
 ) -> Result<Vec<Repository>, Problem> {
     let mut wanted = Vec::new();

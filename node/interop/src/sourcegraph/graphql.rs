@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use aeterna_access::Caller;
-use aeterna_index::search::{Relation, SkipReason};
+use aeterna_access::Actor;
+use aeterna_index::search::{GapReason, Relation};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::JsonBody;
 use aeterna_node_request::in_process::{InProcess, Routes};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::Collected;
-use aeterna_node_search::execute::{search, start};
+use aeterna_node_search::execute::{find, spawn};
 use aeterna_node_search::state::ServerState;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -76,7 +76,7 @@ pub async fn sourcegraph_graphql(
 
 async fn run(
     state: &Arc<ServerState>,
-    caller: Arc<Caller>,
+    caller: Arc<Actor>,
     api: &InProcess,
     query: &str,
 ) -> Result<Value, Problem> {
@@ -88,9 +88,9 @@ async fn run(
         Err(problem) => return Err(problem),
     };
     let Plan { request, missing, .. } = plan;
-    let found = start(state, caller, request, |state, caller, request| {
+    let found = spawn(state, caller, request, |state, caller, request| {
         let mut results = Collected::default();
-        let response = search(state, caller, request, &mut results)?;
+        let response = find(state, caller, request, &mut results)?;
         Ok((response, results.take()))
     })?;
     let (mut response, results) = match found.finish().await {
@@ -123,16 +123,16 @@ async fn run(
         .collect();
     let is_cut =
         response.next.is_some() || response.counts.documents.relation == Relation::GreaterOrEqual;
-    let named = |reason: SkipReason| -> Vec<Value> {
+    let named = |reason: GapReason| -> Vec<Value> {
         let items = response
             .skipped
             .iter()
             .filter(|skipped| skipped.reason == reason)
             .flat_map(|skipped| &skipped.items);
-        items.map(|name| json!({"name": name})).collect()
+        items.map(|item| json!({"name": item.to_string()})).collect()
     };
     let is_listed =
-        |reason| matches!(reason, SkipReason::RepositoryNotIndexed | SkipReason::ShardTimeout);
+        |reason| matches!(reason, GapReason::RepositoryNotIndexed | GapReason::ShardTimeout);
     let gaps = response
         .skipped
         .iter()
@@ -146,9 +146,9 @@ async fn run(
     Ok(json!({
         "results": shown,
         "limitHit": is_cut,
-        "cloning": named(SkipReason::RepositoryNotIndexed),
+        "cloning": named(GapReason::RepositoryNotIndexed),
         "missing": [],
-        "timedout": named(SkipReason::ShardTimeout),
+        "timedout": named(GapReason::ShardTimeout),
         "resultCount": matches_of(&response),
         "elapsedMilliseconds": milliseconds(response.elapsed),
         "alert": alert,

@@ -3,9 +3,12 @@
 use std::iter::Peekable;
 use std::vec::IntoIter;
 
-use super::qualifiers::{Meaning, meaning};
+use aeterna_index::search::new_query;
+use aeterna_query::{Qualifier, QueryError, Tree, tree};
+
+use super::qualifiers::{Meaning, Setting, meaning};
 use super::scan::{Parentheses, Token, tokens};
-use crate::zoekt::query::{Case, Pattern, Query, Scope, all_of, any_of, not};
+use crate::zoekt::query::{Case, Pattern, Query, Scope, all_of, any_of, not, revision};
 use crate::zoekt::regex;
 
 const MAX_DEPTH: usize = 100;
@@ -55,18 +58,25 @@ pub enum Count {
 pub struct Search {
     pub query: Query,
     /// Options in this server's language, such as `type:symbol`.
-    pub options: Vec<String>,
+    pub options: Vec<Setting>,
     pub count: Option<Count>,
 }
 
 impl Search {
-    /// Writes the query in this server's language, with a limit on documents.
-    pub fn written(&self, documents: u64) -> String {
-        let count = match self.count {
-            Some(Count::All) => "count:all".to_owned(),
-            Some(Count::Matches(_)) | None => format!("count:{documents}"),
-        };
-        format!("{count} {} {}", self.options.join(" "), self.query.written())
+    /// Translates the search, with a limit on documents. Fails if its options exclude each other.
+    pub fn tree(&self, documents: u64) -> Result<Tree, QueryError> {
+        // The options have the same syntax in both languages.
+        let options: Vec<String> =
+            self.options.iter().map(|one| one.qualifier.with(&one.value)).collect();
+        let mut tree = new_query(options.join(" ")).tree()?.clone();
+        tree.root = self.query.node();
+        tree.options.count = Some(match self.count {
+            Some(Count::All) => tree::Count::All,
+            Some(Count::Matches(_)) | None => {
+                tree::Count::Limit(usize::try_from(documents).unwrap_or(usize::MAX))
+            }
+        });
+        Ok(tree)
     }
 }
 
@@ -82,7 +92,9 @@ pub fn parse(input: &str, default: PatternType) -> Result<Search, String> {
     let mut parts = vec![reader.alternatives()?];
     reader.tokens = around.into_iter().peekable();
     parts.push(reader.alternatives()?);
-    let is_of_history = |option: &String| option == "type:diff" || option == "type:commit";
+    let is_of_history = |option: &Setting| {
+        option.qualifier == Qualifier::Type && matches!(&*option.value, "diff" | "commit")
+    };
     if let Some(name) = reader.of_commits.filter(|_| !reader.options.iter().any(is_of_history)) {
         return Err(format!("`{name}:` applies to commits; add `type:diff` or `type:commit`"));
     }
@@ -132,7 +144,7 @@ struct Reader {
     kind: PatternType,
     tokens: Peekable<IntoIter<Token>>,
     depth: usize,
-    options: Vec<String>,
+    options: Vec<Setting>,
     count: Option<Count>,
     is_sensitive: bool,
     /// Whether a revision is named; otherwise the default branch is searched.
@@ -161,13 +173,13 @@ impl Reader {
     fn finish(mut self, mut query: Query) -> Search {
         query.set_case(if self.is_sensitive { Case::Yes } else { Case::No });
         if !self.has_revision {
-            query = all_of(vec![Query::Filter("rev:HEAD".to_owned()), query]);
+            query = all_of(vec![revision("HEAD"), query]);
         }
         // A query with only repository qualifiers searches for repositories.
         let sets_result_type =
-            |option: &String| option.starts_with("type:") || option.starts_with("select:");
+            |option: &Setting| matches!(option.qualifier, Qualifier::Type | Qualifier::Select);
         if !self.is_about_documents && !self.options.iter().any(sets_result_type) {
-            self.options.push("type:repo".to_owned());
+            self.options.push(Setting { qualifier: Qualifier::Type, value: "repo".to_owned() });
         }
         Search { query, options: self.options, count: self.count }
     }
@@ -288,5 +300,45 @@ pub fn pattern(scope: Scope, text: &str, is_regex: bool) -> Query {
     match text {
         "" => Query::All,
         _ => Query::Pattern(Pattern { scope, source: source(text, is_regex), case: None }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use aeterna_index::search::Linguist;
+    use aeterna_query::simplify;
+
+    use super::*;
+
+    #[test]
+    fn queries_mean_what_they_mean_in_sourcegraph() {
+        for (sourcegraph, ours) in [
+            ("a lang:go", r#"rev:HEAD lang:go "a""#),
+            ("a case:yes -fork:yes", r#"rev:HEAD fork:no (case:yes "a")"#),
+            ("repo:x@v1:dev*", "type:repo repo:/x/ (rev:v1 OR rev:dev*)"),
+            ("type:symbol timeout:5s a", r#"type:symbol timeout:5s rev:HEAD "a""#),
+            (
+                "type:diff author:^b after:2020-01-02 a",
+                r#"type:diff rev:HEAD "a" author:/^b/ after:2020-01-02"#,
+            ),
+        ] {
+            let tree = parse(sourcegraph, PatternType::Standard).unwrap().tree(7).unwrap();
+            let meaning = |query: aeterna_query::Query| {
+                let tree = query.tree().unwrap();
+                let conditions = match simplify(tree.root.clone()) {
+                    tree::Node::And(conditions) => conditions,
+                    only => vec![only],
+                };
+                (HashSet::<_>::from_iter(conditions), tree.options.clone(), tree.mode)
+            };
+            let expected = new_query(format!("count:7 {ours}"));
+            assert_eq!(
+                meaning(tree.to_query(&Linguist).unwrap()),
+                meaning(expected),
+                "{sourcegraph}"
+            );
+        }
     }
 }

@@ -1,11 +1,12 @@
 //! Translates each Sourcegraph qualifier into a condition on repositories, revisions, documents or commits, or into
 //! a search option.
 
-use aeterna_index::query::{self, AnyLanguage, ParseOptions};
-use aeterna_node_search::predicates::file_conditions;
+use aeterna_index::search::new_query;
+use aeterna_query::tree::{self, Filter, Matcher, Node};
+use aeterna_query::{Field, NameMatch, Qualifier, file_conditions, quoted};
 
 use super::parse::{Count, PatternType, pattern};
-use crate::zoekt::query::{Query, Scope, all_of, any_of};
+use crate::zoekt::query::{Query, Scope, all_of, any_of, filter, repositories_like, revision};
 use crate::zoekt::regex;
 
 /// The full name of each qualifier, with its aliases.
@@ -48,10 +49,16 @@ pub enum Meaning {
     OfDocuments(Query),
     /// Applies only with `type:diff` or `type:commit`.
     OfCommits(Query),
-    /// An option in this server's language.
-    Option(String),
+    Option(Setting),
     Count(Count),
     Case(bool),
+}
+
+/// An option in this server's language, such as `type:symbol`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Setting {
+    pub qualifier: Qualifier,
+    pub value: String,
 }
 
 pub fn name_of(name: &str) -> Option<&'static str> {
@@ -64,9 +71,9 @@ pub fn name_of(name: &str) -> Option<&'static str> {
 /// Translates a qualifier. Fails if it has no equivalent here.
 pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, String> {
     let all = Meaning::OfRepositories(Query::All);
-    let filter = |text: String| Meaning::OfRepositories(Query::Filter(text));
     let is_regex = kind == PatternType::Regexp;
     let lower = value.to_ascii_lowercase();
+    let option = |qualifier| Meaning::Option(Setting { qualifier, value: lower.clone() });
     match (name, lower.as_str()) {
         ("repo", _) => repository(value),
         ("rev", _) => revisions(value).map(Meaning::OfRevisions),
@@ -75,9 +82,7 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
             let file = pattern(Scope::Path, value, true);
             Ok(Meaning::OfRepositories(Query::Repositories(Box::new(file))))
         }
-        ("lang", _) => {
-            Ok(Meaning::OfDocuments(Query::Filter(format!("lang:{}", in_quotes(value)))))
-        }
+        ("lang", _) => shared(name, value).map(Meaning::OfDocuments),
         ("content", _) => Ok(Meaning::OfDocuments(pattern(Scope::Content, value, is_regex))),
         ("case", "yes" | "y" | "true" | "t" | "1") => Ok(Meaning::Case(true)),
         ("case", "no" | "n" | "false" | "f" | "0") => Ok(Meaning::Case(false)),
@@ -87,49 +92,50 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
             Ok(count) if count > 0 => Ok(Meaning::Count(Count::Matches(count))),
             _ => Err(format!("`count:` must be a positive number or `all`, not `{value}`")),
         },
-        ("archived" | "fork", "yes" | "no" | "only") => Ok(filter(format!("{name}:{lower}"))),
+        ("archived" | "fork", "yes" | "no" | "only") => {
+            shared(name, value).map(Meaning::OfRepositories)
+        }
         ("archived" | "fork", _) => {
             Err(format!("`{name}:` is `yes`, `no` or `only`, not `{value}`"))
         }
         ("visibility", "any") => Ok(all),
-        ("visibility", "public" | "private") => Ok(filter(format!("is:{lower}"))),
-        ("context", _) => Ok(filter(format!("set:{}", in_quotes(value)))),
+        ("visibility", "public" | "private") => {
+            shared(Qualifier::Is.name(), value).map(Meaning::OfRepositories)
+        }
+        ("context", _) => Ok(Meaning::OfRepositories(filter(Filter::Set(value.to_owned())))),
         // These have no effect here: everything is indexed, and the order is always stable.
         ("index", "yes" | "only") | ("stable", _) | ("patterntype", _) => Ok(all),
-        ("type", "diff" | "commit") => Ok(Meaning::Option(format!("type:{lower}"))),
-        ("type" | "select" | "timeout", _) => {
-            let option = format!("{name}:{}", in_quotes(value));
-            validate(&option)?;
-            Ok(Meaning::Option(format!("{name}:{lower}")))
-        }
-        ("before" | "after", _) => {
-            let term = format!("{name}:{}", in_quotes(value));
-            validate(&term)?;
-            Ok(Meaning::OfCommits(Query::Filter(term)))
-        }
-        ("author" | "committer" | "message", _) => {
-            Ok(Meaning::OfCommits(Query::Filter(format!("{name}:/{}/", regex::translated(value)))))
-        }
+        ("type", "diff" | "commit") => Ok(option(Qualifier::Type)),
+        ("type", _) => shared(name, value).map(|_| option(Qualifier::Type)),
+        ("select", _) => shared(name, value).map(|_| option(Qualifier::Select)),
+        ("timeout", _) => shared(name, value).map(|_| option(Qualifier::Timeout)),
+        ("before" | "after", _) => shared(name, value).map(Meaning::OfCommits),
+        ("author", _) => Ok(field(Field::Author, value)),
+        ("committer", _) => Ok(field(Field::Committer, value)),
+        ("message", _) => Ok(field(Field::Message, value)),
         _ => Err(advice(name, value)),
     }
 }
 
-fn in_quotes(text: &str) -> String {
-    format!("\"{}\"", text.replace('\\', r"\\").replace('"', "\\\""))
+fn field(field: Field, source: &str) -> Meaning {
+    let (matcher, scope) = (Matcher::Regex(regex::translated(source)), tree::Scope::Field(field));
+    let pattern = tree::Pattern::new(matcher, tree::Case::Insensitive, scope, 0..0);
+    Meaning::OfCommits(Query::Filter(Node::Pattern(pattern)))
 }
 
-/// Checks that this server's parser accepts a translated qualifier.
-fn validate(term: &str) -> Result<(), String> {
-    match query::parse(term, &ParseOptions::new(&AnyLanguage)) {
-        Ok(_) => Ok(()),
-        Err(error) => Err(error.to_string()),
-    }
+/// Reads a qualifier whose values are the same in both languages.
+fn shared(name: &str, value: &str) -> Result<Query, String> {
+    read(&format!("{name}:{}", quoted(value))).map(Query::Filter)
+}
+
+fn read(term: &str) -> Result<Node, String> {
+    new_query(term).tree().map(|tree| tree.root.clone()).map_err(|error| error.to_string())
 }
 
 /// Returns the parser's advice on an unknown qualifier.
 fn advice(name: &str, value: &str) -> String {
     let term = format!("{name}:{value}");
-    validate(&term).err().unwrap_or_else(|| format!("`{term}` is not supported here"))
+    read(&term).err().unwrap_or_else(|| format!("`{term}` is not supported here"))
 }
 
 fn repository(value: &str) -> Result<Meaning, String> {
@@ -152,7 +158,7 @@ fn repository(value: &str) -> Result<Meaning, String> {
     };
     let name = match name {
         "" => Query::All,
-        _ => Query::Filter(format!("repo:/{}/", regex::translated(&without_host(name)))),
+        _ => repositories_like(regex::translated(&without_host(name))),
     };
     Ok(match revision.filter(|revision| !revision.is_empty()) {
         Some(revision) => Meaning::OfRevisions(all_of(vec![name, revisions(revision)?])),
@@ -179,9 +185,7 @@ fn without_host(name: &str) -> String {
 /// Translates `at.time(…)`, or a list of alternative branches, tags or commits, separated by `:`.
 fn revisions(value: &str) -> Result<Query, String> {
     if value.starts_with("at.time(") {
-        let term = format!("rev:{}", in_quotes(value));
-        validate(&term)?;
-        return Ok(Query::Filter(term));
+        return shared(Qualifier::Revision.name(), value);
     }
     let mut any = Vec::new();
     for name in value.split(':').filter(|name| !name.is_empty()) {
@@ -192,12 +196,12 @@ fn revisions(value: &str) -> Result<Query, String> {
         {
             return Err(format!("`{name}` is not a valid branch, tag or commit name"));
         }
-        any.push(Query::Filter(match name.contains('*') {
-            true => format!("rev:{name}"),
-            false => format!("rev:\"{name}\""),
-        }));
+        any.push(match name.contains('*') {
+            true => filter(Filter::Revision(NameMatch::Glob(name.to_owned()))),
+            false => revision(name),
+        });
     }
-    Ok(if any.is_empty() { Query::Filter("rev:HEAD".to_owned()) } else { any_of(any.into_iter()) })
+    Ok(if any.is_empty() { revision("HEAD") } else { any_of(any.into_iter()) })
 }
 
 fn file(value: &str) -> Result<Meaning, String> {

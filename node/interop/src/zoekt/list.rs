@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use aeterna_access::Caller;
+use aeterna_access::Actor;
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::execute::check_query;
@@ -15,7 +15,10 @@ use axum::response::Response;
 
 use super::query::Query;
 use super::types::{ZoektError, ZoektListReply, ZoektListRequest, read};
-use super::{answered, body_of, found, parse, refused, replace_repositories, repositories_where};
+use super::{
+    answered, body_of, matching_repositories, parse, refused, replace_repositories,
+    repositories_where,
+};
 
 /// Lists repositories as Zoekt's `/api/list` does: those with a document that satisfies a query in its language.
 #[utoipa::path(post, path = "/api/list", tag = "zoekt", request_body = ZoektListRequest, responses(
@@ -33,7 +36,7 @@ pub async fn zoekt_list(
 
 async fn run(
     state: &Arc<ServerState>,
-    caller: &Arc<Caller>,
+    caller: &Arc<Actor>,
     body: &[u8],
 ) -> Result<ZoektListReply, Problem> {
     let asked: ZoektListRequest = read(body)
@@ -45,7 +48,7 @@ async fn run(
 
 pub async fn list(
     state: &Arc<ServerState>,
-    caller: &Arc<Caller>,
+    caller: &Arc<Actor>,
     mut query: Query,
     as_map: bool,
 ) -> Result<ZoektListReply, Problem> {
@@ -54,8 +57,7 @@ pub async fn list(
         return Ok(ZoektListReply::new(all, as_map, 0));
     }
     let missing = replace_repositories(state, caller, &mut query).await?;
-    let text = format!("select:repo count:all {}", query.written());
-    let (mut response, results) = found(state, caller, text).await?;
+    let (mut response, results) = matching_repositories(state, caller, &query).await?;
     missing.add_to(&mut response);
     let names: BTreeSet<&str> = results.iter().map(|one| one.repository.as_str()).collect();
     let listed = repositories_where(state, caller, |one| names.contains(one.name.as_str())).await?;

@@ -7,10 +7,11 @@ use aeterna_proto::zoekt::q::Query as Message;
 use aeterna_proto::zoekt::raw_config::Flag;
 use aeterna_proto::zoekt::r#type::Kind;
 use aeterna_proto::zoekt::{Q, RawConfig, Type};
+use aeterna_query::tree::{Filter, Inclusion, Visibility};
 use roaring::RoaringBitmap;
 
 use super::parse::{branch, language, repository};
-use super::query::{Case, Pattern, Query, Scope, all_of, any_of, not, repositories};
+use super::query::{Case, Pattern, Query, Scope, all_of, any_of, filter, not, repositories};
 use super::regex;
 use super::types::current;
 
@@ -150,16 +151,15 @@ fn pattern(scope: Scope, source: String, is_sensitive: bool) -> Query {
 }
 
 fn flag(flag: i32) -> Query {
-    let filter = match Flag::try_from(flag) {
-        Ok(Flag::OnlyPublic) => "is:public",
-        Ok(Flag::OnlyPrivate) => "is:private",
-        Ok(Flag::OnlyForks) => "fork:only",
-        Ok(Flag::NoForks) => "fork:no",
-        Ok(Flag::OnlyArchived) => "archived:only",
-        Ok(Flag::NoArchived) => "archived:no",
+    filter(match Flag::try_from(flag) {
+        Ok(Flag::OnlyPublic) => Filter::Visibility(Visibility::Public),
+        Ok(Flag::OnlyPrivate) => Filter::Visibility(Visibility::Private),
+        Ok(Flag::OnlyForks) => Filter::Fork(Inclusion::Only),
+        Ok(Flag::NoForks) => Filter::Fork(Inclusion::No),
+        Ok(Flag::OnlyArchived) => Filter::Archived(Inclusion::Only),
+        Ok(Flag::NoArchived) => Filter::Archived(Inclusion::No),
         Ok(Flag::UnknownUnspecified) | Err(_) => return Query::All,
-    };
-    Query::Filter(filter.to_owned())
+    })
 }
 
 #[cfg(test)]
@@ -170,6 +170,7 @@ mod tests {
     };
 
     use super::*;
+    use crate::translated::assert_means;
 
     fn q(query: Message) -> Q {
         Q { query: Some(query) }
@@ -239,7 +240,7 @@ mod tests {
                 r#"(rev:HEAD -"x" fork:no)"#,
             ),
         ] {
-            assert_eq!(read(q(query.clone()), &names).unwrap().written(), written, "{query:?}");
+            assert_means(read(q(query), &names).unwrap().node(), written);
         }
         assert!(read(Q::default(), &names).is_err());
     }

@@ -1,8 +1,12 @@
 //! Parses Zoekt's query language, like `query/parse.go` in sourcegraph/zoekt.
 
 use aeterna_index::languages::Language;
+use aeterna_query::NameMatch;
+use aeterna_query::tree::{Filter, Inclusion, Visibility};
 
-use super::query::{Case, Pattern, Query, Scope, all_of, any_of, not};
+use super::query::{
+    Case, Pattern, Query, Scope, all_of, any_of, filter, not, repositories_like, revision,
+};
 use super::regex;
 
 const MAX_DEPTH: usize = 100;
@@ -239,7 +243,7 @@ fn quoted(characters: &mut std::str::CharIndices<'_>, text: &mut String) -> Resu
 }
 
 fn field(name: &str, value: &str) -> Result<Term, String> {
-    let filter = |text: &str| Ok(Term::Query(Query::Filter(text.to_owned())));
+    let term = |condition: Filter| Ok(Term::Query(filter(condition)));
     let unknown = |values: &str| Err(format!("`{name}:` is {values}, not `{value}`"));
     match (name, value) {
         ("case", "yes") => Ok(Term::Case(Case::Yes)),
@@ -250,12 +254,12 @@ fn field(name: &str, value: &str) -> Result<Term, String> {
         ("type", "file" | "filename") => Ok(Term::Type(ResultType::Names)),
         ("type", "repo") => Ok(Term::Type(ResultType::Repositories)),
         ("type", _) => unknown("`filematch`, `filename`, `file` or `repo`"),
-        ("archived", "yes") => filter("archived:only"),
-        ("archived", "no") => filter("archived:no"),
-        ("fork", "yes") => filter("fork:only"),
-        ("fork", "no") => filter("fork:no"),
-        ("public", "yes") => filter("is:public"),
-        ("public", "no") => filter("is:private"),
+        ("archived", "yes") => term(Filter::Archived(Inclusion::Only)),
+        ("archived", "no") => term(Filter::Archived(Inclusion::No)),
+        ("fork", "yes") => term(Filter::Fork(Inclusion::Only)),
+        ("fork", "no") => term(Filter::Fork(Inclusion::No)),
+        ("public", "yes") => term(Filter::Visibility(Visibility::Public)),
+        ("public", "no") => term(Filter::Visibility(Visibility::Private)),
         ("archived" | "fork" | "public", _) => unknown("`yes` or `no`"),
         ("lang", _) => Ok(Term::Query(language(value))),
         ("branch", _) => Ok(Term::Query(branch(value, false))),
@@ -294,13 +298,13 @@ fn complete(source: &str) -> Result<(), String> {
 /// An unknown language matches nothing.
 pub fn language(name: &str) -> Query {
     match Language::from_name(name) {
-        Some(language) => Query::Filter(format!("lang:\"{}\"", language.name())),
+        Some(language) => filter(Filter::Language(language.name())),
         None => Query::Nothing,
     }
 }
 
 pub fn repository(source: &str) -> Query {
-    Query::Filter(format!("repo:/(?-i){}/", regex::translated(source)))
+    repositories_like(format!("(?-i){}", regex::translated(source)))
 }
 
 /// Matches branches whose names contain `part`; `HEAD` is the default branch.
@@ -308,10 +312,13 @@ pub fn branch(part: &str, is_whole: bool) -> Query {
     let is_possible = |c: char| !c.is_whitespace() && !c.is_control() && !r"~^:?*[\".contains(c);
     match part {
         "" => Query::All,
-        "HEAD" => Query::Filter("rev:HEAD".to_owned()),
+        "HEAD" => revision(part),
         _ if !part.chars().all(is_possible) => Query::Nothing,
-        _ if is_whole => Query::Filter(format!("rev:\"{}\"", part.replace('"', "\\\""))),
+        _ if is_whole => revision(part),
         // These characters have a meaning in this server's queries.
-        _ => Query::Filter(format!("rev:*{}*", part.replace(['"', '(', ')'], "?"))),
+        _ => filter(Filter::Revision(NameMatch::Glob(format!(
+            "*{}*",
+            part.replace(['"', '(', ')'], "?")
+        )))),
     }
 }

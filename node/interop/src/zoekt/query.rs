@@ -1,14 +1,17 @@
-//! Zoekt queries, and their translation to this server's query language.
+//! Zoekt queries, and their translation to this server's tree.
 //!
 //! Queries are translated before other nodes see them, so that the engine's parser supports only
 //! one language.
 
 use std::mem;
 
+use aeterna_query::tree::{self, Filter, Inclusion, Matcher, Node};
+use aeterna_query::{NameMatch, RepositoryNames};
+
 use super::regex;
 
-/// A filter that no repository matches.
-const NOTHING: &str = r"repo:/[^\s\S]/";
+/// A regular expression that no repository's name matches.
+const NO_NAME: &str = r"[^\s\S]";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Query {
@@ -17,8 +20,8 @@ pub enum Query {
     And(Vec<Query>),
     Or(Vec<Query>),
     Not(Box<Query>),
-    /// A qualifier in this server's language.
-    Filter(String),
+    /// A condition that is already translated, and to which `case:` does not apply.
+    Filter(Node),
     Pattern(Pattern),
     /// `type:file`: only the names of the documents are wanted.
     Names(Box<Query>),
@@ -51,13 +54,31 @@ pub enum Case {
     Auto,
 }
 
+pub fn filter(filter: Filter) -> Query {
+    Query::Filter(Node::Filter(filter))
+}
+
+/// Matches the repositories whose names match a regular expression in this server's syntax.
+pub fn repositories_like(source: String) -> Query {
+    filter(Filter::Repository(NameMatch::Regex(source)))
+}
+
+pub fn revision(name: &str) -> Query {
+    filter(Filter::Revision(NameMatch::Exact(name.to_owned())))
+}
+
+/// Matches the repositories that a search has found, however many they are.
+pub fn found_repositories(names: RepositoryNames) -> Query {
+    if names.is_empty() { Query::Nothing } else { filter(Filter::Repositories(names)) }
+}
+
 /// Matches the repositories with exactly these names.
 pub fn repositories<'a>(names: impl IntoIterator<Item = &'a str>) -> Query {
     let names: Vec<String> =
         names.into_iter().map(|name| regex::translated(&format!(r"\Q{name}\E"))).collect();
     match names.is_empty() {
         true => Query::Nothing,
-        false => Query::Filter(format!(r"repo:/\A(?-i:{})\z/", names.join("|"))),
+        false => repositories_like(format!(r"\A(?-i:{})\z", names.join("|"))),
     }
 }
 
@@ -142,33 +163,18 @@ impl Query {
         matches!(self, Self::Names(_))
     }
 
-    /// Writes the query in this server's language.
-    pub fn written(&self) -> String {
-        let mut text = String::new();
-        self.write(&mut text);
-        text
-    }
-
-    fn write(&self, into: &mut String) {
-        let group = |parts: &[Self], between: &str, into: &mut String| {
-            for (at, part) in parts.iter().enumerate() {
-                into.push_str(if at == 0 { "(" } else { between });
-                part.write(into);
-            }
-            into.push(')');
-        };
+    /// Translates the query. Each `type:repo` must have been replaced before.
+    pub fn node(&self) -> Node {
+        let each = |parts: &[Self]| parts.iter().map(Self::node).collect();
         match self {
-            Self::All => {}
-            Self::Nothing => into.push_str(NOTHING),
-            Self::And(parts) => group(parts, " ", into),
-            Self::Or(parts) => group(parts, " OR ", into),
-            Self::Not(part) => {
-                into.push('-');
-                part.write(into);
-            }
-            Self::Filter(text) => into.push_str(text),
-            Self::Pattern(pattern) => into.push_str(&pattern.written()),
-            Self::Names(part) | Self::Repositories(part) => part.write(into),
+            Self::All => Node::All,
+            Self::Nothing => repositories_like(NO_NAME.to_owned()).node(),
+            Self::And(parts) => Node::And(each(parts)),
+            Self::Or(parts) => Node::Or(each(parts)),
+            Self::Not(part) => negated(part.node()),
+            Self::Filter(node) => node.clone(),
+            Self::Pattern(pattern) => pattern.node(),
+            Self::Names(part) | Self::Repositories(part) => part.node(),
         }
     }
 
@@ -183,38 +189,49 @@ impl Query {
     }
 }
 
+/// `-fork:yes` leaves out forks, although `fork:yes` holds for every repository.
+fn negated(node: Node) -> Node {
+    let opposite =
+        |inclusion| if inclusion == Inclusion::No { Inclusion::Only } else { Inclusion::No };
+    match node {
+        Node::Filter(Filter::Archived(inclusion)) => {
+            Node::Filter(Filter::Archived(opposite(inclusion)))
+        }
+        Node::Filter(Filter::Fork(inclusion)) => Node::Filter(Filter::Fork(opposite(inclusion))),
+        node => Node::Not(Box::new(node)),
+    }
+}
+
 impl Pattern {
-    fn written(&self) -> String {
-        // This server detects `patterntype:` before it interprets quotes, so a text that contains it is written as a
-        // regular expression.
-        let quotable = |text: &String| !text.to_ascii_lowercase().contains("patterntype:");
-        let text = regex::text_of(&self.source).filter(quotable);
-        let in_quotes =
-            |text: String| format!("\"{}\"", text.replace('\\', r"\\").replace('"', "\\\""));
-        let in_slashes = || format!("/{}/", regex::translated(&self.source));
-        let term = match (self.scope, text) {
-            (Scope::Either, Some(text)) => in_quotes(text),
-            (Scope::Either, None) => in_slashes(),
-            (Scope::Content, Some(text)) => format!("content:{}", in_quotes(text)),
-            (Scope::Content, None) => format!("content:{}", in_slashes()),
-            (Scope::Path, _) => format!("path:{}", in_slashes()),
-            (Scope::Symbol, _) => format!("sym:{}", in_slashes()),
+    fn node(&self) -> Node {
+        let (scope, text) = match self.scope {
+            Scope::Either => (tree::Scope::Either, regex::text_of(&self.source)),
+            Scope::Content => (tree::Scope::Content, regex::text_of(&self.source)),
+            Scope::Path => (tree::Scope::Path, None),
+            Scope::Symbol => (tree::Scope::Symbol { container: None }, None),
         };
+        let matcher =
+            text.map_or_else(|| Matcher::Regex(regex::translated(&self.source)), Matcher::Literal);
         let is_sensitive = match self.case {
             Some(Case::Yes) => true,
             Some(Case::No) => false,
             Some(Case::Auto) | None => regex::has_capitals(&self.source),
         };
-        if is_sensitive { format!("(case:yes {term})") } else { term }
+        let case = if is_sensitive { tree::Case::Sensitive } else { tree::Case::Insensitive };
+        Node::Pattern(tree::Pattern::new(matcher, case, scope, 0..0))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use aeterna_index::query;
+    use aeterna_index::search::Linguist;
+    use aeterna_query::Tree;
 
     use super::super::parse::parse;
     use super::*;
+    use crate::translated::assert_means;
+
+    const NOTHING: &str = r"repo:/[^\s\S]/";
 
     #[test]
     fn queries_mean_what_they_mean_in_zoekt() {
@@ -259,16 +276,12 @@ mod tests {
                 r#"(((case:yes "foo") ((case:yes "bar") (case:yes "baz"))) "x")"#,
             ),
             ("case:yes (foo case:no) bar", r#"("foo" (case:yes "bar"))"#),
-            ("patterntype:regexp", "/patterntype:regexp/"),
+            ("patterntype:regexp", r#""patterntype:regexp""#),
+            (r#""a patterntype:ast b""#, r#"patterntype:exact "a patterntype:ast b""#),
             (r#""say \"x\"""#, r#""say \"x\"""#),
         ] {
-            let written = parse(zoekt).unwrap_or_else(|error| panic!("{zoekt}: {error}")).written();
-            assert_eq!(written, ours, "{zoekt}");
-            let options = query::ParseOptions::new(&aeterna_index::query::AnyLanguage);
-            let parsed = query::parse(&written, &options);
-            let parsed = parsed.unwrap_or_else(|error| panic!("{zoekt}, {written}: {error}"));
-            let literal = |alert: &query::Alert| alert.code == query::AlertCode::LiteralQuery;
-            assert!(!parsed.alerts.iter().any(literal), "{zoekt}: {:?}", parsed.alerts);
+            let parsed = parse(zoekt).unwrap_or_else(|error| panic!("{zoekt}: {error}"));
+            assert_means(parsed.node(), ours);
         }
     }
 
@@ -302,9 +315,8 @@ mod tests {
             "\"a\\\\\"",
             "meta.license:MIT",
         ] {
-            let options = query::ParseOptions::new(&aeterna_index::query::AnyLanguage);
             let is_refused = match parse(wrong) {
-                Ok(parsed) => query::parse(&parsed.written(), &options).is_err(),
+                Ok(parsed) => Tree::new(parsed.node()).to_query(&Linguist).unwrap().tree().is_err(),
                 Err(_) => true,
             };
             assert!(is_refused, "{wrong}");
@@ -317,13 +329,13 @@ mod tests {
     fn nested_repository_terms_resolve_innermost_first() {
         let mut query = parse("(type:repo a (type:repo b c)) -d").unwrap();
         let inner = query.find_repositories().unwrap();
-        assert_eq!(inner.written(), r#"("b" "c")"#);
+        assert_means(inner.node(), r#"("b" "c")"#);
         *inner = repositories(["x/y", "x/z.a"]);
         let outer = query.find_repositories().unwrap();
-        assert_eq!(outer.written(), r#"("a" repo:/\A(?-i:x\/y|x\/z\.a)\z/)"#);
+        assert_means(outer.node(), r#"("a" repo:/\A(?-i:x\/y|x\/z\.a)\z/)"#);
         *outer = repositories([]);
         assert!(query.find_repositories().is_none());
-        assert_eq!(query.written(), format!(r#"({NOTHING} -"d")"#));
+        assert_means(query.node(), &format!(r#"({NOTHING} -"d")"#));
         assert!(parse("type:file a or b").unwrap().wants_names());
     }
 }

@@ -11,7 +11,7 @@ use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::read_results;
 use aeterna_node_search::body::{self, Sender};
-use aeterna_node_search::execute::{search, start};
+use aeterna_node_search::execute::{find, spawn};
 use aeterna_node_search::sink::Sink;
 use aeterna_proto::Message;
 use aeterna_proto::zoekt::{FileMatch, Progress, SearchResponse, Stats, StreamSearchResponse};
@@ -46,8 +46,8 @@ pub async fn stream(
         returned: Returned::new(options),
         bytes_read: 0,
     };
-    let search = start(state, Arc::clone(caller), request, move |state, caller, request| {
-        let mut response = search(state, caller, request, &mut files)?;
+    let search = spawn(state, Arc::clone(caller), request, move |state, caller, request| {
+        let mut response = find(state, caller, request, &mut files)?;
         missing.add_to(&mut response);
         let end = ZoektReply::new(response, Vec::new(), &files.returned);
         // Errors are ignored, as they only mean that the client has disconnected.

@@ -192,7 +192,7 @@ impl Serialize for Base64 {
 impl ZoektReply {
     /// Builds a reply. `files` is the batch that `returned` has converted last.
     pub fn new(
-        response: engine::SearchResponse,
+        response: engine::SearchOutcome,
         files: Vec<ZoektFile>,
         returned: &Returned,
     ) -> Self {
@@ -214,7 +214,7 @@ impl ZoektReply {
             // A file that is selected only by its name or by a qualifier counts as one match.
             result.match_count = counts.matches.value.max(counts.documents.value);
             let is_cut = response.next.is_some()
-                || response.skipped.iter().any(|one| one.reason == engine::SkipReason::MatchLimit);
+                || response.skipped.iter().any(|one| one.reason == engine::GapReason::MatchLimit);
             if is_cut {
                 // Clients detect truncation by a count that exceeds the number of returned matches.
                 result.match_count = result.match_count.max(returned.matches as u64 + 1);
@@ -230,7 +230,7 @@ impl ZoektReply {
         if !response.complete && !is_reported {
             result.crashes = 1;
         }
-        result.skipped = response.skipped.into_iter().map(Skipped::shortened).collect();
+        result.skipped = response.skipped.into_iter().map(Skipped::from_gap).collect();
         // Positions and rewrites refer to the translated query, which the client never sees.
         let alerts = response.alerts.into_iter();
         result.alerts = alerts
@@ -255,19 +255,18 @@ impl ZoektReply {
 }
 
 impl ZoektResult {
-    fn count_skipped(&mut self, skipped: &engine::Skipped) {
-        use engine::SkipReason::{
-            FileNotIndexed, IndexStale, MatchLimit, RepositoryNotIndexed, RevisionNotIndexed,
-            ShardRestoring, ShardTimeout, ShardUnavailable,
+    fn count_skipped(&mut self, skipped: &engine::Gap) {
+        use engine::GapReason::{
+            FileNotIndexed, MatchLimit, ShardRestoring, ShardTimeout, ShardUnavailable,
         };
         let items = skipped.items.len().max(1) as u64;
-        match skipped.reason {
+        match skipped.reason.broad() {
             ShardRestoring | ShardUnavailable => self.crashes += items,
-            RepositoryNotIndexed | RevisionNotIndexed | IndexStale => self.crashes += 1,
             ShardTimeout => self.shards_skipped += items,
             MatchLimit => self.files_skipped = self.files_skipped.max(1),
             // Zoekt does not report unindexed files either.
             FileNotIndexed => {}
+            _ => self.crashes += 1,
         }
     }
 }
