@@ -6,8 +6,8 @@ const list = $('#suggestions');
 
 // Highlighting. An input cannot style parts of its text, so a coloured copy is laid over it.
 
-const QUALIFIERS = 'repo|r|org|user|path|file|f|lang|language|l|sym|symbol|content|c|rev|branch|b|type|select|is|archived|'
-  + 'fork|licen[cs]e|topic|set|context|author|label|state|milestone|mentions|created|updated|before|after|added|removed|message|committer|count|timeout|case|patterntype|in(?=:(?:code|comment|string))';
+/** The server replaces this text by a regular expression for the names of all qualifiers. */
+const QUALIFIERS = '<qualifiers>';
 /** Each group is named after the class that colours it in code. */
 const TOKENS = new RegExp([
   `(?<f>(?<=^|[\\s(])-?(?:${QUALIFIERS}):)`,

@@ -1,5 +1,6 @@
 //! The style sheet, script and icon, compiled into the program.
 
+use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use aeterna_node_request::problem::Problem;
@@ -8,10 +9,14 @@ use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::suggest::qualifier_regex;
+
+const QUALIFIERS_PLACEHOLDER: &str = "<qualifiers>";
+
 pub struct Asset {
     name: &'static str,
     kind: &'static str,
-    content: &'static str,
+    content: Cow<'static, str>,
     link: String,
 }
 
@@ -25,7 +30,11 @@ pub static STYLE: LazyLock<Asset> = asset!("style.css", "text/css; charset=utf-8
 pub static COMMITS_STYLE: LazyLock<Asset> = asset!("commits.css", "text/css; charset=utf-8");
 pub static COMMITS_SCRIPT: LazyLock<Asset> = asset!("commits.js", "text/javascript; charset=utf-8");
 pub static SCRIPT: LazyLock<Asset> = asset!("app.js", "text/javascript; charset=utf-8");
-pub static BOX_SCRIPT: LazyLock<Asset> = asset!("box.js", "text/javascript; charset=utf-8");
+pub static BOX_SCRIPT: LazyLock<Asset> = LazyLock::new(|| {
+    let script =
+        include_str!("../assets/box.js").replace(QUALIFIERS_PLACEHOLDER, &qualifier_regex());
+    Asset::new("box.js", "text/javascript; charset=utf-8", script)
+});
 pub static RESULTS_SCRIPT: LazyLock<Asset> = asset!("results.js", "text/javascript; charset=utf-8");
 pub static PANE_SCRIPT: LazyLock<Asset> = asset!("pane.js", "text/javascript; charset=utf-8");
 pub static ADMIN_STYLE: LazyLock<Asset> = asset!("admin.css", "text/css; charset=utf-8");
@@ -37,7 +46,8 @@ pub static READER_SCRIPT: LazyLock<Asset> = asset!("reader.js", "text/javascript
 
 impl Asset {
     /// The link contains a hash of the content, so that browsers may cache the file.
-    fn new(name: &'static str, kind: &'static str, content: &'static str) -> Self {
+    fn new(name: &'static str, kind: &'static str, content: impl Into<Cow<'static, str>>) -> Self {
+        let content = content.into();
         let link = format!("/assets/{name}?v={:x}", xxh3_64(content.as_bytes()));
         Self { name, kind, content, link }
     }
@@ -50,7 +60,7 @@ impl Asset {
 /// Sends an asset. It is cacheable only if the URL has this node's content hash, because during an upgrade a page from
 /// another node may request another version.
 pub async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem> {
-    let all: &[&Asset] = &[
+    let all: &[&'static Asset] = &[
         &STYLE,
         &COMMITS_STYLE,
         &COMMITS_SCRIPT,
@@ -65,11 +75,28 @@ pub async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem
         &PREVIEW_STYLE,
         &PREVIEW_SCRIPT,
     ];
-    let asset = all.iter().find(|asset| asset.name == name).ok_or_else(|| {
+    let asset = all.iter().copied().find(|asset| asset.name == name).ok_or_else(|| {
         Problem::new(StatusCode::NOT_FOUND, "not-found", "there is nothing at this path")
     })?;
     let is_wanted = uri.path_and_query().is_some_and(|uri| uri.as_str() == asset.link);
     let cached = if is_wanted { "public, max-age=31536000, immutable" } else { "no-cache" };
     let headers = [(header::CONTENT_TYPE, asset.kind), (header::CACHE_CONTROL, cached)];
-    Ok((headers, asset.content).into_response())
+    let content: &'static str = &asset.content;
+    Ok((headers, content).into_response())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_search_box_gets_the_names_of_qualifiers() {
+        let script = &BOX_SCRIPT.content;
+        assert!(!script.contains(QUALIFIERS_PLACEHOLDER));
+        for part in
+            ["QUALIFIERS = 'repo|r|", "|context|", "|added|", "|in(?=:(?:code|comment|string))';"]
+        {
+            assert!(script.contains(part), "{part}");
+        }
+    }
 }

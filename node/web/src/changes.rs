@@ -1,10 +1,9 @@
 //! Prepares results of `type:diff` and `type:commit` for the search page.
 
-use aeterna_index::search::history_kind;
 use aeterna_node_api::change_lines::{name_of, short_commit};
 use aeterna_node_api::changes::{Change, LineChange};
-use aeterna_node_api::query::{Narrowed, filters, name_and_value};
 use aeterna_node_api::search::{ResultType, SearchResult};
+use aeterna_query::{Qualifier, Query};
 
 use super::code::marked;
 use super::frame::Html;
@@ -38,11 +37,10 @@ pub struct ChangedFile {
 }
 
 /// Converts a search for files to a search for the same text in the history. Returns `None` for other searches.
-pub fn in_history(query: &str) -> Option<String> {
-    let mut names = filters(query).into_iter().filter_map(|filter| name_and_value(&filter.text));
-    let is_for_files = names.all(|(name, _)| name != "type" && name != "select");
-    let query = is_for_files.then(|| Narrowed::new(query).with("type:diff"))?;
-    history_kind(&query).map(|_| query)
+pub fn in_history(query: &Query) -> Option<Query> {
+    let is_for_files = !query.has(Qualifier::Type) && !query.has(Qualifier::Select);
+    let history = is_for_files.then(|| query.with_filter(&Qualifier::Type.with("diff")))?;
+    history.history_kind().map(|_| history)
 }
 
 /// Appends a result to the last entry if both have the same commit, and otherwise starts a new entry.

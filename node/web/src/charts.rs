@@ -1,6 +1,6 @@
 //! The pages that chart the matches of a query by value and over time, and their CSV files.
 
-use aeterna_index::search::ParsedQuery;
+use aeterna_index::search::{self, new_query};
 use aeterna_node_api::counts::{CountAnswer, CountedValue, TrendAnswer};
 use aeterna_node_api::search::{SearchNotice, Skipped};
 use aeterna_node_request::extract::Parameters;
@@ -90,7 +90,7 @@ struct ChartPage {
 
 /// Returns the groups or variables of a query, each as `by` takes it and with its name.
 fn captures(query: &str) -> Vec<(String, String)> {
-    let names = ParsedQuery::new(query).captures().into_iter().take(MAX_CAPTURES);
+    let names = search::captures(&new_query(query)).into_iter().take(MAX_CAPTURES);
     let named = |by: String| match by.starts_with('$') {
         true => (by.clone(), by),
         false => (by.clone(), format!("Group {by}")),

@@ -1,9 +1,9 @@
 //! The pages of a commit, of the commits of a revision, and of the comparison of two revisions.
 
 use aeterna_node_api::commits::{CommitDetails, CommitList, Divergence};
-use aeterna_node_api::query;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_request::problem::Problem;
+use aeterna_query::Qualifier;
 use askama::Template;
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;
@@ -55,7 +55,7 @@ pub async fn get(
 
 fn frame(visitor: &Visitor, name: &str, title: &str) -> Frame {
     let title: String = title.chars().take(MAX_TITLE_CHARACTERS).collect();
-    let query = format!("{} ", query::filter("repo", name));
+    let query = format!("{} ", Qualifier::Repository.with(name));
     Frame { query, ..visitor.frame(&format!("{title} · {name}")) }
 }
 

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use aeterna_index::search::{Ranked, history_kind};
+use aeterna_index::search::{Ranked, new_query};
 use aeterna_node_api::changes::{Change, LineChange};
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::search::{
@@ -12,14 +12,13 @@ use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::read_results;
 use aeterna_node_search::entry;
-use aeterna_node_search::execute::request_of;
 use aeterna_node_search::sink::Sink;
 use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 
 use super::links;
-use super::searches::within_limits;
+use super::searches::{request, within_limits};
 use super::sign_in::public_url;
 use super::visitor::Visitor;
 
@@ -51,10 +50,11 @@ pub async fn csv(
         headers.insert(header::HOST, host);
     }
     let server = public_url(&visitor.state, &headers, "/")?;
-    let columns: &[&str] = if history_kind(&q).is_some() { &COLUMNS_OF_HISTORY } else { &COLUMNS };
+    let query = new_query(q);
+    let columns: &[&str] =
+        if query.history_kind().is_some() { &COLUMNS_OF_HISTORY } else { &COLUMNS };
     let mut table = Table::new(server.as_str().trim_end_matches('/'), columns);
-    let parameters = SearchParameters { q, ..SearchParameters::default() };
-    let mut request = request_of(&visitor.state, &visitor.caller, parameters)?;
+    let mut request = request(&visitor, &query, SearchParameters::default())?;
     request.limits.documents = request.limits.documents.min(MAX_ROWS);
     request.page_size = request.limits.documents;
     let (text, is_complete) = within_limits(&visitor, request, move |state, caller, request| {

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use aeterna_index::TicketKind;
 use aeterna_index::languages::Language;
-use aeterna_index::query::{About, HistoryKind};
-use aeterna_index::search::{FACET_VALUES, about, history_kind};
+use aeterna_index::search::FACET_VALUES;
 use aeterna_node_api::change_lines::name_of;
-use aeterna_node_api::query::{Choice, Counting, Narrowed, counting, filter, name_and_value};
+use aeterna_node_api::query::Counting;
 use aeterna_node_api::search::{Count, FacetValue, Relation, SearchAnswer};
+use aeterna_query::{About, Choice, HistoryKind, Qualifier, Query, TicketKind};
 use askama::Template;
 
+use super::chosen::{qualified, selections};
 use super::{filters, folders, links, text};
 
 /// Number of values that are visible before the list is unfolded.
@@ -22,19 +22,25 @@ const FOLDER_BYTES: usize = 8_000;
 /// Estimated bytes of markup around a value.
 const VALUE_MARKUP: usize = 110;
 /// The qualifiers that have a facet, in display order.
-const QUALIFIERS: [&str; 5] = ["repo", "lang", "topic", "author", "updated"];
+const QUALIFIERS: [Qualifier; 5] = [
+    Qualifier::Repository,
+    Qualifier::Language,
+    Qualifier::Topic,
+    Qualifier::Author,
+    Qualifier::Updated,
+];
 
 pub struct List<'q> {
-    qualifier: &'static str,
+    qualifier: Qualifier,
     about: About,
-    narrowed: &'q Narrowed,
+    narrowed: &'q Query,
     values: Vec<(String, Count)>,
     /// The query's filter on this qualifier, if it has one.
     choice: Option<Choice<'q>>,
 }
 
 impl<'q> List<'q> {
-    pub fn all(narrowed: &'q Narrowed, about: About, answer: &SearchAnswer) -> Vec<Self> {
+    pub fn all(narrowed: &'q Query, about: About, answer: &SearchAnswer) -> Vec<Self> {
         // No filter can narrow a search for accounts.
         if about.is_of_accounts() {
             return Vec::new();
@@ -43,18 +49,18 @@ impl<'q> List<'q> {
             let values = values_of(qualifier, about, answer);
             let chooses = |choice: &Choice| {
                 let is_of_list =
-                    |term: &&str| name_and_value(term).is_some_and(|(name, _)| name == qualifier);
+                    |term: &&str| qualified(term).is_some_and(|(own, _)| own == qualifier);
                 choice.terms.iter().all(is_of_list)
                     && values.iter().any(|(value, _)| term_of(choice, value).is_some())
             };
-            let choice = narrowed.choices().into_iter().find(chooses);
+            let choice = selections(narrowed).into_iter().find(chooses);
             Self { qualifier, about, narrowed, values, choice }
         };
         QUALIFIERS.into_iter().map(list).filter(|list| !list.values.is_empty()).collect()
     }
 
     /// Returns the query that also counts the unselected values; `None` if no value is selected.
-    pub fn wider_query(&self) -> Option<String> {
+    pub fn wider_query(&self) -> Option<Query> {
         self.choice.as_ref().map(|choice| choice.replaced(&[]))
     }
 
@@ -73,16 +79,18 @@ impl<'q> List<'q> {
     }
 
     fn title(&self) -> &'static str {
+        let is_of_history = self.narrowed.history_kind().is_some();
         match (self.qualifier, self.about) {
-            ("repo", _) => "Repository",
-            ("lang", _) => "Language",
-            ("topic", _) => "Topic",
-            ("author", _) if self.narrowed.is_of_history() => "Author",
-            (_, _) if self.narrowed.is_of_history() => "Committed in",
-            ("author", About::Code | About::Any | About::Tickets(TicketKind::WikiPage)) => {
-                "Last changed by"
-            }
-            ("author", About::Tickets(_)) => "Made by",
+            (Qualifier::Repository, _) => "Repository",
+            (Qualifier::Language, _) => "Language",
+            (Qualifier::Topic, _) => "Topic",
+            (Qualifier::Author, _) if is_of_history => "Author",
+            (_, _) if is_of_history => "Committed in",
+            (
+                Qualifier::Author,
+                About::Code | About::Any | About::Tickets(TicketKind::WikiPage),
+            ) => "Last changed by",
+            (Qualifier::Author, About::Tickets(_)) => "Made by",
             _ => "Last changed in",
         }
     }
@@ -92,18 +100,18 @@ impl<'q> List<'q> {
     }
 
     fn value(&self, name: &str, count: Count) -> Value {
-        let term = filter(self.qualifier, name);
+        let term = self.qualifier.with(name);
         let chosen = self.choice.as_ref().map(|choice| (choice, term_of(choice, name)));
         let toggled = match chosen {
             Some((choice, Some(given))) => choice.without(given),
             Some((choice, None)) => choice.replaced(&[&choice.terms[..], &[&*term]].concat()),
-            None => self.narrowed.with(&term),
+            None => self.narrowed.with_filter(&term),
         };
         // If some values are selected, all others are excluded already and need no link for exclusion.
-        let exclude = chosen.is_none().then(|| self.narrowed.with(&format!("-{term}")));
+        let exclude = chosen.is_none().then(|| self.narrowed.with_filter(&format!("-{term}")));
         Value {
             is_chosen: self.is_chosen(name),
-            exclude: exclude.map(|query| links::search(&query)),
+            exclude: exclude.map(|query| links::search(query.text())),
             ..Value::new(name, count, &toggled)
         }
     }
@@ -124,10 +132,10 @@ impl<'q> List<'q> {
                 false => facet.more.push(value),
             }
         }
-        if self.qualifier == "repo" && facet.unlisted > 0 {
-            let wider = self.wider_query().map(|query| Narrowed::new(&query));
-            let all = wider.as_ref().unwrap_or(self.narrowed).with("select:repo");
-            facet.all = Some(links::search(&all));
+        if self.qualifier == Qualifier::Repository && facet.unlisted > 0 {
+            let wider = self.wider_query().unwrap_or_else(|| self.narrowed.clone());
+            let all = wider.with_filter(&Qualifier::Select.with("repo"));
+            facet.all = Some(links::search(all.text()));
         }
         facet
     }
@@ -136,30 +144,34 @@ impl<'q> List<'q> {
 /// Returns the term of a choice that selects `value`.
 fn term_of<'q>(choice: &Choice<'q>, value: &str) -> Option<&'q str> {
     choice.terms.iter().copied().find(|term| {
-        name_and_value(term).is_some_and(|(name, given)| {
-            let language = Language::from_name(&given).filter(|_| name == "lang");
+        qualified(term).is_some_and(|(qualifier, given)| {
+            let language = Language::from_name(&given).filter(|_| qualifier == Qualifier::Language);
             value.eq_ignore_ascii_case(language.map_or(&*given, |language| language.name()))
         })
     })
 }
 
-pub fn values_of(qualifier: &str, about: About, answer: &SearchAnswer) -> Vec<(String, Count)> {
+pub fn values_of(
+    qualifier: Qualifier,
+    about: About,
+    answer: &SearchAnswer,
+) -> Vec<(String, Count)> {
     let Some(facets) = &answer.facets else { return Vec::new() };
     let values = match qualifier {
-        "repo" => &facets.repository,
-        "lang" => &facets.language,
-        "topic" => &facets.topic,
-        "author" => &facets.author,
+        Qualifier::Repository => &facets.repository,
+        Qualifier::Language => &facets.language,
+        Qualifier::Topic => &facets.topic,
+        Qualifier::Author => &facets.author,
         _ => &facets.updated,
     };
     // Authors of issues and pull requests are filtered by login name, without an e-mail address.
-    let is_login = qualifier == "author" && matches!(about, About::Tickets(_));
+    let is_login = qualifier == Qualifier::Author && matches!(about, About::Tickets(_));
     let counted = |FacetValue { value, count }: &FacetValue| {
         let name = value.split_once(" <").filter(|_| is_login).map_or(&**value, |(name, _)| name);
         (name.to_owned(), Count { value: *count, relation: facets.relation })
     };
     let values = values.iter().map(counted).collect();
-    if qualifier == "author" { by_name(values) } else { values }
+    if qualifier == Qualifier::Author { by_name(values) } else { values }
 }
 
 /// Merges the addresses of each person. A name that is part of another author keeps its address, since `author:` would
@@ -211,11 +223,11 @@ struct Value {
 }
 
 impl Value {
-    fn new(name: &str, count: Count, query: &str) -> Self {
+    fn new(name: &str, count: Count, query: &Query) -> Self {
         Self {
             name: name.to_owned(),
             count: text::counted(count, "", "").trim_end().to_owned(),
-            link: links::search(query),
+            link: links::search(query.text()),
             is_chosen: false,
             exclude: None,
         }
@@ -241,31 +253,31 @@ impl Facets {
     /// `answer` must count all results. `states` has the counts by state, and `others` the counts
     /// and queries for other kinds of documents.
     pub fn new(
-        query: &str,
+        query: &Query,
         answer: &SearchAnswer,
         lists: Vec<List<'_>>,
         states: Vec<(&'static str, Count)>,
-        others: Vec<(About, String, Count)>,
+        others: Vec<(About, Query, Count)>,
     ) -> Self {
         let mut facets = Vec::new();
         if !others.is_empty() {
-            let name = if about(query) == About::Any { "Kind" } else { "Also found" };
-            let other = |(kind, query, count): (About, String, Count)| {
+            let name = if query.about() == About::Any { "Kind" } else { "Also found" };
+            let other = |(kind, query, count): (About, Query, Count)| {
                 Value::new(documents_of(kind).1, count, &query)
             };
             facets.push(Facet::new(name, others.into_iter().map(other).collect()));
         }
         if states.len() > 1 {
-            let narrowed = Narrowed::new(query);
+            let narrowed = query.grouped();
             let state = |(state, count): (&str, Count)| {
-                Value::new(state, count, &narrowed.with(&filter("state", state)))
+                Value::new(state, count, &narrowed.with_filter(&Qualifier::State.with(state)))
             };
             facets.push(Facet::new("State", states.into_iter().map(state).collect()));
         }
         let mut by_folder = by_folder(query, answer);
         let mut left = PAGE_BYTES.saturating_sub(by_folder.as_ref().map_or(0, |facet| facet.bytes));
         for (lists_left, list) in (1..=lists.len()).rev().zip(lists) {
-            if !matches!(list.qualifier, "repo" | "lang") {
+            if !matches!(list.qualifier, Qualifier::Repository | Qualifier::Language) {
                 facets.extend(by_folder.take());
             }
             let facet = list.facet(left / lists_left);
@@ -280,9 +292,9 @@ impl Facets {
 }
 
 /// Lists the folders of an answer's results. The counts are lower bounds unless it lists all results.
-fn by_folder(query: &str, answer: &SearchAnswer) -> Option<Facet> {
-    let is_of_code = about(query) == About::Code && history_kind(query).is_none();
-    if !is_of_code || counting(query) != Counting::Documents {
+fn by_folder(query: &Query, answer: &SearchAnswer) -> Option<Facet> {
+    let is_of_code = query.about() == About::Code && query.history_kind().is_none();
+    if !is_of_code || Counting::for_query(query) != Counting::Documents {
         return None;
     }
     // A symbol search lists a file once per symbol, so remove duplicates.
@@ -293,7 +305,7 @@ fn by_folder(query: &str, answer: &SearchAnswer) -> Option<Facet> {
     let paths: Vec<&str> = files.iter().map(|(path, ..)| *path).collect();
     let all = answer.stats.document_count;
     let relation = if paths.len() as u64 == all.value { all.relation } else { Relation::Gte };
-    let (narrowed, mut facet) = (Narrowed::new(query), Facet::new("Folder", Vec::new()));
+    let (narrowed, mut facet) = (query.grouped(), Facet::new("Folder", Vec::new()));
     for (folder, value) in folders::count(&paths) {
         if facet.bytes >= FOLDER_BYTES {
             facet.unlisted += 1;
@@ -301,7 +313,7 @@ fn by_folder(query: &str, answer: &SearchAnswer) -> Option<Facet> {
         }
         let term = folders::filter(folder);
         let value = Value {
-            exclude: Some(links::search(&narrowed.with(&format!("-{term}")))),
+            exclude: Some(links::search(narrowed.with_filter(&format!("-{term}")).text())),
             ..Value::new(folder, Count { value, relation }, &folders::within(&narrowed, &term))
         };
         facet.bytes += value.bytes();
@@ -314,17 +326,17 @@ fn by_folder(query: &str, answer: &SearchAnswer) -> Option<Facet> {
 }
 
 /// Returns the singular and plural noun for the results of a query.
-pub fn nouns_of(query: &str) -> (&'static str, &'static str) {
-    match history_kind(query) {
+pub fn nouns_of(query: &Query) -> (&'static str, &'static str) {
+    match query.history_kind() {
         Some(HistoryKind::Diff) => ("changed file", "changed files"),
         Some(_) => ("commit", "commits"),
-        None => documents_of(about(query)),
+        None => documents_of(query.about()),
     }
 }
 
-fn results_of(query: &str, answer: &SearchAnswer) -> String {
+fn results_of(query: &Query, answer: &SearchAnswer) -> String {
     let documents = answer.stats.document_count;
-    let repositories = match counting(query) {
+    let repositories = match Counting::for_query(query) {
         Counting::Documents => {
             let (one, several) = nouns_of(query);
             return text::counted(documents, one, several);

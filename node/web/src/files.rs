@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use aeterna_index::languages::{Language, detect};
-use aeterna_node_api::query;
 use aeterna_node_api::repos::{File, Repository, Tree};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_query::Qualifier;
 use askama::Template;
 use axum::http::{HeaderValue, Uri, header};
 use axum::response::{IntoResponse, Response};
@@ -217,7 +217,7 @@ impl Breadcrumbs {
 
     pub fn frame(&self, visitor: &Visitor) -> Frame {
         let title = if self.name.is_empty() { &self.repository } else { &self.name };
-        let query = format!("{} ", query::filter("repo", &self.repository));
+        let query = format!("{} ", Qualifier::Repository.with(&self.repository));
         Frame { query, ..visitor.frame(&format!("{title} · {}", self.repository)) }
     }
 }
@@ -358,7 +358,8 @@ async fn file(
         about.push(file.kind.clone());
     }
     let files_of = |owner: &String| {
-        let query = format!("{} file:has.owner({owner})", query::filter("repo", &repository.name));
+        let query =
+            format!("{} file:has.owner({owner})", Qualifier::Repository.with(&repository.name));
         (owner.clone(), links::search(&query))
     };
     let owners = file.owners.iter().map(files_of).collect();

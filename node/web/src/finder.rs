@@ -5,11 +5,12 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use aeterna_index::query::FilePlace;
+use aeterna_index::search::new_query;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::SearchAnswer;
 use aeterna_node_request::blocking;
 use aeterna_node_request::problem::Problem;
+use aeterna_query::FilePlace;
 use askama::Template;
 use axum::response::Response;
 use futures_util::future::try_join_all;
@@ -110,8 +111,8 @@ async fn candidates(
     words: &[String],
 ) -> Result<Vec<SearchAnswer>, Problem> {
     let search = |patterns: Vec<String>, most: u64| {
-        let paths = patterns.iter().map(|pattern| format!(" path:/{pattern}/"));
-        let query = format!("{}{}", scope.filter(), paths.collect::<String>());
+        let paths = patterns.iter().map(|pattern| format!("path:/{pattern}/"));
+        let query = new_query(scope.filter()).with_filter(&paths.collect::<Vec<_>>().join(" "));
         scope::search(visitor, query, most, None)
     };
     let Some(last) = words.last() else {

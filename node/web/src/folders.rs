@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use aeterna_node_api::query::Narrowed;
+use aeterna_query::{Qualifier, Query};
 
-const FILTER: &str = "path:^";
+use super::chosen::{qualified, selections};
 
 /// Counts paths by the subfolders of their deepest common folder, most frequent first. Each returned folder ends with
 /// `/`.
@@ -27,7 +27,7 @@ pub fn count<'a>(paths: &[&'a str]) -> Vec<(&'a str, u64)> {
 
 /// Writes the filter for the files below a folder.
 pub fn filter(folder: &str) -> String {
-    let mut filter = FILTER.to_owned();
+    let mut filter = format!("{}:^", Qualifier::Path.name());
     for character in folder.chars() {
         match character {
             _ if character.is_alphanumeric() || "/-_".contains(character) => filter.push(character),
@@ -40,13 +40,19 @@ pub fn filter(folder: &str) -> String {
 }
 
 /// Adds a folder filter to a query, replacing any filter for a parent folder.
-pub fn within(narrowed: &Narrowed, filter: &str) -> String {
+pub fn within(narrowed: &Query, filter: &str) -> Query {
+    let folder = |term: &str| {
+        let (qualifier, value) = qualified(term)?;
+        (qualifier == Qualifier::Path && value.starts_with('^') && value.ends_with('/'))
+            .then_some(value)
+    };
+    let inner = folder(filter).unwrap_or_default();
     let is_above = |terms: &[&str]| match terms {
-        [term] => term.starts_with(FILTER) && term.ends_with('/') && filter.starts_with(term),
+        [term] => folder(term).is_some_and(|outer| inner.starts_with(&outer)),
         _ => false,
     };
-    match narrowed.choices().into_iter().find(|choice| is_above(&choice.terms)) {
+    match selections(narrowed).into_iter().find(|choice| is_above(&choice.terms)) {
         Some(above) => above.replaced(&[filter]),
-        None => narrowed.with(filter),
+        None => narrowed.with_filter(filter),
     }
 }

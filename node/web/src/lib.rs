@@ -28,6 +28,7 @@ mod base_path;
 mod branches;
 mod changes;
 mod charts;
+mod chosen;
 mod cluster;
 mod code;
 mod commits;

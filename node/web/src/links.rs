@@ -1,5 +1,6 @@
 //! Builds the URLs of pages, and escapes the names in them.
 
+use aeterna_index::search::new_query;
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::links::SEPARATOR;
 pub use aeterna_node_api::links::{api, api_path, commit, path, repository, value};
@@ -7,6 +8,11 @@ use percent_encoding::percent_decode_str;
 
 pub fn search(query: &str) -> String {
     format!("/search?q={}", value(query))
+}
+
+/// Links to the search for the repositories that a filter selects.
+pub fn repositories_with(filter: &str) -> String {
+    search(new_query(filter).with_type("repo").text())
 }
 
 /// Longer queries, measured after escaping, are not added to file links, because every line of a result has such a

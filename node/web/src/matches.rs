@@ -1,6 +1,6 @@
 //! The matches of a query in the file that a page shows.
 
-use aeterna_node_api::query::Narrowed;
+use aeterna_index::search::new_query;
 use aeterna_node_api::repos::File;
 use aeterna_node_api::search::{Count, Position, Range, Relation, SearchResult};
 
@@ -41,7 +41,8 @@ pub async fn find(
         is_cut: false,
         results: links::search(query),
     };
-    let narrowed = Narrowed::new(query).with(&format!("{} {}", scope.filter(), scope::file(path)));
+    let narrowed =
+        new_query(query).with_filter(&format!("{} {}", scope.filter(), scope::file(path)));
     let search = scope::search(visitor, narrowed, MAX_RESULTS, Some(0));
     // The error is not shown here; the summary links to the results page, which explains it.
     let Ok(answer) = search.await else {

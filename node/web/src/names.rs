@@ -4,15 +4,16 @@
 use std::cmp::Reverse;
 
 use aeterna_index::languages::detect;
+use aeterna_index::search::new_query;
 use aeterna_node_api::navigation::{
     Confidence, DEFAULT_FILES, Lookup as Kind, Navigation, Place, PositionParameters, add_gap,
     gaps_of,
 };
-use aeterna_node_api::query::filter;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchResult, Skipped};
 use aeterna_node_navigation::{family, symbol, word};
 use aeterna_node_request::problem::Problem;
+use aeterna_query::{Qualifier, Query};
 use axum::response::Response;
 
 use super::code::plain;
@@ -109,19 +110,19 @@ fn notes(gaps: impl Iterator<Item = Skipped>) -> Vec<String> {
 }
 
 impl Lookup<'_> {
-    fn defined(&self) -> String {
-        format!("{} case:yes", symbol(self.name))
+    fn defined(&self) -> Query {
+        new_query(symbol(self.name)).with_option(Qualifier::Case, "yes")
     }
 
-    fn used(&self) -> String {
-        format!("{} case:yes", word(self.name))
+    fn used(&self) -> Query {
+        new_query(word(self.name)).with_option(Qualifier::Case, "yes")
     }
 
     fn searches(&self) -> Vec<(&'static str, String)> {
         vec![
-            ("All definitions", links::search(&self.defined())),
-            ("Uses in this repository", links::search(&self.within(&self.used()))),
-            ("Uses in all repositories", links::search(&self.used())),
+            ("All definitions", links::search(self.defined().text())),
+            ("Uses in this repository", links::search(self.within(&self.used()).text())),
+            ("Uses in all repositories", links::search(self.used().text())),
         ]
     }
 
@@ -172,7 +173,7 @@ impl Lookup<'_> {
         };
         (panel.definitions, panel.has_more_definitions) = listed(best(&found));
         (panel.implementations, panel.has_more_implementations) = listed(&implementations.results);
-        panel.groups = origin.groups(&references, &self.used());
+        panel.groups = origin.groups(&references, self.used().text());
         if references.next_cursor.is_some() {
             panel.is_pending = wanted.part == QUICK_PART;
             panel.has_more_files = true;
@@ -202,22 +203,24 @@ impl Lookup<'_> {
         Ok(())
     }
 
-    fn within(&self, query: &str) -> String {
-        format!("{} {query}", self.scope.filter())
+    fn within(&self, query: &Query) -> Query {
+        query.restricted_to(&self.scope.filter())
     }
 
     /// Returns a query for the file, one for the rest of its folder, and one for the repository.
-    fn widening(&self, query: &str) -> [String; 3] {
+    fn widening(&self, query: &Query) -> [Query; 3] {
         let (all, file) = (self.within(query), scope::file(self.path));
-        [format!("{all} {file}"), format!("{all} {} -{file}", scope::neighbours(self.path)), all]
+        let neighbours = format!("{} -{file}", scope::neighbours(self.path));
+        [all.with_filter(&file), all.with_filter(&neighbours), all]
     }
 
     /// Returns the nearest definitions, and why some may be missing. The search widens until it has found `enough`.
     /// Other repositories are searched only if this one has no definition.
     async fn definitions(&self, enough: usize) -> Result<(Vec<Definition>, Vec<Skipped>), Problem> {
-        let languages: Vec<String> = self.languages.iter().map(|one| filter("lang", one)).collect();
-        let elsewhere = format!("{} rev:HEAD ({})", self.defined(), languages.join(" OR "));
-        let elsewhere = Some(elsewhere).filter(|_| !languages.is_empty());
+        let languages: Vec<String> =
+            self.languages.iter().map(|one| Qualifier::Language.with(one)).collect();
+        let filters = format!("{} ({})", Qualifier::Revision.with("HEAD"), languages.join(" OR "));
+        let elsewhere = (!languages.is_empty()).then(|| self.defined().with_filter(&filters));
         let queries = self.widening(&self.defined()).map(|query| (query, enough));
         let (mut found, mut gaps) = (Vec::<(bool, Definition)>::new(), Vec::new());
         for (query, enough) in queries.into_iter().chain(elsewhere.map(|query| (query, 1))) {
@@ -272,7 +275,7 @@ impl Lookup<'_> {
         let results = [file.results, folder.results, all.results].concat();
         let (mut files, mut left) = (Vec::<Uses>::new(), MAX_USES);
         for result in self.nearest_first(results) {
-            let link = links::with_query(&self.page(&result), &self.used());
+            let link = links::with_query(&self.page(&result), self.used().text());
             if left == 0 || files.iter().any(|known| known.link == link) {
                 continue;
             }

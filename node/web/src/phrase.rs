@@ -3,14 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::Caller;
-use aeterna_index::query::Together;
-use aeterna_index::search::together;
+use aeterna_access::Actor;
 use aeterna_node_api::search::Count;
 use aeterna_node_search::answer::Collected;
-use aeterna_node_search::execute::of_one_kind;
+use aeterna_node_search::execute::find_one_kind;
 use aeterna_node_search::parsed::ParsedRequest;
 use aeterna_node_search::state::ServerState;
+use aeterna_query::Query;
 
 /// Counting of the files that contain all the words stops at this number.
 const MAX_COUNTED: usize = 100;
@@ -19,7 +18,10 @@ const TIME_LIMIT: Duration = Duration::from_secs(2);
 
 /// The words of a query, found as one phrase.
 pub struct Phrase {
-    pub queries: Together,
+    /// The query for the phrase.
+    pub together: Query,
+    /// The query for the words at any distance.
+    pub apart: Query,
     /// Number of files that have all the words, together or apart.
     pub files: Count,
 }
@@ -28,18 +30,20 @@ pub struct Phrase {
 /// phrase. Blocks.
 ///
 /// Errors give `None`: the search for the words then runs as typed, and reports its own errors.
-pub fn find(state: &Arc<ServerState>, caller: &Caller, request: &ParsedRequest) -> Option<Phrase> {
-    let queries = together(&request.query).filter(|_| request.cursor.is_none())?;
-    let count = |query: &str, page_size: usize| {
-        let mut request = request.with_text(query);
+pub fn find(state: &Arc<ServerState>, caller: &Actor, request: &ParsedRequest) -> Option<Phrase> {
+    let query = request.query();
+    let queries = query.together().filter(|_| request.cursor.is_none())?;
+    let (together, apart) = (query.for_text(&queries.phrase), query.for_text(&queries.apart));
+    let count = |query: &Query, page_size: usize| {
+        let mut request = request.with_query(query.clone());
         request.page_size = page_size;
         request.chunks = false;
         request.limits.documents = page_size;
         request.limits.deadline = request.limits.deadline.min(TIME_LIMIT);
-        let response = of_one_kind(state, caller, &request, &mut Collected::default()).ok()?;
+        let response = find_one_kind(state, caller, &request, &mut Collected::default()).ok()?;
         Some(Count::from(response.counts.documents))
     };
-    count(&queries.phrase, 1).filter(|files| files.value > 0)?;
-    let files = count(&queries.apart, MAX_COUNTED)?;
-    Some(Phrase { queries, files })
+    count(&together, 1).filter(|files| files.value > 0)?;
+    let files = count(&apart, MAX_COUNTED)?;
+    Some(Phrase { together, apart, files })
 }

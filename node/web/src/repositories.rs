@@ -1,13 +1,13 @@
 //! The repository list, the page of each repository, and the forms that change repositories.
 
 use aeterna_access::{Action, without_secrets};
-use aeterna_node_api::query::filter;
 use aeterna_node_api::repos::{
     AddRequest, ChangeRequest, Event, EventList, NotIndexedFile, NotIndexedList, Repository,
     RepositoryList,
 };
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_query::Qualifier;
 use aeterna_repo::Stage;
 use askama::Template;
 use axum::extract::{FromRequest, Request};
@@ -67,9 +67,10 @@ impl RepositoryView {
             [one] => one.name.clone(),
             several => format!("{} branches", text::number(several.len() as u64)),
         };
-        let topics = about.topics.iter().map(|topic| {
-            (topic.clone(), links::search(&format!("type:repo {}", filter("topic", topic))))
-        });
+        let topics = about
+            .topics
+            .iter()
+            .map(|topic| (topic.clone(), links::repositories_with(&Qualifier::Topic.with(topic))));
         Self {
             topics: topics.collect(),
             link: links::repository(&about.name),
@@ -343,7 +344,7 @@ impl Overview {
     fn page(&self, visitor: &Visitor) -> Result<Response, Problem> {
         let is_live = self.shown.is_busy() && !self.draft.is_refused();
         let frame = visitor.frame(&self.shown.about.name).live(is_live);
-        let query = format!("{} ", aeterna_node_api::query::filter("repo", &self.shown.about.name));
+        let query = format!("{} ", Qualifier::Repository.with(&self.shown.about.name));
         page_with_status(self.draft.status(), &super::frame::Frame { query, ..frame }, self)
     }
 }

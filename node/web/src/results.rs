@@ -1,12 +1,13 @@
 //! Groups search results by repository, and fits their lines into the size limit of a page.
 
 use aeterna_index::RepositoryInfo;
-use aeterna_index::query::regex::escaped;
 use aeterna_node_api::bytes_of;
-use aeterna_node_api::query::{Filter, Narrowed, filter, filters, name_and_value};
 use aeterna_node_api::search::{Count, ForgePage, Relation, ResultType, SearchResult};
+use aeterna_query::regex::escaped;
+use aeterna_query::{Qualifier, Query};
 
 use super::changes::{self, CommitHit};
+use super::chosen::{Removable, qualified, removable};
 use super::code::{Mark, marked};
 use super::facets::nouns_of;
 use super::frame::Html;
@@ -57,20 +58,20 @@ pub struct Hit {
 }
 
 /// Groups consecutive results by repository, in rank order, in about `bytes` of HTML at most.
-pub fn groups(query: &str, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
+pub fn groups(query: &Query, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
     group(query, results, bytes, false)
 }
 
 /// Groups the related results of a question like [`groups`].
-pub fn passages(question: &str, related: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
+pub fn passages(question: &Query, related: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
     group(question, related, bytes, true)
 }
 
-fn group(query: &str, results: Vec<SearchResult>, bytes: usize, is_passage: bool) -> Vec<Group> {
+fn group(query: &Query, results: Vec<SearchResult>, bytes: usize, is_passage: bool) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
-    let narrowed = (results.len() > 1).then(|| Narrowed::new(query));
+    let narrowed = (results.len() > 1).then(|| query.grouped());
     let lines = (PAGE_LINES / results.len().max(1)).max(FILE_LINES);
-    let in_links = 2 * links::value(query).len();
+    let in_links = 2 * links::value(query.text()).len();
     let heading = |result: &SearchResult| {
         HEADING_BYTES + in_links + 4 * (result.repository.len() + result.path.len())
     };
@@ -98,26 +99,27 @@ fn group(query: &str, results: Vec<SearchResult>, bytes: usize, is_passage: bool
     groups
 }
 
-fn matching(query: &str, result: &SearchResult) -> Option<(String, String)> {
+fn matching(query: &Query, result: &SearchResult) -> Option<(String, String)> {
     if result.kind != ResultType::Repository || result.match_count == 0 {
         return None;
     }
-    let is_reduction = |one: &Filter| {
-        name_and_value(&one.text)
-            .is_some_and(|(name, value)| matches!(&*name, "select" | "type") && value == "repo")
+    let is_reduction = |one: &Removable| {
+        qualified(one.text).is_some_and(|(qualifier, value)| {
+            matches!(qualifier, Qualifier::Select | Qualifier::Type) && value == "repo"
+        })
     };
-    let files = filters(query).into_iter().find(is_reduction)?.without;
+    let files = removable(query).into_iter().find(is_reduction)?.without;
     let (one, several) = nouns_of(&files);
     let count = Count { value: result.match_count, relation: Relation::Eq };
-    let query = Narrowed::new(&files).with(&filter("repo", &result.repository));
-    Some((text::counted(count, one, several), links::search(&query)))
+    let query = files.with_filter(&Qualifier::Repository.with(&result.repository));
+    Some((text::counted(count, one, several), links::search(query.text())))
 }
 
 /// Prepares a file with as many lines as fit. `narrowed` is given if the page also has other files.
 fn hit(
     result: &SearchResult,
-    query: &str,
-    narrowed: Option<&Narrowed>,
+    query: &Query,
+    narrowed: Option<&Query>,
     room: &mut Room,
     is_passage: bool,
 ) -> Hit {
@@ -132,7 +134,7 @@ fn hit(
         Some(page) => (links::forge(&page.url), marked(page.title.as_bytes(), &[])),
         None => {
             let file = links::path("file", &result.repository, &path, revision);
-            (links::with_query(&file, query), marked(&path, &marks))
+            (links::with_query(&file, query.text()), marked(&path, &marks))
         }
     };
     let language = result.language.as_deref().unwrap_or_default();
@@ -146,10 +148,11 @@ fn hit(
     let is_file = result.page.is_none() && result.path_base64.is_none();
     let all = narrowed.filter(|_| is_cut && is_file).map(|narrowed| {
         let path = format!("path:/^{}$/", escaped(&result.path));
-        links::search(&narrowed.with(&format!("{} {path}", filter("repo", &result.repository))))
+        let repository = Qualifier::Repository.with(&result.repository);
+        links::search(narrowed.with_filter(&format!("{repository} {path}")).text())
     });
     let has_last_change =
-        result.page.is_none() && ["updated:", "author:"].iter().any(|name| query.contains(name));
+        result.page.is_none() && (query.has(Qualifier::Updated) || query.has(Qualifier::Author));
     Hit {
         is_passage,
         last_change: has_last_change
@@ -197,6 +200,7 @@ fn about_page(page: &ForgePage) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use aeterna_index::search::new_query;
     use serde_json::json;
 
     use super::*;
@@ -220,7 +224,7 @@ mod tests {
             "symbols": [{"name": "main", "kind": "method", "container": "A", "range": name}],
         });
         let groups = groups(
-            "main",
+            &new_query("main"),
             vec![result("o/r", &json!({"chunks": [chunk]})), result("o/r", &json!({}))],
             PAGE_BYTES,
         );
@@ -239,7 +243,8 @@ mod tests {
     #[test]
     fn the_order_of_rank_is_kept() {
         let names = ["a/a", "b/b", "b/b", "a/a"];
-        let groups = groups("x", names.map(|name| result(name, &json!({}))).into(), PAGE_BYTES);
+        let groups =
+            groups(&new_query("x"), names.map(|name| result(name, &json!({}))).into(), PAGE_BYTES);
         let names: Vec<_> =
             groups.iter().map(|group| (&*group.repository, group.files.len())).collect();
         assert_eq!(names, [("a/a", 1), ("b/b", 2), ("a/a", 1)]);
@@ -256,12 +261,16 @@ mod tests {
         let chunks = json!({"chunks": (1..=400).map(line).collect::<Vec<_>>()});
         let shape = |files: usize| {
             let results = (0..files).map(|_| result("o/r", &chunks)).collect();
-            let hit = groups("x OR y", results, PAGE_BYTES).swap_remove(0).files.swap_remove(0);
+            let hit = groups(&new_query("x OR y"), results, PAGE_BYTES)
+                .swap_remove(0)
+                .files
+                .swap_remove(0);
             let count = |chunks: &[Vec<Line>]| chunks.iter().map(Vec::len).sum::<usize>();
             (count(&hit.chunks), hit.is_cut, hit.all)
         };
         let results = vec![result("o/r", &chunks), result("o/r", &chunks)];
-        let first = groups("x", results, PAGE_BYTES).swap_remove(0).files.swap_remove(0).chunks;
+        let first =
+            groups(&new_query("x"), results, PAGE_BYTES).swap_remove(0).files.swap_remove(0).chunks;
         let numbers: Vec<u64> = first.iter().flatten().map(|line| line.number).collect();
         assert_eq!(numbers, [1, 2, 3, 399], "the definition is among them");
         assert_eq!(shape(1), (PAGE_LINES, true, None));

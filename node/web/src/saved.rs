@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use aeterna_node_api::query::filter;
 use aeterna_node_api::saved::{
     DefaultSet, RepositorySet, RepositorySets, SavedSearch, SavedSearchRequest, SavedSearches,
     SavedSummary, SetDefinition, SetRequest, Sharing,
 };
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_query::Qualifier;
 use askama::Template;
 use axum::http::Method;
 use axum::response::{IntoResponse, Redirect, Response};
@@ -79,9 +79,9 @@ pub async fn saved_searches(visitor: &Visitor) -> Result<Vec<Entry>, Problem> {
 pub async fn repository_sets(visitor: &Visitor) -> Result<(Vec<Entry>, Option<String>), Problem> {
     let RepositorySets { sets, default_set } = visitor.get(SETS.api).await?;
     let entry = |RepositorySet { summary, .. }: RepositorySet| {
-        let query = filter("set", &summary.reference);
+        let query = Qualifier::Set.with(&summary.reference);
         let is_default = default_set == Some(summary.full_name());
-        Entry { summary, link: links::search(&format!("type:repo {query}")), query, is_default }
+        Entry { summary, link: links::repositories_with(&query), query, is_default }
     };
     let entries = sets.into_iter().map(entry).collect();
     Ok((entries, default_set))

@@ -2,11 +2,11 @@
 
 use std::fmt::Write;
 
-use aeterna_node_api::query::filter;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters};
 use aeterna_node_request::problem::Problem;
+use aeterna_query::{Qualifier, Query};
 
 use super::visitor::Visitor;
 
@@ -38,7 +38,11 @@ impl Scope {
     }
 
     pub fn filter(&self) -> String {
-        format!("{} {}", filter("repo", &self.repository), filter("rev", &self.revision))
+        format!(
+            "{} {}",
+            Qualifier::Repository.with(&self.repository),
+            Qualifier::Revision.with(&self.revision)
+        )
     }
 }
 
@@ -74,14 +78,14 @@ pub fn literal(bytes: &[u8]) -> String {
 /// content.
 pub async fn search(
     visitor: &Visitor,
-    query: String,
+    query: Query,
     files: u64,
     context: Option<u64>,
 ) -> Result<SearchAnswer, Problem> {
     let config = &visitor.state.config;
     let within = |wanted: u64, limit: u64| i64::try_from(wanted.min(limit)).ok();
     let parameters = SearchParameters {
-        q: query,
+        q: query.to_string(),
         page_size: within(files, config.max_page_size),
         context: context.and_then(|lines| within(lines, config.max_context_lines)),
         chunks: Some(context.is_some()),

@@ -5,10 +5,9 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use aeterna_access::Action;
-use aeterna_index::query::{AlertCode, FilePlace};
-use aeterna_index::search::{Intent, about, intent, is_sentence};
-use aeterna_node_api::query::{Counting, Filter, counting, filters, parts, terms};
-use aeterna_node_api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
+use aeterna_index::search::{Intent, new_query, reads_as_sentence};
+use aeterna_node_api::query::{Counting, parts};
+use aeterna_node_api::question::{SearchMode, remove_repeated};
 use aeterna_node_api::search::{
     Corrected, Count, Relation, SearchAnswer, SearchNotice, SearchParameters, SearchResult,
     Skipped, Span,
@@ -19,7 +18,8 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_request::visible::visible_repositories;
 use aeterna_node_search::answer::Collected;
 use aeterna_node_search::entry;
-use aeterna_node_search::execute::{of_one_kind, request_of};
+use aeterna_node_search::execute::find_one_kind;
+use aeterna_query::{AlertCode, FilePlace, PatternType, Query};
 use aeterna_repo::ListFilter;
 use askama::Template;
 use axum::body::{Body, Bytes};
@@ -29,6 +29,7 @@ use futures_util::{StreamExt, stream};
 use serde::Deserialize;
 
 use super::changes::in_history;
+use super::chosen::removable;
 use super::code::message;
 use super::counts::{facets, others};
 use super::facets::{documents_of, nouns_of};
@@ -36,7 +37,7 @@ use super::frame::{Frame, Html, Pages, html, page, render, render_part};
 use super::phrase::{self, Phrase};
 use super::results::{Group, PAGE_BYTES, groups, passages};
 use super::saved::{Entry, saved_searches};
-use super::searches::within_limits;
+use super::searches::{request, within_limits};
 use super::switches::{Switch, switches};
 use super::visitor::Visitor;
 use super::{filters, links, text};
@@ -95,7 +96,8 @@ struct Results {
     error: Option<Advice>,
     alerts: Vec<Advice>,
     skipped: Vec<Skipped>,
-    filters: Vec<(Filter, String)>,
+    /// Each removable filter, with a link to the query without it.
+    filters: Vec<(String, String)>,
     switches: Vec<Switch>,
     total: String,
     groups: Vec<Group>,
@@ -116,7 +118,7 @@ struct Results {
     as_question: Option<String>,
     related: Option<Related>,
     /// The query that the facets count; `None` if the page has no facets.
-    counted: Option<String>,
+    counted: Option<Query>,
 }
 
 /// The best files for a question.
@@ -197,15 +199,17 @@ pub async fn search(
             None => home(visitor).await,
         };
     }
+    let (query, cursor) = (new_query(&search.q), search.cursor.as_deref());
     if search.part == Some(Fragment::Facets) {
-        return Ok(html(facets(&visitor, &search.q).await));
+        return Ok(html(facets(&visitor, &query).await));
     }
-    let (status, results) = match found(&visitor, &search).await {
-        Ok((answer, reading)) => (StatusCode::OK, shown(&visitor, &search, answer, reading).await?),
+    let (status, results) = match found(&visitor, &query, cursor).await {
+        Ok((answer, reading)) => {
+            (StatusCode::OK, shown(&visitor, &query, cursor, answer, reading).await?)
+        }
         Err(problem) if problem.status().is_client_error() => {
-            let related =
-                Related::new(&search.q, problem.body().related.clone(), PAGE_BYTES).await?;
-            (problem.status(), Results { related, ..Results::refused(&search.q, &problem) })
+            let related = Related::new(&query, problem.body().related.clone(), PAGE_BYTES).await?;
+            (problem.status(), Results { related, ..Results::refused(&query, &problem) })
         }
         Err(problem) => return Err(problem),
     };
@@ -234,24 +238,27 @@ enum Reading {
     Question,
 }
 
-async fn found(visitor: &Visitor, search: &Search) -> Result<(SearchAnswer, Reading), Problem> {
+async fn found(
+    visitor: &Visitor,
+    query: &Query,
+    cursor: Option<&str>,
+) -> Result<(SearchAnswer, Reading), Problem> {
     let config = &visitor.state.config;
     let [most, largest] = [config.max_context_lines, config.max_page_size]
         .map(|limit| i64::try_from(limit).unwrap_or(i64::MAX));
     let parameters = SearchParameters {
-        q: search.q.clone(),
-        cursor: search.cursor.clone(),
+        cursor: cursor.map(str::to_owned),
         context: Some(CONTEXT.min(most)),
         page_size: Some(RESULTS.min(largest)),
         ..SearchParameters::default()
     };
-    let mut request = request_of(&visitor.state, &visitor.caller, parameters)?;
+    let mut request = request(visitor, query, parameters)?;
     let limits = &mut request.limits;
     limits.documents = limits.documents.min(MAX_RESULTS);
     limits.ranges_per_document = limits.ranges_per_document.min(MATCHES);
     within_limits(visitor, request, |state, caller, request| {
-        let phrase = phrase::find(state, caller, request);
-        if phrase.is_none() && request.cursor.is_none() && is_sentence(&request.query) {
+        let (query, phrase) = (request.query(), phrase::find(state, caller, request));
+        if phrase.is_none() && request.cursor.is_none() && reads_as_sentence(&query) {
             let mut request = request.clone();
             request.page_size = PASSAGES;
             // If this fails, the exact search reports why.
@@ -266,8 +273,8 @@ async fn found(visitor: &Visitor, search: &Search) -> Result<(SearchAnswer, Read
                 return Ok((SearchAnswer { next_cursor: None, ..answer }, Reading::Question));
             }
         }
-        let query = phrase.as_ref().map_or(&request.query, |phrase| &phrase.queries.phrase);
-        let request = request.with_text(query);
+        let request =
+            request.with_query(phrase.as_ref().map_or(query, |phrase| phrase.together.clone()));
         let mut results = Collected::default();
         let answer = entry::answer(state, caller, &request, SearchMode::Auto, &mut results)?;
         Ok((
@@ -280,50 +287,48 @@ async fn found(visitor: &Visitor, search: &Search) -> Result<(SearchAnswer, Read
 
 async fn shown(
     visitor: &Visitor,
-    search: &Search,
+    typed: &Query,
+    cursor: Option<&str>,
     mut answer: SearchAnswer,
     reading: Reading,
 ) -> Result<Results, Problem> {
     let exactly = matches!(reading, Reading::Question)
-        .then(|| links::search(&format!("patterntype:exact {}", search.q)));
+        .then(|| links::search(typed.with_pattern_type(PatternType::Literal).text()));
     let (mut query, apart) = match reading {
-        Reading::Phrase(Phrase { queries, files }) => {
-            let (one, several) = nouns_of(&search.q);
-            let apart = (text::counted(files, one, several), links::search(&queries.apart));
-            (queries.phrase, Some(apart))
+        Reading::Phrase(Phrase { together, apart, files }) => {
+            let (one, several) = nouns_of(typed);
+            (together, Some((text::counted(files, one, several), links::search(apart.text()))))
         }
-        Reading::AsTyped | Reading::Question => (search.q.clone(), None),
+        Reading::AsTyped | Reading::Question => (typed.clone(), None),
     };
     let mut corrected = None;
     if let Some(instead) = answer.corrected.take() {
         let Corrected { query: meant, results, stats, next_cursor } = *instead;
-        corrected = Some((links::search(&meant), meant.clone()));
-        query = meant;
+        query = typed.for_text(&meant);
+        corrected = Some((links::search(&meant), meant));
         remove_repeated(&mut answer.related, &results);
         answer = SearchAnswer { results, stats, next_cursor, ..answer };
         // The corrected results are already on the page, so a link to them is unnecessary.
         answer.alerts.iter_mut().for_each(|alert| alert.rewrite = None);
     }
-    let intent = intent(&search.q);
+    let intent = Intent::from(typed);
     let is_question = intent == Intent::Question || exactly.is_some();
     let files = answer.related.len() as u64;
-    let is_empty =
-        answer.results.is_empty() && search.cursor.is_none() && !(is_question && files > 0);
-    let words = terms(&search.q);
-    let has_many_words = intent == Intent::Either && words.len() >= QUESTION_WORDS;
+    let is_empty = answer.results.is_empty() && cursor.is_none() && !(is_question && files > 0);
+    let has_many_words = intent == Intent::Either && typed.words().len() >= QUESTION_WORDS;
     let as_question = (has_many_words && files == 0 && !is_empty)
-        .then(|| links::search(&format!("{QUESTION_PREFIX}{}", search.q)));
-    let nothing = if is_empty { Some(nothing(visitor, &search.q).await?) } else { None };
+        .then(|| links::search(typed.as_question().text()));
+    let nothing = if is_empty { Some(nothing(visitor, typed).await?) } else { None };
     let stats = &answer.stats;
     let (one, several) = nouns_of(&query);
-    let documents = match counting(&query) {
+    let documents = match Counting::for_query(&query) {
         _ if is_question => {
             text::counted(Count { value: files, relation: Relation::Eq }, one, several)
         }
         Counting::Documents => text::counted(stats.document_count, one, several),
         Counting::Repositories => text::counted(stats.document_count, "repository", "repositories"),
         Counting::DocumentsOfRepositories => {
-            let is_all = search.cursor.is_none() && answer.next_cursor.is_none();
+            let is_all = cursor.is_none() && answer.next_cursor.is_none();
             let relation = if is_all { stats.document_count.relation } else { Relation::Gte };
             let count = Count { value: answer.results.len() as u64, relation };
             text::counted(count, "repository", "repositories")
@@ -334,13 +339,13 @@ async fn shown(
         |alert: &SearchNotice| HALF_TYPED.iter().any(|code| code.as_str() == alert.code);
     let is_doubtful = !has_matches && files == 0 || answer.alerts.iter().any(is_half_typed);
     let counted = (has_matches && corrected.is_none()).then(|| query.clone());
-    let export = has_matches.then(|| links::export(&query));
+    let export = has_matches.then(|| links::export(query.text()));
     let bytes = if has_matches && files > 0 { PAGE_BYTES / 2 } else { PAGE_BYTES };
-    let related = Related::new(&search.q, answer.related, bytes).await?;
-    let list = links::search(&query);
+    let related = Related::new(typed, answer.related, bytes).await?;
+    let list = links::search(query.text());
     // Highlighting takes a while, and must not block other requests.
     let mut groups = blocking::run(move || groups(&query, answer.results, bytes)).await?;
-    if let Some(place) = FilePlace::find(&search.q).filter(|_| corrected.is_some()) {
+    if let Some(place) = FilePlace::find(typed.text()).filter(|_| corrected.is_some()) {
         let hits = groups.iter_mut().flat_map(|group| &mut group.files);
         for hit in hits.filter(|hit| hit.chunks.is_empty()) {
             hit.link = format!("{}#L{}", hit.link, place.line);
@@ -349,17 +354,17 @@ async fn shown(
     }
     Ok(Results {
         error: None,
-        alerts: answer.alerts.into_iter().map(|alert| Advice::new(&search.q, alert)).collect(),
+        alerts: answer.alerts.into_iter().map(|alert| Advice::new(typed, alert)).collect(),
         skipped: answer.skipped,
-        filters: linked(&search.q),
-        switches: switches(&search.q),
+        filters: linked(typed),
+        switches: switches(typed),
         total: format!("{documents} in {:.0} ms", stats.duration_ms.ceil()),
         groups,
         exactly,
         export,
-        saving: links::value(&search.q),
+        saving: links::value(typed.text()),
         is_doubtful,
-        pages: Pages::new(&list, search.cursor.as_deref(), answer.next_cursor.as_deref()),
+        pages: Pages::new(&list, cursor, answer.next_cursor.as_deref()),
         nothing,
         corrected,
         apart,
@@ -369,20 +374,22 @@ async fn shown(
     })
 }
 
-async fn nothing(visitor: &Visitor, query: &str) -> Result<Nothing, Problem> {
-    let kind = about(query);
+async fn nothing(visitor: &Visitor, query: &Query) -> Result<Nothing, Problem> {
+    let kind = query.about();
     let others = others(visitor, query).await.into_iter().map(|(kind, query, count)| {
         let (one, several) = documents_of(kind);
-        (text::counted(count, one, several), links::search(&query))
+        (text::counted(count, one, several), links::search(query.text()))
     });
     // Without its `type:`, the query would search for a different kind of document.
-    let is_like = |without: &String| {
-        !without.is_empty() && about(without) == kind && nouns_of(without) == nouns_of(query)
+    let is_like = |without: &Query| {
+        !without.text().is_empty()
+            && without.about() == kind
+            && nouns_of(without) == nouns_of(query)
     };
-    let fewer = filters(query).into_iter().map(|filter| filter.without).filter(is_like);
+    let fewer = removable(query).into_iter().map(|filter| filter.without).filter(is_like);
     Ok(Nothing {
         others: others.collect(),
-        fewer: fewer.map(|query| (query.clone(), links::search(&query))).collect(),
+        fewer: fewer.map(|query| (query.to_string(), links::search(query.text()))).collect(),
         document: nouns_of(query).0,
         history: history(visitor, query).await,
         searched: searched(visitor).await?,
@@ -390,17 +397,16 @@ async fn nothing(visitor: &Visitor, query: &str) -> Result<Nothing, Problem> {
 }
 
 /// Searches commit diffs for a query that matches no current file. Errors are ignored, since this is only a suggestion.
-async fn history(visitor: &Visitor, query: &str) -> Option<InHistory> {
+async fn history(visitor: &Visitor, query: &Query) -> Option<InHistory> {
     let query = in_history(query)?;
-    let parameters = SearchParameters { q: query.clone(), ..SearchParameters::default() };
-    let mut request = request_of(&visitor.state, &visitor.caller, parameters).ok()?;
+    let mut request = request(visitor, &query, SearchParameters::default()).ok()?;
     (request.page_size, request.limits.documents) = (CHANGES, CHANGES);
     request.limits.ranges_per_document = request.limits.ranges_per_document.min(MATCHES);
     request.limits.deadline = request.limits.deadline.min(HISTORY_DEADLINE);
-    let all = links::search(&query);
+    let all = links::search(query.text());
     let groups = within_limits(visitor, request, move |state, caller, request| {
         let mut results = Collected::default();
-        of_one_kind(state, caller, request, &mut results)?;
+        find_one_kind(state, caller, request, &mut results)?;
         Ok(groups(&query, results.take(), PAGE_BYTES / 4))
     });
     // Not every query is valid for the history.
@@ -408,13 +414,13 @@ async fn history(visitor: &Visitor, query: &str) -> Option<InHistory> {
     Some(InHistory { groups, all })
 }
 
-fn linked(query: &str) -> Vec<(Filter, String)> {
-    let filters = filters(query).into_iter();
-    filters.map(|filter| (filter.clone(), links::search(&filter.without))).collect()
+fn linked(query: &Query) -> Vec<(String, String)> {
+    let filters = removable(query).into_iter();
+    filters.map(|filter| (filter.text.to_owned(), links::search(filter.without.text()))).collect()
 }
 
 impl Results {
-    fn refused(query: &str, problem: &Problem) -> Self {
+    fn refused(query: &Query, problem: &Problem) -> Self {
         let body = problem.body();
         let about = SearchNotice {
             code: body.code.clone(),
@@ -422,7 +428,7 @@ impl Results {
             rewrite: body.rewrite.clone(),
             position: body.position,
         };
-        let restart = (problem.status() == StatusCode::GONE).then(|| links::search(query));
+        let restart = (problem.status() == StatusCode::GONE).then(|| links::search(query.text()));
         Self {
             error: Some(Advice::new(query, about)),
             alerts: Vec::new(),
@@ -448,25 +454,24 @@ impl Results {
 
 impl Related {
     async fn new(
-        query: &str,
+        query: &Query,
         results: Vec<SearchResult>,
         bytes: usize,
     ) -> Result<Option<Self>, Problem> {
         if results.is_empty() {
             return Ok(None);
         }
-        let is_question = intent(query) == Intent::Question;
-        let prefix = if is_question { "" } else { QUESTION_PREFIX };
-        let question = format!("{prefix}{query}");
-        let more = (!is_question).then(|| links::search(&question));
+        let is_question = Intent::from(query) == Intent::Question;
+        let question = if is_question { query.clone() } else { query.as_question() };
+        let more = (!is_question).then(|| links::search(question.text()));
         let groups = blocking::run(move || passages(&question, results, bytes)).await?;
         Ok(Some(Self { groups, more }))
     }
 }
 
 impl Advice {
-    fn new(query: &str, alert: SearchNotice) -> Self {
-        let marked = |Span { start, end }| parts(query, start, end).map(str::to_owned);
+    fn new(query: &Query, alert: SearchNotice) -> Self {
+        let marked = |Span { start, end }| parts(query.text(), start, end).map(str::to_owned);
         let rewrite = alert.rewrite.map(|rewrite| (links::search(&rewrite), rewrite));
         Self { message: message(&alert.message), query: alert.position.map(marked), rewrite }
     }

@@ -103,7 +103,7 @@ pub async fn with_token(
     Form(form): Form<TokenForm>,
 ) -> Response {
     let to = local(&form.to);
-    let caller = match state.access.sign_in(Some(form.token.trim()), String::new()).await {
+    let caller = match state.access.authenticate(Some(form.token.trim()), String::new()).await {
         Ok(caller) => caller,
         Err(failure) => return failed(&state, to, &failure),
     };
@@ -184,8 +184,8 @@ pub async fn finish(
         return refused(&state, "/", &SignInError::StateMismatch);
     };
     let to = local(&to);
-    let mut response = match provider.finish_browser_sign_in(&sign_in, &callback).await {
-        Ok(signed_in) => begun(&state, state.access.begin_provider_session(&signed_in).await, to),
+    let mut response = match provider.finish_browser_login(&sign_in, &callback).await {
+        Ok(login) => begun(&state, state.access.begin_login_session(&login).await, to),
         Err(error) => refused(&state, to, &error),
     };
     cookies::keep_sign_in(&state.config, response.headers_mut(), None);

@@ -7,24 +7,24 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use aeterna_index::languages::Language;
-use aeterna_index::query::{About, FilePlace, GLOBAL_SET, quoted};
-use aeterna_index::search::history_kind;
-use aeterna_node_api::query::{filter, name_and_value, scope, terms};
+use aeterna_index::search::new_query;
 use aeterna_node_api::repos::{Repository, RepositoryList};
 use aeterna_node_api::search::{Count, Relation, SearchAnswer, SearchParameters, SearchResult};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::Collected;
-use aeterna_node_search::execute::{of_one_kind, request_of};
+use aeterna_node_search::execute::find_one_kind;
+use aeterna_query::{About, Field, FilePlace, GLOBAL_SET, Qualifier, Query, quoted, term};
 use axum::Json;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use serde::{Deserialize, Serialize};
 
+use super::chosen::qualified;
 use super::code::plain;
 use super::facets::values_of;
 use super::saved::{Entry, repository_sets, saved_searches};
-use super::searches::within_limits;
+use super::searches::{request, within_limits};
 use super::visitor::Visitor;
 use super::{links, text};
 
@@ -38,57 +38,57 @@ const CANDIDATES: usize = 20;
 /// Time limit for each search. After it, the results found so far are used.
 const DEADLINE: Duration = Duration::from_secs(2);
 
-const QUALIFIERS: &[(&str, &str)] = &[
-    ("repo:", "a repository, such as owner/name"),
-    ("lang:", "a language"),
-    ("path:", "a folder, file or glob"),
-    ("file:", "paths, by a regular expression"),
-    ("sym:", "definitions with this name"),
-    ("rev:", "a branch, tag, commit or date"),
-    ("author:", "files that someone changed last"),
-    ("updated:", "files by their last change, such as <30d"),
-    ("type:", "file, path, repo, symbol, diff, commit, issue, pr or wiki"),
-    ("select:", "repo, file, content or symbol"),
-    ("is:", "vendored, generated, archived, fork, public or private"),
-    ("case:", "yes to tell upper from lower case"),
+const QUALIFIERS: &[(Qualifier, &str)] = &[
+    (Qualifier::Repository, "a repository, such as owner/name"),
+    (Qualifier::Language, "a language"),
+    (Qualifier::Path, "a folder, file or glob"),
+    (Qualifier::File, "paths, by a regular expression"),
+    (Qualifier::Symbol, "definitions with this name"),
+    (Qualifier::Revision, "a branch, tag, commit or date"),
+    (Qualifier::Author, "files that someone changed last"),
+    (Qualifier::Updated, "files by their last change, such as <30d"),
+    (Qualifier::Type, "file, path, repo, symbol, diff, commit, issue, pr or wiki"),
+    (Qualifier::Select, "repo, file, content or symbol"),
+    (Qualifier::Is, "vendored, generated, archived, fork, public or private"),
+    (Qualifier::Case, "yes to tell upper from lower case"),
     (
-        "patterntype:",
+        Qualifier::PatternType,
         "question for plain English, exact for matches alone, ast for code by its shape",
     ),
-    ("in:", "matches in code, in a comment or in a string"),
-    ("content:", "text in files, not in their paths"),
-    ("org:", "an organisation or user"),
-    ("set:", "a repository set"),
-    ("license:", "a licence, such as MIT"),
-    ("topic:", "repositories with this topic on their forge"),
-    ("state:", "issues that are open or closed"),
-    ("label:", "issues with this label"),
-    ("milestone:", "issues of this milestone"),
-    ("mentions:", "issues that name someone"),
-    ("created:", "issues by the time they were made, such as <30d"),
+    (Qualifier::In, "matches in code, in a comment or in a string"),
+    (Qualifier::Content, "text in files, not in their paths"),
+    (Qualifier::Organisation, "an organisation or user"),
+    (Qualifier::Set, "a repository set"),
+    (Qualifier::License, "a licence, such as MIT"),
+    (Qualifier::Topic, "repositories with this topic on their forge"),
+    (Qualifier::State, "issues that are open or closed"),
+    (Qualifier::Label, "issues with this label"),
+    (Qualifier::Milestone, "issues of this milestone"),
+    (Qualifier::Mentions, "issues that name someone"),
+    (Qualifier::Created, "issues by the time they were made, such as <30d"),
 ];
 
 /// Qualifiers that apply only with `type:diff` or `type:commit`.
-const OF_HISTORY: &[(&str, &str)] = &[
-    ("added:", "text in lines that a commit added"),
-    ("removed:", "text in lines that a commit removed"),
-    ("message:", "text in the message of a commit"),
-    ("committer:", "commits that someone committed"),
-    ("after:", "commits since a date, such as 2026-01 or 30d"),
-    ("before:", "commits before a date"),
+const OF_HISTORY: &[(Qualifier, &str)] = &[
+    (Qualifier::Field(Field::Added), "text in lines that a commit added"),
+    (Qualifier::Field(Field::Removed), "text in lines that a commit removed"),
+    (Qualifier::Field(Field::Message), "text in the message of a commit"),
+    (Qualifier::Field(Field::Committer), "commits that someone committed"),
+    (Qualifier::After, "commits since a date, such as 2026-01 or 30d"),
+    (Qualifier::Before, "commits before a date"),
 ];
 
 /// The values of qualifiers that have a fixed set.
-const VALUES: &[(&str, &[&str])] = &[
-    ("type", &["file", "path", "repo", "symbol", "diff", "commit", "issue", "pr", "wiki"]),
-    ("state", &["open", "closed", "merged", "draft"]),
-    ("select", &["repo", "file", "content", "symbol", "symbol.function", "symbol.class"]),
-    ("is", &["vendored", "generated", "archived", "fork", "public", "private"]),
-    ("case", &["yes", "no", "auto"]),
-    ("archived", &["yes", "no", "only"]),
-    ("fork", &["yes", "no", "only"]),
-    ("patterntype", &["literal", "regexp", "phrase", "question", "exact", "ast"]),
-    ("in", &["code", "comment", "string"]),
+const VALUES: &[(Qualifier, &[&str])] = &[
+    (Qualifier::Type, &["file", "path", "repo", "symbol", "diff", "commit", "issue", "pr", "wiki"]),
+    (Qualifier::State, &["open", "closed", "merged", "draft"]),
+    (Qualifier::Select, &["repo", "file", "content", "symbol", "symbol.function", "symbol.class"]),
+    (Qualifier::Is, &["vendored", "generated", "archived", "fork", "public", "private"]),
+    (Qualifier::Case, &["yes", "no", "auto"]),
+    (Qualifier::Archived, &["yes", "no", "only"]),
+    (Qualifier::Fork, &["yes", "no", "only"]),
+    (Qualifier::PatternType, &["literal", "regexp", "phrase", "question", "exact", "ast"]),
+    (Qualifier::In, &["code", "comment", "string"]),
 ];
 
 #[derive(Debug, Deserialize)]
@@ -120,8 +120,8 @@ struct Target {
 }
 
 impl Suggestion {
-    fn of_value(qualifier: &str, value: &str, about: &str) -> Self {
-        Self { text: filter(qualifier, value), about: plain(about).into_owned(), target: None }
+    fn of_value(qualifier: Qualifier, value: &str, about: &str) -> Self {
+        Self { text: qualifier.with(value), about: plain(about).into_owned(), target: None }
     }
 
     fn opening(self, kind: &'static str, name: &str, link: String) -> Self {
@@ -135,18 +135,20 @@ pub async fn suggest(
 ) -> Result<impl IntoResponse, Problem> {
     let word = typed.word.trim_start_matches(['-', '(']);
     let before = &typed.word[..typed.word.len() - word.len()];
-    let names = Names { visitor: &visitor, scope: scope(&typed.q) };
-    let place = FilePlace::find(word).filter(|_| before.is_empty() && terms(&typed.q).is_empty());
-    let mut found = match name_and_value(word) {
+    let query = new_query(typed.q.as_str());
+    let is_first = before.is_empty() && query.words().is_empty();
+    let names = Names { visitor: &visitor, scope: query.repository_scope() };
+    let place = FilePlace::find(word).filter(|_| is_first);
+    let mut found = match qualified(word) {
         _ if let Some(place) = &place => names.of_place(word, place).await?,
-        Some((name, value)) => names.of_qualifier(&name, &value).await?,
-        None if history_kind(&typed.q).is_some() => {
+        Some((qualifier, value)) => names.of_qualifier(word, qualifier, &value).await?,
+        None if query.history_kind().is_some() => {
             qualifiers(&[OF_HISTORY, QUALIFIERS].concat(), word)
         }
         None => qualifiers(QUALIFIERS, word),
     };
     // Names are suggested only for the first word; later, the list would cover the results while a sentence is typed.
-    if before.is_empty() && !word.contains(':') && terms(&typed.q).is_empty() {
+    if is_first && !word.contains(':') {
         found.extend(names.of_plain_word(word).await?);
     }
     found.truncate(MAX_SUGGESTIONS);
@@ -154,31 +156,46 @@ pub async fn suggest(
     Ok(([(header::CACHE_CONTROL, "private, no-cache")], Json(found)))
 }
 
-fn qualifiers(all: &[(&str, &str)], word: &str) -> Vec<Suggestion> {
+fn qualifiers(all: &[(Qualifier, &str)], word: &str) -> Vec<Suggestion> {
     let word = word.to_ascii_lowercase();
-    let found = all.iter().filter(|(name, _)| !word.is_empty() && name.starts_with(&word));
-    let suggestion = |(name, about): &(&str, &str)| Suggestion {
-        text: (*name).to_owned(),
+    let found = all.iter().filter(|(one, _)| !word.is_empty() && one.name().starts_with(&word));
+    let suggestion = |(qualifier, about): &(Qualifier, &str)| Suggestion {
+        text: format!("{}:", qualifier.name()),
         about: (*about).to_owned(),
         target: None,
     };
     found.map(suggestion).collect()
 }
 
-fn fixed(name: &str, value: &str) -> Vec<Suggestion> {
-    let values = VALUES.iter().find(|(of, _)| *of == name).map_or(&[][..], |(_, values)| *values);
-    let found = values.iter().filter(|one| one.starts_with(value) && **one != value);
-    found.map(|one| Suggestion::of_value(name, one, "")).collect()
+/// Returns a regular expression for the names of all qualifiers, with which the search box colours them.
+pub fn qualifier_regex() -> String {
+    let names: Vec<&str> = Qualifier::all_names().collect();
+    let regions = fixed_values(Qualifier::In).join("|");
+    format!("{}|{}(?=:(?:{regions}))", names.join("|"), Qualifier::In.name())
+}
+
+fn fixed_values(qualifier: Qualifier) -> &'static [&'static str] {
+    VALUES.iter().find(|(of, _)| *of == qualifier).map_or(&[][..], |(_, values)| *values)
+}
+
+fn fixed(qualifier: Qualifier, value: &str) -> Vec<Suggestion> {
+    let found =
+        fixed_values(qualifier).iter().filter(|one| one.starts_with(value) && **one != value);
+    found.map(|one| Suggestion::of_value(qualifier, one, "")).collect()
 }
 
 /// Returns whether `name` starts with `typed`, or `typed` is an alias of the language `name`.
-fn begins(qualifier: &str, name: &str, typed: &str) -> bool {
+fn begins(qualifier: Qualifier, name: &str, typed: &str) -> bool {
     let is_alias = || Language::from_name(typed).is_some_and(|language| language.name() == name);
-    name.to_lowercase().starts_with(typed) || qualifier == "lang" && is_alias()
+    name.to_lowercase().starts_with(typed) || qualifier == Qualifier::Language && is_alias()
 }
 
 /// Suggests the values that start with the typed text, then the values that contain it. Both groups keep their order.
-fn counted_values(qualifier: &str, values: Vec<(String, Count)>, typed: &str) -> Vec<Suggestion> {
+fn counted_values(
+    qualifier: Qualifier,
+    values: Vec<(String, Count)>,
+    typed: &str,
+) -> Vec<Suggestion> {
     let typed = typed.to_lowercase();
     let (first, others): (Vec<_>, Vec<_>) =
         values.into_iter().partition(|(name, _)| begins(qualifier, name, &typed));
@@ -198,15 +215,22 @@ struct Names<'a> {
 }
 
 impl Names<'_> {
-    async fn of_qualifier(&self, name: &str, value: &str) -> Result<Vec<Suggestion>, Problem> {
-        let found = match name {
-            "repo" => self.repositories(value).await?,
-            "set" | "context" => self.sets(name, value).await?,
-            "rev" => self.branches(value).await,
-            "sym" => self.definitions(value).await?,
-            "path" => self.files(value).await?,
-            "lang" | "author" | "topic" => self.frequent(name, value).await?,
-            _ => fixed(name, value),
+    async fn of_qualifier(
+        &self,
+        word: &str,
+        qualifier: Qualifier,
+        value: &str,
+    ) -> Result<Vec<Suggestion>, Problem> {
+        let found = match qualifier {
+            Qualifier::Repository => self.repositories(value).await?,
+            Qualifier::Set => self.sets(word, value).await?,
+            Qualifier::Revision => self.branches(value).await,
+            Qualifier::Symbol => self.definitions(value).await?,
+            Qualifier::Path => self.files(value).await?,
+            Qualifier::Language | Qualifier::Author | Qualifier::Topic => {
+                self.frequent(qualifier, value).await?
+            }
+            _ => fixed(qualifier, value),
         };
         Ok(found.into_iter().map(|one| Suggestion { target: None, ..one }).collect())
     }
@@ -229,11 +253,11 @@ impl Names<'_> {
                 format!("{}:{}", result.path, place.line),
                 format!("{}#L{}", page_of(result), place.line),
             );
-            Suggestion::of_value("path", &result.path, &result.repository)
+            Suggestion::of_value(Qualifier::Path, &result.path, &result.repository)
                 .opening("File", &name, link)
         };
         for query in place.queries(word) {
-            let results = self.results(&query, word).await?;
+            let results = self.results(&new_query(query), word).await?;
             if !results.is_empty() {
                 return Ok(results.iter().map(suggestion).collect());
             }
@@ -241,14 +265,21 @@ impl Names<'_> {
         Ok(Vec::new())
     }
 
-    async fn sets(&self, qualifier: &str, typed: &str) -> Result<Vec<Suggestion>, Problem> {
+    /// The suggestions keep the qualifier's name from `word`, since each of its names is some tool's usual one.
+    async fn sets(&self, word: &str, typed: &str) -> Result<Vec<Suggestion>, Problem> {
+        let qualifier = word.split(':').next().unwrap_or_default().to_ascii_lowercase();
         let (sets, _) = repository_sets(self.visitor).await?;
         let names = sets.iter().map(|set| (&*set.summary.reference, &*set.summary.description));
         let typed = typed.to_lowercase();
         let found = names
             .chain([(GLOBAL_SET, "all repositories")])
             .filter(|(name, _)| name.to_lowercase().contains(&typed));
-        Ok(found.map(|(name, about)| Suggestion::of_value(qualifier, name, about)).collect())
+        let suggestion = |(name, about): (&str, &str)| Suggestion {
+            text: term(&qualifier, name),
+            about: plain(about).into_owned(),
+            target: None,
+        };
+        Ok(found.map(suggestion).collect())
     }
 
     async fn saved(&self, typed: &str) -> Result<Vec<Suggestion>, Problem> {
@@ -266,32 +297,31 @@ impl Names<'_> {
     }
 
     /// Searches within the scope. Returns `None` if the resulting query is invalid, which is common while typing.
-    async fn search(&self, query: &str, facets: bool) -> Result<Option<SearchAnswer>, Problem> {
-        let Visitor { state, caller, .. } = self.visitor;
+    async fn search(&self, query: &Query, facets: bool) -> Result<Option<SearchAnswer>, Problem> {
         let parameters = SearchParameters {
-            q: format!("{query} {}", self.scope),
             chunks: Some(false),
             facets: Some(facets),
             ..SearchParameters::default()
         };
         let page_size = if facets { 1 } else { CANDIDATES };
-        let mut request = request_of(state, caller, parameters)?;
+        let mut request = request(self.visitor, &query.with_filter(&self.scope), parameters)?;
         request.page_size = page_size;
         request.limits.documents = page_size;
         request.limits.deadline = request.limits.deadline.min(DEADLINE);
         within_limits(self.visitor, request, |state, caller, request| {
             let mut results = Collected::default();
-            let response = match of_one_kind(state, caller, request, &mut results) {
+            let response = match find_one_kind(state, caller, request, &mut results) {
                 Err(problem) if problem.status() == StatusCode::BAD_REQUEST => return Ok(None),
                 response => response?,
             };
-            let answer = SearchAnswer::new(response, u64::from(state.manager.index().count()));
+            let answer =
+                SearchAnswer::from_outcome(response, u64::from(state.manager.index().count()));
             Ok(Some(SearchAnswer { results: results.take(), ..answer }))
         })
         .await
     }
 
-    async fn results(&self, query: &str, name: &str) -> Result<Vec<SearchResult>, Problem> {
+    async fn results(&self, query: &Query, name: &str) -> Result<Vec<SearchResult>, Problem> {
         if name.chars().count() < MIN_CHARACTERS {
             return Ok(Vec::new());
         }
@@ -299,11 +329,17 @@ impl Names<'_> {
     }
 
     /// Suggests the values that indexed files have, most frequent first.
-    async fn frequent(&self, qualifier: &str, typed: &str) -> Result<Vec<Suggestion>, Problem> {
-        let Some(answer) = self.search("type:path", true).await? else { return Ok(Vec::new()) };
+    async fn frequent(
+        &self,
+        qualifier: Qualifier,
+        typed: &str,
+    ) -> Result<Vec<Suggestion>, Problem> {
+        let files = new_query(Qualifier::Type.with("path"));
+        let Some(answer) = self.search(&files, true).await? else { return Ok(Vec::new()) };
         let mut values = values_of(qualifier, About::Code, &answer);
         // A search that timed out may have missed rare languages.
-        if qualifier == "lang" && answer.stats.document_count.relation == Relation::Gte {
+        if qualifier == Qualifier::Language && answer.stats.document_count.relation == Relation::Gte
+        {
             let seen: BTreeSet<String> = values.iter().map(|(name, _)| name.clone()).collect();
             let unseen = Language::all().map(Language::name).filter(|name| !seen.contains(*name));
             let unknown = Count { value: 0, relation: Relation::Gte };
@@ -313,7 +349,7 @@ impl Names<'_> {
     }
 
     async fn definitions(&self, name: &str) -> Result<Vec<Suggestion>, Problem> {
-        let query = format!("type:symbol {}", filter("sym", name));
+        let query = new_query(Qualifier::Symbol.with(name)).with_type("symbol");
         let (mut results, typed) = (self.results(&query, name).await?, name.to_lowercase());
         // An exact match comes first, then names that start with the typed text.
         results.sort_by_cached_key(|result| {
@@ -326,17 +362,18 @@ impl Names<'_> {
             let symbol = result.symbol.as_ref().filter(|one| known.insert(one.name.clone()))?;
             let about = format!("{} in {} · {}", symbol.kind, result.path, result.repository);
             let link = format!("{}#L{}", page_of(result), symbol.range.start.line);
-            let suggestion = Suggestion::of_value("sym", &symbol.name, &about);
+            let suggestion = Suggestion::of_value(Qualifier::Symbol, &symbol.name, &about);
             Some(suggestion.opening("Definition", &symbol.name, link))
         };
         Ok(results.iter().filter_map(suggestion).take(MAX_SUGGESTIONS).collect())
     }
 
     async fn files(&self, name: &str) -> Result<Vec<Suggestion>, Problem> {
-        let results = self.results(&format!("type:path {}", quoted(name)), name).await?;
+        let results = self.results(&new_query(quoted(name)).with_type("path"), name).await?;
         let mut known = BTreeSet::new();
         let suggestion = |result: &SearchResult| {
-            let suggestion = Suggestion::of_value("path", &result.path, &result.repository);
+            let suggestion =
+                Suggestion::of_value(Qualifier::Path, &result.path, &result.repository);
             suggestion.opening("File", &result.path, page_of(result))
         };
         Ok(results.iter().filter(|result| known.insert(&result.path)).map(suggestion).collect())
@@ -346,7 +383,11 @@ impl Names<'_> {
         let list = format!("/api/v1/repos?limit={MAX_SUGGESTIONS}&name={}", links::value(name));
         let list: RepositoryList = self.visitor.get(&list).await?;
         let suggestion = |Repository { name, description, .. }: Repository| {
-            let suggestion = Suggestion::of_value("repo", &name, &description.unwrap_or_default());
+            let suggestion = Suggestion::of_value(
+                Qualifier::Repository,
+                &name,
+                &description.unwrap_or_default(),
+            );
             suggestion.opening("Repository", &name, links::repository(&name))
         };
         Ok(list.repositories.into_iter().map(suggestion).collect())
@@ -354,13 +395,16 @@ impl Names<'_> {
 
     /// Suggests branches and tags, if the scope is one repository.
     async fn branches(&self, typed: &str) -> Vec<Suggestion> {
-        let named = name_and_value(&self.scope).filter(|(qualifier, _)| qualifier == "repo");
+        let named =
+            qualified(&self.scope).filter(|(qualifier, _)| *qualifier == Qualifier::Repository);
         let Some((_, name)) = named else { return Vec::new() };
         // The name may be incomplete, so there may be no such repository.
         let repository = self.visitor.get::<Repository>(&links::api(&name, "")).await;
         let revisions = repository.map(|repository| repository.revisions).unwrap_or_default();
         let found = revisions.iter().filter(|revision| revision.name.contains(typed));
-        found.map(|revision| Suggestion::of_value("rev", &revision.name, "")).collect()
+        found
+            .map(|revision| Suggestion::of_value(Qualifier::Revision, &revision.name, ""))
+            .collect()
     }
 }
 
@@ -380,12 +424,12 @@ mod tests {
             |found: Vec<Suggestion>| found.into_iter().map(|one| one.text).collect::<Vec<_>>();
         assert_eq!(texts(qualifiers(QUALIFIERS, "re")), ["repo:", "rev:"]);
         assert_eq!(qualifiers(QUALIFIERS, ""), []);
-        assert_eq!(texts(fixed("case", "y")), ["case:yes"]);
-        assert_eq!(fixed("no-such", "y"), []);
+        assert_eq!(texts(fixed(Qualifier::Case, "y")), ["case:yes"]);
+        assert_eq!(fixed(Qualifier::Label, "y"), []);
         let languages = |typed| {
             let count = Count { value: 1, relation: Relation::Eq };
             let indexed = ["Perl", "Rust", "C++", "Ruby"].map(|name| (name.to_owned(), count));
-            texts(counted_values("lang", indexed.into(), typed))
+            texts(counted_values(Qualifier::Language, indexed.into(), typed))
         };
         assert_eq!(languages("R"), ["lang:Rust", "lang:Ruby", "lang:Perl"]);
         assert_eq!(languages("cpp"), ["lang:C++"]);

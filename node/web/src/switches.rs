@@ -1,8 +1,7 @@
 //! Links above the results that toggle common qualifiers in the query.
 
-use aeterna_index::query::About;
-use aeterna_index::search::{Intent, about, intent};
-use aeterna_node_api::query::{Narrowed, without};
+use aeterna_index::search::Intent;
+use aeterna_query::{About, Qualifier, Query};
 
 use super::changes::in_history;
 use super::links;
@@ -13,34 +12,50 @@ pub struct Switch {
     pub is_on: bool,
 }
 
-pub fn switches(query: &str) -> Vec<Switch> {
-    if about(query) != About::Code || intent(query) == Intent::Question {
+impl Switch {
+    /// `off` is the query without the switch's term, if it has that term. `on` returns the query with the term, if that
+    /// can be added.
+    fn new(
+        name: &'static str,
+        off: Option<Query>,
+        on: impl FnOnce() -> Option<Query>,
+    ) -> Option<Self> {
+        let is_on = off.is_some();
+        Some(Self { name, link: links::search(off.or_else(on)?.text()), is_on })
+    }
+}
+
+pub fn switches(query: &Query) -> Vec<Switch> {
+    if query.about() != About::Code || Intent::from(query) == Intent::Question {
         return Vec::new();
     }
-    let (narrowed, lower) = (Narrowed::new(query), query.to_ascii_lowercase());
-    let all = [
-        ("Match case", "case:yes", narrowed.with("case:yes")),
-        // The text is not quoted, because quoted text would not be read as a regular expression.
-        ("Regex", "patterntype:regexp", format!("{} patterntype:regexp", query.trim())),
-        ("No tests", "-path:test", narrowed.with("-path:test")),
-    ];
-    let switch = |(name, setting, with): (&'static str, &str, String)| {
-        let off = without(query, setting);
-        let has_other_value = ["case:", "patterntype:"]
-            .iter()
-            .any(|qualifier| setting.starts_with(qualifier) && lower.contains(qualifier));
-        let is_on = off.is_some();
-        let link = links::search(&off.unwrap_or(with));
-        (is_on || !has_other_value).then_some(Switch { name, link, is_on })
-    };
-    let history = match without(query, "type:diff") {
-        Some(code) => Some((code, true)),
-        None => in_history(query).map(|history| (history, false)),
-    };
-    let history = history.map(|(other, is_on)| Switch {
-        name: "History",
-        link: links::search(&other),
-        is_on,
+    let case = Switch::new("Match case", query.without(Qualifier::Case, "yes"), || {
+        (!query.has(Qualifier::Case)).then(|| query.with_filter(&Qualifier::Case.with("yes")))
     });
-    all.into_iter().filter_map(switch).chain(history).collect()
+    // The text is not quoted, because quoted text would not be read as a regular expression.
+    let regex = Switch::new("Regex", query.without(Qualifier::PatternType, "regexp"), || {
+        (!query.has(Qualifier::PatternType))
+            .then(|| query.with_option(Qualifier::PatternType, "regexp"))
+    });
+    let tests = Switch::new("No tests", query.without_negated(Qualifier::Path, "test"), || {
+        Some(query.with_filter(&format!("-{}", Qualifier::Path.with("test"))))
+    });
+    let history =
+        Switch::new("History", query.without(Qualifier::Type, "diff"), || in_history(query));
+    [case, regex, tests, history].into_iter().flatten().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_index::search::new_query;
+
+    use super::*;
+
+    #[test]
+    fn quoted_text_is_no_qualifier() {
+        let names =
+            |query: &str| Vec::from_iter(switches(&new_query(query)).iter().map(|one| one.name));
+        assert_eq!(names(r#""use case:no""#), ["Match case", "Regex", "No tests", "History"]);
+        assert_eq!(names("use case:no"), ["Regex", "No tests", "History"]);
+    }
 }

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use aeterna_access::action::ResourceKind;
 use aeterna_access::policy::{RepositoryAttributes, RequestAttributes, Resource, host_of};
-use aeterna_access::{Action, Caller};
+use aeterna_access::{Action, Actor};
 use aeterna_node_api::json;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::requests::RepositoryRequest;
-use aeterna_node_request::access::SignedIn;
+use aeterna_node_request::access::SignedInActor;
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
@@ -36,7 +36,7 @@ pub struct PageState {
 
 #[derive(Clone)]
 pub struct Visitor {
-    pub caller: Arc<Caller>,
+    pub caller: Arc<Actor>,
     pub state: Arc<ServerState>,
     pub manual: &'static [Page],
     api: InProcess,
@@ -60,10 +60,11 @@ pub async fn admit(
     next: Next,
 ) -> Response {
     let cookie = cookies::session(&state.config, request.headers());
-    let is_local = request.extensions().get::<SignedIn>().is_some();
-    let signed_in = match request.extensions().get::<SignedIn>() {
-        Some(SignedIn(caller)) => Ok(Arc::clone(caller)),
-        None => state.access.session(cookie, current().request).await,
+    let local = SignedInActor::find(request.extensions());
+    let is_local = local.is_some();
+    let signed_in = match local {
+        Some(caller) => Ok(caller),
+        None => state.access.authenticate_session(cookie, current().request).await,
     };
     let caller = match signed_in {
         Ok(caller) => caller,
