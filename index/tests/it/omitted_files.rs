@@ -6,7 +6,8 @@ use aeterna_index::{
 };
 
 use crate::support::{
-    Memory, Stored, all, file, index, info, items, open, paths, replace, search, settle, skips,
+    Memory, Stored, all, file, index, info, items, open, options, paths, replace, request, search,
+    settle, skips,
 };
 
 /// Creates one file for each reason to omit a content.

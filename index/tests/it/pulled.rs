@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use aeterna_index::ShardSet;
 use aeterna_index::search::{
-    Finding, Search, SearchEvent, SearchFailure, SearchRequest, new_query,
+    Finding, SearchEvent, SearchFailure, SearchRequest, SearchRun, new_query,
 };
 use tempfile::TempDir;
 use xxhash_rust::xxh3::xxh3_64;
