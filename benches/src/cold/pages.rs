@@ -145,7 +145,7 @@ impl Server<'_> {
     }
 }
 
-/// Returns the tables.
+/// Returns the results as Markdown tables.
 pub(super) fn measure(bench: &Bench<'_>) -> Result<String> {
     let (subjects, sets) = (subjects(bench)?, sets(bench)?);
     let section = children::section("bench: first pages after a start");

@@ -130,7 +130,7 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// Returns the table.
+/// Returns the results as a Markdown table.
 pub(super) fn measure(bench: &Bench<'_>) -> Result<String> {
     let section = children::section("bench: a cluster with the corpus");
     let cluster = Cluster::new(bench)?;

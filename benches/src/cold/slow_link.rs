@@ -81,7 +81,7 @@ impl Shared {
         let server = TcpStream::connect(server)?;
         client.set_nodelay(true)?;
         server.set_nodelay(true)?;
-        // Whatever a client sends after a response begins a new request.
+        // The next byte from a client after a response begins a new request.
         let is_answered = AtomicBool::new(true);
         std::thread::scope(|scope| {
             scope.spawn(|| {
