@@ -147,7 +147,7 @@ fn output_and_status_are_those_of_ripgrep_with_and_without_the_index() {
             assert_eq!(found.stderr.is_empty(), expected.stderr.is_empty(), "{line}: {found:?}");
         }
     }
-    assert!(user.uses_index(&git.path().join("src")));
+    user.wait_for_index(&git.path().join("src"));
     assert!(user.run(&git.path(), &["grep", "--type-list"]).stdout.contains("\nrust: *.rs\n"));
 }
 

@@ -80,7 +80,7 @@ fn a_folder_of_clones_with_a_submodule_and_loose_files_is_searched_whole() {
     }
     let expected = ["copy/new.txt", "loose.txt", "shop/new.txt", "shop/sub/lib.rs"];
     assert_eq!(user.search(&all, &["-l", "marker"]), expected);
-    assert!(user.uses_index(&all));
+    user.wait_for_index(&all);
     let ran = user.run(&all, &["grep", "--sort=path", "-l", "marker"]);
     assert_eq!(Vec::from_iter(ran.stdout.lines()), expected);
 }
