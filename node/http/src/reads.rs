@@ -97,6 +97,9 @@ pub async fn read<'a>(
         refusal: None,
         problem: None,
     };
+    if cluster.router().holders(read.shard).0.is_empty() {
+        cluster.refresh_map_with_gaps().await;
+    }
     let mut calls = FuturesUnordered::new();
     loop {
         if let Some(target) = read.next_holder() {

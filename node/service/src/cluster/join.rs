@@ -341,6 +341,8 @@ impl Cluster {
     }
 
     pub async fn leave(&self) {
+        // A node that hears of the departure then knows which shard map it needs.
+        self.membership.update(self.facts()).await;
         self.membership.leave().await;
         self.consensus.shutdown().await;
     }

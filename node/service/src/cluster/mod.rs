@@ -34,7 +34,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_cluster::consensus::Consensus;
 use aeterna_cluster::gossip::seal::ClusterKeys;
-use aeterna_cluster::gossip::{Facts, Membership, Peer};
+use aeterna_cluster::gossip::{Facts, Liveness, Membership, Peer};
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::peers::{ControlService, Guard, NodeClient, PeerTls, Peers};
 use aeterna_cluster::router::{Router, Target, Unavailable};
@@ -84,6 +84,8 @@ const SHARD_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const ID_TRIES: usize = 64;
 /// If the shard map was not checked for this long, the process was paused or is overloaded.
 const MAX_MAP_CHECK_AGE: Duration = Duration::from_secs(2);
+/// How long a request waits for a shard map that may have holders for its unavailable shards.
+const GAP_REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
 pub const REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
 /// gRPC metadata key under which a node that refuses a call sends the version of its shard map.
 const MAP_VERSION: &str = "aeterna-map-version";
@@ -256,13 +258,31 @@ impl Cluster {
         self.peers.node(node, address).map_err(|error| Status::unavailable(error.to_string()))
     }
 
-    /// Fetches the newest shard map if it was not checked for a while. After a pause of the process
-    /// the map may be old, and other nodes may own this node's former shards.
+    /// Fetches the newest shard map if it was not checked for a while, or if this one leaves shards
+    /// unavailable. After a pause of the process, other nodes may own this node's former shards.
     pub async fn refresh_stale_map(&self) {
         if self.router.time_since_map_check() > MAX_MAP_CHECK_AGE
             && let Err(error) = self.router.refresh(self.map().version() + 1, REFRESH_TIMEOUT).await
         {
             tracing::debug!(%error, "no newer shard map after a pause");
+        }
+        self.refresh_map_with_gaps().await;
+    }
+
+    /// Fetches a newer shard map if gossip reports one, and this one has shards without a running holder. The news
+    /// that a node has left may arrive before the map in which it handed over its shards.
+    pub async fn refresh_map_with_gaps(&self) {
+        let plan = self.router.plan_search();
+        if plan.unavailable.is_empty() {
+            return;
+        }
+        let peers = self.peers();
+        let reporting = peers.values().filter(|peer| peer.liveness != Liveness::Dead);
+        let newest = reporting.map(|peer| peer.facts.map_version).max().unwrap_or(0);
+        if newest > plan.map_version
+            && let Err(error) = self.router.refresh(newest, GAP_REFRESH_TIMEOUT).await
+        {
+            tracing::debug!(%error, "no newer shard map for the unavailable shards");
         }
     }
 
@@ -378,6 +398,9 @@ impl Cluster {
     /// Like [`Self::location_of`], but waits until `deadline` while this node opens the shard or hands it over.
     pub async fn wait_for_location(&self, id: RepositoryId, deadline: Instant) -> Location {
         let shard = ShardId(self.manager.index().number_of(id));
+        if self.router.owner(shard).is_err() {
+            self.refresh_map_with_gaps().await;
+        }
         loop {
             match self.location_of(id) {
                 Location::Nowhere(_)
