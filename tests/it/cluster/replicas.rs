@@ -15,6 +15,7 @@ const SETTINGS: [&str; 4] = [
 ];
 /// A copy says this if the catalog is slow, as it may be on a busy machine.
 const SLOW_CATALOG: &str = "copies that may be old";
+const LATE_HISTORY: &str = "still being read";
 
 /// Creates a repository with two commits and a tag at the first. Also returns the id of that commit.
 pub(super) fn shop() -> (Git, String) {
@@ -156,16 +157,27 @@ fn every_read_is_answered_while_the_owner_is_paused_dead_or_restarting() {
     for read in [
         (search("freshly_pushed"), "notes.txt"),
         (get(&format!("{SHOP}/file?path=notes.txt")), "freshly_pushed"),
-        (search("type:commit note"), "write a note"),
-        (search("seasonal_rebate repo:owner/shop rev:HEAD~1"), "src/cart.rs"),
     ] {
         assert_whole(&cluster, other, &read);
     }
+    // A job waits only a second for the history of its push. If that is late, the answer says so.
+    let of_history = [
+        (search("type:commit note"), "write a note"),
+        (search("seasonal_rebate repo:owner/shop rev:HEAD~1"), "src/cart.rs"),
+    ];
+    for read in &of_history {
+        let reply = read.0.send(cluster.nodes[other].http);
+        if !(reply.text().contains(LATE_HISTORY) && reply.json()["complete"] == false) {
+            assert_whole(&cluster, other, read);
+        }
+    }
     drop(paused);
+    wait_until_copied(&cluster, owner, &of_history);
     wait_until_copied(&cluster, owner, &reads);
 
     cluster.kill(owner);
     assert_all(&cluster);
+    of_history.iter().for_each(|read| assert_whole(&cluster, other, read));
     for via in [replica, other] {
         let refused = Request::new("POST", &format!("{SHOP}/sync")).send(cluster.nodes[via].http);
         refused.assert_problem(503, "shard-unavailable");
