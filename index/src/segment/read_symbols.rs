@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 
 use super::symbols::{
     BlobSymbols, StoredSymbol, SymbolFile, SymbolWriter, encode_symbols, folded_name,
+    grams_of_names,
 };
 use super::{TextId, View};
 use crate::IndexError;
@@ -144,18 +145,13 @@ impl SymbolReader<'_> {
 }
 
 fn of_blob(symbols: &[StoredSymbol], content: &[u8], gap: Option<OmitReason>) -> BlobSymbols {
-    BlobSymbols { encoded: encode_symbols(symbols), names: names(symbols, content), gap }
-}
-
-fn names(symbols: &[StoredSymbol], content: &[u8]) -> Vec<String> {
-    let mut names: Vec<String> = symbols
-        .iter()
-        .filter_map(|symbol| {
-            let start = symbol.start as usize;
-            folded_name(content.get(start..start + symbol.length as usize)?)
-        })
-        .collect();
+    let name = |symbol: &StoredSymbol| {
+        let start = symbol.start as usize;
+        content.get(start..start + symbol.length as usize)
+    };
+    let written: Vec<&[u8]> = symbols.iter().filter_map(name).collect();
+    let mut names: Vec<String> = written.iter().copied().filter_map(folded_name).collect();
     names.sort_unstable();
     names.dedup();
-    names
+    BlobSymbols { encoded: encode_symbols(symbols), names, grams: grams_of_names(written), gap }
 }

@@ -2,11 +2,13 @@
 //!
 //! For each blob, it has the positions of its definitions' names, compressed as distances. An index of the folded names
 //! finds a definition without looking at its uses. It is divided into parts, each of which is a bundle of files: a
-//! [table of names](names), and a [tantivy index](tantivy_index) of the same names for earlier versions.
+//! [table of names](names), a [table of their trigrams](name_grams), and a [tantivy index](tantivy_index) of the same
+//! names for earlier versions.
 //!
-//! The tables of names, the version of the extractor and the blobs with missing definitions were added later: files of
-//! earlier versions lack them, and earlier versions ignore them.
+//! Both tables, the version of the extractor and the blobs with missing definitions were added later: files of earlier
+//! versions lack them, and earlier versions ignore them.
 
+mod name_grams;
 mod names;
 mod tantivy_index;
 
@@ -16,6 +18,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use self::name_grams::GramLists;
+pub(crate) use self::name_grams::grams_of_names;
 use self::names::Named;
 use self::tantivy_index::{NameBatch, TantivyNames};
 use super::file::{SectionFile, SectionWriter};
@@ -23,9 +27,10 @@ use super::grams::{read_varint, write_varint};
 use super::tables::{Record, encode};
 use crate::IndexError;
 use crate::document::OmitReason;
+use crate::plan::GramExpr;
 use crate::rounds::{self, fetch};
 use crate::symbols::{Extractor, SymbolKind};
-use crate::trigram::fold_text;
+use crate::trigram::{Gram, fold_text};
 
 const STARTS: u32 = 1;
 const SYMBOLS: u32 = 2;
@@ -37,6 +42,8 @@ const GAPS: u32 = 6;
 const GAP_BYTES: usize = 5;
 /// Name of a part's [table of names](names) among its files.
 const NAME_TABLE: &str = "names";
+/// Name of a part's [table of trigrams](name_grams) among its files.
+const GRAM_TABLE: &str = "grams";
 /// Longer names are not indexed, since nobody types them. Text searches still find them.
 const MAX_NAME_BYTES: usize = 256;
 
@@ -55,6 +62,7 @@ pub(crate) struct StoredSymbol {
 pub(crate) struct SymbolWriter {
     writer: SectionWriter,
     part: NameBatch,
+    grams: GramLists,
     /// For each file of the name index: the first blob of its part, its name and its length.
     files: Vec<(u32, PathBuf, usize)>,
     starts: Vec<u32>,
@@ -70,6 +78,8 @@ pub(crate) struct BlobSymbols {
     pub(crate) encoded: Vec<u8>,
     /// Distinct folded names.
     pub(crate) names: Vec<String>,
+    /// Distinct grams of all names, also of those that are too long for `names`.
+    pub(crate) grams: Vec<Gram>,
     pub(crate) gap: Option<OmitReason>,
 }
 
@@ -84,6 +94,7 @@ impl SymbolWriter {
         Ok(Self {
             writer,
             part: NameBatch::new(0)?,
+            grams: GramLists::default(),
             files: Vec::new(),
             starts: vec![0],
             symbols: Vec::new(),
@@ -97,11 +108,11 @@ impl SymbolWriter {
             self.gaps.extend_from_slice(&(self.starts.len() as u32 - 1).to_le_bytes());
             self.gaps.push(reason as u8);
         }
-        if self.part.is_full() {
-            let next = NameBatch::new(self.starts.len() as u32 - 1)?;
-            std::mem::replace(&mut self.part, next).write(&mut self.writer, &mut self.files)?;
+        if self.part.is_full() || self.grams.is_full() {
+            self.end_part()?;
         }
         self.part.add(&blob.names)?;
+        self.grams.add(&blob.grams);
         self.symbols.extend_from_slice(&blob.encoded);
         let end = u32::try_from(self.symbols.len())
             .map_err(|_| failed("a segment has more than 4 GiB of symbols"))?;
@@ -109,8 +120,14 @@ impl SymbolWriter {
         Ok(())
     }
 
+    fn end_part(&mut self) -> Result<(), IndexError> {
+        let next = NameBatch::new(self.starts.len() as u32 - 1)?;
+        let grams = std::mem::take(&mut self.grams).into_table();
+        std::mem::replace(&mut self.part, next).write(grams, &mut self.writer, &mut self.files)
+    }
+
     pub(crate) fn finish(mut self) -> Result<(), IndexError> {
-        self.part.write(&mut self.writer, &mut self.files)?;
+        self.part.write(self.grams.into_table(), &mut self.writer, &mut self.files)?;
         let files = serde_json::to_vec(&self.files).map_err(failed)?;
         self.writer.section(STARTS, &encode(&self.starts))?;
         self.writer.section(SYMBOLS, &self.symbols)?;
@@ -189,6 +206,8 @@ pub(crate) struct SymbolFile {
     file: Arc<SectionFile>,
     /// The parts of the name index, with their first blobs.
     parts: Vec<(u32, Part)>,
+    /// The table of trigrams of each part; `None` if the file has none.
+    gram_tables: Option<Vec<Range<usize>>>,
     /// Version of the extractor that found the symbols; 0 if the file does not have it.
     version: u32,
     /// Blobs with missing definitions, in ascending order.
@@ -223,6 +242,8 @@ impl SymbolFile {
             bundles.entry(first).or_default().insert(name, at..at + length);
             at += length;
         }
+        let gram_tables =
+            bundles.values().map(|files| files.get(Path::new(GRAM_TABLE)).cloned()).collect();
         let part = |files: HashMap<PathBuf, Range<usize>>| match files.get(Path::new(NAME_TABLE)) {
             Some(table) => Part::Table(table.clone()),
             None => Part::Tantivy(TantivyNames::new(Arc::clone(&file), files)),
@@ -236,7 +257,7 @@ impl SymbolFile {
             Some((blob, OmitReason::from_u8(gap[4]).unwrap_or(OmitReason::NoDefinitions)))
         });
         let gaps = gaps.collect();
-        Ok(Self { file, parts, version, gaps })
+        Ok(Self { file, parts, gram_tables, version, gaps })
     }
 
     /// Whether an older extractor found the symbols, so that this one may find others.
@@ -305,6 +326,28 @@ impl SymbolFile {
     /// Returns the blobs that define a folded name.
     pub(crate) async fn defining(&self, name: &str) -> Result<Vec<u32>, IndexError> {
         Ok(self.look_up(name, false).await?.name)
+    }
+
+    /// Returns the blobs that may define a name whose grams satisfy `condition`; `None` if all may.
+    pub(crate) async fn may_define(
+        &self,
+        condition: &GramExpr,
+    ) -> Result<Option<Vec<u32>>, IndexError> {
+        let Some(tables) = self.gram_tables.as_ref().filter(|_| *condition != GramExpr::All) else {
+            return Ok(None);
+        };
+        let blobs = (self.file.range(STARTS).len() / u32::BYTES).saturating_sub(1) as u32;
+        let mut lookups = Vec::with_capacity(tables.len());
+        for (number, ((first, _), table)) in self.parts.iter().zip(tables).enumerate() {
+            let end = self.parts.get(number + 1).map_or(blobs, |(next, _)| blobs.min(*next));
+            let count = end.saturating_sub(*first);
+            lookups.push(name_grams::satisfying(&self.file, table.clone(), condition, count));
+        }
+        let mut all = Vec::new();
+        for ((first, _), found) in self.parts.iter().zip(rounds::all(lookups).await) {
+            all.extend(found?.iter().map(|blob| first + blob));
+        }
+        Ok(Some(all))
     }
 
     pub(crate) async fn defining_prefix(&self, prefix: &str) -> Result<Defining, IndexError> {

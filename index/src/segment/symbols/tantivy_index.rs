@@ -23,7 +23,7 @@ use tantivy::{
 };
 
 use super::names::{MAX_PREFIX_NAMES, Named, TableWriter};
-use super::{NAME_TABLE, failed};
+use super::{GRAM_TABLE, NAME_TABLE, failed};
 use crate::IndexError;
 use crate::rounds::fetch;
 use crate::segment::file::{SectionFile, SectionWriter};
@@ -68,9 +68,10 @@ impl NameBatch {
         self.names.add_document(document).map_err(failed)
     }
 
-    /// Appends the files of the index, and a table of its names.
+    /// Appends the files of the index, a table of its names, and the table of their `grams`.
     pub(super) fn write(
         self,
+        grams: Vec<u8>,
         writer: &mut SectionWriter,
         files: &mut Vec<(u32, PathBuf, usize)>,
     ) -> Result<(), IndexError> {
@@ -87,7 +88,8 @@ impl NameBatch {
                 append(name, bytes)?;
             }
         }
-        append(NAME_TABLE.into(), name_table(&index).map_err(failed)?)
+        append(NAME_TABLE.into(), name_table(&index).map_err(failed)?)?;
+        append(GRAM_TABLE.into(), grams)
     }
 }
 
