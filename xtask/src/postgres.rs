@@ -49,6 +49,14 @@ impl Postgres {
         Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST), None)
     }
 
+    /// Starts a cluster whose files are in memory, if there is room.
+    pub(crate) fn start_in_memory() -> Result<Self> {
+        let folder = Folder::in_memory(FOLDER_PREFIX)?;
+        let mut postgres = Self::new(folder, IpAddr::V4(Ipv4Addr::LOCALHOST), None, Vec::new())?;
+        postgres.initialise_and_start()?;
+        Ok(postgres)
+    }
+
     /// Starts a cluster that listens on `address`, and accepts clients from `network`, such as `10.77.0.0/24`.
     pub(crate) fn start_at(address: IpAddr, network: Option<&str>) -> Result<Self> {
         Self::start_as(address, network, Vec::new())
@@ -60,7 +68,7 @@ impl Postgres {
 
     /// Starts a streaming replica on loopback.
     pub(crate) fn start_replica(&self) -> Result<Self> {
-        let folder = Folder::new(REPLICA_PREFIX)?;
+        let folder = Folder::in_memory(REPLICA_PREFIX)?;
         let mut replica = Self::new(folder, IpAddr::V4(Ipv4Addr::LOCALHOST), None, Vec::new())?;
         let account = account()?;
         replica.give_to(account.as_ref(), &replica.folder)?;

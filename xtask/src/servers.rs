@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use nix::sys::signal::{Signal, kill};
+use nix::sys::statvfs::{FsFlags, statvfs};
 use nix::unistd::{Pid, User};
 
 use crate::children::Running;
@@ -18,6 +19,9 @@ const START_DEADLINE: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const STARTS_AGAIN: usize = 20;
 const START_AGAIN: Duration = Duration::from_millis(250);
+const MEMORY: &str = "/dev/shm";
+/// Free bytes that [`MEMORY`] must have for a run of the tests, which leaves a few gigabytes of databases.
+const ROOM_IN_MEMORY: u128 = 10 << 30;
 
 /// A server, running or not. Dropping it stops it.
 pub(crate) struct Server {
@@ -85,11 +89,35 @@ pub(crate) struct Folder(PathBuf);
 impl Folder {
     /// Creates an empty folder, named after the prefix and this process's id.
     pub(crate) fn new(prefix: &str) -> Result<Self> {
-        sweep(prefix);
-        let folder = std::env::temp_dir().join(format!("{prefix}{}", std::process::id()));
+        Self::below(&std::env::temp_dir(), prefix)
+    }
+
+    /// Like [`Self::new`], but in memory if there is room and `TMPDIR` is not set. On a disk, syncing and deleting
+    /// small files takes minutes of a run of the tests.
+    pub(crate) fn in_memory(prefix: &str) -> Result<Self> {
+        match std::env::var_os("TMPDIR").is_none() && memory_is_usable() {
+            true => Self::below(Path::new(MEMORY), prefix),
+            false => Self::new(prefix),
+        }
+    }
+
+    fn below(parent: &Path, prefix: &str) -> Result<Self> {
+        sweep(parent, prefix);
+        let folder = parent.join(format!("{prefix}{}", std::process::id()));
         fs::create_dir(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
         Ok(Self(folder))
     }
+}
+
+fn memory_is_usable() -> bool {
+    let Ok(system) = statvfs(MEMORY) else { return false };
+    // Tests run scripts that they have written.
+    #[cfg(target_os = "linux")]
+    let obstacles = FsFlags::ST_RDONLY | FsFlags::ST_NOEXEC;
+    #[cfg(not(target_os = "linux"))]
+    let obstacles = FsFlags::ST_RDONLY;
+    let free = u128::from(system.blocks_available()) * u128::from(system.fragment_size());
+    free >= ROOM_IN_MEMORY && !system.flags().intersects(obstacles)
 }
 
 impl std::ops::Deref for Folder {
@@ -143,8 +171,8 @@ pub(crate) fn start_http(command: &mut Command, ready: &str, log: &Path) -> Resu
 }
 
 /// Deletes temporary folders that killed runs have left behind. Their names consist of a prefix and a process id.
-fn sweep(folder_prefix: &str) {
-    let Ok(entries) = fs::read_dir(std::env::temp_dir()) else {
+fn sweep(parent: &Path, folder_prefix: &str) {
+    let Ok(entries) = fs::read_dir(parent) else {
         return;
     };
     for entry in entries.flatten() {

@@ -47,6 +47,8 @@ pub(super) struct Services {
     stopping: Arc<AtomicBool>,
     listening: Option<JoinHandle<()>>,
     _folder: Folder,
+    /// `TMPDIR` of the tests.
+    temporary: Folder,
 }
 
 impl Services {
@@ -62,6 +64,9 @@ impl Services {
         let folder = Folder::new("aeterna-test-services-")?;
         // Responses contain passwords.
         fs::set_permissions(&*folder, fs::Permissions::from_mode(0o700))?;
+        // The name is short, because tests make sockets below it. Some run programs as other users.
+        let temporary = Folder::in_memory("aeterna-")?;
+        fs::set_permissions(&*temporary, fs::Permissions::from_mode(0o1777))?;
         let socket = folder.join("socket");
         let listener = UnixListener::bind(&socket)
             .with_context(|| format!("cannot listen at {}", socket.display()))?;
@@ -70,13 +75,14 @@ impl Services {
         let shared = SharedServers::new(aeterna, &folder);
         let listening = Some(std::thread::spawn(move || listen(listener, &shared, &flag)));
         let aeterna = aeterna.map(Path::to_owned);
-        Ok(Self { socket, aeterna, path, stopping, listening, _folder: folder })
+        Ok(Self { socket, aeterna, path, stopping, listening, _folder: folder, temporary })
     }
 
     pub(super) fn set_variables(&self, command: &mut Command) {
         command
             .env(SOCKET, &self.socket)
             .env("PATH", &self.path)
+            .env("TMPDIR", &*self.temporary)
             .envs(self.aeterna.iter().map(|path| (BINARY, path)))
             // Tests must not depend on the user's environment.
             .env_remove("DATABASE_URL")

@@ -66,7 +66,7 @@ impl Provider {
     /// Returns the URL or path of a service, which may contain a password. Installs and starts it if necessary.
     pub(super) fn provide(&self, service: &str) -> Result<String> {
         Ok(match service {
-            services::POSTGRES => self.postgres.get(Postgres::start)?.url().to_owned(),
+            services::POSTGRES => self.postgres.get(Postgres::start_in_memory)?.url().to_owned(),
             services::PGBOUNCER => {
                 let primary = self.primary()?;
                 self.pgbouncer.get(move || PgBouncer::start(&primary))?.url().to_owned()
@@ -101,7 +101,7 @@ impl Provider {
         if std::env::var_os(services::POSTGRES).is_some() {
             bail!("it belongs to the server in {}; set both or neither", services::POSTGRES);
         }
-        self.postgres.get(Postgres::start)
+        self.postgres.get(Postgres::start_in_memory)
     }
 }
 
