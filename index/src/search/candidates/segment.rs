@@ -243,7 +243,7 @@ pub(crate) async fn candidates<'a>(
         let withheld = finder.left_by_filters(&query.expr, &filters, &withheld).count();
         omitted.extend((withheld > 0).then(|| (OmitReason::Missing, u64::from(withheld))));
     }
-    let left_out = finder.files_left_out((&allowed, &left), &filters, &paths, pace)?;
+    let left_out = finder.files_left_out(&allowed, &left, &filters, &paths, pace)?;
     let view = finder.view;
     let seen = if left.is_empty() { None } else { visible_units(snapshot, loaded, &view, visible) };
     view.check()?;
@@ -460,14 +460,18 @@ impl Finder<'_, '_> {
         Ok(self.query.of_files(&self.view, found))
     }
 
-    /// Returns the documents that may define an atom's name, if it has one and the names are indexed. A common name
-    /// occurs in a thousand times more documents than define it.
+    /// Returns the documents that may have a definition that the atom matches; `None` if all may. A common name occurs
+    /// in a thousand times more documents than define it.
     async fn defining(&self, atom: &Atom) -> Result<Option<Bits>, IndexError> {
-        let name =
-            atom.symbol.as_ref().and_then(|scope| folded_name(scope.name.as_ref()?.as_bytes()));
-        let (Some(name), Some(symbols)) = (name, &self.loaded.symbols) else { return Ok(None) };
+        let (Some(scope), Some(symbols)) = (&atom.symbol, &self.loaded.symbols) else {
+            return Ok(None);
+        };
+        let blobs = match scope.name.as_ref().and_then(|name| folded_name(name.as_bytes())) {
+            Some(name) => Some(symbols.defining(&name).await?),
+            None => symbols.may_define(&atom.plan.expr).await?,
+        };
+        let Some(mut blobs) = blobs else { return Ok(None) };
         // Documents with missing definitions remain, so that the answer can count them.
-        let mut blobs = symbols.defining(&name).await?;
         blobs.extend(symbols.gaps().iter().map(|(blob, _)| *blob));
         Ok(Some(self.view.documents_of_blobs(&blobs).await))
     }
