@@ -21,6 +21,11 @@ pub fn colours(language: &str, text: &[u8], stop: &AtomicUsize) -> Styles {
     tree::colours(language, text, stop).unwrap_or_else(|| lexical_colours(language, text))
 }
 
+/// Returns the colours of a whole file by the lexer, without the code in its strings.
+pub(crate) fn region_colours(language: &str, text: &[u8]) -> Styles {
+    lexer::colours(language, text, Extent::Regions)
+}
+
 pub(crate) fn lexical_colours(language: &str, text: &[u8]) -> Styles {
     lexer::colours(language, text, Extent::File)
 }

@@ -8,7 +8,7 @@ use crate::grammar::Grammar;
 
 /// The grammars in which a file is a list of declarations that parse independently.
 const OF_DECLARATIONS: [&str; 4] = ["C", "C++", "Rust", "Go"];
-const CONDITIONALS: [&[u8]; 3] = [b"if", b"el", b"endif"];
+pub(super) const CONDITIONALS: [&[u8]; 3] = [b"if", b"el", b"endif"];
 /// Words that continue a statement. An included file may have statements outside of functions.
 const CONTINUATIONS: [&[u8]; 3] = [b"else", b"while", b"catch"];
 

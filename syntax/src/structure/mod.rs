@@ -3,13 +3,20 @@
 //! Nothing here is stored. A search asks about one candidate file at a time, and passes a function that tells when to
 //! give up.
 
+mod contexts;
+mod damage;
 mod excerpt;
+mod literals;
+mod matcher;
 mod parse;
 mod regions;
 mod scanner;
 mod shape;
 mod shape_pattern;
+mod spelling;
+mod templates;
 mod tokens;
+mod variables;
 
 pub use regions::{Region, Regions};
 pub use shape::{Shape, ShapeError, ShapeMatch, ShapeMatches};

@@ -1,7 +1,8 @@
 //! Divides a file into code, comments and strings.
 //!
 //! The most common languages have a [scanner](super::scanner), which is many times faster than a parser. Other
-//! languages with a grammar are parsed, and the rest follow their colours.
+//! languages with a grammar are parsed, and the rest follow their colours. Code within a string, and a tag of a
+//! [template](super::templates), are code.
 
 use std::ops::Range;
 
@@ -9,6 +10,8 @@ pub use aeterna_query::Region;
 use tree_sitter::Node;
 
 use super::parse::{parse, walk};
+use super::scanner::is_word;
+use super::templates::{Template, ends_with_code_attribute};
 use super::{Unparsed, scanner};
 use crate::grammar::Grammar;
 use crate::grammars;
@@ -55,6 +58,18 @@ impl Regions {
         self.starts[..after].last().map_or(Region::Code, |(_, region)| *region)
     }
 
+    /// Returns the first offset in a range whose region is wanted.
+    pub fn first_in(
+        &self,
+        range: Range<usize>,
+        is_wanted: impl Fn(Region) -> bool,
+    ) -> Option<usize> {
+        let after = self.starts.partition_point(|(start, _)| *start <= range.start);
+        let within = self.starts[after..].iter().copied().take_while(|(at, _)| *at < range.end);
+        let mut all = [(range.start, self.at(range.start))].into_iter().chain(within);
+        all.find(|(_, region)| is_wanted(*region)).map(|(start, _)| start)
+    }
+
     /// Lists the regions of a text of this length.
     pub(super) fn spans(&self, length: usize) -> impl Iterator<Item = (Range<usize>, Region)> {
         let starts = [(0, Region::Code)].into_iter().chain(self.starts.iter().copied());
@@ -78,6 +93,29 @@ impl Regions {
         self.begin(range.end, Region::Code);
     }
 
+    /// Makes code of some ranges of a text of this length.
+    fn with_code(self, mut code: Vec<Range<usize>>, length: usize) -> Self {
+        if code.is_empty() {
+            return self;
+        }
+        code.sort_unstable_by_key(|range| range.start);
+        let (mut changed, mut code) = (Self::default(), code.into_iter().peekable());
+        for (Range { start: mut at, end }, region) in self.spans(length) {
+            while at < end {
+                while code.next_if(|range| range.end <= at).is_some() {}
+                let (region, until) = match code.peek() {
+                    Some(range) if range.start <= at => (Region::Code, range.end),
+                    Some(range) => (region, range.start),
+                    None => (region, end),
+                };
+                changed.begin(at, region);
+                at = until;
+            }
+        }
+        changed.begin(length, Region::Code);
+        changed
+    }
+
     fn of_colours(language: Language, text: &[u8]) -> Result<Self, Unparsed> {
         if !highlight::has_colours(language.name()) {
             return Err(Unparsed::UnknownLanguage);
@@ -85,18 +123,34 @@ impl Regions {
         if text.len() > highlight::MAX_COLOURED {
             return Err(Unparsed::TooComplex);
         }
+        let Some(template) = Template::of(language.name()) else {
+            return Ok(Self::of_lexer(language, text, false));
+        };
+        // The quotes within a tag do not end a string around it.
+        let (mut tags, mut around) = (template.tags(text)?, text.to_vec());
+        for tag in &tags {
+            around[tag.clone()].iter_mut().filter(|it| **it != b'\n').for_each(|it| *it = b'_');
+        }
+        let regions = Self::of_lexer(language, &around, template.has_attributes);
+        tags.retain(|tag| template.runs_in_comments || regions.at(tag.start) != Region::Comment);
+        Ok(regions.with_code(tags, text.len()))
+    }
+
+    fn of_lexer(language: Language, text: &[u8], has_attributes: bool) -> Self {
         let mut regions = Self::default();
-        for (range, style) in highlight::lexical_colours(language.name(), text) {
+        for (range, style) in highlight::region_colours(language.name(), text) {
             // A string that is a key, as in JSON, has the colour of functions.
             let is_quoted = matches!(text.get(range.start), Some(b'"' | b'\''));
             match style {
                 Style::Comment => regions.add(range, Region::Comment),
+                Style::String
+                    if has_attributes && ends_with_code_attribute(&text[..range.start]) => {}
                 Style::String => regions.add(range, Region::String),
                 Style::Function if is_quoted => regions.add(range, Region::String),
                 _ => {}
             }
         }
-        Ok(regions)
+        regions
     }
 
     fn of_tree(grammar: &Grammar, text: &[u8], stop: &dyn Fn() -> bool) -> Result<Self, Unparsed> {
@@ -109,15 +163,42 @@ impl Regions {
                 regions.begin(end, open.last().map_or(Region::Code, |(_, outer)| *outer));
             }
         };
+        // The grammars of Kotlin and Shell take some code for text.
+        let (mut code, mut heredocs, mut is_quoted) = (Vec::new(), Vec::new(), false);
         walk(tree.root_node(), |node, _| {
-            let Some(region) = region_of(node) else { return true };
-            close(&mut regions, &mut open, node.start_byte());
-            regions.begin(node.start_byte(), region);
-            open.push((node.end_byte(), region));
+            let (kind, range) = (node.kind(), node.byte_range());
+            close(&mut regions, &mut open, range.start);
+            let is_in_string = matches!(open.last(), Some((_, Region::String)));
+            let own = text.get(range.clone()).unwrap_or_default();
+            let mut region = region_of(node);
+            match (grammar.name(), kind) {
+                ("Kotlin", "string_content") if own == b"$" => {
+                    let length = text[range.end..].iter().take_while(|it| is_word(**it)).count();
+                    let is_name = length > 0 && !text[range.end].is_ascii_digit();
+                    code.extend(is_name.then_some(range.start..range.end + length));
+                }
+                ("Shell", "heredoc_start") => {
+                    is_quoted = own.iter().any(|it| b"'\"\\".contains(it))
+                }
+                ("Shell", "heredoc_body") if !is_quoted => heredocs.push(range.clone()),
+                // PHP has no node around an interpolated expression.
+                ("PHP", _) if is_in_string && node.is_named() && region.is_none() => {
+                    let is_text = matches!(kind, "string_content" | "escape_sequence");
+                    region = (!is_text).then_some(Region::Code);
+                }
+                _ => {}
+            }
+            let Some(region) = region else { return true };
+            regions.begin(range.start, region);
+            open.push((range.end, region));
             region != Region::Comment
         });
         close(&mut regions, &mut open, usize::MAX);
-        Ok(regions)
+        for body in heredocs {
+            let tags = Template::HEREDOC.tags(text.get(body.clone()).unwrap_or_default())?;
+            code.extend(tags.into_iter().map(|tag| body.start + tag.start..body.start + tag.end));
+        }
+        Ok(regions.with_code(code, text.len()))
     }
 }
 
@@ -130,6 +211,7 @@ fn region_of(node: Node<'_>) -> Option<Region> {
         | "template_substitution"
         | "template_type"
         | "command_substitution"
+        | "arithmetic_expansion"
         | "expansion"
         | "simple_expansion" => Region::Code,
         "heredoc_body"

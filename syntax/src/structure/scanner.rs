@@ -9,8 +9,24 @@ const MAX_DEPTH: usize = 32;
 /// Longest delimiter of a raw string in C++, and longest prefix that is looked at.
 const MAX_DELIMITER: usize = 16;
 /// In JavaScript, `/` starts a regular expression after these words, and divides after any other.
-const BEFORE_REGEX: [&[u8]; 10] =
-    [b"return", b"typeof", b"case", b"in", b"of", b"void", b"throw", b"else", b"yield", b"await"];
+const BEFORE_REGEX: [&[u8]; 14] = [
+    b"return",
+    b"typeof",
+    b"case",
+    b"in",
+    b"of",
+    b"void",
+    b"throw",
+    b"else",
+    b"yield",
+    b"await",
+    b"default",
+    b"delete",
+    b"do",
+    b"instanceof",
+];
+/// Longest condition, and longest run of `!`, that is looked at before a `/`.
+const MAX_LOOK_BACK: usize = 256;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Dialect {
@@ -167,16 +183,44 @@ impl<'t> Scanner<'t> {
         self.end_comment(end);
     }
 
+    /// Returns whether the JavaScript up to `end` ends with a value, so that a `/` at `slash` divides.
+    fn ends_with_value(&self, end: usize, slash: usize) -> bool {
+        let near = |end: usize| self.text[..end].iter().rev().take(MAX_LOOK_BACK);
+        // TypeScript's `!` after a value leaves it a value. Anywhere else, it negates what follows.
+        let end = end - near(end).take_while(|byte| **byte == b'!').count();
+        match self.text[..end] {
+            [] | [.., b'=', b'>'] | [.., b'.', b'.', b'.'] => false,
+            [.., b']' | b'"' | b'\'' | b'`' | b'$' | b'.' | b'>']
+            | [.., b'+', b'+']
+            | [.., b'-', b'-'] => true,
+            // A block is followed by a new line, and an object is not.
+            [.., b'}'] => !self.text[end..slash].contains(&b'\n'),
+            [.., b')'] => {
+                let mut depth = 0_usize;
+                let is_opening = |byte: &u8| {
+                    depth = depth + usize::from(*byte == b')') - usize::from(*byte == b'(');
+                    depth == 0
+                };
+                let Some(length) = near(end).position(is_opening) else { return true };
+                let before = self.text[..end - length - 1].trim_ascii_end().len();
+                !self.ends_with_keyword(before, &[b"if", b"while", b"for"])
+            }
+            [.., last] => is_word(last) && !self.ends_with_keyword(end, &BEFORE_REGEX),
+        }
+    }
+
+    /// A keyword of JavaScript is a name in `a.in` and `$of`.
+    fn ends_with_keyword(&self, end: usize, keywords: &[&[u8]]) -> bool {
+        let word = self.word_before(end);
+        keywords.contains(&word)
+            && !matches!(self.text[..end - word.len()], [.., b'.' | b'$' | b'#'])
+    }
+
     /// Consumes the literal of a regular expression, or the operator `/`.
     fn regex(&mut self) {
         let (start, before) = (self.at, self.end_of_code());
         self.at += 1;
-        let follows_value = match self.text[..before] {
-            [.., b')' | b']' | b'"' | b'\'' | b'`' | b'$'] | [.., b'+', b'+'] => true,
-            [.., last] => is_word(last) && !BEFORE_REGEX.contains(&self.word_before(before)),
-            [] => false,
-        };
-        if follows_value || start < self.no_regex_before {
+        if start < self.no_regex_before || self.ends_with_value(before, start) {
             return;
         }
         let (mut end, mut is_in_class) = (self.at, false);

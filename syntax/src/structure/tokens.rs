@@ -16,9 +16,9 @@ const COMMENTS: [&[u8]; 4] = [b"//", b"/*", b"#", b"<!--"];
 /// Number of bytes and keywords between two tokens after which a place counts as a possible match.
 const MAX_SKIPPED: usize = 256;
 
-/// The runs of tokens that every match of a pattern has.
 pub(super) struct Tokens {
-    runs: Vec<Run>,
+    /// For each reading of a pattern, the runs that all its matches have.
+    readings: Vec<Vec<Run>>,
     keywords: BTreeSet<&'static [u8]>,
 }
 
@@ -28,6 +28,13 @@ struct Run {
     tokens: Vec<Token>,
 }
 
+impl PartialEq for Run {
+    fn eq(&self, other: &Self) -> bool {
+        self.tokens == other.tokens
+    }
+}
+
+#[derive(PartialEq)]
 struct Token {
     text: Vec<u8>,
     is_whole_word: bool,
@@ -35,31 +42,38 @@ struct Token {
 
 impl Tokens {
     /// `code` is the text of the pattern.
-    pub(super) fn new(grammar: &'static Grammar, pattern: &PatternNode, code: &str) -> Self {
-        let mut lists = vec![Vec::new()];
-        if REGULAR.contains(&grammar.name()) {
-            collect(grammar, pattern, true, &mut lists);
+    pub(super) fn new(grammar: &'static Grammar, readings: &[&PatternNode], code: &str) -> Self {
+        let mut all = Self { readings: Vec::new(), keywords: BTreeSet::new() };
+        if !REGULAR.contains(&grammar.name()) {
+            all.readings.push(Vec::new());
+            return all;
         }
         let language = grammar.language();
         let kinds = (0..language.node_kind_count()).filter_map(|id| u16::try_from(id).ok());
         let unnamed = kinds.filter(|id| !language.node_kind_is_named(*id));
         let names = unnamed.filter_map(|id| language.node_kind_for_id(id));
-        let keywords = names.flat_map(|name| name.as_bytes().split(|byte| !is_word(*byte)));
-        let mut all = Self { runs: Vec::new(), keywords: keywords.collect() };
-        for tokens in lists {
-            let Some(first) = tokens.first() else { continue };
-            let run = Run { first: Finder::new(&first.text).into_owned(), tokens };
-            // The tree lacks some parts of the text, such as the prefix of a raw string.
-            if all.has(&run, code.as_bytes()) {
-                all.runs.push(run);
+        all.keywords.extend(names.flat_map(|name| name.as_bytes().split(|byte| !is_word(*byte))));
+        for reading in readings {
+            let (mut lists, mut runs) = (vec![Vec::new()], Vec::new());
+            collect(grammar, reading, true, &mut lists);
+            for tokens in lists {
+                let Some(first) = tokens.first() else { continue };
+                let run = Run { first: Finder::new(&first.text).into_owned(), tokens };
+                // The tree lacks some parts of the text, such as the prefix of a raw string.
+                if all.has(&run, code.as_bytes()) {
+                    runs.push(run);
+                }
+            }
+            runs.sort_by_key(|run| std::cmp::Reverse(run.tokens[0].text.len()));
+            if !all.readings.contains(&runs) {
+                all.readings.push(runs);
             }
         }
-        all.runs.sort_by_key(|run| std::cmp::Reverse(run.tokens[0].text.len()));
         all
     }
 
     pub(super) fn may_match(&self, text: &[u8]) -> bool {
-        self.runs.iter().all(|run| self.has(run, text))
+        self.readings.iter().any(|runs| runs.iter().all(|run| self.has(run, text)))
     }
 
     fn has(&self, run: &Run, text: &[u8]) -> bool {

@@ -9,6 +9,8 @@
 //! | `comment MARKER…` | comments to the end of the line |
 //! | `string QUOTE…`, `text QUOTE…` | strings with backslash escapes, within a line and across lines |
 //! | `inline STYLE OPEN CLOSE…`, `span STYLE OPEN CLOSE…` | delimited text without escapes, within a line and across lines |
+//! | `code QUOTE START…` | code within strings whose opening ends with the quote, or with any for `*`: up to the closing bracket, or a name, with its members after `$.`; the last rule that fits applies |
+//! | `verbatim TEXT…` | texts that start no code and end no string |
 //! | `line STYLE PREFIX…`, `indented STYLE PREFIX…` | whole lines, by a prefix in the first column or after blanks |
 //! | `sigil STYLE BYTES` | names that begin with one of the bytes |
 //! | `letters BYTES` | further bytes in names |
@@ -42,6 +44,8 @@ pub enum Flag {
     Commands,
     /// Fenced code blocks have the colours of their language.
     Fences,
+    /// `<<NAME` starts a string that ends with the name.
+    Heredocs,
     /// Keywords match in any case.
     IgnoresCase,
     /// Letters may stand directly before `'`, as in `r'…'`.
@@ -71,6 +75,15 @@ pub struct Span {
 }
 
 #[derive(Clone)]
+pub struct Interpolation {
+    pub quote: Vec<u8>,
+    pub open: Vec<u8>,
+    /// The brackets around the code; `None` if it is a name.
+    pub bracket: Option<(u8, u8)>,
+    pub has_members: bool,
+}
+
+#[derive(Clone)]
 pub struct LineRule {
     pub prefix: Vec<u8>,
     pub style: Style,
@@ -81,6 +94,8 @@ pub struct LineRule {
 pub struct Lexicon {
     /// Sorted by the length of the opening delimiter, longest first.
     pub spans: Vec<Span>,
+    pub interpolations: Vec<Interpolation>,
+    pub verbatim: Vec<Vec<u8>>,
     pub lines: Vec<LineRule>,
     pub sigils: Vec<(u8, Style)>,
     pub letters: Vec<u8>,
@@ -112,6 +127,11 @@ impl Lexicon {
                     self.spans.push(Span { crosses_lines: rule == "span", ..span });
                 }
             }
+            "code" => {
+                let quote = arguments.next()?;
+                self.interpolations.extend(arguments.map(|open| interpolation(quote, open)));
+            }
+            "verbatim" => self.verbatim.extend(arguments.map(bytes)),
             "line" | "indented" => {
                 let (style, may_be_indented) = (style(arguments.next()?)?, rule == "indented");
                 let rule = |prefix| LineRule { prefix: bytes(prefix), style, may_be_indented };
@@ -143,6 +163,16 @@ fn span(open: &str, close: &str, style: Style) -> Span {
     Span { open: bytes(open), close: bytes(close), style, crosses_lines: false, has_escapes: false }
 }
 
+fn interpolation(quote: &str, open: &str) -> Interpolation {
+    let brackets = [(b'(', b')'), (b'[', b']'), (b'{', b'}')];
+    Interpolation {
+        quote: bytes(quote),
+        open: bytes(open.trim_end_matches('.')),
+        bracket: brackets.into_iter().find(|(first, _)| open.as_bytes().last() == Some(first)),
+        has_members: open.ends_with('.'),
+    }
+}
+
 fn bytes(argument: &str) -> Vec<u8> {
     argument.replace('␣', " ").into_bytes()
 }
@@ -167,6 +197,7 @@ fn flag(name: &str) -> Option<Flag> {
         "characters" => Flag::Characters,
         "commands" => Flag::Commands,
         "fences" => Flag::Fences,
+        "heredocs" => Flag::Heredocs,
         "ignores-case" => Flag::IgnoresCase,
         "prefixes" => Flag::Prefixes,
         "prose" => Flag::Prose,

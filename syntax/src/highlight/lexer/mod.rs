@@ -2,7 +2,9 @@
 //!
 //! [`lexicon`] has the rules of each language. [`tokens`] applies the rules for spans and words, and [`lines`] the
 //! rules for the beginnings of lines. [`tags`] and [`yaml`] handle syntax that rules cannot describe.
+//! [`interpolation`] finds the code within strings.
 
+mod interpolation;
 mod lexicon;
 mod lines;
 mod scan;
@@ -27,12 +29,15 @@ pub enum Extent {
     File,
     /// Lines that may begin or end within a comment or string.
     Snippet,
+    /// A file in which the code within strings is told from their text.
+    Regions,
 }
 
 pub fn colours(language: &str, text: &[u8], extent: Extent) -> Styles {
     let mut styles = Styles::new();
     if let Some(lexicon) = LEXICONS.by_name.get(language).filter(|_| text.len() <= MAX_COLOURED) {
         let mut lexer = Lexer::new(lexicon, text, &mut styles);
+        lexer.finds_code = extent == Extent::Regions;
         if extent == Extent::Snippet {
             lexer.finish_comment();
         }
@@ -55,16 +60,29 @@ struct Lexer<'a> {
     at: usize,
     styles: &'a mut Styles,
     previous_word: Range<usize>,
-    /// For each span of the lexicon, the end of the last failed search for its closing delimiter. Repeating such a
-    /// search would take quadratic time.
+    /// For each span of the lexicon, and then for here-documents, the end of the last failed search for the closing
+    /// delimiter. Repeating such a search would take quadratic time.
     unclosed_until: Vec<usize>,
     depth: usize,
+    finds_code: bool,
+    /// Number of interpolations around the position.
+    nesting: usize,
 }
 
 impl<'a> Lexer<'a> {
     fn new(lexicon: &'a Lexicon, text: &'a [u8], styles: &'a mut Styles) -> Self {
-        let unclosed_until = vec![0; lexicon.spans.len()];
-        Self { lexicon, text, at: 0, styles, previous_word: 0..0, unclosed_until, depth: 0 }
+        let unclosed_until = vec![0; lexicon.spans.len() + 1];
+        Self {
+            lexicon,
+            text,
+            at: 0,
+            styles,
+            previous_word: 0..0,
+            unclosed_until,
+            depth: 0,
+            finds_code: false,
+            nesting: 0,
+        }
     }
 
     fn run(mut self) {
@@ -83,7 +101,8 @@ impl<'a> Lexer<'a> {
     fn embed(&mut self, language: &str, end: usize) {
         if let Some(lexicon) = LEXICONS.by_name.get(language).filter(|_| self.depth < MAX_DEPTH) {
             let inner = Lexer::new(lexicon, &self.text[..end], self.styles);
-            Lexer { at: self.at, depth: self.depth + 1, ..inner }.run();
+            Lexer { at: self.at, depth: self.depth + 1, finds_code: self.finds_code, ..inner }
+                .run();
         }
         self.at = end;
     }

@@ -66,9 +66,16 @@ impl Lexer<'_> {
 
     fn span(&mut self, first: u8) -> bool {
         let start = self.at;
+        if self.finds_code && first == b'<' && self.heredoc() {
+            return true;
+        }
         for (index, span) in self.lexicon.spans.iter().enumerate() {
             if span.open.first() != Some(&first) || !self.opens(span) {
                 continue;
+            }
+            if self.finds_code && span.style == Style::String && self.string_with_code(index, span)
+            {
+                return true;
             }
             let Some(end) = self.span_end(index, span) else { continue };
             let is_key = span.style == Style::String && self.is_before_key_mark(end);
@@ -82,6 +89,8 @@ impl Lexer<'_> {
         let before = self.before(self.at);
         self.has_at(self.at, &span.open)
             && match &span.open[..] {
+                // `#{` stands in a kind of string that the lexicon lacks.
+                b"#" if self.finds_code && self.is_at_interpolation() => false,
                 // `#` starts no comment in `$#` or `a#b`.
                 b"#" => before.is_ascii_whitespace(),
                 // `//` starts no comment in a URL.

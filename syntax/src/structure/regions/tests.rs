@@ -6,6 +6,46 @@ fn regions(language: &str, text: &[u8]) -> Result<Regions, Unparsed> {
     Regions::of(Language::from_name(language), text, text.len(), &|| false)
 }
 
+const DIVISIONS: [&str; 4] = [
+    "X! / X(X / 2); X()!! / X / 2; X[0]! / X / 2; X && !/S/.X(X); return !/S/",
+    "X-- / X / 2; X.in / X / 2; $of / X / 2; 1. / X / 2; X as X<X> / X / 2; ({X}) / X / 2",
+    "if (X(X)) /'S/.X(X); X.if(X) / X / 2; X = () => /S/; [.../S/.X(X)]",
+    "X = {X} / X / 2; {}\n/'S/.X(X); export default /S/",
+];
+
+const INTERPOLATIONS: [(&str, &str); 30] = [
+    ("PHP", "<?php \"S {$X->X('S')} S $X[0] S \\$S\"; '$S'; <<<a\nS $X->X S\na;\n<<<'a'\n$S\na;\n"),
+    ("Kotlin", "val X = \"S $X.S \\$S $1S ${X(\"S\")} S\" + \"\"\"S $X S\"\"\"\n"),
+    ("Shell", "X \"S $((X + 1)) S\"\nX <<a\n  $(X) S `X` \\$S\na\nX <<'a'\n$(S)\na\n"),
+    ("HCL", "X = \"S ${X(X, \"/*S\", X)} S $${S} %{ if X }S\" # C\nX = <<-a\n/* S ${X} S\na\nX"),
+    ("Terraform Template", "X \"S ${X(\"a\")} S\"\n# C ${X} C"),
+    ("Dart", "X('S $X.S ${X('S')} S \\$S', \"\"\"S\n${X} S\"\"\"); // C ${C}"),
+    ("Groovy", "X \"S $X.X ${X { X(\"S\") }} S\", '${S}' + X"),
+    ("Elixir", "X(\"S #{X(\"S\")} S\") # C\n~s(a #{X})\n\"\"\"\nS #{X}\n\"\"\""),
+    ("Crystal", "X \"S #{X} S\""),
+    ("CoffeeScript", "X \"S #{X} S\", '#{S}'"),
+    ("Julia", "X(\"S $X S $(X(\"S\")) S\")"),
+    ("Perl", "X \"S $X @{[ X() ]} S\", '$S';"),
+    ("PowerShell", "X \"S $X `$S $(X \"S\") S\" '$S'"),
+    ("Nix", "X \"S ${X} S\" ''S ${X \"S\"} ''${S} S'' X"),
+    ("F#", "X $\"S {X} {{S}}\" \"{S}\""),
+    ("Cython", "X(f'S {X} {{S}}', '{S}')"),
+    ("Haxe", "X('S $X S', \"$S\")"),
+    ("SCSS", "X { X: \"S #{X} S\" }"),
+    ("Makefile", "\tX \"S $(X $(X $(X)) X) S $$(S)\" X"),
+    ("YAML", "X: S {{ X(\"a\") }} S\nX: \"S ${{ X }} S\" # C {{ C }}"),
+    ("Jinja", "<a b=\"S {{ X(\"a\", X) }} S\">{# C {{ C }} #}<!-- C {% X %} C -->"),
+    ("HTML", "<a onclick=\"X()\" (b)=\"X\" c=\"S\"><script>X(`S ${X} S`)</script>"),
+    ("HTML+ERB", "<a b=\"S <%= X(\"a\") %> S\"><%# C %><script>X('S <%= X %>')</script>"),
+    ("Java Server Pages", "<a b=\"S ${X.X()} S\">"),
+    ("HTML+Razor", "<a b=\"S @X.X(\"a\", X) S\">@* C @C *@"),
+    ("Blade", "<a b=\"S {!! X !!} S @X(X) S\">"),
+    ("Vue", "<a :b=\"X\" @c=\"X()\" v-if=\"X\" d=\"S {{ X }}\"><!-- {{ C }} -->"),
+    ("Svelte", "{#await X}<a b=\"S {X} S\">{/await}X<script>{ X('S') } // C\n</script>"),
+    ("Markdown", "```kotlin\nX(\"S ${X} S\")\n```\n"),
+    ("Dockerfile", "run X \"S $X $(X) S\""),
+];
+
 /// In each sample, `C`, `S` and `X` stand in a comment, in a string and in code.
 #[test]
 fn each_letter_is_in_its_region() {
@@ -34,7 +74,11 @@ fn each_letter_is_in_its_region() {
         ("Scala", "val X = s\"S ${X} S\" // C"),
         ("Lua", "X = 'S' -- C\nX"),
         ("JSON", "{\"S\": \"S\"}"),
-    ] {
+    ]
+    .into_iter()
+    .chain(DIVISIONS.map(|text| ("TypeScript", text)))
+    .chain(INTERPOLATIONS)
+    {
         let found = regions(language, text.as_bytes()).unwrap();
         for (at, letter) in text.match_indices(['C', 'S', 'X']) {
             let expected = match letter {
@@ -74,10 +118,26 @@ fn the_scanner_agrees_with_the_grammar_on_the_sources_of_this_crate() {
     assert!(compared > 50);
 }
 
+#[test]
+fn tags_without_an_end_have_a_limit() {
+    assert_eq!(regions("Svelte", &b"{".repeat(1 << 20)).unwrap_err(), Unparsed::TooComplex);
+    let nested = "\"${".repeat(100_000) + "a";
+    assert!(regions("Dart", nested.as_bytes()).is_ok());
+}
+
 proptest! {
     #[test]
+    fn any_text_with_interpolations_has_ascending_regions(
+        text in "(\"|'|''|\\$|#|\\{|\\}|\\(|\\)|<<a\n|<|>|%|@|=|\\\\|\\.|\n| |a|é|`){0,40}",
+        sample in prop::sample::select(INTERPOLATIONS.to_vec()),
+    ) {
+        let found = regions(sample.0, text.as_bytes()).unwrap();
+        prop_assert!(found.starts.is_sorted_by(|a, b| a.0 < b.0));
+    }
+
+    #[test]
     fn any_text_is_scanned_and_its_start_does_not_depend_on_the_end(
-        text in "[\"'`/*#\\\\rRf${}():\n a1é]{0,60}",
+        text in "[\"'`/*#\\\\rRf${}()!.:\n a1é]{0,60}",
         language in prop::sample::select(&["C++", "Rust", "Go", "Java", "Python", "TypeScript"][..]),
         until in 0..60_usize,
     ) {

@@ -1,0 +1,266 @@
+//! Finds the matches of a pattern in the files of one grammar.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use ast_grep_core::matcher::{MatcherExt, PatternNode};
+use ast_grep_core::tree_sitter::StrDoc;
+use ast_grep_core::{AstGrep, Node};
+use memchr::memmem;
+use tree_sitter::Tree;
+
+use super::Unparsed;
+use super::damage::{self, Damage};
+use super::excerpt::Excerpt;
+use super::literals::{Parts, shared};
+use super::parse::{parse, walk};
+use super::scanner::is_word;
+use super::shape::{ShapeError, ShapeMatch, ShapeMatches};
+use super::shape_pattern::{Reading, Syntax, is_signature};
+use super::spelling::Spelling;
+use super::tokens::Tokens;
+use super::variables::PatternText;
+use crate::grammar::Grammar;
+
+/// The matcher compares the two values of a repeated variable by recursion, so such a pattern skips deeper trees.
+const MAX_COMPARED_DEPTH: usize = 400;
+/// Number of nodes between two calls of `stop`.
+const NODES_PER_CHECK: usize = 256;
+
+pub(super) struct Matcher {
+    pub(super) grammar: &'static Grammar,
+    text: PatternText,
+    pub(super) readings: Vec<Reading>,
+    pub(super) tokens: Tokens,
+    literals: Vec<String>,
+    pub(super) variables: BTreeSet<String>,
+    repeats_variable: bool,
+}
+
+impl Matcher {
+    pub(super) fn new(grammar: &'static Grammar, code: &str) -> Result<Self, ShapeError> {
+        let text = PatternText::new(grammar, code);
+        let readings = Syntax(grammar).readings(&text)?;
+        let trees = Vec::from_iter(readings.iter().map(|one| &one.pattern.node));
+        let (mut texts, mut variables, mut repeats_variable) = (Vec::new(), BTreeSet::new(), false);
+        for tree in &trees {
+            let parts = Parts::of(grammar, tree);
+            repeats_variable |= parts.variables.len() > BTreeSet::from_iter(&parts.variables).len();
+            variables.extend(parts.variables.into_iter().map(str::to_owned));
+            texts.push(parts.texts);
+        }
+        let (literals, tokens) = (shared(&texts), Tokens::new(grammar, &trees, code));
+        Ok(Self { grammar, text, readings, tokens, literals, variables, repeats_variable })
+    }
+
+    /// Returns texts that every match contains, the longest first.
+    pub(super) fn literals(&self) -> &[String] {
+        &self.literals
+    }
+
+    pub(super) fn describe(&self) -> String {
+        let mut kinds = Vec::new();
+        for reading in &self.readings {
+            let kind = match reading.kind {
+                Some((_, name)) => name,
+                None if reading.is_incomplete => "the start of a node",
+                None => "any node",
+            };
+            if !kinds.contains(&kind) {
+                kinds.push(kind);
+            }
+        }
+        kinds.extend(self.matches_spelling().then_some("other nodes with the same tokens"));
+        format!("{}: {}", self.grammar.name(), kinds.join(", "))
+    }
+
+    fn is_incomplete(&self) -> bool {
+        self.readings.iter().any(|one| one.is_incomplete)
+    }
+
+    /// Signs alone mean too many things: `$A * $B` is spelled like the parameter `char *name`.
+    fn matches_spelling(&self) -> bool {
+        let code = self.text.code.bytes().enumerate();
+        let mut words = code.filter(|(_, byte)| is_word(*byte)).map(|(at, _)| at);
+        let variables = &self.text.variables;
+        variables.is_empty()
+            || self.is_incomplete()
+            || words.any(|at| !variables.iter().any(|one| one.range.contains(&at)))
+    }
+
+    pub(super) fn find(
+        &self,
+        text: &[u8],
+        variables: &[&str],
+        stop: &dyn Fn() -> bool,
+    ) -> Result<ShapeMatches, Unparsed> {
+        if !self.tokens.may_match(text) {
+            return Ok(ShapeMatches::default());
+        }
+        // A directive of C can contain several declarations.
+        let is_whole = self.text.code.contains('#')
+            || self
+                .readings
+                .iter()
+                .any(|it| matches!(it.pattern.node, PatternNode::MetaVar { .. }));
+        let excerpt = match is_whole {
+            true => Excerpt::whole(text),
+            false => Excerpt::of(self.grammar, text, |part| self.tokens.may_match(part)),
+        };
+        let mut found = self.find_in(&excerpt.text, Vec::new(), variables, stop)?;
+        if found.has_gaps
+            && !is_whole
+            && !self.literals.is_empty()
+            && let Some(plain) = damage::without_conditionals(self.grammar.name(), &excerpt.text)
+        {
+            found = self.find_in(&plain, found.matches, variables, stop)?;
+        }
+        for ShapeMatch { range, variables } in &mut found.matches {
+            for range in variables.iter_mut().chain([range]) {
+                *range = excerpt.in_file(range.clone());
+            }
+        }
+        Ok(found)
+    }
+
+    /// `matches` are those in another parse of the text.
+    pub(super) fn find_in(
+        &self,
+        text: &[u8],
+        mut matches: Vec<ShapeMatch>,
+        variables: &[&str],
+        stop: &dyn Fn() -> bool,
+    ) -> Result<ShapeMatches, Unparsed> {
+        let src = with_same_offsets(text);
+        let tree = parse(self.grammar, src.as_bytes(), stop)?;
+        if self.repeats_variable && is_deeper(&tree, MAX_COMPARED_DEPTH) {
+            return Err(Unparsed::TooComplex);
+        }
+        let damages = damage::of(&tree);
+        let parsed = AstGrep::doc(StrDoc { src, lang: Syntax(self.grammar), tree });
+        let known = BTreeSet::from_iter(matches.iter().map(|one| one.range.start));
+        let new = self.search(parsed.root(), text, variables, stop)?;
+        matches.extend(new.into_iter().filter(|one| !known.contains(&one.range.start)));
+        matches.sort_by_key(|one| (one.range.start, Reverse(one.range.end)));
+        matches.dedup_by(|one, other| one.range == other.range);
+        let has_gaps = damages.iter().any(|damage| self.may_hide_match(text, damage, &matches));
+        Ok(ShapeMatches { matches, has_gaps })
+    }
+
+    /// Tests the nodes that contain the longest literal.
+    fn search(
+        &self,
+        root: Node<'_, StrDoc<Syntax>>,
+        text: &[u8],
+        variables: &[&str],
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Vec<ShapeMatch>, Unparsed> {
+        let longest = self.literals.first();
+        let places = longest.map(|one| Vec::from_iter(memmem::find_iter(text, one)));
+        let may_match = |range: Range<usize>| {
+            // Occurrences that overlap are listed once, so one may begin before the node.
+            let has = |places: &Vec<usize>| {
+                let length = longest.map_or(0, String::len);
+                let next = places.partition_point(|at| at + length <= range.start);
+                places.get(next).is_some_and(|at| *at < range.end)
+            };
+            !range.is_empty() && places.as_ref().is_none_or(has)
+        };
+        let mut spelling = self
+            .matches_spelling()
+            .then(|| Spelling::new(&self.text, self.is_incomplete(), text, stop));
+        // The variables of a call stand for arguments, not for parameters.
+        let is_call = !self.text.variables.is_empty() && self.readings.iter().any(Reading::is_call);
+        let (mut pending, mut matches, mut visited) = (vec![root], Vec::new(), 0_usize);
+        while let Some(node) = pending.pop() {
+            if visited.is_multiple_of(NODES_PER_CHECK) && stop() {
+                return Err(Unparsed::Stopped);
+            }
+            visited += 1;
+            let range = node.range();
+            if !node.is_leaf() {
+                pending.extend(node.children().filter(|child| may_match(child.range())));
+            }
+            // The root is not compared, as it would repeat the match of a file's only statement.
+            if let Some(variables) = self.match_readings(&node, variables) {
+                matches.push(ShapeMatch { range, variables });
+            } else if let Some(spelling) = &mut spelling
+                && visited > 1
+                && spelling.matches(node.get_inner_node())?
+                && !(is_call && is_signature(&node.kind()))
+                && self.has_literals(text.get(range.clone()).unwrap_or_default())
+            {
+                let values = variables.iter().map(|name| spelling.value(name).unwrap_or(0..0));
+                matches.push(ShapeMatch { range, variables: values.collect() });
+            }
+        }
+        matches.retain(|one| !one.range.is_empty());
+        Ok(matches)
+    }
+
+    /// Returns the values of `variables` in the first reading that matches a node.
+    fn match_readings(
+        &self,
+        node: &Node<'_, StrDoc<Syntax>>,
+        variables: &[&str],
+    ) -> Option<Vec<Range<usize>>> {
+        let (readings, kind) = (self.readings.iter(), node.kind_id());
+        let found = readings
+            .filter(|one| one.kind.is_none_or(|(other, _)| other == kind))
+            .find_map(|one| one.pattern.match_node(node.clone()))?;
+        let range_of = |name: &&str| {
+            let mut nodes = found.get_env().get_multiple_matches(name);
+            nodes.extend(found.get_env().get_match(name).cloned());
+            let ends = nodes.first().zip(nodes.last());
+            ends.map_or(0..0, |(first, last)| first.range().start..last.range().end)
+        };
+        Some(variables.iter().map(range_of).collect())
+    }
+
+    fn has_literals(&self, text: &[u8]) -> bool {
+        self.literals.iter().all(|one| memmem::find(text, one.as_bytes()).is_some())
+    }
+
+    /// Returns whether a syntax error has all literals, and the longest outside of every match. The code beside it must
+    /// also have the pattern's tokens.
+    fn may_hide_match(&self, text: &[u8], damage: &Damage, matches: &[ShapeMatch]) -> bool {
+        let part = |range: &Range<usize>| text.get(range.clone()).unwrap_or_default();
+        let is_suspect = |range: &Range<usize>| {
+            self.has_literals(part(range)) && self.is_unmatched(part(range), range.start, matches)
+        };
+        !damage.error.is_empty() && is_suspect(&damage.error)
+            || self.tokens.may_match(part(&damage.around)) && is_suspect(&damage.around)
+    }
+
+    /// Returns whether a part of a file has the longest literal outside of every match, or there is no literal.
+    fn is_unmatched(&self, part: &[u8], start: usize, matches: &[ShapeMatch]) -> bool {
+        let Some(longest) = self.literals.first() else { return true };
+        let (mut matches, mut matched_until) = (matches.iter().peekable(), 0);
+        memmem::find_iter(part, longest).any(|at| {
+            while let Some(found) = matches.next_if(|found| found.range.start <= start + at) {
+                matched_until = matched_until.max(found.range.end);
+            }
+            matched_until <= start + at
+        })
+    }
+}
+
+/// Replaces each byte that is not UTF-8 by a space.
+fn with_same_offsets(text: &[u8]) -> String {
+    let mut valid = String::with_capacity(text.len());
+    for chunk in text.utf8_chunks() {
+        valid.push_str(chunk.valid());
+        valid.extend(chunk.invalid().iter().map(|_| ' '));
+    }
+    valid
+}
+
+fn is_deeper(tree: &Tree, limit: usize) -> bool {
+    let mut is_deeper = false;
+    walk(tree.root_node(), |node, depth| {
+        is_deeper |= depth > limit;
+        !is_deeper && depth + node.descendant_count() > limit
+    });
+    is_deeper
+}
