@@ -87,6 +87,47 @@ print(json.dumps(found))";
 }
 
 #[test]
+fn no_reading_of_a_pattern_and_no_code_is_lost() {
+    let java = b"class A {\n  Vector a;\n  Vector f(Vector b) {\n    // connect() retries\n    \
+                 connect(host,\n port);\n  }\n}\n";
+    let git = Git::with_files(
+        "shop",
+        &[
+            ("a.go", b"package a\n\nfunc f() {\n\tuse(ioutil.Discard)\n\tw := ioutil.Discard\n}\n"),
+            ("A.java", java),
+            ("a.ts", b"import a from 'a';\nimport b from 'b';\nf(a! / b + round(b / 2));\n"),
+            (
+                "a.c",
+                b"int f(int b) {\nfail:\n#ifndef KEEP\n  release(b);\n#endif\n  return 1;\n}\n",
+            ),
+            ("a.php", b"<?php\necho \"Hello {$user->old()}\";\necho $user->old($_GET, $a);\n"),
+            ("a.py", b"import a\nclass A:\n    pass\n"),
+        ],
+    );
+    let server = Server::start();
+    server.add(&git.url());
+    for (query, count) in [
+        ("lang:go patterntype:ast ioutil.Discard", 2),
+        ("lang:java patterntype:ast Vector", 3),
+        ("lang:typescript patterntype:ast import $A from $B", 2),
+        ("lang:c patterntype:ast release($A)", 1),
+        ("lang:php patterntype:ast $_GET", 1),
+        (r"in:code /connect\([^;]*\);/", 1),
+        (r"in:comment /Vector b[^;]*retries|retries/", 1),
+        ("in:code round", 1),
+        ("in:code old", 2),
+    ] {
+        assert_eq!(ranges(&server, query).len(), count, "{query}");
+    }
+    let explained = server.cli(&["search", "--explain", "lang:go patterntype:ast ioutil.Discard"]);
+    let readings = "the pattern in Go: qualified_type, selector_expression";
+    assert!(explained.stdout.contains(readings), "{explained:?}");
+    let answer = server.search("lang:python patterntype:ast class $A", "").json();
+    assert_eq!(answer["results"][0]["matchCount"], 1, "{answer}");
+    assert_eq!(answer["alerts"][0]["code"], "incomplete-pattern", "{answer}");
+}
+
+#[test]
 fn a_comment_that_starts_far_before_a_match_is_known() {
     let lines = |count: usize| (0..count).map(|n| format!("int v{n};\n")).collect::<String>();
     let text = format!("/*\n{0}needle\n{0}*/ needle\n{1}", lines(10_000), lines(30_000));

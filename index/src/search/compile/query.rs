@@ -356,6 +356,15 @@ impl Compiled {
             position: Some((start + error.position.start, start + error.position.end)),
             rewrite: None,
         })?;
+        if shape.is_incomplete() {
+            self.alerts.push(Alert {
+                code: "incomplete-pattern".to_owned(),
+                message: "the pattern is not complete code, so it matches code that starts like it"
+                    .to_owned(),
+                rewrite: None,
+                position: Some((start, pattern.position.end)),
+            });
+        }
         // Only files with the pattern's literals are parsed.
         let mut all = Vec::new();
         for literal in shape.literals().iter().take(MAX_SHAPE_LITERALS) {
@@ -451,7 +460,9 @@ impl Compiled {
                 expr => format!("{text} in {scope}: {expr}{lines}"),
             }
         });
-        lines.collect::<Vec<_>>().join("\n")
+        let shapes = self.atoms.iter().filter_map(|atom| atom.refinement.as_ref()?.shape.as_ref());
+        let readings = shapes.flat_map(Shape::readings).map(|one| format!("the pattern in {one}"));
+        lines.chain(readings).collect::<Vec<_>>().join("\n")
     }
 }
 

@@ -37,6 +37,11 @@ impl<'a> Matches<'a> {
         Self { finds, step, longest, in_lines, text, is_ascii, pace, at: 0, last_end: None }
     }
 
+    /// Goes on from an offset within the last match.
+    pub(crate) fn resume_at(&mut self, offset: usize) {
+        (self.at, self.last_end) = (offset, None);
+    }
+
     fn find_from(&self, mut from: usize) -> Result<Option<(usize, usize)>, Stopped> {
         loop {
             let Some((step_end, text_end)) = self.step(from) else {

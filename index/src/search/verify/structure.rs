@@ -1,5 +1,6 @@
 //! Narrows the matches of an atom by the structure of the file, and finds the values that they capture.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -13,7 +14,7 @@ use super::matches::Matches;
 use super::scan::Scan;
 use super::verifier::{AtomMatches, Interrupted, Verified, Verifier};
 use crate::search::candidates::segment::SegmentCandidates;
-use crate::search::compile::query::{Atom, Compiled, CompiledFilter, compile};
+use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr, compile};
 use crate::search::gaps::gap::{Gap, GapItem, GapReason};
 use crate::search::results::finding::Finding;
 use crate::search::results::response::{FacetValue, SearchFailure};
@@ -47,7 +48,7 @@ impl Refinement {
 }
 
 impl Compiled {
-    /// Attaches each group or variable to the first pattern that has it.
+    /// Attaches each group or variable to the first pattern that has it in each alternative.
     pub(crate) fn select_values(&mut self, terms: &[ValueTerm]) -> Result<(), SearchFailure> {
         for ValueTerm { of, equal, position, .. } in terms {
             let refused = |message: String| SearchFailure::Query {
@@ -67,11 +68,7 @@ impl Compiled {
                 // Owners and revisions belong to the file, not to a pattern.
                 _ => continue,
             };
-            let mut atoms = self.atoms.iter_mut().filter(|atom| atom.positive && atom.in_content);
-            let is_attached = atoms.try_fold(false, |is_done, atom| {
-                Ok::<_, SearchFailure>(is_done || attach(atom, of, equal.as_ref())?)
-            })?;
-            if !is_attached {
+            if !attach_below(&self.expr, &mut self.atoms, of, equal.as_ref())? {
                 return Err(refused(format!("the query has no {what}")));
             }
         }
@@ -98,6 +95,30 @@ fn captures_of_atom(atom: &Atom) -> Vec<String> {
             let groups = syntax(&atom.pattern).map(|it| it.properties().explicit_captures_len());
             (1..=groups.unwrap_or(0)).map(|number| number.to_string()).collect()
         }
+    }
+}
+
+/// Returns whether some pattern of the expression has the value.
+fn attach_below(
+    expr: &Expr,
+    atoms: &mut [Atom],
+    of: &ValueOf,
+    equal: Option<&String>,
+) -> Result<bool, SearchFailure> {
+    let mut below = |child: &Expr| attach_below(child, atoms, of, equal);
+    match expr {
+        Expr::And(children) => {
+            children.iter().try_fold(false, |is_done, child| Ok(is_done || below(child)?))
+        }
+        Expr::Or(children) => {
+            children.iter().try_fold(false, |is_done, child| Ok(below(child)? || is_done))
+        }
+        Expr::Not(child) => below(child),
+        Expr::Atom(number) => {
+            let atom = &mut atoms[*number];
+            Ok(atom.positive && atom.in_content && attach(atom, of, equal)?)
+        }
+        Expr::All | Expr::Nothing | Expr::Filter(_) => Ok(false),
     }
 }
 
@@ -201,15 +222,16 @@ impl Verifier<'_> {
             let matches = matches.take_while(|(start, _)| *start < end);
             all.extend(matches.map(|(start, end)| (start..end, Vec::new())));
         }
+        if let (Some(wanted), Some((last, _))) = (refinement.regions, all.last())
+            && all.len() < MAX_MATCHES
+        {
+            match Regions::of(language, text, last.end, &stop) {
+                Ok(regions) => self.keep_in_regions(atom, (&regions, wanted), end, &mut all)?,
+                Err(why) => return unparsed(why),
+            }
+        }
         if all.len() >= MAX_MATCHES {
             return unparsed(Unparsed::TooComplex);
-        }
-        if let (Some(wanted), Some((last, _))) = (refinement.regions, all.last()) {
-            let regions = match Regions::of(language, text, last.start, &stop) {
-                Ok(regions) => regions,
-                Err(why) => return unparsed(why),
-            };
-            all.retain(|(range, _)| wanted.contains(regions.at(range.start)));
         }
         let mut groups = refinement.groups.as_ref().map(|regex| (regex, regex.create_captures()));
         for (range, values) in &mut all {
@@ -235,6 +257,37 @@ impl Verifier<'_> {
             })
         });
         if self.pace.has_run_out() { Err(Interrupted::Budget) } else { Ok(all) }
+    }
+
+    /// Keeps the matches in `whole` that start in a wanted region, and adds those that the others overlap. No match starts
+    /// from `end` on.
+    fn keep_in_regions(
+        &self,
+        atom: &Atom,
+        (regions, wanted): (&Regions, RegionSet),
+        end: usize,
+        all: &mut Vec<Captured>,
+    ) -> Result<(), Interrupted> {
+        let first_wanted = |range| regions.first_in(range, |region| wanted.contains(region));
+        let reaches_into_wanted = |(range, _): &Captured| {
+            first_wanted(range.clone()).is_some_and(|first| first > range.start)
+        };
+        if !all.iter().any(reaches_into_wanted) {
+            all.retain(|(range, _)| wanted.contains(regions.at(range.start)));
+            return Ok(());
+        }
+        all.clear();
+        let mut matches = Matches::new(atom, self.whole.as_slice(), &self.pace);
+        while let Some((start, stop)) = matches.next().filter(|(start, _)| *start < end) {
+            self.pace.take(stop - start)?;
+            match first_wanted(start..stop) {
+                _ if all.len() == MAX_MATCHES => break,
+                Some(first) if first == start => all.push((start..stop, Vec::new())),
+                Some(first) => matches.resume_at(first),
+                None => {}
+            }
+        }
+        Ok(())
     }
 
     /// Loads a content into `whole`, and returns the offset from which the atom has no matches. If `may_stop`, the
@@ -264,12 +317,25 @@ impl Verifier<'_> {
         segment: u32,
         document: u32,
     ) -> Result<BTreeMap<String, u64>, Interrupted> {
-        let mut counts = BTreeMap::new();
+        let mut all = Vec::new();
         for (number, atom) in self.query.atoms.iter().enumerate() {
             let mut values = atom.refinement.iter().flat_map(|refinement| &refinement.values);
             let Some(counted) = values.position(|(_, equal)| equal.is_none()) else { continue };
-            for (_, values) in self.captured(number, segment, document)? {
-                *counts.entry(value_of(&self.whole[values[counted].clone()])).or_default() += 1;
+            for (range, values) in self.captured(number, segment, document)? {
+                let value = value_of(&self.whole[values[counted].clone()]);
+                all.push((range.start, Reverse(range.end), number, value));
+            }
+        }
+        // As in a search, a match that overlaps one of another pattern counts once.
+        all.sort_unstable();
+        let (mut counts, mut last) = (BTreeMap::new(), None);
+        for (start, Reverse(end), number, value) in all {
+            let overlaps = |(from, to, other): (usize, usize, usize)| {
+                other != number && (start < to || (start, end) == (from, to))
+            };
+            if !last.is_some_and(overlaps) {
+                last = Some((start, end, number));
+                *counts.entry(value).or_default() += 1;
             }
         }
         Ok(counts)
