@@ -23,7 +23,7 @@ const POLICY: &str = "forbid (principal, action, resource is CodeSearch::Reposit
     when { resource.owner == \"secret\" } unless { principal.name == \"ina\" };";
 
 /// Only the hidden repository contains `qzxvv`, and `/qzx.*wvk/` needs some of its trigrams.
-const QUERIES: [&str; 14] = [
+const QUERIES: [&str; 16] = [
     "needle",
     "bulk",
     "needle count:all",
@@ -38,6 +38,8 @@ const QUERIES: [&str; 14] = [
     "set:mixed needle",
     "rev:falcon needle",
     "lang:go needle",
+    "/srv/plans/b.go:1",
+    "qzxvvPlan",
 ];
 const PARAMETERS: [&str; 5] =
     ["", "&explain=true", "&facets=true", "&requireComplete=true", "&pageSize=1"];
@@ -79,7 +81,7 @@ impl World {
         });
         let secret = Git::with_files(
             "plans",
-            &[("plans.txt", b"needle qzxvv bulk\n"), ("b.go", b"func needle() {} // qzxvv\n")],
+            &[("plans.txt", b"needle qzxvv_plan bulk\n"), ("b.go", b"func needle() {} // qzxvv\n")],
         );
         secret.git(&["branch", "falcon"]);
         let connected = Default::default();

@@ -1,4 +1,9 @@
-//! Finds the repository that a mistyped name probably means.
+//! Finds the repository that a mistyped name probably means, and has the codes of alerts that offer another query.
+
+/// Alert code: the indexed code has the name in another spelling, which `rewrite` searches for.
+pub const OTHER_SPELLING: &str = "other-spelling";
+/// Alert code: the word is the id of a commit, which `rewrite` finds.
+pub const COMMIT_ID: &str = "commit-id";
 
 /// Minimum similarity of a suggested name (Jaro-Winkler, 0 to 1).
 const MIN_SIMILARITY: f64 = 0.8;

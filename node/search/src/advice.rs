@@ -1,5 +1,8 @@
 //! Advice for searches without results: the results of the query as other search tools would interpret it, and alerts
-//! about qualifiers that match nothing.
+//! about qualifiers that match nothing. [`offers`] adds commits and other spellings.
+
+mod offers;
+mod owners;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -8,8 +11,10 @@ use aeterna_access::Actor;
 use aeterna_index::search::{GapReason, SearchOutcome};
 use aeterna_node_api::search::{Corrected, SearchAnswer, SearchNotice, SearchResult, Span};
 use aeterna_node_api::similar::{nearest, nearest_repository};
+use aeterna_query::past::is_commit_id;
 use aeterna_query::{About, Condition, ConditionOn, Interpretations, Qualifier, Query};
 
+use self::offers::Word;
 use super::answer::Collected;
 use crate::execute::uncounted_page;
 use crate::parsed::ParsedRequest;
@@ -29,15 +34,26 @@ pub fn advise(
 ) {
     let stats = &answer.stats;
     let is_empty = stats.document_count.value == 0 && stats.match_count.value == 0;
-    if !is_empty || request.cursor.is_some() || request.query().about() == About::Any {
+    if request.cursor.is_some() || request.query().about() == About::Any {
         return;
     }
     let spent = Duration::from_secs_f64(stats.duration_ms.max(0.0) / 1e3);
     let left = request.limits.deadline.saturating_sub(spent).min(TIME_LIMIT);
     let advisor = Advisor { state, caller, request, until: Instant::now() + left };
-    advisor.correct(answer);
-    if answer.corrected.is_none() {
+    let has_id = || request.query.split(|c: char| !c.is_ascii_hexdigit()).any(is_commit_id);
+    let word = (is_empty || has_id()).then(|| Word::of(&request.query())).flatten();
+    if let Some(word) = &word {
+        advisor.offer_commit(word, is_empty, answer);
+    }
+    if is_empty && answer.corrected.is_none() {
+        advisor.correct(answer);
+    }
+    if is_empty && answer.corrected.is_none() {
         advisor.explain(answer);
+        answer.alerts.extend(advisor.unknown_owners());
+        if let Some(word) = &word {
+            advisor.offer_spellings(word, answer);
+        }
     }
 }
 
@@ -108,7 +124,7 @@ impl Advisor<'_> {
     /// Adds an alert for each qualifier that matches nothing on its own.
     fn explain(&self, answer: &mut SearchAnswer) {
         let typed = self.request.query();
-        for condition in typed.conditions().into_iter().take(MAX_CONDITIONS) {
+        for condition in typed.conditions_and_predicates().into_iter().take(MAX_CONDITIONS) {
             let alone = typed.for_text(&typed.text()[condition.position.clone()]);
             let query = match condition.on {
                 ConditionOn::Repository | ConditionOn::Organisation => {
@@ -134,6 +150,9 @@ impl Advisor<'_> {
         let value = condition.value.as_str();
         let name = name_in(condition);
         let (message, instead) = match condition.on {
+            ConditionOn::Repository if self.request.query().is_predicate(condition) => {
+                (format!("no repository has a file that satisfies `{value}`"), None)
+            }
             ConditionOn::Repository => {
                 let names = self.repositories(|one| vec![one.repository]);
                 let near = nearest_repository(name, &names);
@@ -141,7 +160,10 @@ impl Advisor<'_> {
                     || "`type:repo` lists all repositories".to_owned(),
                     |near| format!("did you mean `{near}`?"),
                 );
-                (format!("no repository `{name}`; {hint}"), near.map(|near| format!("repo:{near}")))
+                (
+                    format!("no repository `{name}`; {hint}"),
+                    near.map(|near| Qualifier::Repository.with(near)),
+                )
             }
             ConditionOn::Organisation => {
                 let owner = |one: SearchResult| {
@@ -150,14 +172,14 @@ impl Advisor<'_> {
                 let near = nearest(name, &self.repositories(owner)).map(str::to_owned);
                 let hint = near.as_ref().map(|near| format!("; did you mean `{near}`?"));
                 let message = format!("no organisation `{name}`{}", hint.unwrap_or_default());
-                (message, near.map(|near| format!("org:{near}")))
+                (message, near.map(|near| Qualifier::Organisation.with(&near)))
             }
             // A revision that is not indexed is already reported as skipped.
             ConditionOn::Revision => {
                 let names = self.repositories(|one| one.branches);
                 let near = nearest(value, &names)?;
                 let message = format!("no branch or tag `{value}`; did you mean `{near}`?");
-                (message, Some(format!("rev:{near}")))
+                (message, Some(Qualifier::Revision.with(near)))
             }
             ConditionOn::Language => (format!("no file is in the language `{value}`"), None),
             ConditionOn::Path => (format!("no path matches `{value}`"), None),

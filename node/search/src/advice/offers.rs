@@ -1,0 +1,340 @@
+//! Offers what a single word probably stands for: a commit, or a name that the code spells differently.
+
+use std::cmp::Reverse;
+use std::collections::HashSet;
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+use aeterna_node_api::search::{Chunk, Corrected, SearchAnswer, SearchNotice, SearchResult, Span};
+use aeterna_node_api::similar::{COMMIT_ID, OTHER_SPELLING};
+use aeterna_query::past::is_commit_id;
+use aeterna_query::{About, PatternType, Qualifier, Query, TokenKind};
+
+use super::Advisor;
+
+/// Shorter names are one typo away from too many others.
+const MIN_LETTERS: usize = 5;
+const MAX_LETTERS: usize = 64;
+/// Names of this many letters may have two typos next to each other.
+const LONG_NAME: usize = 8;
+/// Number of files that are searched for spellings, and of matches in each.
+const FILES: usize = 30;
+const MATCHES: usize = 20;
+const MAX_OFFERS: usize = 3;
+/// Limits of the search for spellings. On a large index, the definitions of the best files are compared first.
+const TIME_LIMIT: Duration = Duration::from_secs(1);
+const MAX_BYTES: u64 = 64 << 20;
+
+/// The only word of a search for code, apart from filters.
+pub(super) struct Word {
+    text: String,
+    position: Range<usize>,
+    /// Start of its term, which may begin with `sym:`.
+    start: usize,
+    is_symbol: bool,
+}
+
+impl Word {
+    pub(super) fn of(query: &Query) -> Option<Self> {
+        let mode = query.mode();
+        let is_plain = mode.about == About::Code
+            && mode.history.is_none()
+            && mode.pattern_type == PatternType::Literal;
+        let mut word = None;
+        for token in query.tokens().into_iter().filter(|_| is_plain) {
+            let is_symbol = token.qualifier == Some(Qualifier::Symbol);
+            match (token.kind, token.qualifier) {
+                (_, Some(Qualifier::Content | Qualifier::PatternType | Qualifier::In)) => {
+                    return None;
+                }
+                (TokenKind::Quoted | TokenKind::Regex, _) => return None,
+                (kind, _) if kind == TokenKind::Word || is_symbol => {
+                    if word.is_some() || token.is_negated || !token.text.ends_with(&token.value) {
+                        return None;
+                    }
+                    let position = token.position.end - token.value.len()..token.position.end;
+                    word = Some(Self {
+                        text: token.value,
+                        position,
+                        start: token.position.start,
+                        is_symbol,
+                    });
+                }
+                _ => {}
+            }
+        }
+        word
+    }
+
+    fn replaced(&self, query: &str, instead: &str) -> String {
+        [&query[..self.position.start], instead, &query[self.position.end..]].concat()
+    }
+
+    fn offer(&self, code: &str, message: String, rewrite: String) -> SearchNotice {
+        let position = Some(Span::from((self.position.start, self.position.end)));
+        SearchNotice { code: code.to_owned(), message, rewrite: Some(rewrite), position }
+    }
+}
+
+/// Finds the id in `3f5d5b6`, `acme/api@3f5d5b6`, a forge's link to a commit, `v1.2-4-g3f5d5b6` and a version of Go.
+fn commit_id(word: &str) -> Option<&str> {
+    let word = word.split(['?', '#']).next()?.trim_end_matches(['/', '.', ',']);
+    let is_version = word.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit());
+    let id = match word.rsplit_once(['/', '@', '-']) {
+        None => word,
+        Some((before, id)) if before.ends_with("/commit") || before.ends_with("/commits") => id,
+        Some((before, id)) if word[before.len()..].starts_with('@') => id,
+        Some((_, id)) if is_version && word.contains('.') => id.trim_start_matches('g'),
+        Some(_) => return None,
+    };
+    is_commit_id(id).then_some(id)
+}
+
+impl Advisor<'_> {
+    /// Adds the commit that a word names: as the results of an empty answer, and else as an alert.
+    pub(super) fn offer_commit(&self, word: &Word, is_empty: bool, answer: &mut SearchAnswer) {
+        let Some(id) = commit_id(&word.text).filter(|_| !word.is_symbol) else { return };
+        let typed = self.request.query();
+        if typed.has(Qualifier::Type) || typed.has(Qualifier::Select) {
+            return;
+        }
+        let query = typed.for_text(&word.replaced(typed.text(), id)).with_type("commit");
+        let request = self.request.with_query(query.clone());
+        let found = self.search(request, self.request.page_size, self.request.chunks);
+        let Some((mut results, response)) = found else { return };
+        // The query also finds the newer commits whose messages mention the id.
+        let id = id.to_ascii_lowercase();
+        results.sort_by_key(|result| !result.commit.starts_with(&id));
+        let Some(commit) = results.first().filter(|it| it.commit.starts_with(&id)) else { return };
+        let query = query.text().to_owned();
+        // A pipe's reader expects lines of files.
+        if is_empty && !self.request.takes_lines {
+            let SearchAnswer { stats, next_cursor, .. } =
+                SearchAnswer::from_outcome(response, answer.stats.shards.total);
+            answer.corrected = Some(Box::new(Corrected { query, results, stats, next_cursor }));
+        } else {
+            let message = format!("`{id}` is the id of a commit in `{}`", commit.repository);
+            answer.alerts.push(word.offer(COMMIT_ID, message, query));
+        }
+    }
+
+    /// Adds an alert for each of the nearest names: those with the same words, or else definitions with a typo less.
+    pub(super) fn offer_spellings(&self, word: &Word, answer: &mut SearchAnswer) {
+        let Some(name) = Name::new(&word.text) else { return };
+        let typed = self.request.query();
+        // An empty answer must stay cheap for programs.
+        let is_for_programs = self.request.takes_lines || typed.has(Qualifier::Case);
+        if is_for_programs || typed.has(Qualifier::Type) && !word.is_symbol {
+            return;
+        }
+        let advisor = Advisor { until: self.until.min(Instant::now() + TIME_LIMIT), ..*self };
+        let whole = name.pattern(0..name.letters.len());
+        let same_words = match word.is_symbol {
+            true => format!("sym:/^_*{whole}$/"),
+            false => format!(r"content:/\b_*{whole}\b/"),
+        };
+        let same_words = name.has_several_words().then_some(same_words);
+        for terms in same_words.into_iter().chain([name.typos()]) {
+            let (before, after) = (&typed.text()[..word.start], &typed.text()[word.position.end..]);
+            let mut request = self.request.with_text(&format!("{before}{terms}{after}"));
+            request.context_lines = 0;
+            (request.limits.ranges_per_document, request.limits.bytes) = (MATCHES, MAX_BYTES);
+            let Some((results, _)) = advisor.search(request, FILES, true) else { return };
+            let names = name.nearest(results.iter().flat_map(matched_names), &word.text);
+            for near in &names {
+                let rewrite = word.replaced(typed.text(), near);
+                answer.alerts.push(word.offer(
+                    OTHER_SPELLING,
+                    format!("did you mean `{near}`?"),
+                    rewrite,
+                ));
+            }
+            if !names.is_empty() {
+                return;
+            }
+        }
+    }
+}
+
+fn matched_names(result: &SearchResult) -> Vec<String> {
+    let of_chunk = |chunk: &Chunk| {
+        let texts = chunk.ranges.iter().filter_map(|range| {
+            let line = range.start.line.checked_sub(chunk.start.line)?;
+            let first = if line == 0 { chunk.start.column } else { 1 };
+            let text = chunk.content.split('\n').nth(line as usize)?.chars();
+            let text = text.skip(range.start.column.checked_sub(first)? as usize);
+            Some(text.take(range.end.column.checked_sub(range.start.column)? as usize).collect())
+        });
+        texts.collect::<Vec<String>>()
+    };
+    result.chunks.iter().flat_map(of_chunk).collect()
+}
+
+/// An identifier, apart from its case and the signs between its words.
+struct Name {
+    /// Each letter in lower case, and whether a word may begin with it.
+    letters: Vec<(char, bool)>,
+}
+
+impl Name {
+    fn new(text: &str) -> Option<Self> {
+        let is_name = text.starts_with(|c: char| c.is_alphabetic() || c == '_')
+            && text.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '-');
+        let characters: Vec<char> = text.chars().take(2 * MAX_LETTERS).collect();
+        let mut letters = Vec::new();
+        for (at, c) in characters.iter().enumerate().filter(|(_, c)| c.is_alphanumeric()) {
+            let begins = !letters.is_empty() && {
+                let (before, next) = (characters[at - 1], characters.get(at + 1));
+                !before.is_alphanumeric()
+                    || before.is_numeric() != c.is_numeric()
+                    || c.is_uppercase()
+                        && (before.is_lowercase() || next.is_some_and(|c| c.is_lowercase()))
+            };
+            letters.push((c.to_lowercase().next().unwrap_or(*c), begins));
+        }
+        (is_name && (MIN_LETTERS..=MAX_LETTERS).contains(&letters.len()))
+            .then_some(Self { letters })
+    }
+
+    fn has_several_words(&self) -> bool {
+        self.letters.iter().any(|(_, begins)| *begins)
+    }
+
+    /// Returns a regular expression for some of the letters in any style.
+    fn pattern(&self, range: Range<usize>) -> String {
+        let mut pattern = String::new();
+        for (letter, begins) in &self.letters[range] {
+            if *begins {
+                pattern.push_str("[_-]?");
+            }
+            pattern.push(*letter);
+        }
+        pattern
+    }
+
+    /// Returns terms for the definitions with one letter added, missing, changed or swapped, and some more. Each has
+    /// a gap in another place, so that the rest of the name selects candidates through the index.
+    fn typos(&self) -> String {
+        let count = self.letters.len();
+        let width = if count < LONG_NAME { 1 } else { count / LONG_NAME + 1 };
+        let around = |gap: Range<usize>, inside: &str| {
+            let (before, after) = (self.pattern(0..gap.start), self.pattern(gap.end..count));
+            // Without three letters in a row, every definition would be read.
+            (gap.start.max(count - gap.end) >= 3 || inside.chars().all(char::is_alphanumeric))
+                .then(|| format!("sym:/^_*{before}{inside}{after}$/"))
+        };
+        let mut terms = Vec::new();
+        for start in (0..count).step_by(width.max(2) - 1) {
+            let end = count.min(start + width);
+            let length = end - start;
+            let most = length + 1 + usize::from(self.has_several_words());
+            terms.extend(around(start..end, &format!(".{{{},{most}}}", length - 1)));
+            if width == 1 && end < count {
+                let swapped = String::from_iter([self.letters[end].0, self.letters[start].0]);
+                terms.extend(around(start..end + 1, &swapped));
+            }
+        }
+        format!("({})", terms.join(" OR "))
+    }
+
+    /// Returns the distinct names that are nearest, the most frequent first. Numbers are never typos.
+    fn nearest(&self, found: impl Iterator<Item = String>, typed: &str) -> Vec<String> {
+        let letters: String = self.letters.iter().map(|(letter, _)| letter).collect();
+        let digits = |text: &str| text.chars().filter(|c| c.is_numeric()).collect::<String>();
+        let most = if self.letters.len() < LONG_NAME { 1 } else { 2 };
+        let mut names: Vec<(usize, Reverse<usize>, String)> = Vec::new();
+        for name in found.filter(|name| name != typed && digits(name) == digits(typed)) {
+            let theirs = name.to_lowercase().replace(['_', '-'], "");
+            let distance = strsim::osa_distance(&letters, &theirs);
+            match names.iter_mut().find(|(.., known)| *known == name) {
+                Some((_, Reverse(count), _)) => *count += 1,
+                None if distance <= most
+                    && name.chars().all(|c| c.is_alphanumeric() || "_-".contains(c)) =>
+                {
+                    names.push((distance, Reverse(1), name));
+                }
+                None => {}
+            }
+        }
+        names.sort_by_key(|(distance, count, _)| (*distance, *count));
+        let best = names.first().map(|(distance, ..)| *distance);
+        let names = names.into_iter().filter(|(distance, ..)| Some(*distance) == best);
+        let mut names: Vec<String> = names.map(|(.., name)| name).collect();
+        // Names that differ only in case have the same results.
+        let mut seen = HashSet::new();
+        names.retain(|name| seen.insert(name.to_lowercase()));
+        names.truncate(MAX_OFFERS);
+        names
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_index::search::new_query;
+    use aeterna_query::regex::compile;
+    use aeterna_query::simplify;
+    use aeterna_query::tree::Node;
+
+    use super::*;
+
+    #[test]
+    fn only_a_single_word_gets_offers() {
+        let word = |text: &str| Word::of(&new_query(text)).map(|word| word.replaced(text, "X"));
+        assert_eq!(word("lang:go retry -path:test").as_deref(), Some("lang:go X -path:test"));
+        assert_eq!(word("sym:retry").as_deref(), Some("sym:X"));
+        for text in ["a b", "\"retry\"", "/retry/", "-retry", "type:diff a", "lang:go"] {
+            assert_eq!(word(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn commit_ids_are_found_in_links_and_versions() {
+        for text in [
+            "3f5d5b6",
+            "acme/api@3f5d5b6",
+            "https://example.org/acme/api/-/commit/3f5d5b6?view=inline#a",
+            "v1.2-4-g3f5d5b6",
+            "v0.0.0-20260131102231-3f5d5b6",
+        ] {
+            assert_eq!(commit_id(text), Some("3f5d5b6"), "{text}");
+        }
+        for text in ["3f5d5b", "src/3f5d5b6", "123e4567-e89b-12d3-a456-426614174000"] {
+            assert_eq!(commit_id(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn every_single_typo_is_found() {
+        for right in ["Worker", "Semaphore", "drain_workers", "ReadWriteLocker"] {
+            let letters: Vec<char> = right.chars().collect();
+            for at in (0..letters.len() - 1).filter(|at| !letters[*at..at + 2].contains(&'_')) {
+                let mut typos =
+                    [letters.clone(), letters.clone(), letters.clone(), letters.clone()];
+                typos[0].swap(at, at + 1);
+                typos[1].insert(at, 'q');
+                typos[2][at] = 'q';
+                typos[3].remove(at);
+                for typed in typos.map(String::from_iter) {
+                    let name = Name::new(&typed).unwrap();
+                    let query = new_query(name.typos());
+                    let Node::Or(terms) = simplify(query.tree().unwrap().root.clone()) else {
+                        panic!("{query}")
+                    };
+                    let finds = |term: &Node| matches!(term, Node::Pattern(pattern) if compile(pattern).unwrap().is_match(right));
+                    assert!(terms.iter().any(finds), "{typed}");
+                    let found = name.nearest([right.to_owned()].into_iter(), &typed);
+                    assert_eq!(found, [right], "{typed}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn the_nearest_names_come_first_and_numbers_must_agree() {
+        let found =
+            ["read_flie2", "read_file", "readFiles2", "READ_FILE2", "read_file2", "read_file2"];
+        let name = Name::new("readFile2").unwrap();
+        assert_eq!(name.pattern(0..9), "read[_-]?file[_-]?2");
+        assert_eq!(name.nearest(found.map(str::to_owned).into_iter(), "readFile2"), ["read_file2"]);
+    }
+}
