@@ -1,6 +1,7 @@
 //! Tests of definitions and references of the name at a position.
 
 mod coverage;
+mod hierarchy;
 mod indexers;
 mod languages;
 mod pages;
@@ -176,7 +177,7 @@ fn references_are_grouped(server: &Server) {
     let cut = get("cart/cart.go&line=8&name=Total&files=1");
     assert_eq!(places(&cut), expected[..1]);
     assert!(cut.json()["nextCursor"].is_string() && total.json()["nextCursor"].is_null());
-    let implementations = server.get(&target("implementations", "main.go&line=11&name=Total"));
+    let implementations = server.get(&target("implementations", "main.go&line=12&name=println"));
     assert_eq!(implementations.json()["skipped"][0]["reason"], "noScipIndex");
 }
 
@@ -234,7 +235,7 @@ fn the_panel_has_the_groups(server: &Server) {
     for part in [
         "adds &lt;b&gt;all",
         "/file/cart/cart.go?rev=next#L9\"",
-        "Sure <small>2 lines in 2 files",
+        "References <small>2 lines in 2 files",
         "Same name <small>2 lines in 2 files",
     ] {
         assert!(panel.contains(part), "{part}: {panel}");

@@ -38,7 +38,7 @@ pub enum Command {
     Definitions(PositionArgs),
     /// Find the references to the name at a position.
     References(PositionArgs),
-    /// Find the implementations of a name, in a SCIP index.
+    /// Find the implementations of a type or method.
     Implementations(PositionArgs),
     /// Manage SCIP indexes, which make navigation exact.
     Scip(ScipArgs),

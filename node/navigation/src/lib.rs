@@ -6,7 +6,8 @@
 //!
 //! A lookup uses a SCIP index if one has the file (`exact`), and otherwise the resolver of `aeterna_syntax` (`lookup`).
 //! There is no separate index of names: `workspace` finds and reads files through the API, on behalf of the caller.
-//! `references` examines the files that may use a name, one page at a time.
+//! `references` examines the files that may use a name, one page at a time, and `implementations` those that may declare a
+//! subtype.
 //!
 //! # Example
 //!
@@ -22,6 +23,7 @@ mod candidates;
 mod exact;
 mod families;
 mod find;
+mod implementations;
 mod lookup;
 mod mentions;
 mod navigator;

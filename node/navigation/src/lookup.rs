@@ -8,7 +8,7 @@ use aeterna_node_api::navigation::{Confidence, Lookup, REPOSITORY_ARCHIVED};
 use aeterna_node_request::problem::Problem;
 use aeterna_query::tree::{Filter, Node};
 use aeterna_syntax::SymbolKind;
-use aeterna_syntax::navigation::{FileId, Limits, Resolver};
+use aeterna_syntax::navigation::{Definition, FileId, Limits, Resolver};
 
 use super::candidates::Cursor;
 use super::exact::{Indexes, Known, Verdict, Word};
@@ -46,6 +46,20 @@ impl Hit {
     }
 }
 
+impl From<Definition> for Hit {
+    fn from(found: Definition) -> Self {
+        let Definition { file, name, kind, container, confidence } = found;
+        Self {
+            file,
+            range: name,
+            confidence: confidence.into(),
+            is_definition: true,
+            kind,
+            container,
+        }
+    }
+}
+
 /// Returns what is left of the resolver's confidence if a SCIP index names another symbol, but no definition of it.
 pub fn doubted(confidence: Confidence) -> Confidence {
     if confidence == Confidence::Sure { Confidence::Likely } else { Confidence::SameName }
@@ -57,7 +71,7 @@ pub struct Subject<'a> {
     pub symbols: Vec<Known>,
     pub(super) file: FileId,
     pub(super) offset: u32,
-    max_files: usize,
+    pub(super) max_files: usize,
     pub(super) workspace: &'a Workspace,
     pub(super) indexes: Indexes<'a>,
     pub(super) resolver: Resolver<'a>,
@@ -179,8 +193,7 @@ impl<'a> Subject<'a> {
         let definitions = target.into_iter().flat_map(|target| target.definitions);
         let mut hits = Vec::new();
         for found in definitions {
-            let mut hit = Hit::new(&found.file, found.name, found.confidence.into(), true);
-            (hit.kind, hit.container) = (found.kind, found.container);
+            let mut hit = Hit::from(found);
             if !self.symbols.is_empty()
                 && let Some(words) = self.indexes.words(&hit.file, &self.name, &self.symbols)
                 && words
@@ -194,16 +207,13 @@ impl<'a> Subject<'a> {
         hits
     }
 
-    fn implementations(&self) -> Vec<Hit> {
-        if self.symbols.is_empty() {
-            let message = "implementations come from a SCIP index, and none has this version of \
-                           the file; see `aeterna scip upload`";
-            self.workspace.gap("noScipIndex", message, None);
-        }
+    /// Some indexers record no implementations, so the syntax is asked whenever an index names none.
+    fn implementations(&mut self) -> Vec<Hit> {
         let symbols = self.symbols.iter();
         let symbols =
             symbols.flat_map(|known| self.indexes.related(known, &known.symbol().implementations));
-        self.indexed_definitions(symbols)
+        let exact = self.indexed_definitions(symbols);
+        if exact.is_empty() { self.implementations_by_syntax() } else { exact }
     }
 
     /// Selects the languages that can refer to the name; `None` if any language can.

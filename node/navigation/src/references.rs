@@ -112,6 +112,17 @@ impl<'a> Subject<'a> {
             }
         }
         hits.extend(indexed.into_iter().map(|hit| (hit.range.end, hit)));
+        if let Some(target) = target
+            && hits.values().any(|hit| hit.confidence == Confidence::SameName)
+        {
+            // A call through an interface may run the target, whether or not a SCIP index relates the two.
+            for range in self.resolver.indirect_references(target, file) {
+                let hit = hits.get_mut(&range.end);
+                if let Some(hit) = hit.filter(|hit| !(is_indexed && hit.is_definition)) {
+                    hit.confidence = hit.confidence.min(Confidence::Likely);
+                }
+            }
+        }
         if source.language.is_some_and(is_template) || (target.is_none() && !is_indexed) {
             // The markup of a component most likely uses the name that its script imports or defines.
             let best = hits.values().map(|hit| hit.confidence).min();

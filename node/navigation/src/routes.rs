@@ -106,7 +106,7 @@ async fn references(
     answer(state, routes, by, position, Lookup::References).await
 }
 
-/// Finds the implementations of the interface or method at a position, in its SCIP index.
+/// Finds the implementations of the type or member at a position.
 #[utoipa::path(
     get,
     path = "/api/v1/implementations",

@@ -3,6 +3,11 @@
 use aeterna_query::regex::escaped;
 use aeterna_query::tree::{Case, Filter, Matcher, Node, Pattern, Scope};
 use aeterna_query::{NameMatch, Qualifier, in_slashes};
+use aeterna_syntax::languages::Language;
+
+/// The words that come before a supertype in most languages.
+const KEYWORDS: &str = "class|struct|interface|trait|enum|record|object|protocol|extension|actor|\
+                        contract|extends|implements";
 
 /// Returns a term that matches a name as a whole word.
 pub fn word(name: &str) -> String {
@@ -35,6 +40,29 @@ pub fn has_word(name: &str) -> Node {
 
 pub fn defines(name: &str) -> Node {
     regex(Scope::Symbol { container: None }, whole_name(name))
+}
+
+/// Matches at least the files that declare a subtype of one of these types.
+pub fn declares_subtype(language: Option<Language>, names: &[String]) -> Node {
+    let names = Vec::from_iter(names.iter().map(|name| whole_word(name))).join("|");
+    let source = match language.map_or("", Language::name) {
+        "Python" => format!(r"class\s+\w+\s*[(\[][^)]*(?:{names})"),
+        "Ruby" => format!(r"(?:<|include|extend|prepend)[\w:, (]*(?:{names})"),
+        "Rust" => {
+            format!(r"(?:impl\b[^{{}};]*(?:{names})[^{{}};]*\bfor|trait\b[^{{}};]*(?:{names}))")
+        }
+        // The parameters before the supertypes may contain braces.
+        "Kotlin" => format!(
+            r"(?:\b(?:class|interface|object|extends|implements|new)\b|\)\s*:)[^{{}};]*(?:{names})"
+        ),
+        _ => {
+            // The second form is an anonymous class of Java.
+            format!(
+                r"\b(?:{KEYWORDS})\b[^{{}};]*(?:{names})|\bnew\s+[\w.]*(?:{names})[^{{}};]*\)\s*\{{"
+            )
+        }
+    };
+    regex(Scope::Content, source)
 }
 
 pub fn path_matches(source: String) -> Node {

@@ -14,8 +14,9 @@ mod languages;
 mod model;
 mod parse;
 mod resolver;
+mod supertypes;
 
 pub use files::{FileId, Files, Kinds, Paths, Search, distance};
 pub use model::ParsedFile;
 pub use parse::MAX_FILE_BYTES;
-pub use resolver::{Confidence, Definition, Limits, Reference, Resolver, Target};
+pub use resolver::{Confidence, Definition, Limits, Reference, Resolver, Supertypes, Target};

@@ -180,6 +180,8 @@ pub(crate) struct Scope {
     pub(crate) is_const: bool,
     pub(crate) type_parameters: Vec<BindingId>,
     pub(crate) bases: Vec<ExprId>,
+    /// Supertypes in which no member is looked up, such as those after TypeScript's `implements`.
+    pub(crate) interfaces: Vec<ExprId>,
     /// Modules and types that are imported with a wildcard.
     pub(crate) globs: Vec<ExprId>,
     /// The function type that is expected of a lambda, if such a type can have a receiver.

@@ -7,7 +7,8 @@ use std::ops::Range;
 
 use super::builder::Builder;
 use super::languages::{self, ModuleConfig, Rules};
-use super::model::{Expr, Occurrence, ParsedFile, ROOT, ScopeKind, Space, UNKNOWN};
+use super::model::{Expr, Occurrence, ParsedFile, ROOT, ScopeId, ScopeKind, Space, UNKNOWN};
+use super::supertypes;
 use crate::extractor::{check_size, component};
 use crate::grammar::Grammar;
 use crate::highlight::{self, Style};
@@ -39,11 +40,14 @@ impl ParsedFile {
             is_complete = !tree.root_node().has_error();
         }
         builder.scope = ROOT;
+        let mut types = Vec::new();
         if !is_complete {
             let symbols = extractor.extract(language, content, &Limits::default())?;
-            add_symbols(&mut builder, content, &symbols);
+            types = add_symbols(&mut builder, content, &symbols);
         }
+        let first_word = builder.file.occurrences.len();
         add_words(&mut builder, language, content);
+        add_supertypes(&mut builder.file, content, types, first_word);
         if let Some(name) = languages::manifest_name(language, content) {
             builder.file.package = Some(name);
         }
@@ -71,8 +75,13 @@ fn text<'a>(content: &'a [u8], range: &Range<u32>) -> Option<&'a str> {
     std::str::from_utf8(bytes).ok().filter(|_| is_name)
 }
 
-/// Defines the symbols that the reader has missed, and removes the occurrences that it recorded for their names.
-fn add_symbols(builder: &mut Builder<'_>, content: &[u8], symbols: &[Symbol]) {
+/// Defines the symbols that the reader has missed, and removes the occurrences that it recorded for their names. In a
+/// language without a reader, returns the scope of each type, with the part of its definition after the name.
+fn add_symbols(
+    builder: &mut Builder<'_>,
+    content: &[u8],
+    symbols: &[Symbol],
+) -> Vec<(ScopeId, Range<usize>)> {
     let file = &builder.file;
     let defined: HashMap<_, _> =
         file.bindings.iter().filter_map(|it| Some((it.start?, it.value))).collect();
@@ -108,6 +117,27 @@ fn add_symbols(builder: &mut Builder<'_>, content: &[u8], symbols: &[Symbol]) {
         let value = members.map_or(UNKNOWN, |members| builder.add(Expr::Object(members)));
         let binding = builder.within(scope, |it| it.bind(name, Some(symbol.name.start), value));
         builder.change(Some(binding), |it| it.kind = Some(symbol.kind));
+    }
+    if builder.file.rules.has_reader() {
+        return Vec::new();
+    }
+    let types = symbols.iter().filter(|it| it.kind.is_type());
+    types.map(|it| (scope_of(builder, it), it.name.end as usize..it.extent.end as usize)).collect()
+}
+
+/// Links types to the words in their headers. The words are the occurrences from `first_word` on, which are in order.
+fn add_supertypes(
+    file: &mut ParsedFile,
+    content: &[u8],
+    types: Vec<(ScopeId, Range<usize>)>,
+    first_word: usize,
+) {
+    let words = &file.occurrences[first_word..];
+    for (scope, rest) in types {
+        let found = supertypes::starts(content, rest).into_iter();
+        let found =
+            found.filter_map(|at| words.binary_search_by_key(&at, |it| it.start as usize).ok());
+        file.scopes[scope as usize].interfaces = found.map(|at| words[at].expr).collect();
     }
 }
 

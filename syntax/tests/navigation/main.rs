@@ -6,6 +6,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod hierarchy;
 mod limits;
 mod memory;
 

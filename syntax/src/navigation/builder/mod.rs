@@ -229,6 +229,7 @@ impl<'a> Builder<'a> {
             is_const: false,
             type_parameters: Vec::new(),
             bases: Vec::new(),
+            interfaces: Vec::new(),
             globs: Vec::new(),
             lambda_type: None,
         });

@@ -17,6 +17,7 @@ pub(super) static RULES: Rules = Rules {
     read,
     prelude: include_str!("../preludes/go.txt"),
     extensions_reach: Reach::Folder,
+    has_implicit_interfaces: true,
     is_external_closed: true,
     shares_private: |a, b| a.root == b.root && folder(&a.path) == folder(&b.path),
     package_member,

@@ -59,6 +59,8 @@ pub(crate) struct Rules {
     /// Whether the names of enclosing scopes are invisible inside a module.
     pub(crate) has_closed_modules: bool,
     pub(crate) has_overloads: bool,
+    /// Whether a type implements each interface whose methods it has.
+    pub(crate) has_implicit_interfaces: bool,
     /// Whether `a.f()` can call a function that is defined outside the type of `a`, and must be in scope.
     pub(crate) has_extension_functions: bool,
     /// Whether to assume that calls and members of external code never yield a type of the indexed code.
@@ -108,6 +110,7 @@ const DEFAULT: Rules = Rules {
     has_namespaces: false,
     has_closed_modules: false,
     has_overloads: false,
+    has_implicit_interfaces: false,
     has_extension_functions: false,
     is_external_closed: false,
     has_all_symbols: false,
@@ -130,6 +133,10 @@ pub(super) fn for_grammar(name: &str) -> Option<&'static Rules> {
 }
 
 impl Rules {
+    pub(super) fn has_reader(&self) -> bool {
+        !self.grammars.is_empty()
+    }
+
     pub(super) fn parsed_prelude(&self) -> Option<Arc<ParsedFile>> {
         static PARSED: [OnceLock<Option<Arc<ParsedFile>>>; ALL.len()] =
             [const { OnceLock::new() }; ALL.len()];

@@ -1,6 +1,7 @@
 //! Finds the definitions of a name, and then its references file by file.
 
 mod extensions;
+mod hierarchy;
 mod infer;
 mod lookup;
 mod namespaces;
@@ -19,6 +20,7 @@ use super::languages::Members;
 use super::model::{Expr, ExprId, ParsedFile, Role, ScopeId, ScopeKind, Space};
 use crate::SymbolKind;
 use crate::languages::is_test;
+pub use hierarchy::Supertypes;
 pub(super) use lookup::{Meaning, Query};
 pub(super) use value::{FileNo, Place, Value};
 use workspace::{Loaded, SearchKey};

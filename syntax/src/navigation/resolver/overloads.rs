@@ -89,7 +89,7 @@ impl Resolver<'_> {
     }
 
     /// Whether the parameters of two methods can have the same types.
-    fn overrides(&mut self, own: Place, inherited: Place) -> bool {
+    pub(super) fn overrides(&mut self, own: Place, inherited: Place) -> bool {
         let [own, inherited] = [own, inherited].map(|place| {
             let function = self.binding(place).map_or(UNKNOWN, |it| it.value);
             let parameters = self.signature(place.file, function).parameters;

@@ -59,7 +59,12 @@ pub(super) fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
             name,
             (Class, BOTH),
             |b| heritage(b, node),
-            |b| members(b, node.field("body")),
+            |b| {
+                let implemented = node.part("class_heritage").part("implements_clause");
+                let interfaces = b.read_each(implemented.parts());
+                b.current().interfaces = interfaces;
+                members(b, node.field("body"));
+            },
         ),
         "interface_declaration" => b.define_type(
             name,
@@ -132,7 +137,7 @@ fn heritage(b: &mut Builder<'_>, node: Node<'_>) -> Vec<ExprId> {
                 let base = b.read_field(clause, "value");
                 bases.push(apply(b, base, clause));
             }
-            "implements_clause" => _ = b.read_parts(clause),
+            "implements_clause" => {}
             _ => bases.push(b.read(clause)),
         }
     }
