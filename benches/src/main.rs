@@ -23,6 +23,7 @@ mod latency;
 mod load;
 mod machine;
 mod measure;
+mod messages;
 mod navigation;
 mod navigation_latency;
 mod patterns;
@@ -77,6 +78,8 @@ enum Instead {
     Relevance(relevance::Options),
     /// Quality and speed of answers to questions in plain English
     Questions(questions::Options),
+    /// How often a message from a log leads to the line that prints it
+    Messages(messages::Options),
     /// Clusters of real processes on this machine, and a model of a large one
     Cluster(cluster::Options),
     /// Decisions of access control, and visible repositories among many
@@ -200,6 +203,7 @@ fn run(options: &Options) -> Result<()> {
         }
         Some(Instead::Relevance(options)) => relevance::run(options),
         Some(Instead::Questions(options)) => questions::run(options),
+        Some(Instead::Messages(options)) => messages::run(options),
         Some(Instead::Cluster(options)) => cluster::run(options),
         Some(Instead::Catalog) => catalog::run(),
         Some(Instead::Cold(options)) => cold::run(options),
