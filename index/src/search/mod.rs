@@ -30,6 +30,7 @@ pub use paging::gather::{GatheredPage, Gatherer, Place, SourceEnd, Step};
 pub use paging::position::FilePosition;
 pub use question::{Intent, reads_as_sentence};
 pub use rank::key::RankKey;
+pub use rank::lines::LineWorth;
 pub use rank::weights::Weights;
 pub use results::event::{Ranked, SearchEvent};
 pub use results::finding::Finding;

@@ -4,7 +4,7 @@ use aeterna_index::ShardSet;
 use aeterna_index::search::{GapReason, MatchKind, SymbolHit};
 
 use crate::support::{
-    Memory, all, index, info, open, path, paths, replace, request, search, settle, skips,
+    Memory, all, index, indexed, info, open, path, paths, replace, request, search, settle, skips,
 };
 
 const SHAPES: &[u8] = b"pub struct Circle {\n    radius: f64,\n}\n\nimpl Circle {\n    pub fn area(&self) \
@@ -141,6 +141,57 @@ fn definitions_come_first() {
     assert_eq!(first("func main"), "cmd/main.go");
     assert_eq!(first("helper"), "src/uses.rs");
     assert_eq!(first("circle lang:python"), "tool.py");
+}
+
+#[test]
+fn the_definition_that_others_mean_comes_first() {
+    // Without its own reason, the wanted file of each query would come second.
+    let (_folder, set) = indexed(&[
+        ("a/op.go", b"package a\n\ntype CompactOp struct{}\n\ntype CompactOption func()\n"),
+        ("b/x_test.go", b"package b\n\nfunc (s *store) compact() {}\n"),
+        ("a/nested.py", b"class Store:\n    def flush(self): pass\n"),
+        ("b/top.py", b"def flush(): pass\n"),
+        ("a/hidden.rs", b"pub(crate) struct Ticket;\n"),
+        ("b/shown.rs", b"pub struct Ticket;\n"),
+        ("a/lower.c", b"void sprintf(void) {}\n"),
+        ("b/upper.c", b"void Sprintf(void) {}\n"),
+        ("a/both.go", b"package a\n\nfunc Sort() {}\n\n\n\n\n// sort\nfunc SliceOf() {}\n"),
+        ("sort/z.go", b"package sort\n\n\n\n\n\nfunc Slice() {}\n"),
+        ("a/apart.go", b"package a\n\ntype UDP int\ntype Transport int\n"),
+        ("b/joined.go", b"package b\n\ntype UDPTransport struct{}\n"),
+        ("mocks/gauge.go", b"package mocks\n\ntype Gauge struct{}\n"),
+        ("x/y/z/metrics.go", b"package z\n\nfunc Gauge() {}\n"),
+    ]);
+    settle(&set);
+    let wanted = [
+        ("sym:Compact", "b/x_test.go"),
+        ("flush", "b/top.py"),
+        ("Ticket", "b/shown.rs"),
+        ("Sprintf", "b/upper.c"),
+        ("sort Slice", "sort/z.go"),
+        ("udp transport", "b/joined.go"),
+        ("Gauge", "x/y/z/metrics.go"),
+    ];
+    let first = |query: &str| path(&search(&set, &request(query)).unwrap().results[0]);
+    let found = wanted.map(|(query, _)| (query, first(query)));
+    assert_eq!(found, wanted.map(|(query, path)| (query, path.to_owned())));
+}
+
+#[test]
+fn a_result_with_too_many_matches_keeps_its_definition() {
+    let text = "// a Latch\n".repeat(200) + "pub struct Latch;\n// a Latch\n";
+    let (_folder, set) = indexed(&[("latch.rs", text.as_bytes())]);
+    settle(&set);
+    for query in ["Latch", "Latch count:all"] {
+        for (most, expected) in [(1, &[201][..]), (6, &[1, 2, 3, 4, 5, 201])] {
+            let mut request = request(query);
+            request.limits.ranges_per_document = most;
+            let result = search(&set, &request).unwrap().results.remove(0);
+            let ranges = result.chunks.iter().flat_map(|chunk| &chunk.ranges);
+            assert_eq!(Vec::from_iter(ranges.map(|range| range.start.line)), expected, "{query}");
+            assert!(result.ranges_cut && result.match_count == 202);
+        }
+    }
 }
 
 #[test]

@@ -3,6 +3,8 @@
 pub(super) mod collect;
 pub(super) mod facets;
 pub(super) mod key;
+pub(super) mod lines;
 pub(super) mod score;
+mod standing;
 pub(super) mod tickets;
 pub(super) mod weights;

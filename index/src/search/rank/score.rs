@@ -1,9 +1,11 @@
 //! Scores verified documents by their path, their kind of file and their matches: definitions, whole words, terms close
-//! together. The weights were tuned only on the first halves of the labelled sets in `benches/relevance/`.
+//! together. `benches/relevance/README.md` says how the weights were tuned.
 
 use aeterna_query::About;
+use aeterna_query::tree::Matcher;
 
-use super::weights::Weights;
+use super::standing::{Declaration, nesting};
+use super::weights::{EXACT_SYMBOL, PACKAGE, SPELLED_TYPE, TEST_OR_EXAMPLE, Weights};
 use crate::languages::is_example;
 use crate::search::compile::query::Atom;
 use crate::search::compile::wording::Joined;
@@ -15,9 +17,13 @@ use crate::trigram::fold;
 
 /// Maximum number of matches of one atom that affect the score.
 const WEIGHED_HITS: usize = 512;
+/// Maximum number of definitions of one term whose lines are read.
+const READ_DEFINITIONS: usize = 8;
+/// Maximum number of bytes before the name of a definition in which its modifiers are looked for.
+const HEAD_BYTES: usize = 200;
 
 /// Returns the weight of a kind of definition relative to functions and types.
-fn kind_factor(kind: SymbolKind) -> f32 {
+pub(super) fn kind_factor(kind: SymbolKind) -> f32 {
     match kind {
         SymbolKind::Class
         | SymbolKind::Struct
@@ -39,6 +45,30 @@ fn kind_factor(kind: SymbolKind) -> f32 {
     }
 }
 
+/// The document that is scored.
+struct Scored<'a> {
+    segment: u32,
+    blob: u32,
+    language: &'a str,
+    path: ScoredPath<'a>,
+    symbols: Vec<StoredSymbol>,
+}
+
+impl Scored<'_> {
+    fn outer_kind(&self, symbol: &StoredSymbol) -> Option<SymbolKind> {
+        self.symbols.get(symbol.container? as usize).map(|outer| outer.kind)
+    }
+}
+
+/// A definition that the query names. Its value depends on its line, which is read only for the most promising ones.
+struct Named {
+    symbol: StoredSymbol,
+    /// Value of the name if it is public and has the typed case.
+    value: f32,
+    /// Value of the match apart from the name.
+    rest: f32,
+}
+
 impl Verifier<'_> {
     /// Scores the document that was verified last, whose matches are still in `found`.
     pub(crate) fn score(&mut self, verified: &Verified) -> Result<f32, Interrupted> {
@@ -48,9 +78,9 @@ impl Verifier<'_> {
         if self.query.about != About::Code {
             return Ok(self.score_of_ticket(verified));
         }
-        let candidates = &self.segments[verified.segment as usize];
+        let (query, segments) = (self.query, self.segments);
+        let candidates = &segments[verified.segment as usize];
         let document = candidates.view.documents.get(verified.document);
-        let path = ScoredPath::new(candidates.view.path(verified.document));
         let last_hits = self.found.iter().flatten().filter_map(|found| found.hits.last());
         let symbols = match last_hits.map(|hit| hit.end).max() {
             Some(end) if !verified.hits.is_empty() => {
@@ -58,24 +88,39 @@ impl Verifier<'_> {
             }
             _ => Vec::new(),
         };
-        let (weights, wording) = (&self.query.weights, &self.query.wording);
-        let mut score = 0.0;
-        for (number, atom) in self.query.atoms.iter().enumerate() {
+        let language = candidates.loaded.segment.languages.get(usize::from(document.language));
+        let scored = Scored {
+            segment: verified.segment,
+            blob: document.blob,
+            language: language.copied().flatten().map_or("", |language| language.name()),
+            path: ScoredPath::new(candidates.view.path(verified.document)),
+            symbols,
+        };
+        let (weights, path) = (&query.weights, &scored.path);
+        let (mut score, mut has_exact_symbol) = (0.0, false);
+        for (number, atom) in query.atoms.iter().enumerate() {
             if !atom.positive {
                 continue;
             }
-            let found = self.found(number);
-            if wording.is_keyword(number) {
-                score += found.map_or(0.0, |found| best_word(found, weights));
+            if query.wording.is_keyword(number) {
+                score += self.found(number).map_or(0.0, |found| best_word(found, weights));
                 continue;
             }
-            let content = found.map_or(0.0, |found| self.best_hit(number, found, &symbols));
+            let (others, named) = self.best_hit(number, &scored);
+            let (named, is_exact) = self.best_named(named, Some(atom), &scored)?;
+            has_exact_symbol |= is_exact && atom.symbol.is_some() && atom.folded.is_some();
+            let content = others.max(named);
             let in_path = atom.folded.as_deref().map_or(0.0, |text| path.score(text, weights));
             score += content.max(in_path) + 0.5 * content.min(in_path);
         }
-        score += self.joined(&symbols, &path);
+        score += self.joined(&scored)?;
         score += self.proximity();
         score += weights.count * (1.0 + verified.count as f32).ln().min(5.0);
+        let is_test = document.flags & flag::TEST != 0;
+        let is_example = !is_test && is_example(path.written);
+        if (is_test || is_example) && !query.atoms.iter().any(asks_for_tests) {
+            score *= TEST_OR_EXAMPLE;
+        }
         score += weights.depth * path.folded.matches('/').count().min(10) as f32;
         for (bit, weight) in [
             (flag::VENDORED, weights.vendored),
@@ -87,34 +132,44 @@ impl Verifier<'_> {
                 score += weight;
             }
         }
-        if document.flags & flag::TEST == 0 && is_example(path.written) {
+        if is_example {
             score += weights.example;
+        }
+        if has_exact_symbol {
+            score += EXACT_SYMBOL;
         }
         Ok(score)
     }
 
-    fn best_hit(&self, number: usize, found: &AtomMatches, symbols: &[StoredSymbol]) -> f32 {
-        let weights = &self.query.weights;
-        let mut best = 0f32;
+    /// Returns the definitions whose whole name an atom matches, and the value of the best of its other matches.
+    fn best_hit(&self, number: usize, scored: &Scored) -> (f32, Vec<Named>) {
+        let (weights, symbols) = (&self.query.weights, &scored.symbols[..]);
+        let hits = self.found(number).map_or(&[][..], |found| &found.hits);
+        let (mut best, mut named) = (0f32, Vec::new());
         // Number of symbols that start before the hit. Hits ascend, so one pass over the symbols serves all of them.
         let mut before = 0;
-        for hit in found.hits.iter().take(WEIGHED_HITS) {
+        for hit in hits.iter().take(WEIGHED_HITS) {
             let mut value = word(hit, weights);
             before += symbols[before..].iter().take_while(|one| one.start < hit.start).count();
             let at_start =
                 symbols[before..].iter().take_while(|one| one.start == hit.start).count();
             let last = symbols[..before + at_start].last();
             if let Some(symbol) = last.filter(|one| hit.end <= one.start + one.length) {
-                let end = symbol.start + symbol.length;
-                let defines = match (symbol.start == hit.start, end == hit.end) {
-                    (true, true) => weights.definition,
-                    (true, false) => weights.definition_prefix,
-                    _ => weights.definition_part,
-                };
-                value += defines * self.factor(symbol.kind);
-                if symbol.start == hit.start {
+                let is_prefix = symbol.start == hit.start;
+                if is_prefix {
                     value += self.containers(number, symbol, symbols);
                 }
+                if is_prefix && symbol.start + symbol.length == hit.end {
+                    let is_package = self
+                        .other_words(number)
+                        .any(|(_, other)| other.folded.as_deref() == Some(scored.path.folder()));
+                    let weight = weights.definition + if is_package { PACKAGE } else { 0.0 };
+                    named.push(self.named(symbol, weight, value, scored));
+                    continue;
+                }
+                let defines =
+                    if is_prefix { weights.definition_prefix } else { weights.definition_part };
+                value += defines * self.factor(symbol.kind);
             } else if let Some(symbol) = symbols.get(before)
                 && symbol.start + symbol.length <= hit.end
             {
@@ -123,7 +178,83 @@ impl Verifier<'_> {
             }
             best = best.max(value);
         }
-        best
+        (best, named)
+    }
+
+    fn named(&self, symbol: &StoredSymbol, weight: f32, rest: f32, scored: &Scored) -> Named {
+        let value = weight * self.factor(symbol.kind) * nesting(symbol, scored.outer_kind(symbol));
+        Named { symbol: *symbol, value, rest }
+    }
+
+    /// Returns the value of the best definition, and whether one has exactly the name in `atom`. A match of `sym:` covers
+    /// longer names too.
+    fn best_named(
+        &mut self,
+        mut named: Vec<Named>,
+        atom: Option<&Atom>,
+        scored: &Scored,
+    ) -> Result<(f32, bool), Interrupted> {
+        let query = self.query;
+        let typed = atom.and_then(|atom| match &atom.pattern.matcher {
+            Matcher::Literal(text) => Some((text.as_str(), atom.folded.as_deref()?)),
+            Matcher::Regex(_) => None,
+        });
+        let has_typed_length =
+            |one: &Named| typed.is_none_or(|(text, _)| text.len() == one.symbol.length as usize);
+        named.sort_by(|a, b| {
+            let by_length = has_typed_length(b).cmp(&has_typed_length(a));
+            by_length.then((b.value + b.rest).total_cmp(&(a.value + a.rest)))
+        });
+        let (mut best, mut is_exact) = (0f32, false);
+        for Named { symbol, value, rest } in named.into_iter().take(READ_DEFINITIONS) {
+            if is_exact && value + rest <= best {
+                continue;
+            }
+            let (head, name) = self.line_of(&symbol, scored)?;
+            let outer = scored.outer_kind(&symbol);
+            let declaration = Declaration { kind: symbol.kind, outer, head, name };
+            let mut factor = declaration.visibility(scored.language, scored.path.written);
+            match typed {
+                Some((text, folded)) => {
+                    let longer = longer_name(&declaration, folded, &query.weights);
+                    is_exact |= longer.is_none();
+                    factor *= longer.unwrap_or_else(|| declaration.spelling(text));
+                }
+                None => is_exact = true,
+            }
+            best = best.max(value * factor + rest);
+        }
+        Ok((best, is_exact))
+    }
+
+    /// Returns the text before a definition's name in its line, and the name. Both are cut at the ends of the piece in
+    /// which the name starts, so that no further unit is read.
+    fn line_of(
+        &mut self,
+        symbol: &StoredSymbol,
+        scored: &Scored,
+    ) -> Result<(&[u8], &[u8]), Interrupted> {
+        let view = &self.segments[scored.segment as usize].view;
+        let mut at = symbol.start;
+        let mut pieces = view.blobs.get(scored.blob).piece_range().map(|one| view.pieces.get(one));
+        let piece = pieces.find(|piece| {
+            let is_within = at < piece.length;
+            at -= if is_within { 0 } else { piece.length };
+            is_within
+        });
+        let Some(piece) = piece else { return Ok((&[], &[])) };
+        let slot = self.load(scored.segment, piece.unit)?;
+        let (before, from) = self.slice(slot, scored.segment, &piece)?.split_at(at as usize);
+        let before = &before[before.len().saturating_sub(HEAD_BYTES)..];
+        let head = before.rsplit(|byte| *byte == b'\n').next().unwrap_or(before);
+        Ok((head, &from[..from.len().min(symbol.length as usize)]))
+    }
+
+    /// Returns the words of the query other than this atom and keywords, with their numbers.
+    fn other_words(&self, number: usize) -> impl Iterator<Item = (usize, &Atom)> {
+        self.query.atoms.iter().enumerate().filter(move |(other, atom)| {
+            *other != number && is_term(atom) && !self.query.wording.is_keyword(*other)
+        })
     }
 
     /// Returns the factor for a kind of definition, which depends on the keywords in the query.
@@ -141,34 +272,41 @@ impl Verifier<'_> {
         let Some(outer) = symbol.container.and_then(|outer| symbols.get(outer as usize)) else {
             return 0.0;
         };
-        let others = self.query.atoms.iter().enumerate().filter(|(other, atom)| {
-            *other != number && is_term(atom) && !self.query.wording.is_keyword(*other)
-        });
         let is_in_name = |(other, _): &(usize, &Atom)| {
             let hits = self.found(*other).map_or(&[][..], |found| &found.hits);
             let next = hits.get(hits.partition_point(|hit| hit.start < outer.start));
             next.is_some_and(|hit| hit.end <= outer.start + outer.length)
         };
-        self.query.weights.container * others.filter(is_in_name).count() as f32
+        self.query.weights.container * self.other_words(number).filter(is_in_name).count() as f32
     }
 
     /// Returns a bonus for a definition or file whose name consists of several words of the query.
-    fn joined(&self, symbols: &[StoredSymbol], path: &ScoredPath) -> f32 {
-        let weights = &self.query.weights;
-        let of_run = |joined: &Joined| {
-            let long = symbols.iter().filter(|symbol| symbol.length >= joined.length);
-            let named = long.map(|symbol| match self.joins(joined, symbol) {
-                Some(true) => weights.joined * self.factor(symbol.kind),
-                Some(false) => weights.joined_part * self.factor(symbol.kind),
-                None => 0.0,
+    fn joined(&mut self, scored: &Scored) -> Result<f32, Interrupted> {
+        let query = self.query;
+        let (weights, mut best) = (&query.weights, 0f32);
+        for joined in &query.wording.joined {
+            let is_all = joined.atoms.first().is_some_and(|first| {
+                self.other_words(*first).all(|(other, _)| joined.atoms.contains(&other))
             });
-            let stem = match joined.names.iter().any(|name| path.is_called(name)) {
-                true => weights.joined_stem,
-                false => 0.0,
-            };
-            named.fold(0.0, f32::max) + stem
-        };
-        self.query.wording.joined.iter().map(of_run).fold(0.0, f32::max)
+            let (mut longer, mut named) = (0f32, Vec::new());
+            for symbol in scored.symbols.iter().filter(|symbol| symbol.length >= joined.length) {
+                match self.joins(joined, symbol) {
+                    Some(true) => {
+                        let is_type = symbol.kind.is_type() && symbol.kind != SymbolKind::Impl;
+                        let bonus = if is_all && is_type { SPELLED_TYPE } else { 0.0 };
+                        named.push(self.named(symbol, weights.joined + bonus, 0.0, scored));
+                    }
+                    Some(false) => {
+                        longer = longer.max(weights.joined_part * self.factor(symbol.kind));
+                    }
+                    None => {}
+                }
+            }
+            let is_stem = joined.names.iter().any(|name| scored.path.is_called(name));
+            let stem = if is_stem { weights.joined_stem } else { 0.0 };
+            best = best.max(longer.max(self.best_named(named, None, scored)?.0) + stem);
+        }
+        Ok(best)
     }
 
     /// Returns `Some(true)` if a definition's name consists of these words in a row, `Some(false)` if it contains them
@@ -206,6 +344,26 @@ impl Verifier<'_> {
         }
         total / (lists.len().saturating_sub(1)).max(1) as f32
     }
+}
+
+/// Returns the factor for a name that is longer than the folded term which it contains, or `None` if it is the term.
+fn longer_name(declaration: &Declaration, term: &str, weights: &Weights) -> Option<f32> {
+    if declaration.name.len() <= term.len() {
+        return None;
+    }
+    let folded = |name: &[u8]| fold(&String::from_utf8_lossy(name));
+    let (name, last) = (folded(declaration.name), folded(declaration.last_name()));
+    let weight = match last.starts_with(term) {
+        true => weights.definition_prefix,
+        false => weights.definition_part,
+    };
+    (name != term && last != term).then(|| weight / weights.definition.max(weight).max(1.0))
+}
+
+/// Returns whether an atom is a word such as `test` or `MockClient`.
+fn asks_for_tests(atom: &Atom) -> bool {
+    let text = atom.folded.as_deref().filter(|_| atom.positive).unwrap_or_default();
+    ["test", "mock", "fake", "example"].iter().any(|word| text.starts_with(word))
 }
 
 pub(crate) fn is_term(atom: &Atom) -> bool {
@@ -270,6 +428,11 @@ impl<'a> ScoredPath<'a> {
         let folded = fold(&String::from_utf8_lossy(written));
         let base = folded.rfind('/').map_or(0, |slash| slash + 1);
         Self { written, folded, base }
+    }
+
+    /// Returns the name of the folder that holds the file.
+    fn folder(&self) -> &str {
+        self.folded[..self.base].rsplit('/').nth(1).unwrap_or_default()
     }
 
     fn stem(&self) -> &str {

@@ -1,5 +1,24 @@
 //! Weights of the parts of a document's score.
 
+/// Factor for the definition of a word if it is a member of a type.
+pub(super) const MEMBER: f32 = 0.8;
+/// Factor for the definition of a word if it is inside a function.
+pub(super) const LOCAL: f32 = 0.7;
+/// Factor for the definition of a word if it is not public.
+pub(super) const PRIVATE: f32 = 0.75;
+/// Factor for the definition of a word that was typed with capitals, if its case differs.
+pub(super) const OTHER_CASE: f32 = 0.7;
+/// Factor for the definition of a word that was typed without the capitals of its name.
+pub(super) const UNTYPED_CAPITALS: f32 = 0.9;
+/// Another word of the query is the name of the folder in which a word is defined, as in `sort Slice`.
+pub(super) const PACKAGE: f32 = 3.0;
+/// All words of the query in a row are the name of a type, as in `udp transport`.
+pub(super) const SPELLED_TYPE: f32 = 4.0;
+/// The name of a definition equals the value of `sym:`. It outweighs everything that favours a longer name.
+pub(super) const EXACT_SYMBOL: f32 = 16.0;
+/// Factor for the score of a test, an example or a mock, which repeat the names of the code that they use.
+pub(super) const TEST_OR_EXAMPLE: f32 = 0.7;
+
 macro_rules! weights {
     ($($(#[doc = $doc:literal])+ $name:ident = $default:literal;)*) => {
         /// Weights of the parts of a document's score. The defaults rank best; other values serve programs that search

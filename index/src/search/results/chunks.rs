@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::reach::Reach;
 use super::response::{Chunk, MatchRange, Position, SymbolHit};
+use crate::search::rank::lines::best_hits;
 use crate::search::rank::score::symbol_at;
 use crate::search::verify::line_feeds::count_line_feeds;
 use crate::search::verify::verifier::{Hit, Interrupted, SYMBOL_STEPS, Verified, Verifier};
@@ -73,11 +74,12 @@ impl Verifier<'_> {
         let number = candidates.view.documents.get(verified.document).blob;
         let blob = candidates.view.blobs.get(number);
         let mut chunks = Vec::new();
-        let mut hits = &verified.hits[..verified.hits.len().min(options.hits)];
-        let symbols = match hits.last() {
+        let symbols = match verified.hits.last() {
             Some(last) => self.stored_symbols(verified.segment, number, last.start)?,
             None => Vec::new(),
         };
+        let chosen = best_hits(self.query, &verified.hits, &symbols, options.hits);
+        let mut hits = &chosen[..];
         let mut column = Column::default();
         let reach = Reach::new(self.query, &blob, options);
         while !hits.is_empty() {

@@ -25,6 +25,7 @@ use crate::search::results::serializer::Serializer;
 use crate::search::results::unit_cache::UnitCache;
 use crate::search::verify::read_ahead::fetch_results;
 use crate::search::verify::verifier::{Interrupted, Verified, Verifier};
+use crate::search::verify::windows::RANKED_HITS;
 use crate::shard::Snapshot;
 use crate::symbols::SymbolKind;
 
@@ -151,10 +152,11 @@ impl<'a> Running<'a> {
             .map(|(rank, verified)| (self.place_of(&verified), rank, verified))
             .collect();
         by_place.sort_unstable_by_key(|(place, rank, _)| (*place, *rank));
+        let keep = self.matches_of_result().max(RANKED_HITS);
         let mut made: Vec<(usize, Result<T, Interrupted>)> = self.workers.map(
             by_place,
             4,
-            || self.verifier(self.matches_of_result()).with_cache(self.unit_cache.filled()),
+            || self.verifier(keep).with_cache(self.unit_cache.filled()),
             |verifier, (_, rank, verified)| (rank, make(verifier, verified)),
         );
         made.sort_unstable_by_key(|(rank, _)| *rank);

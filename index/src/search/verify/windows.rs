@@ -16,8 +16,8 @@ use crate::search::running::shared::Running;
 
 /// Minimum number of documents that a thread takes at a time.
 const BATCH: usize = 4;
-/// Number of matches kept per document for ranking. A document is verified again if more are returned.
-const RANKED_HITS: usize = 1_000;
+/// Number of matches kept per document for ranking it and its lines. A document is verified again if more are returned.
+pub(crate) const RANKED_HITS: usize = 1_000;
 /// Number of matches kept per document while all candidates are verified, as long as there is memory.
 const KEPT_HITS: usize = 64;
 /// Pages are requested for at most this many times as many candidates as were verified.
