@@ -16,6 +16,15 @@ use super::qualifiers::Qualifier;
 const QUALIFIER_BYTES: usize = 21;
 /// Maximum depth of parentheses in a group of qualifiers.
 const MAX_DEPTH: usize = 8;
+/// Words that mark a text as English, in which `-sSL` is an option of a command and excludes nothing.
+const ENGLISH: [&str; 14] = [
+    "a", "are", "does", "how", "is", "of", "the", "to", "what", "when", "where", "which", "why",
+    "with",
+];
+/// Minimum number of words in such a text.
+const ENGLISH_WORDS: usize = 4;
+/// Maximum number of letters in a group of short options.
+const OPTION_LETTERS: usize = 5;
 
 /// A question, split into qualifiers and words.
 #[derive(Default)]
@@ -202,6 +211,24 @@ fn has_exact_syntax(input: &str, words: &[&str], options: &ParseOptions<'_>) -> 
     words.iter().any(|word| matches!(*word, "AND" | "OR" | "NOT"))
         || texts().filter(|(_, term)| term.value.form == Form::Bare).count() < 2
         || texts().any(|(index, term)| {
-            term.name != Name::None || term.value.form == Form::Slashes || is_negated(index)
+            term.name != Name::None
+                || term.value.form == Form::Slashes
+                || is_negated(index) && !is_mentioned_option(&term.value.text, words)
         })
+}
+
+/// Returns whether a negated text is an option that a sentence mentions. Exclusions follow the other words, and are words
+/// themselves.
+fn is_mentioned_option(text: &str, words: &[&str]) -> bool {
+    let is_english = |word: &&str| ENGLISH.iter().any(|known| known.eq_ignore_ascii_case(word));
+    let Some(place) = words.iter().position(|word| word.strip_prefix('-') == Some(text)) else {
+        return false;
+    };
+    let is_inside = words[place..].iter().any(|word| !word.starts_with('-'));
+    let letters = text.trim_end_matches(['?', '.', ',']);
+    let is_no_word = letters.chars().skip(1).any(|c| c.is_ascii_uppercase())
+        || !letters.contains(|c: char| "aeiouy".contains(c.to_ascii_lowercase()));
+    words.len() >= ENGLISH_WORDS
+        && words.iter().any(is_english)
+        && (is_inside || letters.len() <= OPTION_LETTERS && is_no_word)
 }

@@ -10,6 +10,11 @@ const COMMON_WORDS: [&str; 15] =
 const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who", "why"];
 /// Fewer words are a sentence only if they begin like a question.
 const SENTENCE_WORDS: usize = 4;
+/// Words of code that are also English. Two of them make a text a declaration or a statement.
+const KEYWORDS: &str = "abstract async await class const def else enum export final fn func function if impl import int \
+    interface let new private protected pub public return self static string struct this throw var void while";
+/// Punctuation that prose seldom has.
+const CODE_MARKS: [char; 9] = ['(', '[', '{', '<', '=', ';', '&', '|', '"'];
 
 /// The kinds of search that a query allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +61,51 @@ pub fn reads_as_sentence(query: &Query) -> bool {
     let is_common = |word: &&str| is_in(&COMMON_WORDS, word) || is_in(&QUESTION_WORDS, word);
     let is_english = match words.as_slice() {
         [first, _, _, ..] if is_in(&QUESTION_WORDS, first) => true,
-        all => all.len() >= SENTENCE_WORDS && all.iter().any(is_common),
+        all if all.len() < SENTENCE_WORDS => false,
+        all => all.iter().any(is_common) || is_prose(all) && !query.text().contains(CODE_MARKS),
     };
     is_english && Intent::from(query) == Intent::Either
+}
+
+/// Returns whether words without a common one are still English, as in "retry failed uploads with backoff".
+fn is_prose(words: &[&str]) -> bool {
+    let is_word = |word: &&str| word.chars().all(|c| c.is_alphabetic() || "-'’".contains(c));
+    let is_keyword = |word: &&&str| KEYWORDS.split(' ').any(|keyword| keyword == **word);
+    // A text may have one name, such as `read_full` or `HTTP/2`.
+    let has_few_names = words.iter().filter(|word| !is_word(word)).count() < 2;
+    // Four bare words are often the parts of a name.
+    let is_long = words.len() > SENTENCE_WORDS || words.iter().any(|word| is_stop_word(word));
+    is_long && has_few_names && words.iter().filter(is_keyword).count() < 2
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::search::new_query;
+
+    #[test]
+    fn sentences_are_told_from_names_and_code() {
+        for text in [
+            "how does paging work",
+            "retry failed uploads with backoff",
+            "limit concurrent connections per host lang:go",
+            "read settings from disk",
+            "where is curl -sSL called",
+            "how does the installer run curl -sSL",
+            "what does the -force flag skip",
+        ] {
+            assert!(reads_as_sentence(&new_query(text)), "{text}");
+        }
+        for text in [
+            "timer wheel slot",
+            "dns name resolver builder",
+            "public static final int limit",
+            "slot_of read_full with timer wheel",
+            "limit = count * size + offset + padding",
+            "how does paging work -test",
+            "timer wheel slot -js",
+        ] {
+            assert!(!reads_as_sentence(&new_query(text)), "{text}");
+        }
+    }
 }

@@ -11,7 +11,7 @@ use crate::search::verify::read_ahead::{Units, may_be_cold};
 use crate::search::verify::verifier::{Interrupted, Verified, Verifier};
 
 /// Number of results that are compared with the question.
-const COMPARED: usize = 30;
+const COMPARED: usize = 50;
 /// Only this many bytes at the start of a file are used for its vector.
 const BEGINNING: u32 = 16_000;
 /// The words of the path are counted once more for every this many bytes of text. A fixed, higher count would outweigh

@@ -11,17 +11,15 @@ use crate::languages::is_example;
 const FOLDER_FILES: [&[u8]; 5] = [b"mod", b"index", b"__init__", b"init", b"lib"];
 /// Names of folders with code that is kept for earlier versions.
 const LEGACY_FOLDERS: [&[u8]; 4] = [b"compat", b"_compat", b"legacy", b"deprecated"];
-/// The signal `whole_file_name` is set if the terms match more than this share of the letters of a file name.
-const WHOLE_NAME: f32 = 0.85;
 
 pub(super) fn name_start(path: &[u8]) -> usize {
     memchr::memrchr(b'/', path).map_or(0, |slash| slash + 1)
 }
 
-/// Sets the signals of a path, and returns the terms in it. `weights` are those of the terms.
+/// Sets the signals of a path, and returns the terms in it. The terms have one set of weights for paths and one for text.
 pub(super) fn add_signals(
     question: &Question,
-    weights: &[f32],
+    (weights, text_weights): (&[f32], &[f32]),
     path: &[u8],
     signals: &mut Signals,
 ) -> Vec<Occurrence> {
@@ -57,10 +55,7 @@ pub(super) fn add_signals(
     }
     let name = letters(&path[name]);
     let share = (matched / name.len().max(1) as f32).min(1.0);
-    signals.file_name_share = share;
-    let first = in_name.iter().position(|strength| *strength > 0.0);
-    signals.file_name_early = first.map_or(0.0, |term| share / (1.0 + term as f32));
-    signals.whole_file_name = if share > WHOLE_NAME { sum(&in_name) } else { 0.0 };
+    signals.file_name = share * in_name.iter().zip(text_weights).map(|(a, b)| a * b).sum::<f32>();
     signals.parent_folder = sum(&in_parent);
     signals.path = sum(&in_path);
     let named = question

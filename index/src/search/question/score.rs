@@ -84,7 +84,7 @@ pub(super) fn terms_of_repository(
 pub(super) struct Scorer<'a> {
     question: &'a Question,
     weights: Vec<f32>,
-    /// Rarity matters less in paths than in text: the file `router.go` is the answer to a question about
+    /// Rarity matters less in paths than in text: the folder `router` has the answer to a question about
     /// the router even if every file mentions it.
     path_weights: Vec<f32>,
 }
@@ -107,12 +107,14 @@ impl<'a> Scorer<'a> {
         let mut signals = kind_signals(self.question, segment, document);
         let path = segment.view.path(document);
         // "How does tokio park threads" asks for files in that repository, and not for those named after it.
-        let mut path_weights = self.path_weights.clone();
+        let (mut path_weights, mut weights) = (self.path_weights.clone(), self.weights.clone());
         for term in members(terms_of_repository(self.question, segment, document)) {
             signals.repository += path_weights[term];
             path_weights[term] *= PARAMETERS.repository_word;
+            weights[term] *= PARAMETERS.repository_word;
         }
-        let in_path = paths::add_signals(self.question, &path_weights, path, &mut signals);
+        let in_path =
+            paths::add_signals(self.question, (&path_weights, &weights), path, &mut signals);
         if in_path.is_empty() && reading.occurrences.is_empty() {
             return None;
         }

@@ -1,7 +1,7 @@
 //! Weights and parameters of the ranking of questions. They were fitted only to the tuning half of the repositories of
 //! `cargo xtask bench questions`. That benchmark has little besides source code, so the weights for kinds of files were
 //! chosen on whole checkouts of the same repositories, and those of estimates by searching all of them at once. The
-//! weight of meaning was also fitted to questions that avoid the words of the code; see `index/embedding/README.md`.
+//! weights of meaning and of paths were then fitted to `benches/questions/tuning`, whose questions seldom name their file.
 
 macro_rules! signals {
     ($($(#[doc = $doc:literal])+ $name:ident = $weight:literal;)*) => {
@@ -42,7 +42,7 @@ signals! {
     /// Terms anywhere in the text.
     coverage = 1.6;
     /// Terms in the opening of the file.
-    opening = 0.9;
+    opening = 1.8;
     /// Terms in the best line.
     line = 3.3;
     /// Neighbouring terms of the question that are adjacent in the text.
@@ -63,28 +63,24 @@ signals! {
     named_other = 1.2;
     /// The file has a name that the question contains.
     named_file = 2.3;
-    /// Share of the file's name that terms cover.
-    file_name_share = 1.9;
-    /// Terms in the file's name, if they cover all of it.
-    whole_file_name = 1.5;
-    /// Share of the file's name that terms cover, divided by the position of the first of them in the question.
-    file_name_early = 1.9;
+    /// Terms in the file's name, times their share of that name. A name that is one common word says little.
+    file_name = 2.0;
     /// Terms that the file's name abbreviates.
-    abbreviated_name = 3.1;
+    abbreviated_name = 2.1;
     /// Terms in the name of the repository.
     repository = 5.0;
     /// Terms in the name of the file's folder.
-    parent_folder = 4.2;
+    parent_folder = 3.2;
     /// Terms anywhere in the path.
-    path = 4.2;
+    path = 2.2;
     /// Logarithm of the file's size.
     size = 0.3;
     /// Logarithm of the number of folders in the path.
-    depth = -1.0;
+    depth = -0.5;
     /// The file stands for its folder, like `mod.rs`.
-    folder_file = -1.5;
+    folder_file = -0.8;
     /// The file is a C header, which declares what another file implements.
-    header = -1.0;
+    header = -2.5;
     /// A test repeats the words of the code that it tests.
     test = -5.5;
     /// The file is an example, a benchmark or a mock.
@@ -129,7 +125,7 @@ parameters! {
     /// Factor for a definition whose name differs in case.
     other_case = 0.5;
     /// Weight of the cosine between the vectors of the question and of a file.
-    meaning = 22.0;
+    meaning = 28.0;
     /// The term score at which its quadratic bonus equals the score itself, when it is combined with the cosine.
     strong_terms = 15.0;
     /// Exponent of a term's rarity, for text.
