@@ -47,7 +47,8 @@ impl Listing {
         let colors = use_colors(args.color);
         Self {
             printer: Printer::new(out, (form, lines(args, form)), colors, terminal)
-                .with_paths(paths),
+                .with_paths(paths)
+                .with_query(args.query.join(" ")),
             form,
             limit,
             shown: 0,

@@ -10,6 +10,7 @@ use aeterna_node_api::change_lines::short_commit;
 use aeterna_node_api::search::{
     Chunk, Explain, Facets, ForgePage, Position, ResultType, SearchResult,
 };
+use aeterna_node_api::worth::LineWorths;
 use anstyle::{AnsiColor, Style};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -72,6 +73,8 @@ pub struct Printer<W> {
     /// The commit in the last heading that was printed, so that its heading is not repeated.
     commit: String,
     local: LocalPaths,
+    /// The typed query, by which the lines of a shortened file are chosen.
+    query: String,
 }
 
 struct Line<'a> {
@@ -95,12 +98,17 @@ impl<W: Write> Printer<W> {
             counted: None,
             commit: String::new(),
             local: LocalPaths::default(),
+            query: String::new(),
         }
     }
 
     /// Prints the files of these repositories by their paths on disk.
     pub fn with_paths(self, local: LocalPaths) -> Self {
         Self { local, ..self }
+    }
+
+    pub fn with_query(self, query: String) -> Self {
+        Self { query, ..self }
     }
 
     pub fn names_repositories(&self) -> bool {
@@ -261,11 +269,18 @@ impl<W: Write> Printer<W> {
         let is_short = self.lines.is_short && result.match_count > 2 * SHORT;
         let most = if is_short { Some(SHORT) } else { self.lines.most };
         let chosen = Lines { most, ..self.lines };
-        let (mut left, mut written) = (most.unwrap_or(u64::MAX), 0);
-        for (index, chunk) in result.chunks.iter().map(Chunk::readable).enumerate() {
+        let best =
+            is_short.then(|| LineWorths::new(&result.chunks, &self.query).best(SHORT as usize));
+        let mut left = most.unwrap_or(u64::MAX);
+        let mut is_shown = |line: u64| match &best {
+            Some(best) => best.contains(&line),
+            None => take_one(&mut left),
+        };
+        let mut written = 0;
+        for chunk in result.chunks.iter().map(Chunk::readable) {
             let content = bytes_of(&chunk.content, chunk.content_base64.as_deref());
-            let lines = chosen.of(lines(&chunk, &content), &mut left);
-            if index > 0 && lines.iter().any(|line| line.matched.is_empty()) {
+            let lines = chosen.of(lines(&chunk, &content), &mut is_shown);
+            if written > 0 && lines.iter().any(|line| line.matched.is_empty()) {
                 paint(&mut self.out, DIM, self.colors, b"--")?;
                 self.out.write_all(b"\n")?;
             }
@@ -298,7 +313,7 @@ impl<W: Write> Printer<W> {
         let mut left = self.lines.most.unwrap_or(u64::MAX);
         for chunk in result.chunks.iter().map(Chunk::readable) {
             let content = bytes_of(&chunk.content, chunk.content_base64.as_deref());
-            for line in self.lines.of(lines(&chunk, &content), &mut left) {
+            for line in self.lines.of(lines(&chunk, &content), |_| take_one(&mut left)) {
                 self.path(title)?;
                 if !self.lines.null {
                     self.out.write_all(separator(&line))?;
@@ -390,18 +405,14 @@ impl<W: Write> Printer<W> {
 }
 
 impl Lines {
-    /// Selects the lines of a chunk to print. `left` is the number of matching lines that this file
-    /// may still print.
-    fn of<'a>(self, lines: Vec<Line<'a>>, left: &mut u64) -> Vec<Line<'a>> {
+    /// Selects the lines of a chunk to print. `is_shown` is asked with the number of each matching line, in order.
+    fn of<'a>(self, lines: Vec<Line<'a>>, mut is_shown: impl FnMut(u64) -> bool) -> Vec<Line<'a>> {
         if self.around.is_none() && self.most.is_none() && !self.only_matching {
             return lines;
         }
         let has_match = |line: &Line| !line.matched.is_empty();
-        let mut kept: Vec<bool> = lines.iter().map(has_match).collect();
-        for is_kept in kept.iter_mut().filter(|is_kept| **is_kept) {
-            *is_kept = *left > 0;
-            *left = left.saturating_sub(1);
-        }
+        let mut kept: Vec<bool> =
+            lines.iter().map(|line| has_match(line) && is_shown(line.number)).collect();
         if self.only_matching {
             let matched = lines.into_iter().zip(kept).filter(|(_, is_kept)| *is_kept);
             return matched.flat_map(|(line, _)| line.matches()).collect();
@@ -432,6 +443,11 @@ impl<'a> Line<'a> {
             matched: vec![(0, end - start)],
         })
     }
+}
+
+/// Counts a matching line against the limit of its file. Returns whether it is within the limit.
+fn take_one(left: &mut u64) -> bool {
+    left.checked_sub(1).map(|rest| *left = rest).is_some()
 }
 
 /// Returns `:` for a matching line and `-` for context, as in grep.

@@ -1,9 +1,11 @@
 //! Chooses and renders the lines of a result.
 
+use std::cmp::Reverse;
 use std::ops::Range;
 
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::search::{Chunk, Symbol};
+use aeterna_node_api::worth::LineWorths;
 
 use super::code::{Code, Mark, marked};
 use super::frame::Html;
@@ -29,6 +31,8 @@ pub struct Line {
     /// The kind of definition whose name matches in this line.
     pub defines: Option<String>,
     pub is_cut: bool,
+    /// Higher for a line that shows better why its file was found.
+    worth: u32,
 }
 
 impl Line {
@@ -37,6 +41,11 @@ impl Line {
         let defines = self.defines.as_ref().map_or(0, |kind| kind.len() + CHUNK_MARKUP);
         LINE_MARKUP + link + self.code.0.len() + defines
     }
+}
+
+/// Returns the line at which a result opens: the first of its best matching lines.
+pub fn best(chunks: &[Vec<Line>]) -> Option<&Line> {
+    chunks.iter().flatten().filter(|line| line.is_match).min_by_key(|line| Reverse(line.worth))
 }
 
 /// The remaining budget of a file, in lines and in bytes of HTML.
@@ -74,20 +83,34 @@ pub struct Snippets<'a> {
 }
 
 impl Snippets<'_> {
-    /// Returns the chunks to show, and whether matches were left out. Definitions are preferred if not all fit.
+    /// Like [`Self::chosen_for`], without regard to a query.
     pub fn chosen(&self, found: &[Chunk], room: &mut Room) -> (Vec<Vec<Line>>, bool) {
-        let mut order: Vec<&Chunk> = found.iter().collect();
-        order.sort_by_key(|chunk| chunk.symbols.is_empty());
+        self.chosen_for("", found, room)
+    }
+
+    /// Returns the chunks to show, and whether matches were left out. If not all fit, the best lines are preferred.
+    pub fn chosen_for(
+        &self,
+        query: &str,
+        found: &[Chunk],
+        room: &mut Room,
+    ) -> (Vec<Vec<Line>>, bool) {
+        // A passage is read from its start.
+        let worths = LineWorths::new(if self.is_passage { &[] } else { found }, query);
         let length: usize = found.iter().map(|chunk| chunk.content.lines().count()).sum();
         if self.is_brief && !self.is_passage && length > BRIEF_LINES {
-            return self.first_matches(&order, room);
+            return self.best_matches(found, &worths, room);
         }
+        let mut order: Vec<&Chunk> = found.iter().collect();
+        order.sort_by_cached_key(|chunk| {
+            Reverse(numbers(chunk).filter_map(|number| worths.of(number)).max())
+        });
         if self.is_brief {
             room.lines = room.lines.min(BRIEF_PASSAGE_LINES);
         }
         let (mut chunks, mut is_cut) = (Vec::new(), false);
         for (at, chunk) in order.into_iter().enumerate() {
-            let mut lines = self.lines(chunk, room.lines);
+            let mut lines = self.rendered(chunk, room.lines, &worths, |_| true);
             let fitting = room.fitting(&lines);
             let is_whole = fitting >= chunk.content.lines().count();
             if !is_whole {
@@ -107,13 +130,27 @@ impl Snippets<'_> {
         (chunks, is_cut)
     }
 
-    /// Returns the first matching lines without their context, as one chunk.
-    fn first_matches(&self, order: &[&Chunk], room: &mut Room) -> (Vec<Vec<Line>>, bool) {
-        // Each matching line has at most one line of context on either side.
-        let all = order.iter().flat_map(|chunk| self.lines(chunk, 3 * (BRIEF_LINES + 1)));
-        let mut lines = Vec::from_iter(all.filter(|line| line.is_match).take(BRIEF_LINES + 1));
+    /// Returns the best matching lines without their context, as one chunk.
+    fn best_matches(
+        &self,
+        found: &[Chunk],
+        worths: &LineWorths,
+        room: &mut Room,
+    ) -> (Vec<Vec<Line>>, bool) {
+        let ranked = worths.ranked();
+        let wanted = &ranked[..ranked.len().min(BRIEF_LINES)];
+        let is_wanted = |number: u64| wanted.contains(&number);
+        let mut lines = Vec::new();
+        for chunk in found {
+            if let Some(last) = numbers(chunk).filter(|number| is_wanted(*number)).last() {
+                let most = (last - u64::from(chunk.start.line)) as usize + 1;
+                let rendered = self.rendered(chunk, most, worths, is_wanted);
+                lines.extend(rendered.into_iter().filter(|line| line.is_match));
+            }
+        }
+        lines.sort_by_key(|line| Reverse(line.worth));
         let shown = room.fitting(&lines).min(BRIEF_LINES);
-        let is_cut = shown < lines.len();
+        let is_cut = shown < ranked.len().max(lines.len());
         lines.truncate(shown);
         lines.sort_by_key(|line| line.number);
         room.take(&lines);
@@ -131,6 +168,17 @@ impl Snippets<'_> {
     }
 
     pub fn lines(&self, chunk: &Chunk, most: usize) -> Vec<Line> {
+        self.rendered(chunk, most, &LineWorths::default(), |_| true)
+    }
+
+    /// Renders those of the first `most` lines whose numbers are wanted.
+    fn rendered(
+        &self,
+        chunk: &Chunk,
+        most: usize,
+        worths: &LineWorths,
+        is_wanted: impl Fn(u64) -> bool,
+    ) -> Vec<Line> {
         let chunk = chunk.readable();
         let mut content = bytes_of(&chunk.content, chunk.content_base64.as_deref());
         let end = content.split_inclusive(|byte| *byte == b'\n').take(most).map(<[u8]>::len).sum();
@@ -141,6 +189,10 @@ impl Snippets<'_> {
         for (number, line) in
             (u64::from(chunk.start.line)..).zip(content.split_inclusive(|byte| *byte == b'\n'))
         {
+            if !is_wanted(number) {
+                start += line.len();
+                continue;
+            }
             let text = line.strip_suffix(b"\n").unwrap_or(line);
             let text = text.strip_suffix(b"\r").unwrap_or(text);
             let is_here = |range: &&Range<usize>| {
@@ -162,11 +214,16 @@ impl Snippets<'_> {
                 is_match: first.is_some(),
                 defines: defined.map(described),
                 is_cut: chunk.cut || part.end < text.len(),
+                worth: worths.of(number).unwrap_or_default(),
             });
             start += line.len();
         }
         lines
     }
+}
+
+fn numbers(chunk: &Chunk) -> impl Iterator<Item = u64> {
+    (u64::from(chunk.start.line)..).zip(chunk.content.lines()).map(|(number, _)| number)
 }
 
 fn marks(chunk: &Chunk) -> Vec<Mark> {
@@ -205,6 +262,7 @@ pub fn definition(symbol: &Symbol, page: &str) -> Line {
         is_match: true,
         defines: Some(described(symbol)),
         is_cut: false,
+        worth: 0,
     }
 }
 

@@ -8,8 +8,11 @@ use std::time::Duration;
 
 use aeterna_index::languages::Language;
 use aeterna_index::search::new_query;
+use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::repos::{Repository, RepositoryList};
-use aeterna_node_api::search::{Count, Relation, SearchAnswer, SearchParameters, SearchResult};
+use aeterna_node_api::search::{
+    Count, Relation, SearchAnswer, SearchParameters, SearchResult, Symbol,
+};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::Collected;
@@ -349,23 +352,54 @@ impl Names<'_> {
     }
 
     async fn definitions(&self, name: &str) -> Result<Vec<Suggestion>, Problem> {
+        if name.chars().count() < MIN_CHARACTERS {
+            return Ok(Vec::new());
+        }
         let query = new_query(Qualifier::Symbol.with(name)).with_type("symbol");
-        let (mut results, typed) = (self.results(&query, name).await?, name.to_lowercase());
+        let Some(answer) = self.search(&query, false).await? else { return Ok(Vec::new()) };
+        let (typed, files) = (name.to_lowercase(), answer.stats.document_count);
+        let mut found: Vec<Definition> = answer
+            .results
+            .iter()
+            .filter_map(|result| Some((result, result.symbol.as_ref()?)))
+            .collect();
+        let is_typed = |symbol: &Symbol| symbol.name.to_lowercase() == typed;
+        let has_all = files.relation == Relation::Eq
+            && answer.next_cursor.is_none()
+            && files.value <= CANDIDATES as u64;
+        // Files that define the typed name rank first, so all of them are there if another file follows.
+        let has_all_typed = found.last().is_some_and(|(last, _)| {
+            !found.iter().any(|(result, symbol)| is_same_file(result, last) && is_typed(symbol))
+        });
         // An exact match comes first, then names that start with the typed text.
-        results.sort_by_cached_key(|result| {
-            let found = result.symbol.as_ref().map(|symbol| symbol.name.to_lowercase());
-            let found = found.unwrap_or_default();
-            (found != typed, !found.starts_with(&typed))
+        found.sort_by_cached_key(|(_, symbol)| {
+            let starts = symbol.name.to_lowercase().starts_with(&typed);
+            (symbol.name != name, !is_typed(symbol), !starts)
         });
         let mut known = BTreeSet::new();
-        let suggestion = |result: &SearchResult| {
-            let symbol = result.symbol.as_ref().filter(|one| known.insert(one.name.clone()))?;
-            let about = format!("{} in {} · {}", symbol.kind, result.path, result.repository);
+        let names = found.iter().map(|(_, symbol)| *symbol).filter(|one| known.insert(&one.name));
+        let suggestions = names.filter_map(|symbol| {
+            let is_all = has_all || has_all_typed && is_typed(symbol);
+            self.of_name(&places(&found, &symbol.name), is_all)
+        });
+        Ok(suggestions.take(MAX_SUGGESTIONS).collect())
+    }
+
+    /// Opens the only definition of a name, or else a search for all. `is_all` says whether no further one can exist.
+    fn of_name(&self, places: &[Definition], is_all: bool) -> Option<Suggestion> {
+        let ((result, symbol), others) = places.split_first()?;
+        let mut about = format!("{} in {} · {}", symbol.kind, result.path, result.repository);
+        if !others.is_empty() {
+            let least = if is_all { "" } else { "at least " };
+            about = format!("{about}, and {least}{} more", others.len());
+        }
+        let suggestion = Suggestion::of_value(Qualifier::Symbol, &symbol.name, &about);
+        if is_all && others.is_empty() {
             let link = format!("{}#L{}", page_of(result), symbol.range.start.line);
-            let suggestion = Suggestion::of_value(Qualifier::Symbol, &symbol.name, &about);
-            Some(suggestion.opening("Definition", &symbol.name, link))
-        };
-        Ok(results.iter().filter_map(suggestion).take(MAX_SUGGESTIONS).collect())
+            return Some(suggestion.opening("Definition", &symbol.name, link));
+        }
+        let all = new_query(Qualifier::Symbol.with(&symbol.name)).with_filter(&self.scope);
+        Some(suggestion.opening("Definitions", &symbol.name, links::search(all.text().trim())))
     }
 
     async fn files(&self, name: &str) -> Result<Vec<Suggestion>, Problem> {
@@ -374,7 +408,16 @@ impl Names<'_> {
         let suggestion = |result: &SearchResult| {
             let suggestion =
                 Suggestion::of_value(Qualifier::Path, &result.path, &result.repository);
-            suggestion.opening("File", &result.path, page_of(result))
+            let is_shared = results
+                .iter()
+                .any(|other| other.path == result.path && !is_same_file(other, result));
+            if !is_shared {
+                return suggestion.opening("File", &result.path, page_of(result));
+            }
+            let all = new_query(suggestion.text.as_str()).with_filter(&self.scope);
+            let about = format!("{} and other repositories", suggestion.about);
+            let link = links::search(all.text().trim());
+            Suggestion { about, ..suggestion }.opening("Files", &result.path, link)
         };
         Ok(results.iter().filter(|result| known.insert(&result.path)).map(suggestion).collect())
     }
@@ -406,6 +449,22 @@ impl Names<'_> {
             .map(|revision| Suggestion::of_value(Qualifier::Revision, &revision.name, ""))
             .collect()
     }
+}
+
+type Definition<'a> = (&'a SearchResult, &'a Symbol);
+
+/// Returns the definitions of a name, without those that only belong to another one, as a constructor does to its class.
+fn places<'a>(found: &[Definition<'a>], name: &str) -> Vec<Definition<'a>> {
+    let is_part = |(_, symbol): &Definition| {
+        [SymbolKind::Impl, SymbolKind::Constructor].iter().any(|kind| kind.as_str() == symbol.kind)
+    };
+    let named = found.iter().copied().filter(|(_, symbol)| symbol.name == name);
+    let (parts, wholes): (Vec<Definition>, Vec<Definition>) = named.partition(is_part);
+    if wholes.is_empty() { parts } else { wholes }
+}
+
+fn is_same_file(a: &SearchResult, b: &SearchResult) -> bool {
+    a.repository == b.repository && a.path == b.path
 }
 
 fn page_of(result: &SearchResult) -> String {

@@ -83,7 +83,7 @@ impl<W: Write> Printer<W> {
             }
             let mut all = lines(&chunk, chunk.content.as_bytes());
             if only_matching || !chunk.ranges.is_empty() {
-                all = self.lines.of(all, &mut left);
+                all = self.lines.of(all, |_| super::take_one(&mut left));
             }
             for line in &all {
                 if let Some(title) = title {

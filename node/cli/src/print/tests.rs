@@ -1,4 +1,4 @@
-use aeterna_node_api::search::{Position, Range, ResultType};
+use aeterna_node_api::search::{Position, Range, ResultType, Symbol};
 
 use super::*;
 
@@ -179,4 +179,11 @@ fn a_file_with_very_many_matches_is_shortened_for_people() {
     assert_eq!(text.lines().count(), 22);
     assert!(text.contains("\n20:x\n+30 matches in this file"), "{text}");
     assert_eq!(printed(Form::Grouped, false, true, &found).lines().count(), 51);
+
+    let [mut defining] = found;
+    let range = defining.chunks[0].ranges[44];
+    let (name, kind) = ("x".to_owned(), "function".to_owned());
+    defining.chunks[0].symbols.push(Symbol { name, kind, container: None, range });
+    let text = printed_lines((Form::Grouped, short), false, true, &[defining]);
+    assert!(text.contains("\n19:x\n45:x\n+30 matches in this file"), "{text}");
 }
