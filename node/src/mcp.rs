@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_mcp::Tools;
-use aeterna_node_mcp::api::{Api, Call, Failure};
+use aeterna_node_mcp::api::{Api, Call, Failure, HistoryCall};
 use aeterna_node_request::access::{authenticate, refused};
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
@@ -154,22 +154,34 @@ struct CallerApi {
 
 impl Api for CallerApi {
     async fn ask(&self, call: Call) -> Result<Vec<u8>, Failure> {
-        let body = call.body();
+        self.send(uri(&call.segments(), &call.parameters()), call.body(), call.query()).await
+    }
+
+    async fn ask_history(&self, call: HistoryCall) -> Result<Vec<u8>, Failure> {
+        self.send(uri(&call.segments(), &call.parameters()), None, None).await
+    }
+}
+
+impl CallerApi {
+    async fn send(
+        &self,
+        uri: String,
+        body: Option<Vec<u8>>,
+        query: Option<&str>,
+    ) -> Result<Vec<u8>, Failure> {
         let method = if body.is_some() { Method::POST } else { Method::GET };
-        let uri = uri(&call);
         let answered = with_ids(self.ids.clone(), self.api.ask(method, &uri, body));
         answered.instrument(self.span.clone()).await.map_err(|problem| {
             let problem =
                 ProblemBody { request_id: self.ids.request.clone(), ..problem.body().clone() };
-            Failure::of_problem(&problem, call.query())
+            Failure::of_problem(&problem, query)
         })
     }
 }
 
-fn uri(call: &Call) -> String {
+fn uri(segments: &[&str], parameters: &[(&str, &str)]) -> String {
     let escaped = |text: &str| utf8_percent_encode(text, ESCAPED).to_string();
-    let path = call.segments().into_iter().map(|segment| format!("/{}", escaped(segment)));
-    let parameters = call.parameters();
+    let path = segments.iter().map(|segment| format!("/{}", escaped(segment)));
     let parameters: Vec<String> =
         parameters.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
     format!("{}?{}", path.collect::<String>(), parameters.join("&"))
@@ -188,8 +200,9 @@ mod tests {
             path: "a b&c=d/e?.rs".to_owned(),
             revision: Some("release/1".to_owned()),
         };
+        let call = Call::File(location);
         assert_eq!(
-            uri(&Call::File(location)),
+            uri(&call.segments(), &call.parameters()),
             "/api/v1/repos/owner%2Fn%C3%A4me/file?path=a%20b%26c%3Dd%2Fe%3F%2Ers&rev=release%2F1"
         );
     }

@@ -116,7 +116,10 @@ fn both_transports_answer_as_the_command_line_does() {
     for agent in &agents {
         let tools = agent.runtime.block_on(agent.client.list_all_tools()).unwrap();
         let names: Vec<&str> = tools.iter().map(|tool| tool.name.as_ref()).collect();
-        assert_eq!(names, ["search", "read", "list", "definitions", "references", "count"]);
+        assert_eq!(
+            names,
+            ["search", "read", "list", "definitions", "references", "count", "commit", "blame"]
+        );
 
         // Three bytes per token leave a margin: English text has about four.
         let definitions = serde_json::to_string(&tools).unwrap();
@@ -342,7 +345,12 @@ fn agents_have_the_permissions_of_their_token() {
         }
         assert_eq!(agent.call("list", &json!({})).unwrap(), "owner/open");
         // The error is the same as for a missing repository.
-        for (tool, argument, end) in [("read", "file", ":b.rs"), ("list", "path", "")] {
+        for (tool, argument, end) in [
+            ("read", "file", ":b.rs"),
+            ("list", "path", ""),
+            ("commit", "path", ""),
+            ("blame", "file", ":b.rs"),
+        ] {
             let error = |name: &str| {
                 agent.call(tool, &json!({argument: format!("owner/{name}{end}")})).unwrap_err()
             };

@@ -322,6 +322,33 @@ fn a_question_gets_passages_that_are_marked_as_not_exact() {
 }
 
 #[test]
+fn pasted_text_leads_to_its_lines() {
+    let code = "def lease(volume, node):\n    check()\n    log(\"cannot lease volume %s to node %d\", volume, node)\n\n\
+                class Semaphore: pass\n";
+    let shop =
+        Shop::with(&[("app/lease.py", code), ("app/main.py", "def main():\n    lease(1, 2)\n")]);
+    let line = "in lease 1-3\n3:log(\"cannot lease volume %s to node %d\", volume, node)";
+    assert_eq!(
+        shop.search("10:22:31 ERROR cannot lease volume vol-7 to node 12"),
+        format!("owner/shop:app/lease.py (related: prints this message)\n{line}")
+    );
+    let trace = "Traceback (most recent call last):\n  File \"/srv/app/main.py\", line 2, in main\n  \
+                 File \"/srv/app/lease.py\", line 3, in lease";
+    assert_eq!(
+        shop.search(trace),
+        format!(
+            "owner/shop:app/main.py (related: frame)\nin main 1-2\n2:lease(1, 2)\n\
+             owner/shop:app/lease.py (related: frame)\n{line}"
+        )
+    );
+    let spelled = shop.search("Semaphroe");
+    assert!(
+        spelled.contains("5:class Semaphore") && spelled.contains("no match as typed"),
+        "{spelled}"
+    );
+}
+
+#[test]
 fn a_call_takes_the_next_step_too() {
     let errors = "package lease\n\nvar ErrGone = errors.New(\"lease is gone\")\n";
     let user = "package lease\n\nfunc Renew() error {\n\treturn ErrGone\n}\n";
@@ -379,7 +406,12 @@ fn what_an_answer_prints_and_what_a_shell_takes_name_a_file() {
     assert!(read("src/a.txt:3-5 (related, not exact)").contains("(lines 3-5 of 40)"));
     assert!(read("owner/shop:src/a.txt:20").contains("(lines 10-30 of 40)"));
     assert_eq!(shop.call("list", &json!({"path": "./src/"})), "owner/shop:src/\na.txt");
-    assert!(shop.agent.call("read", &json!({"file": "src/b.txt"})).is_err());
+    let error = |file: &str| shop.agent.call("read", &json!({"file": file})).unwrap_err();
+    assert_eq!(error("src/b.txt"), "no file `src/b.txt`; did you mean owner/shop:src/a.txt?");
+    assert!(error("owner/shop:lib/a.txt").ends_with("; did you mean owner/shop:src/a.txt?"));
+    assert_eq!(error("far/away"), "no file `far/away`; search with `type:path` for a name");
+    let folder = shop.agent.call("list", &json!({"path": "owner/shop:srcs"})).unwrap_err();
+    assert!(folder.ends_with("; did you mean owner/shop:src?"), "{folder}");
     let extra = shop.call("list", &json!({"wait_for_previous": true}));
     assert_eq!(extra, "owner/shop\nNote: ignored: wait_for_previous");
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use aeterna_node_control::Needs;
 use aeterna_node_mcp::Tools;
-use aeterna_node_mcp::api::{Api, Call, Failure};
+use aeterna_node_mcp::api::{Api, Call, Failure, HistoryCall};
 use clap::Args;
 use reqwest::Method;
 use reqwest::header::CONTENT_TYPE;
@@ -80,6 +80,10 @@ impl Api for Local {
         };
         self.client(needs).await?.ask(call).await
     }
+
+    async fn ask_history(&self, call: HistoryCall) -> Result<Vec<u8>, Failure> {
+        self.client(Needs::default()).await?.ask_history(call).await
+    }
 }
 
 impl Api for Client {
@@ -90,10 +94,19 @@ impl Api for Client {
         if let Some(body) = body {
             request = request.header(CONTENT_TYPE, "application/json").body(body);
         }
-        self.bytes(request).await.map_err(|error| match &error {
-            ClientError::Problem(problem) => Failure::of_problem(problem, call.query()),
-            _ => Failure(error.to_string()),
-        })
+        self.bytes(request).await.map_err(|error| refusal(&error, call.query()))
+    }
+
+    async fn ask_history(&self, call: HistoryCall) -> Result<Vec<u8>, Failure> {
+        let request = self.request(Method::GET, &call.segments()).query(&call.parameters());
+        self.bytes(request).await.map_err(|error| refusal(&error, None))
+    }
+}
+
+fn refusal(error: &ClientError, query: Option<&str>) -> Failure {
+    match error {
+        ClientError::Problem(problem) => Failure::of_problem(problem, query),
+        _ => Failure(error.to_string()),
     }
 }
 

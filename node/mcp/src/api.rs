@@ -12,6 +12,42 @@ use serde::de::DeserializeOwned;
 pub trait Api: Send + Sync + 'static {
     /// Sends a request and returns the JSON body of a successful response.
     fn ask(&self, call: Call) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send;
+
+    /// Like [`Self::ask`], for the history of a repository. Without it, the tools `commit` and `blame` fail.
+    fn ask_history(
+        &self,
+        _call: HistoryCall,
+    ) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send {
+        std::future::ready(Err(Failure("this connection cannot read the history".to_owned())))
+    }
+}
+
+/// A GET request for a commit, a list of commits, a diff or a blame.
+#[derive(Clone, Debug)]
+pub struct HistoryCall {
+    repository: String,
+    route: &'static str,
+    parameters: Vec<(&'static str, String)>,
+}
+
+impl HistoryCall {
+    pub(crate) fn new(repository: &str, route: &'static str, revision: Option<&str>) -> Self {
+        Self { repository: repository.to_owned(), route, parameters: Vec::new() }
+            .with("rev", revision)
+    }
+
+    pub(crate) fn with(mut self, name: &'static str, value: Option<impl ToString>) -> Self {
+        self.parameters.extend(value.map(|value| (name, value.to_string())));
+        self
+    }
+
+    pub fn segments(&self) -> Vec<&str> {
+        vec!["api", "v1", "repos", &self.repository, self.route]
+    }
+
+    pub fn parameters(&self) -> Vec<(&str, &str)> {
+        self.parameters.iter().map(|(name, value)| (*name, value.as_str())).collect()
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -122,8 +158,18 @@ impl Failure {
 }
 
 pub async fn ask<T: DeserializeOwned>(api: &impl Api, call: Call) -> Result<T, Failure> {
-    let answer = api.ask(call).await?;
-    serde_json::from_slice(&answer)
+    parse(&api.ask(call).await?)
+}
+
+pub(crate) async fn ask_history<T: DeserializeOwned>(
+    api: &impl Api,
+    call: HistoryCall,
+) -> Result<T, Failure> {
+    parse(&api.ask_history(call).await?)
+}
+
+fn parse<T: DeserializeOwned>(answer: &[u8]) -> Result<T, Failure> {
+    serde_json::from_slice(answer)
         .map_err(|error| Failure(format!("the server's answer cannot be read: {error}")))
 }
 

@@ -1,7 +1,9 @@
 //! Replaces a query that has no results with a corrected query, and tells the agent about the correction.
 
+use aeterna_node_api::pasted::{PASTED_TEXT, PastedKind};
 use aeterna_node_api::saved::DEFAULT_SET;
 use aeterna_node_api::search::SearchNotice;
+use aeterna_node_api::similar::OTHER_SPELLING;
 use aeterna_query::{AlertCode, Query, as_phrase};
 
 use super::answer::Answer;
@@ -41,6 +43,11 @@ pub async fn first_page(
         if !corrected.is_empty() {
             note_replaced(&page.found, answer);
             answer.note(note);
+            let spellings = page.found.alerts.iter().filter(|alert| alert.code == OTHER_SPELLING);
+            let others = spellings.filter_map(|alert| alert.rewrite.as_deref());
+            for other in others.filter(|other| *other != query.text()) {
+                answer.note(format!("or try: {other}"));
+            }
             return Ok(corrected);
         }
     }
@@ -70,7 +77,11 @@ fn corrections(page: &Page) -> Vec<(String, String)> {
 /// Adds a page's alerts to the answer as notes. A suggested query is included only if it has results.
 pub async fn note_alerts(api: &impl Api, page: &Page, answer: &mut Answer) -> Result<(), Failure> {
     // If pasted code has results, the agent needs no advice on quoting it.
-    let is_needed = |alert: &&SearchNotice| page.is_empty() || !is(alert, AlertCode::LiteralQuery);
+    let is_empty = page.is_empty() && page.found.related.is_empty();
+    let is_needed = |alert: &&SearchNotice| {
+        let is_on_syntax = is(alert, AlertCode::LiteralQuery) || alert.code == PASTED_TEXT;
+        PastedKind::of_notice(alert).is_none() && (is_empty || !is_on_syntax)
+    };
     for (number, alert) in page.found.alerts.iter().filter(is_needed).enumerate() {
         let mut note = alert.message.clone();
         let rewrite = alert.rewrite.as_deref().filter(|_| number < MAX_SUGGESTIONS);

@@ -1,11 +1,14 @@
 //! The tool `count`.
 
-use aeterna_node_api::counts::{CountAnswer, TrendAnswer};
+use aeterna_node_api::counts::{Counts, Trend};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, ask};
 use super::gaps::describe;
 use super::tools::Arguments;
+
+/// Maximum number of requests for one trend, each of which counts further repositories for about two seconds.
+const MAX_REQUESTS: usize = 15;
 
 pub async fn count(
     api: &impl Api,
@@ -14,24 +17,54 @@ pub async fn count(
 ) -> Result<String, Failure> {
     let text = |name| arguments.text(name).unwrap_or_default().to_owned();
     let (query, by, since) = (text("query"), text("by"), text("since"));
-    let (title, values, others, skipped) = if matches!(&*by, "week" | "month") {
-        let call = Call::Counts("trend", query, vec![("step", by), ("since", since)]);
-        let TrendAnswer { mut points, skipped, .. } = ask(api, call).await?;
-        points.reverse();
-        ("matches on each date".to_owned(), points, 0, skipped)
+    let (title, values, others, skipped, alerts) = if matches!(&*by, "week" | "month") {
+        let trend = trend(api, query, vec![("step", by), ("since", since)]).await?;
+        let mut dates = trend.rows();
+        dates.reverse();
+        ("matches on each date".to_owned(), dates, 0, trend.skipped, trend.alerts)
     } else if since.is_empty() {
-        let CountAnswer { values, other_values, total, skipped, .. } =
-            ask(api, Call::Counts("counts", query, vec![("by", by)])).await?;
-        (format!("{total} matches"), values, other_values, skipped)
+        let counts: Counts = ask(api, Call::Counts("counts", query, vec![("by", by)])).await?;
+        let title = format!("{} matches", counts.sum());
+        (title, counts.rows(), counts.other_values, counts.skipped, counts.alerts)
     } else {
         return Err(Failure("`since` needs `by` week or month".to_owned()));
     };
     skipped.iter().for_each(|one| answer.gap(describe(one)));
-    let rows = values.iter().map(|one| Row::plain(format!("{} {}", one.count, one.label())));
+    if values.iter().any(|one| one.matches.number().is_none()) {
+        answer.note("? was not counted".to_owned());
+    }
+    for alert in alerts {
+        let rewrite = alert.rewrite.map(|query| format!(" (try: {query})"));
+        answer.note(alert.message + &rewrite.unwrap_or_default());
+    }
+    let rows = values.iter().map(|one| Row::plain(format!("{} {}", one.matches, one.label())));
     let shown = answer.add(Group { title, rows }, 0).unwrap_or(values.len());
     let more = others + (values.len() - shown) as u64;
     if more > 0 {
         answer.note(format!("{more} more rows are not shown"));
     }
     Ok(answer.whole())
+}
+
+async fn trend(
+    api: &impl Api,
+    query: String,
+    parameters: Vec<(&'static str, String)>,
+) -> Result<Trend, Failure> {
+    let from = |cursor: Option<&str>| {
+        let mut parameters = parameters.clone();
+        parameters.extend(cursor.map(|cursor| ("cursor", cursor.to_owned())));
+        Call::Counts("trend", query.clone(), parameters)
+    };
+    let mut trend: Trend = match ask(api, from(Some("start"))).await {
+        // `aeterna mcp` may be newer than its server.
+        Err(Failure(text)) if text.contains("`cursor`") => ask(api, from(None)).await?,
+        first => first?,
+    };
+    for _ in 1..MAX_REQUESTS {
+        let Some(cursor) = trend.next_cursor() else { break };
+        let next = ask(api, from(Some(cursor))).await?;
+        trend.add(next);
+    }
+    Ok(trend)
 }

@@ -6,13 +6,14 @@ use std::ops::RangeInclusive;
 use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::search::{SearchResult, Symbol};
 use aeterna_query::regex::escaped;
+use aeterna_query::{Qualifier, Query};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
 use super::listing::{Listing, View, write};
-use super::query::{filtered, split_name, symbol};
+use super::query::{any_of, filtered, matching, split_name, symbol, tool_query};
 use super::results::{Content, Page, Results};
 use super::rows::{self, indentation, one_line, pieces};
 use super::source::Source;
@@ -71,7 +72,7 @@ fn is_named(symbol: &Symbol, name: &str) -> bool {
 }
 
 /// Returns `in Type`, unless the definition's line or its file names the type.
-fn container_heading(container: Option<&str>, path: &str, line: &str) -> Option<String> {
+pub fn container_heading(container: Option<&str>, path: &str, line: &str) -> Option<String> {
     let container = container.filter(|container| !line.contains(*container))?;
     let stem = path.rsplit('/').next().and_then(|name| name.split('.').next());
     (stem != Some(container)).then(|| format!("in {}", one_line(container)))
@@ -90,7 +91,7 @@ pub async fn definitions(
     let bare: Vec<String> = typed.iter().map(|name| split_name(name).1).collect();
     let names = Names::exactly(bare.clone());
     let mut queries = vec![exact_query(&typed), exact_query(&bare)];
-    queries.dedup();
+    queries.dedup_by(|one, other| one.text() == other.text());
     for query in queries {
         let page = first_page(api, &filtered(&query, filter)?, content, &mut answer).await?;
         let has_more = page.found.next_cursor.is_some();
@@ -113,7 +114,7 @@ pub async fn definitions(
         };
         return show(api, page, &view, answer, from).await;
     }
-    let similar = any_of(bare.iter().map(|name| symbol(name)));
+    let similar = tool_query(any_of(bare.iter().map(|name| symbol(name))));
     let page = first_page(api, &filtered(&similar, filter)?, content, &mut answer).await?;
     show(api, page, &View::Signatures(Names { wanted: None }), answer, from).await
 }
@@ -151,16 +152,12 @@ pub fn split_list(text: &str) -> Result<Vec<String>, Failure> {
 
 /// Returns a query that finds a superset of the definitions of these names. The query language matches qualified names
 /// only by substring, so [`Names`] filters the results.
-pub fn exact_query(names: &[String]) -> String {
+pub fn exact_query(names: &[String]) -> Query {
     let terms = names.iter().map(|name| match split_name(name) {
         (Some(_), _) => symbol(name),
-        (None, last) => format!("sym:/^{}$/", escaped(&last)),
+        (None, last) => matching(Qualifier::Symbol, &format!("^{}$", escaped(&last))),
     });
-    format!("{} case:yes", any_of(terms))
-}
-
-fn any_of(terms: impl Iterator<Item = String>) -> String {
-    format!("({})", terms.collect::<Vec<_>>().join(" OR "))
+    tool_query(any_of(terms)).with_option(Qualifier::Case, "yes")
 }
 
 /// Returns the lines of the definitions that a search has matched by name.

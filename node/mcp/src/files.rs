@@ -1,7 +1,9 @@
 //! The tools that read files and folders.
 
+use std::ops::RangeInclusive;
+
 use aeterna_node_api::repos::{File, Tree};
-use aeterna_query::{Query, quoted};
+use aeterna_query::{Qualifier, Query};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, Location, ask};
@@ -29,10 +31,12 @@ pub fn glob(location: &Location) -> Option<Query> {
     // `?` matches any character, including those that would end a word of the query.
     let path = location.path.trim_start_matches("./");
     let path: String = path.chars().map(|c| if is_plain(c) { c } else { '?' }).collect();
-    let revision = location.revision.as_ref();
-    let revision = revision.map_or(String::new(), |name| format!(" rev:{}", quoted(name)));
-    let repository = quoted(&location.repository);
-    Some(tool_query(format!("type:path repo:{repository} path:{path}{revision}")))
+    // In quotes, the glob would be plain text.
+    let query = tool_query(format!("{}:{path}", Qualifier::Path.name()));
+    let query =
+        query.with_filter(&Qualifier::Repository.with(&location.repository)).with_type("path");
+    let revision = location.revision.iter().map(|name| Qualifier::Revision.with(name));
+    Some(revision.fold(query, |query, filter| query.with_filter(&filter)))
 }
 
 pub async fn folder(
@@ -57,6 +61,46 @@ pub async fn folder(
     write_group(answer, group, version, from, |shown| format!("{shown} of {total} entries so far"))
 }
 
+/// A range of a text file's lines.
+pub struct Excerpt {
+    pub file: File,
+    name: String,
+    pub title: String,
+    pub version: Digest,
+    range: RangeInclusive<usize>,
+}
+
+impl Excerpt {
+    /// `lines` is a range such as `40-80`; the whole file when missing.
+    pub async fn read(
+        api: &impl Api,
+        location: Location,
+        lines: Option<&str>,
+    ) -> Result<Self, Failure> {
+        let name = one_line(&format!("{}:{}", location.repository, location.path));
+        let file: File = ask(api, Call::File(location)).await?;
+        if file.content.contains('\0') {
+            return Err(Failure(format!("{name} is a binary file of {} bytes", file.size_bytes)));
+        }
+        let total = file.content.lines().count();
+        let (first, last) = range(lines, total)?;
+        let version =
+            Digest::default().with(&[&name, &file.object, &first.to_string(), &last.to_string()]);
+        let title = match (total, lines) {
+            (0, _) => format!("{name} (empty)"),
+            (_, None) => format!("{name} ({total} lines)"),
+            (_, Some(_)) => format!("{name} (lines {first}-{last} of {total})"),
+        };
+        Ok(Self { file, name, title, version, range: first..=last })
+    }
+
+    /// Returns the lines with their numbers.
+    pub fn lines(&self) -> impl Iterator<Item = (usize, &str)> {
+        let all = (1..=*self.range.end()).zip(self.file.content.lines());
+        all.skip(self.range.start().saturating_sub(1))
+    }
+}
+
 /// Reads a file, or the lines of a range such as `40-80`.
 pub async fn file(
     api: &impl Api,
@@ -65,33 +109,20 @@ pub async fn file(
     answer: Answer,
     from: Option<Cursor>,
 ) -> Result<String, Failure> {
-    let name = one_line(&format!("{}:{}", location.repository, location.path));
-    let file: File = ask(api, Call::File(location)).await?;
-    if file.content.contains('\0') {
-        return Err(Failure(format!("{name} is a binary file of {} bytes", file.size_bytes)));
-    }
-    let total = file.content.lines().count();
-    let (first, last) = range(lines, total)?;
-    let version =
-        Digest::default().with(&[&name, &file.object, &first.to_string(), &last.to_string()]);
-    let title = match (total, lines) {
-        (0, _) => format!("{name} (empty)"),
-        (_, None) => format!("{name} ({total} lines)"),
-        (_, Some(_)) => format!("{name} (lines {first}-{last} of {total})"),
-    };
+    let excerpt = Excerpt::read(api, location, lines).await?;
+    let (name, shown) = (&excerpt.name, |_: usize| "The file goes on".to_owned());
     if name.to_ascii_lowercase().ends_with(".ipynb")
-        && let Some(rows) = notebook::cells(&file.content, &(first..=last))
+        && let Some(rows) = notebook::cells(&excerpt.file.content, &excerpt.range)
     {
         let group = Group { title: format!("{name} (cells)"), rows: rows.into_iter() };
-        return write_group(answer, group, version, from, |_| "The file goes on".to_owned());
+        return write_group(answer, group, excerpt.version, from, shown);
     }
-    let wanted = file.content.lines().enumerate().take(last).skip(first.saturating_sub(1));
-    let rows = wanted.flat_map(|(index, line)| pieces(index + 1, line));
-    write_group(answer, Group { title, rows }, version, from, |_| "The file goes on".to_owned())
+    let rows = excerpt.lines().flat_map(|(number, line)| pieces(number, line));
+    write_group(answer, Group { title: excerpt.title.clone(), rows }, excerpt.version, from, shown)
 }
 
 /// Writes a single group as the answer, starting at a cursor.
-fn write_group(
+pub fn write_group(
     mut answer: Answer,
     group: Group<impl Iterator<Item = Row>>,
     version: Digest,

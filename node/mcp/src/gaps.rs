@@ -3,12 +3,11 @@
 use aeterna_index::search::GapReason;
 use aeterna_node_api::repos::NotIndexedList;
 use aeterna_node_api::search::{SearchAnswer, Skipped};
-use aeterna_query::quoted;
-use aeterna_query::regex::escaped;
+use aeterna_query::Qualifier;
 
 use super::answer::Answer;
 use super::api::{Api, Call, Failure, ask};
-use super::query::{repository_qualifiers, restricted, tool_query};
+use super::query::{at_path, repository_qualifiers, restricted, tool_query};
 use super::results::{Page, sample};
 use super::rows::one_line;
 
@@ -90,8 +89,9 @@ async fn name_files(
     for repository in repositories.results.into_iter().map(|result| result.repository) {
         let list: NotIndexedList = ask(api, Call::NotIndexed(repository.clone())).await?;
         for file in list.files.iter().filter(|file| causes.contains(&file.message)) {
-            let only = format!("repo:{} path:/^{}$/", quoted(&repository), escaped(&file.path));
-            let Some(query) = restricted(&page.query, &only).filter(|_| tested < MAX_TESTED) else {
+            let only = restricted(&page.query, &at_path(&file.path))
+                .map(|query| query.restricted_to(&Qualifier::Repository.with(&repository)));
+            let Some(query) = only.filter(|_| tested < MAX_TESTED) else {
                 return Ok(None);
             };
             tested += 1;

@@ -3,18 +3,21 @@
 use std::collections::{HashMap, HashSet};
 
 use aeterna_index::search::Intent;
-use aeterna_node_api::search::{Count, Relation, SearchResult};
+use aeterna_node_api::pasted::PastedKind;
+use aeterna_node_api::search::{Count, Relation, ResultType, SearchResult};
+use aeterna_node_api::worth::LineWorths;
 use aeterna_query::Query;
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
+use super::blame::body;
 use super::cursor::{Cursor, Digest, outdated};
 use super::definitions::{self, Names};
 use super::query::{known_prefix, phrase_of_words};
 use super::references::Uses;
 use super::results::{Content, Results, Section};
 use super::rows::{self, Context, one_line};
-use super::shorten::{best_first, best_line, shorten, with_most_words};
+use super::shorten::{best_first, best_line, best_passage_first, shorten, with_most_words};
 use super::source::Sources;
 
 /// With more results than this, each file shows at most [`FEW_MATCHES`] lines.
@@ -108,7 +111,7 @@ impl View {
         match (self, section, files) {
             (Self::Definitions(_) | Self::Enclosing(_) | Self::Paths, ..)
             | (Self::Uses { is_appended: true, .. }, ..)
-            | (_, Section::Related, _)
+            | (_, Section::Related | Section::Pasted(_), _)
             | (_, _, Some(1)) => None,
             (_, Section::Generated, _) => Some(GENERATED_MATCHES),
             (Self::Uses { .. }, ..) | (_, _, Some(..=FEW_FILES)) => Some(MANY_MATCHES),
@@ -119,6 +122,7 @@ impl View {
     fn names_scopes(&self, section: Section, position: usize, files: Option<usize>) -> bool {
         match self {
             _ if section == Section::Generated => false,
+            Self::Matches { .. } if matches!(section, Section::Pasted(_)) => true,
             Self::Matches { with_owners: false, .. } => {
                 position < FILES_WITH_SCOPES
                     && files.is_some_and(|files| files <= MAX_FILES_FOR_SCOPES)
@@ -188,6 +192,7 @@ pub async fn write(
             .await;
         let group = group.map(|group| match is_further_passage {
             true => best_line(&result, group),
+            false if results.few == Some(1) => with_message(&result, group),
             false => group,
         });
         let length = group.as_ref().map(|group| group.rows.len());
@@ -210,8 +215,10 @@ pub async fn write(
         is_checked = true;
         let Some(Group { mut title, mut rows }) = group else { continue };
         if let Some(cap) = cap {
-            if context == 0 {
-                rows = best_first(&result, rows, cap);
+            let worths = LineWorths::new(&result.chunks, results.query.text());
+            match context {
+                0 => rows = best_first(&worths, rows, cap),
+                _ => best_passage_first(&worths, &mut rows, cap, context),
             }
             if !from.is_for_one_file {
                 shorten(&mut rows, cap, context, |rows| cursor(rows, true));
@@ -225,7 +232,9 @@ pub async fn write(
             for row in &mut rows {
                 row.scope = row.line.and_then(|line| source.scope(line, &shown));
             }
-            if matches!(view, View::Matches { with_owners: true, .. }) && section == Section::Main {
+            if matches!(view, View::Matches { with_owners: true, .. })
+                && section != Section::Related
+            {
                 let matches = result.chunks.iter().flat_map(|chunk| &chunk.ranges);
                 let found = matches.filter_map(|range| source.owner(range.start.line));
                 owners.extend(found.map(|index| source.definitions[index].name.clone()));
@@ -238,6 +247,8 @@ pub async fn write(
             title.push_str(&format!(" (revision {})", one_line(revision)));
         }
         title.push_str(match section {
+            Section::Pasted(PastedKind::Frames) => " (related: frame)",
+            Section::Pasted(_) => " (related: prints this message)",
             Section::Main => "",
             Section::Generated => " (generated)",
             Section::Related => " (related, not exact)",
@@ -259,6 +270,15 @@ pub async fn write(
     } else {
         Err(outdated())
     }
+}
+
+/// Gives a commit the start of its message, unless lines of it match.
+fn with_message(result: &SearchResult, mut group: Group<Vec<Row>>) -> Group<Vec<Row>> {
+    let message = result.change.as_ref().and_then(|change| change.message.as_deref());
+    if result.kind == ResultType::Commit && group.rows.is_empty() {
+        group.rows = body(message.unwrap_or_default());
+    }
+    group
 }
 
 /// Returns `7` or `at least 7`.

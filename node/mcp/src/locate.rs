@@ -1,11 +1,12 @@
 //! Finds the file or folder that a text means if it is no exact `owner/name:path`: a title from an earlier answer, a
 //! place with a line, or a path as in a shell.
 
-use aeterna_query::quoted;
+use aeterna_query::past::is_commit_id;
 use aeterna_query::regex::escaped;
+use aeterna_query::{Qualifier, Query};
 
 use super::api::{Api, Failure, Location};
-use super::query::tool_query;
+use super::query::{matching, tool_query};
 use super::results::sample;
 
 /// Maximum number of leading folders that are dropped from an absolute path.
@@ -48,7 +49,7 @@ impl Written {
 }
 
 /// Removes `.`, `..` and empty parts.
-fn normal(path: &str) -> String {
+pub fn normal(path: &str) -> String {
     let mut parts = Vec::new();
     for part in path.split('/').filter(|part| !matches!(*part, "" | ".")) {
         match part {
@@ -59,9 +60,33 @@ fn normal(path: &str) -> String {
     parts.join("/")
 }
 
-async fn repositories(api: &impl Api, query: &str) -> Result<Vec<String>, Failure> {
-    let found = sample(api, &tool_query(query), MAX_REPOSITORIES).await?;
+async fn repositories(api: &impl Api, query: &Query) -> Result<Vec<String>, Failure> {
+    let found = sample(api, query, MAX_REPOSITORIES).await?;
     Ok(found.results.into_iter().map(|result| result.repository).collect())
+}
+
+pub fn all_repositories() -> Query {
+    tool_query(Qualifier::Type.with("repo"))
+}
+
+/// Returns the only repository, or else the first one that has a commit with this id.
+pub async fn repository_of(api: &impl Api, revision: &str) -> Result<String, Failure> {
+    let id = revision.split(['~', '^']).next().unwrap_or_default();
+    let mut found = repositories(api, &all_repositories()).await?;
+    if found.len() > 1 {
+        found.clear();
+        if is_commit_id(id) {
+            let commits =
+                sample(api, &tool_query(id).with_type("commit"), MAX_REPOSITORIES).await?;
+            let named = commits
+                .results
+                .into_iter()
+                .filter(|one| one.commit.starts_with(&id.to_lowercase()));
+            found.extend(named.map(|one| one.repository));
+        }
+    }
+    let missing = || Failure("`path` is missing: say which repository, as `owner/name`".to_owned());
+    found.into_iter().next().ok_or_else(missing)
 }
 
 /// Returns `None` if no repository has such a path.
@@ -81,9 +106,8 @@ pub async fn locate(
     let owner = path.split('/').next().unwrap_or_default();
     let first_two = Vec::from_iter(path.split('/').take(2)).join("/");
     if owner != path {
-        for repository in
-            repositories(api, &format!("type:repo repo:{}", quoted(&first_two))).await?
-        {
+        let named = all_repositories().with_filter(&Qualifier::Repository.with(&first_two));
+        for repository in repositories(api, &named).await? {
             if let Some(inner) =
                 path.strip_prefix(&repository).and_then(|rest| rest.strip_prefix('/'))
             {
@@ -92,7 +116,7 @@ pub async fn locate(
         }
     }
     if path.is_empty() || path.contains(['*', '?', '{']) {
-        return match repositories(api, "type:repo").await?.as_slice() {
+        return match repositories(api, &all_repositories()).await?.as_slice() {
             [only] => at(only, &path),
             _ => Ok(None),
         };
@@ -100,7 +124,9 @@ pub async fn locate(
     let starts = path.match_indices('/').map(|(at, _)| at + 1);
     let dropped = if name.starts_with('/') { MAX_DROPPED } else { 0 };
     for inner in [0].into_iter().chain(starts.take(dropped)).map(|start| &path[start..]) {
-        let query = format!(r"select:repo case:yes path:/^{}(\/|$)/", escaped(inner));
+        let query = tool_query(matching(Qualifier::Path, &format!("^{}(/|$)", escaped(inner))));
+        let query =
+            query.with_option(Qualifier::Case, "yes").with_option(Qualifier::Select, "repo");
         match repositories(api, &query).await?.as_slice() {
             [] => {}
             [only] => return at(only, inner),

@@ -1,15 +1,19 @@
-//! The tools `definitions` and `references` for the name at a position.
+//! The tools `definitions` and `references` for the name at a position, and the implementations of a name.
 
+use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::navigation::{
     Confidence, DEFAULT_FILES, Lookup, Navigation, Place, PositionParameters,
 };
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, Location, ask};
+use super::correct::first_page;
 use super::cursor::{Cursor, Digest, outdated};
+use super::definitions::{Names, container_heading, exact_query, split_list};
 use super::gaps::describe;
 use super::locate::locate;
-use super::query::split_name;
+use super::query::{filtered, split_name};
+use super::results::Content;
 use super::rows::{one_line, pieces};
 use super::source::Sources;
 use super::tools::{Arguments, Task};
@@ -24,6 +28,7 @@ enum AnswerItem<'a> {
     Definition(&'a Place, bool),
     /// The uses in one file.
     Uses(Vec<&'a Place>),
+    Implementation(&'a Place),
 }
 
 pub async fn at(
@@ -33,7 +38,12 @@ pub async fn at(
     mut answer: Answer,
     from: Option<Cursor>,
 ) -> Result<String, Failure> {
-    let position = position(api, arguments).await?;
+    let position = position(api, arguments, &mut answer).await?;
+    let mut implementations = None;
+    if arguments.wants_implementations() {
+        let found = find(api, Lookup::Implementations, &position, &mut answer).await?;
+        implementations = Some(found.results);
+    }
     let (mut definitions, mut uses) = (Navigation::default(), Navigation::default());
     if task == Task::Definitions {
         definitions = find(api, Lookup::Definitions, &position, &mut answer).await?;
@@ -44,7 +54,8 @@ pub async fn at(
     if let Some(hover) = definitions.hover.as_ref().filter(|_| definitions.results.is_empty()) {
         answer.heading(hover.clone());
     }
-    let places = definitions.results.iter().chain(&uses.results);
+    let places =
+        definitions.results.iter().chain(&uses.results).chain(implementations.iter().flatten());
     let version = places.fold(Digest::default(), |version, place| {
         version.with(&[&place.commit, &place.path, &place.line.to_string()])
     });
@@ -53,7 +64,8 @@ pub async fn at(
     if from.digest != digest {
         return Err(outdated());
     }
-    let (parts, mut sources) = (parts(&definitions.results, &uses.results), Sources::default());
+    let parts = parts(&definitions.results, &uses.results, implementations.as_deref());
+    let mut sources = Sources::default();
     for (index, part) in parts.iter().enumerate().skip(from.results) {
         let skipped = if index == from.results { from.rows } else { 0 };
         let group = group(api, part, &mut sources, &mut answer).await;
@@ -85,11 +97,71 @@ async fn find(
     Ok(found)
 }
 
-async fn position(api: &impl Api, arguments: &Arguments) -> Result<PositionParameters, Failure> {
+/// Returns the position of the best definition of a name.
+async fn of_definition(
+    api: &impl Api,
+    arguments: &Arguments,
+    answer: &mut Answer,
+) -> Result<PositionParameters, Failure> {
+    let typed = arguments.text("name").unwrap_or_default().trim();
+    if split_list(typed)?.len() > 1 || arguments.text("revision").is_some() {
+        let advice = "for implementations, give one name, and `revision` only with `at`";
+        return Err(Failure(advice.to_owned()));
+    }
+    let query = filtered(&exact_query(&[typed.to_owned()]), arguments.text("filter"))?;
+    let page = first_page(api, &query, Content::Lines(0), answer).await?;
+    page.found.skipped.iter().for_each(|gap| answer.gap(describe(gap)));
+    let names = Names::exactly(vec![split_name(typed).1]);
+    let all = page.found.results.iter();
+    let mut all =
+        Vec::from_iter(all.flat_map(|file| names.symbols(file).map(move |one| (file, one))));
+    // Constructors are named like their type.
+    all.retain(|(_, symbol)| symbol.kind != SymbolKind::Constructor.as_str());
+    let Some((file, symbol)) = all.first() else {
+        let gaps = page.found.skipped.iter().map(|gap| format!("; {}", describe(gap)));
+        return Err(Failure(format!(
+            "no definition is named exactly {typed}{}",
+            String::from_iter(gaps)
+        )));
+    };
+    if all.len() > 1 {
+        answer.note(format!("{typed} has more definitions: qualify it, or choose one with `at`"));
+    }
+    Ok(PositionParameters {
+        repo: file.repository.clone(),
+        path: file.path.clone(),
+        rev: file.branches.first().cloned(),
+        line: symbol.range.start.line,
+        ..PositionParameters::default()
+    })
+}
+
+async fn position(
+    api: &impl Api,
+    arguments: &Arguments,
+    answer: &mut Answer,
+) -> Result<PositionParameters, Failure> {
+    let line = match arguments.text("at") {
+        Some(at) => of_line(api, arguments, at.trim()).await?,
+        None => of_definition(api, arguments, answer).await?,
+    };
+    let (_, name) = split_name(arguments.text("name").unwrap_or_default().trim());
+    Ok(PositionParameters {
+        name: Some(name),
+        context: Some(arguments.context() as u32),
+        files: Some(DEFAULT_FILES),
+        ..line
+    })
+}
+
+async fn of_line(
+    api: &impl Api,
+    arguments: &Arguments,
+    at: &str,
+) -> Result<PositionParameters, Failure> {
     if arguments.text("filter").is_some() {
         return Err(Failure("give `at` or `filter`, not both".to_owned()));
     }
-    let at = arguments.text("at").unwrap_or_default().trim();
     let mut line = PositionParameters::of_line(at);
     // Answers leave out the repository if the query names it.
     if let (None, Some((path, number))) = (&line, at.rsplit_once(':'))
@@ -99,17 +171,14 @@ async fn position(api: &impl Api, arguments: &Arguments) -> Result<PositionParam
     }
     let line = line
         .ok_or_else(|| Failure(format!("`at` must be like owner/name:src/a.rs:40, not `{at}`")))?;
-    let (_, name) = split_name(arguments.text("name").unwrap_or_default().trim());
-    Ok(PositionParameters {
-        rev: arguments.text("revision").map(str::to_owned),
-        name: Some(name),
-        context: Some(arguments.context() as u32),
-        files: Some(DEFAULT_FILES),
-        ..line
-    })
+    Ok(PositionParameters { rev: arguments.text("revision").map(str::to_owned), ..line })
 }
 
-fn parts<'a>(definitions: &'a [Place], uses: &'a [Place]) -> Vec<AnswerItem<'a>> {
+fn parts<'a>(
+    definitions: &'a [Place],
+    uses: &'a [Place],
+    implementations: Option<&'a [Place]>,
+) -> Vec<AnswerItem<'a>> {
     let mut parts = Vec::new();
     // Keep only the definitions with the highest confidence; the others would mislead the agent.
     let best = definitions.chunk_by(|one, next| one.confidence == next.confidence).next();
@@ -117,7 +186,17 @@ fn parts<'a>(definitions: &'a [Place], uses: &'a [Place]) -> Vec<AnswerItem<'a>>
     if let Some(first) = best.first().filter(|first| first.confidence != Confidence::Sure) {
         parts.push(AnswerItem::Heading(format!("Definitions, {}:", first.confidence.label())));
     }
-    parts.extend(best.iter().map(|place| AnswerItem::Definition(place, best.len() <= MAX_WHOLE)));
+    let is_whole = best.len() <= MAX_WHOLE && implementations.is_none();
+    parts.extend(best.iter().map(|place| AnswerItem::Definition(place, is_whole)));
+    if implementations.is_some_and(<[Place]>::is_empty) {
+        parts.push(AnswerItem::Heading("Implementations: none".to_owned()));
+    }
+    let implementations = implementations.unwrap_or_default();
+    for group in implementations.chunk_by(|one, next| one.confidence == next.confidence) {
+        let label = group[0].confidence.label();
+        parts.push(AnswerItem::Heading(format!("Implementations, {label}:")));
+        parts.extend(group.iter().map(AnswerItem::Implementation));
+    }
     let uses: Vec<&Place> = uses.iter().filter(|place| !place.is_definition).collect();
     for group in uses.chunk_by(|one, next| one.confidence == next.confidence) {
         parts.push(AnswerItem::Heading(format!("Uses, {}:", group[0].confidence.label())));
@@ -136,6 +215,7 @@ async fn group(
     let (first, needs_source) = match part {
         AnswerItem::Heading(title) => return Group { title: title.clone(), rows: Vec::new() },
         AnswerItem::Definition(place, is_whole) => (*place, *is_whole),
+        AnswerItem::Implementation(place) => (*place, false),
         AnswerItem::Uses(places) => (places[0], places[0].confidence != Confidence::SameName),
     };
     let source = if needs_source { sources.of_place(api, first, answer).await } else { None };
@@ -160,7 +240,8 @@ async fn group(
             rows.push(Row::plain(format!("… continues to line {end}")));
         }
     } else {
-        rows.extend(with_context(first));
+        let scope = container_heading(first.container.as_deref(), &first.path, &first.text);
+        rows.extend(with_context(first).map(|row| Row { scope: scope.clone(), ..row }));
     }
     Group { title: one_line(&format!("{}:{}", first.repository, first.path)), rows }
 }

@@ -4,7 +4,8 @@ use aeterna_index::search::new_query;
 use aeterna_query::regex::escaped;
 use aeterna_query::tree::{Matcher, Node, ResultType, Scope};
 use aeterna_query::{
-    About, AnyLanguage, ConditionOn, Qualifier, Query, Token, TokenKind, quoted, simplify,
+    About, AnyLanguage, ConditionOn, Qualifier, Query, Token, TokenKind, in_slashes, quoted,
+    simplify,
 };
 
 use super::api::Failure;
@@ -97,17 +98,27 @@ pub fn known_prefix(query: &Query) -> Option<String> {
     all.find(|one| one.on == ConditionOn::Repository).map(|one| format!("{}:", one.value))
 }
 
+/// Returns a term such as `path:/…/`.
+pub fn matching(qualifier: Qualifier, regex: &str) -> String {
+    format!("{}:{}", qualifier.name(), in_slashes(regex))
+}
+
+/// Returns the term for exactly this path.
+pub fn at_path(path: &str) -> String {
+    matching(Qualifier::Path, &format!("^{}$", escaped(path)))
+}
+
 /// Joins the terms of a tool and the argument `filter`, which may contain `OR`.
-pub fn filtered(terms: &str, filter: Option<&str>) -> Result<Query, Failure> {
+pub fn filtered(terms: &Query, filter: Option<&str>) -> Result<Query, Failure> {
     let Some(filter) = filter.map(str::trim).filter(|filter| !filter.is_empty()) else {
-        return Ok(tool_query(terms));
+        return Ok(terms.clone());
     };
     if tool_query(filter).is_literal() {
         return Err(Failure(format!(
             "`filter` has a stray parenthesis, quote or operator: {filter}; write it like `repo:owner/name lang:go`"
         )));
     }
-    Ok(tool_query(format!("{terms} ({filter})")))
+    Ok(tool_query(filter).restricted_to(terms.text()))
 }
 
 /// Returns the query term for definitions whose names contain `name`. A qualifier must match exactly.
@@ -115,7 +126,12 @@ pub fn symbol(name: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "_$:.#~\\<>-".contains(c);
     // Quote only if necessary: the parser does not recognise the qualifier in a quoted name.
     let name = if name.chars().all(is_plain) { name.to_owned() } else { quoted(name) };
-    format!("sym:{name}")
+    format!("{}:{name}", Qualifier::Symbol.name())
+}
+
+/// Returns the group of alternatives.
+pub fn any_of(terms: impl IntoIterator<Item = String>) -> String {
+    format!("({})", Vec::from_iter(terms).join(" OR "))
 }
 
 /// Splits `module::Type::method` into `Type` and `method`, as the parser of queries does.
@@ -161,13 +177,13 @@ mod tests {
             "a/b",
             "$x",
         ] {
-            for query in [symbol(name), format!("content:/{}/", word(name))] {
-                let query = filtered(&query, Some(" repo:a/b OR repo:c/d ")).unwrap();
+            for query in [symbol(name), matching(Qualifier::Content, &word(name))] {
+                let query = filtered(&tool_query(query), Some(" repo:a/b OR repo:c/d ")).unwrap();
                 assert_eq!(query.tree().unwrap().alerts.len(), 0, "{query}");
             }
         }
-        assert_eq!(filtered("x", Some(" ")).unwrap().text(), "x");
-        assert!(filtered("x", Some("(repo:a")).is_err());
+        assert_eq!(filtered(&tool_query("x"), Some(" ")).unwrap().text(), "x");
+        assert!(filtered(&tool_query("x"), Some("(repo:a")).is_err());
     }
 
     #[test]

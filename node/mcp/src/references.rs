@@ -3,9 +3,10 @@
 //! The index has definitions, but not the types of expressions. So the qualifier of a name is compared as text: with
 //! the qualifier written before each use, and with the imports and package of that use's file.
 
+use aeterna_index::search::GapReason;
 use aeterna_index::symbols::SymbolKind;
-use aeterna_node_api::search::{Chunk, Range, SearchResult};
-use aeterna_query::{Query, quoted};
+use aeterna_node_api::search::{Chunk, Range, SearchResult, Skipped};
+use aeterna_query::{Qualifier, Query};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
@@ -14,7 +15,7 @@ use super::cursor::Cursor;
 use super::definitions::{Names, exact_query};
 use super::listing::{View, describe, write};
 use super::query::{
-    filtered, is_word_character, repository_qualifiers, split_name, tool_query,
+    any_of, filtered, is_word_character, matching, repository_qualifiers, split_name, tool_query,
     with_first_group_negated, word,
 };
 use super::results::{Content, Page, Results, sample};
@@ -30,11 +31,12 @@ const OWN_SCOPE: [&str; 6] = ["self", "Self", "this", "cls", "super", "crate"];
 pub struct Uses {
     /// The name without its qualifier.
     name: String,
-    qualifier: Option<Qualifier>,
+    qualifier: Option<Owner>,
 }
 
+/// What the qualifier of a name stands for.
 #[derive(Debug)]
-enum Qualifier {
+enum Owner {
     /// A type. Its members can also be used through a variable, so the text before a use may be any name.
     Type(String),
     /// A package, module or namespace, with the repository and path of each file that defines the name in it.
@@ -59,20 +61,26 @@ pub async fn find(
 ) -> Result<(Results, Uses), Failure> {
     let typed = typed.trim();
     let (qualifier, name) = split_name(typed);
-    let any_use = format!("content:/{}/ case:yes", word(&name));
-    let mention = qualifier.as_ref().map(|qualifier| {
-        format!("(content:/(?i){}/ OR path:{})", word(qualifier), quoted(qualifier))
-    });
-    let query = format!("{any_use} {}", mention.unwrap_or_default());
-    let query = filtered(&query, filter)?;
-    let page = first_page(api, &query, Content::Lines(context), answer).await?;
+    let any_use = tool_query(matching(Qualifier::Content, &word(&name)));
+    let mut query = any_use.with_option(Qualifier::Case, "yes");
+    if let Some(qualifier) = &qualifier {
+        let in_content = matching(Qualifier::Content, &format!("(?i){}", word(qualifier)));
+        query = query.with_filter(&any_of([in_content, Qualifier::Path.with(qualifier)]));
+    }
+    let unread = unread_symbols(api, &name, filter).await;
+    let page = first_page(api, &filtered(&query, filter)?, Content::Lines(context), answer).await?;
+    for gap in
+        unread.iter().filter(|gap| page.found.skipped.iter().all(|one| one.message != gap.message))
+    {
+        answer.gap(format!("definitions may be listed as uses: {}", gap.message));
+    }
     note_alerts(api, &page, answer).await?;
     let qualifier = match qualifier {
         Some(qualifier) => Some(classify(api, (typed, &name), qualifier, &page.query).await?),
         None => None,
     };
     // The first group is the mention, also if the query was corrected.
-    if let Some(Qualifier::Type(name_of_type)) = &qualifier
+    if let Some(Owner::Type(name_of_type)) = &qualifier
         && let Some(others) = with_first_group_negated(&page.query)
     {
         let files = sample(api, &others, 1).await?.stats.document_count;
@@ -86,6 +94,16 @@ pub async fn find(
     Ok((Results::new(api, page, answer).await?, Uses { name, qualifier }))
 }
 
+/// Returns the gaps of a search for definitions. A search for text does not say that symbols are not read yet, and a
+/// local server does not wait for them.
+async fn unread_symbols(api: &impl Api, name: &str, filter: Option<&str>) -> Vec<Skipped> {
+    // The search for uses, which follows, reports errors.
+    let Ok(query) = filtered(&exact_query(&[name.to_owned()]), filter) else { return Vec::new() };
+    let mut gaps = sample(api, &query, 1).await.map(|found| found.skipped).unwrap_or_default();
+    gaps.retain(|gap| gap.reason == GapReason::IndexStale.as_str());
+    gaps
+}
+
 /// Looks up the definitions of a qualified name in the repositories of a query. If there are none, the qualifier is
 /// assumed to be a package, for example from the standard library.
 async fn classify(
@@ -93,9 +111,9 @@ async fn classify(
     (typed, name): (&str, &str),
     qualifier: String,
     query: &Query,
-) -> Result<Qualifier, Failure> {
-    let query = format!("{} {}", exact_query(&[typed.to_owned()]), repository_qualifiers(query));
-    let page = Page::first(api, &tool_query(query), Content::Lines(0)).await?;
+) -> Result<Owner, Failure> {
+    let query = exact_query(&[typed.to_owned()]).with_filter(&repository_qualifiers(query));
+    let page = Page::first(api, &query, Content::Lines(0)).await?;
     let names = Names::exactly(vec![name.to_owned()]);
     let mut files = Vec::new();
     for result in &page.found.results {
@@ -110,12 +128,12 @@ async fn classify(
                 )
             );
             if is_member {
-                return Ok(Qualifier::Type(qualifier));
+                return Ok(Owner::Type(qualifier));
             }
             files.push((result.repository.clone(), result.path.clone()));
         }
     }
-    Ok(Qualifier::Package(qualifier, files))
+    Ok(Owner::Package(qualifier, files))
 }
 
 impl Uses {
@@ -132,12 +150,12 @@ impl Uses {
         })
     }
 
-    fn file_scope<'a>(&self, qualifier: &'a Qualifier, result: &'a SearchResult) -> FileScope<'a> {
-        let (Qualifier::Type(name) | Qualifier::Package(name, _)) = qualifier;
+    fn file_scope<'a>(&self, qualifier: &'a Owner, result: &'a SearchResult) -> FileScope<'a> {
+        let (Owner::Type(name) | Owner::Package(name, _)) = qualifier;
         let lines = result.chunks.iter().flat_map(|chunk| chunk.content.lines());
         let mut names: Vec<&str> = lines.filter_map(|line| alias(line, name)).collect();
         names.push(name);
-        let Qualifier::Package(_, defining) = qualifier else {
+        let Owner::Package(_, defining) = qualifier else {
             return FileScope { names, is_type: true, admits_bare: true };
         };
         let paths = defining.iter().filter(|(repository, _)| *repository == result.repository);
@@ -233,7 +251,39 @@ fn alias<'a>(line: &'a str, qualifier: &str) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
+    use crate::api::Call;
+
+    /// A server that has the text of its files, but not yet their symbols.
+    struct Indexing;
+
+    impl Api for Indexing {
+        async fn ask(&self, call: Call) -> Result<Vec<u8>, Failure> {
+            let needs_symbols = tool_query(call.query().unwrap()).has(Qualifier::Symbol);
+            let gap =
+                json!({"reason": "indexStale", "message": "symbols are being read", "items": []});
+            let none = json!({"value": 0, "relation": "eq"});
+            let stats = json!({
+                "matchCount": none, "lineCount": none, "documentCount": none, "durationMs": 0.0,
+                "shards": {"total": 1, "answered": 1, "failed": 0},
+            });
+            let answer = json!({
+                "results": [], "stats": stats, "complete": !needs_symbols, "alerts": [],
+                "skipped": Vec::from_iter(needs_symbols.then_some(gap)),
+            });
+            Ok(answer.to_string().into_bytes())
+        }
+    }
+
+    #[tokio::test]
+    async fn uses_are_incomplete_until_symbols_are_read() {
+        let answer =
+            references(&Indexing, ("parse", None, 0), Answer::new(400), None).await.unwrap();
+        let note = "Note: incomplete: definitions may be listed as uses: symbols are being read";
+        assert!(answer.ends_with(note), "{answer}");
+    }
 
     #[test]
     fn imports_have_aliases() {

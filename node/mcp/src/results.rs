@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use aeterna_index::search::Intent;
+use aeterna_node_api::pasted::{PastedKind, may_be_pasted};
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::search::{
     Count, Relation, ResultType, SearchAnswer, SearchParameters, SearchResult,
@@ -13,6 +14,9 @@ use super::answer::Answer;
 use super::api::{Api, Call, Failure, ask};
 use super::gaps::Gaps;
 use super::query::{lists_files, restricted, selects};
+
+/// Maximum number of files that are shown for a pasted message.
+const MAX_MESSAGES: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {
@@ -104,8 +108,23 @@ pub async fn best_answers(api: &impl Api, query: &Query, size: i64) -> Result<Pa
     Ok(Page { query: query.clone(), content, found })
 }
 
+/// Returns the first page of a pasted message or stack trace, whose related results are the lines that it leads to.
+pub async fn pasted(api: &impl Api, query: &Query, content: Content) -> Option<(Page, PastedKind)> {
+    if !may_be_pasted(query) {
+        return None;
+    }
+    let mode = Some(SearchMode::Auto);
+    // The exact search that follows reports errors.
+    let found =
+        search(api, query, SearchParameters { mode, ..parameters(query, content) }).await.ok()?;
+    let kind = PastedKind::of(&found)?;
+    Some((Page { query: query.clone(), content, found }, kind))
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Section {
+    /// The lines that print a pasted message, or the frames of a stack trace, which are not matches.
+    Pasted(PastedKind),
     Main,
     /// Matches in generated files, if other files match too.
     Generated,
@@ -168,6 +187,30 @@ impl Results {
             }
             None => results.push(Section::Main, page, answer),
         }
+        Ok(results)
+    }
+
+    /// Starts with the lines that pasted text leads to. Files that merely have its words follow.
+    pub async fn of_pasted(
+        api: &impl Api,
+        mut page: Page,
+        kind: PastedKind,
+        answer: &mut Answer,
+    ) -> Result<Self, Failure> {
+        let mut lines = std::mem::take(&mut page.found.related);
+        if kind == PastedKind::Message {
+            lines.truncate(MAX_MESSAGES);
+        }
+        let query = page.query.clone();
+        if page.found.next_cursor.is_some() {
+            // Further pages are requested in the exact mode.
+            page = Page::first(api, &query, page.content).await?;
+            page.found.related.clear();
+        }
+        let mut results = Self::new(api, page, answer).await?;
+        results.total.value += lines.len() as u64;
+        let section = Section::Pasted(kind);
+        results.queues.push_front(Queue { section, query, results: lines.into(), next_page: None });
         Ok(results)
     }
 

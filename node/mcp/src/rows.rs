@@ -15,6 +15,12 @@ pub fn one_line(text: &str) -> String {
     text.replace('\n', "\\n").replace('\r', "\\r")
 }
 
+/// Like [`one_line`], and cuts a long text.
+pub fn short_line(text: &str) -> String {
+    let kept = &text[..text.floor_char_boundary(ROW_BYTES)];
+    one_line(kept) + if kept.len() < text.len() { "…" } else { "" }
+}
+
 /// Numbers of lines that are shown above and below each match.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Context {

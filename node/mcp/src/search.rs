@@ -1,4 +1,4 @@
-//! The tool `search`, which runs a query exactly, as a phrase or as a question.
+//! The tool `search`, which runs a query exactly, as a phrase, as pasted text or as a question.
 
 use aeterna_index::search::Intent;
 use aeterna_node_api::search::{Count, Relation, SearchResult};
@@ -10,7 +10,7 @@ use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
 use super::listing::{Listing, View, describe, write};
 use super::query::{phrase_of_words, refuse_count};
-use super::results::{Content, Page, Results, best_answers, sample};
+use super::results::{Content, Page, Results, best_answers, pasted, sample};
 use super::rows::Context;
 
 /// A query of words that matches fewer files than this is also searched as a question.
@@ -29,6 +29,11 @@ pub async fn search(
 ) -> Result<Listing, Failure> {
     refuse_count(query)?;
     let content = Content::Lines(context.before.max(context.after));
+    if let Some((page, kind)) = pasted(api, query, content).await {
+        note_alerts(api, &page, &mut answer).await?;
+        let results = Results::of_pasted(api, page, kind, &mut answer).await?;
+        return write(api, results, view, answer, from).await;
+    }
     let results = match as_question(api, query, content).await? {
         Some(page) => {
             note_alerts(api, &page, &mut answer).await?;

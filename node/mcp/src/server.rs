@@ -13,12 +13,15 @@ use tokio::time::timeout;
 
 use super::answer::Answer;
 use super::api::{Api, Failure, Location};
+use super::blame::blame;
+use super::commit::{commit, revisions};
 use super::cursor::Cursor;
 use super::definitions::{definitions, split_list};
 use super::files;
 use super::follow_up::{with_owners_uses, with_uses};
 use super::listing::View;
-use super::locate::{Written, locate};
+use super::locate::{Written, all_repositories, locate, normal, repository_of};
+use super::mistyped::suggestions;
 use super::positions;
 use super::query::{file_qualifiers, tool_query};
 use super::references::references;
@@ -80,16 +83,23 @@ impl<A: Api> Tools<A> {
                     _ => Ok(listing.text()),
                 }
             }
-            Task::Read => {
+            Task::Read | Task::Blame => {
                 let lines = arguments.text("lines");
                 let read = |location, written: Option<String>| async move {
                     let lines = lines.or(written.as_deref());
-                    files::file(api, location, lines, answer_for(arguments), from).await
+                    let answer = answer_for(arguments);
+                    match tool.task {
+                        Task::Blame => blame(api, location, lines, answer, from).await,
+                        _ => files::file(api, location, lines, answer, from).await,
+                    }
                 };
-                self.at_path(text("file"), arguments, read).await
+                self.at_path(text("file"), false, arguments, read).await
             }
+            Task::Commit => self.commit(arguments, from).await,
             Task::List => self.list(arguments, answer, from).await,
-            Task::Definitions | Task::References if arguments.text("at").is_some() => {
+            Task::Definitions | Task::References
+                if arguments.text("at").is_some() || arguments.wants_implementations() =>
+            {
                 positions::at(api, tool.task, arguments, answer, from).await
             }
             Task::Definitions | Task::References if arguments.text("revision").is_some() => {
@@ -118,7 +128,7 @@ impl<A: Api> Tools<A> {
                 return Err(Failure("`revision` needs a `path`".to_owned()));
             }
             let view = View::Matches { context: Context::default(), with_owners: false };
-            return list(&self.api, &tool_query("type:repo"), view, answer, from).await;
+            return list(&self.api, &all_repositories(), view, answer, from).await;
         };
         let list = |location, _| async move {
             let answer = answer_for(arguments);
@@ -127,13 +137,31 @@ impl<A: Api> Tools<A> {
                 None => files::folder(&self.api, location, answer, from).await,
             }
         };
-        self.at_path(path, arguments, list).await
+        self.at_path(path, true, arguments, list).await
+    }
+
+    async fn commit(&self, arguments: &Arguments, from: Option<Cursor>) -> Result<String, Failure> {
+        let path = match arguments.text("path") {
+            Some(path) => path.to_owned(),
+            None => repository_of(&self.api, revisions(arguments).1.unwrap_or_default()).await?,
+        };
+        let show = |location| commit(&self.api, location, arguments, answer_for(arguments), from);
+        let name = Written::new(&path).name;
+        let mut exact = files::location(&name, None);
+        exact.path = normal(&exact.path);
+        match show(exact).await {
+            Err(failure) if is_of_repository(&failure) && !name.contains(':') => {
+                show(locate(&self.api, &name, None).await?.ok_or(failure)?).await
+            }
+            outcome => outcome,
+        }
     }
 
     /// Runs a tool for the exact path. If that fails, locates the path and runs the tool again, with its lines.
     async fn at_path<F: Future<Output = Result<String, Failure>>>(
         &self,
         path: &str,
+        is_folder: bool,
         arguments: &Arguments,
         run: impl Fn(Location, Option<String>) -> F,
     ) -> Result<String, Failure> {
@@ -143,11 +171,37 @@ impl<A: Api> Tools<A> {
             Err(failure) => failure,
         };
         let Written { name, lines, revision } = Written::new(path);
-        match locate(&self.api, &name, exact.revision.as_deref().or(revision.as_deref())).await? {
-            Some(meant) if meant != exact => run(meant, lines).await,
-            _ => Err(failure),
-        }
+        let revision = exact.revision.as_deref().or(revision.as_deref());
+        let (failure, meant) = match locate(&self.api, &name, revision).await? {
+            Some(meant) if meant != exact => match run(meant.clone(), lines).await {
+                Ok(text) => return Ok(text),
+                Err(failure) => (failure, Some(meant)),
+            },
+            same => (failure, same),
+        };
+        let (problem, repository, path) = match meant {
+            Some(meant) if is_of_path(&failure) => (failure.0, Some(meant.repository), meant.path),
+            None if is_of_repository(&failure) => {
+                let kind = if is_folder { "folder or repository" } else { "file" };
+                (format!("no {kind} `{name}`"), None, normal(&name))
+            }
+            _ => return Err(failure),
+        };
+        // The missing path is the error, also if no other can be suggested.
+        let similar = suggestions(&self.api, repository.as_deref(), &path, is_folder).await;
+        Err(Failure(match similar.unwrap_or_default().join(" or ") {
+            none if none.is_empty() => format!("{problem}; search with `type:path` for a name"),
+            similar => format!("{problem}; did you mean {similar}?"),
+        }))
     }
+}
+
+fn is_of_repository(Failure(text): &Failure) -> bool {
+    text.starts_with("no repository `")
+}
+
+fn is_of_path(Failure(text): &Failure) -> bool {
+    text.contains("\" does not exist in ")
 }
 
 fn answer_for(arguments: &Arguments) -> Answer {
@@ -215,8 +269,8 @@ mod tests {
         for tool in &TOOLS {
             let arguments = match tool.task {
                 Task::Search => serde_json::json!({"query": "x"}),
-                Task::Read => serde_json::json!({"file": "a/b:c"}),
-                Task::List => serde_json::json!({}),
+                Task::Read | Task::Blame => serde_json::json!({"file": "a/b:c"}),
+                Task::List | Task::Commit => serde_json::json!({}),
                 Task::Definitions | Task::References => serde_json::json!({"name": "x"}),
                 Task::Count => serde_json::json!({"query": "x", "by": "repo"}),
             };

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
 use aeterna_node_api::search::SearchResult;
+use aeterna_node_api::worth::LineWorths;
 
 use super::answer::{Group, Row};
 use super::cursor::Cursor;
@@ -14,13 +15,12 @@ fn exceeds(rows: &[Row], cap: usize) -> bool {
     rows.len() > cap.saturating_add((cap / 2).clamp(1, 5))
 }
 
-/// Moves the best `cap` lines of a long file to the front: those with the most words of the query, then definitions.
-pub fn best_first(result: &SearchResult, rows: Vec<Row>, cap: usize) -> Vec<Row> {
+/// Moves the best `cap` lines of a long file to the front.
+pub fn best_first(worths: &LineWorths, rows: Vec<Row>, cap: usize) -> Vec<Row> {
     if !exceeds(&rows, cap) {
         return rows;
     }
-    let weights = weights(result);
-    let weight = |index: &usize| rows[*index].line.and_then(|line| weights.get(&line)).copied();
+    let weight = |index: &usize| worth(worths, &rows[*index]);
     let mut order: Vec<usize> = (0..rows.len()).collect();
     order.sort_by_key(|index| Reverse(weight(index)));
     let best: HashSet<usize> = order.into_iter().take(cap).collect();
@@ -29,10 +29,29 @@ pub fn best_first(result: &SearchResult, rows: Vec<Row>, cap: usize) -> Vec<Row>
     numbered.into_iter().map(|(_, row)| row).collect()
 }
 
+/// Moves the best line of a long file to the front, with its context.
+pub fn best_passage_first(worths: &LineWorths, rows: &mut [Row], cap: usize, context: u64) {
+    let around = usize::try_from(context).unwrap_or(usize::MAX);
+    let kept = kept_rows(cap, context);
+    let best = (0..rows.len()).min_by_key(|index| Reverse(worth(worths, &rows[*index])));
+    let Some(best) = best.filter(|best| *best >= kept && exceeds(rows, kept)) else { return };
+    let line = rows[best].line.unwrap_or_default();
+    let is_near = |row: &Row| row.line.is_some_and(|one| one.abs_diff(line) as usize <= around);
+    rows.sort_by_key(|row| !is_near(row));
+}
+
+fn worth(worths: &LineWorths, row: &Row) -> Option<u32> {
+    worths.of(row.line?.into())
+}
+
+fn kept_rows(cap: usize, context: u64) -> usize {
+    let around = usize::try_from(context).unwrap_or(usize::MAX).saturating_mul(2);
+    cap.saturating_mul(around.saturating_add(1))
+}
+
 /// Keeps the rows of `cap` matches with their context. `cursor` builds the cursor that continues at a row index.
 pub fn shorten(rows: &mut Vec<Row>, cap: usize, context: u64, cursor: impl Fn(usize) -> Cursor) {
-    let around = usize::try_from(context).unwrap_or(usize::MAX).saturating_mul(2);
-    let kept = cap.saturating_mul(around.saturating_add(1));
+    let kept = kept_rows(cap, context);
     if exceeds(rows, kept) {
         let more = rows.len() - kept;
         rows.truncate(kept);
@@ -42,8 +61,8 @@ pub fn shorten(rows: &mut Vec<Row>, cap: usize, context: u64, cursor: impl Fn(us
 
 /// Reduces a passage to its best line and its range.
 pub fn best_line(result: &SearchResult, Group { title, rows }: Group<Vec<Row>>) -> Group<Vec<Row>> {
-    let weights = weights(result);
-    let best = rows.iter().min_by_key(|row| Reverse(row.line.and_then(|line| weights.get(&line))));
+    let worths = LineWorths::new(&result.chunks, "");
+    let best = rows.iter().min_by_key(|row| Reverse(worth(&worths, row)));
     let mut lines = rows.iter().filter_map(|row| row.line);
     let (Some(best), Some(line), Some(first), Some(last)) =
         (best, best.and_then(|row| row.line), lines.next(), lines.next_back())
@@ -79,14 +98,6 @@ pub fn with_most_words(
     let best = words.values().map(rank).max();
     lines.retain(|line| words.get(&place(*line)).map(rank) == best);
     lines
-}
-
-/// Returns, for each line, the number of distinct matched texts, and whether any match is the name of a definition.
-fn weights(result: &SearchResult) -> HashMap<u32, (usize, bool)> {
-    let symbols = result.chunks.iter().flat_map(|chunk| &chunk.symbols);
-    let defining: HashSet<u32> = symbols.map(|symbol| symbol.range.start.line).collect();
-    let weights = matched_texts(result).into_iter();
-    weights.map(|(line, texts)| (line, (texts.len(), defining.contains(&line)))).collect()
 }
 
 fn matched_texts(result: &SearchResult) -> HashMap<u32, HashSet<String>> {
@@ -140,11 +151,22 @@ mod tests {
     #[test]
     fn the_best_lines_come_first_and_none_is_lost() {
         let file = long_file(40, 30, 35);
-        let all = numbers(best_first(&file, matches(&file, 0).rows, 10));
+        let worths = LineWorths::new(&file.chunks, "a b");
+        let all = numbers(best_first(&worths, matches(&file, 0).rows, 10));
         assert_eq!(all[..10], [1, 2, 3, 4, 5, 6, 7, 8, 30, 35]);
         assert!(all[10..].is_sorted() && all.len() == 40);
         let short = long_file(15, 9, 12);
-        assert!(numbers(best_first(&short, matches(&short, 0).rows, 10)).is_sorted());
+        let mut rows = matches(&file, 0).rows;
+        best_passage_first(&LineWorths::new(&long_file(40, 0, 35).chunks, "a"), &mut rows, 3, 1);
+        assert_eq!(numbers(rows)[..5], [34, 35, 36, 1, 2]);
+        assert!(
+            numbers(best_first(
+                &LineWorths::new(&short.chunks, "a b"),
+                matches(&short, 0).rows,
+                10
+            ))
+            .is_sorted()
+        );
     }
 
     #[test]

@@ -26,6 +26,9 @@ pub enum Task {
     Definitions,
     References,
     Count,
+    /// Shows a commit, or compares two revisions.
+    Commit,
+    Blame,
 }
 
 #[derive(Debug)]
@@ -52,53 +55,49 @@ const fn required(name: &'static str, description: &'static str) -> Argument {
     Argument { name, description, kind: Kind::Required }
 }
 
-const CONTEXT: Argument = Argument {
-    name: "context",
-    description: "Lines around each match",
-    kind: Kind::Number(0, 100),
-};
-const BEFORE: Argument = Argument {
-    name: "before",
-    description: "Lines above each match, if not `context`",
-    kind: Kind::Number(0, 100),
-};
+const IMPLEMENTATIONS: &str = "implementations";
+
+const CONTEXT: Argument =
+    Argument { name: "context", description: "Lines around a match", kind: Kind::Number(0, 100) };
+const BEFORE: Argument =
+    Argument { name: "before", description: "Only lines above", kind: Kind::Number(0, 100) };
 const AFTER_SEARCH: Argument = Argument {
     name: "then",
-    description: "Saves the next call: print the whole definition around each match, or add its uses",
+    description: "Print the definition around each match, or add its uses",
     kind: Kind::Choice(&["definitions", "references"]),
 };
 const AFTER_DEFINITIONS: Argument = Argument {
     name: "then",
-    description: "Saves the next call: add the uses",
-    kind: Kind::Choice(&["references"]),
+    description: "Add these too",
+    kind: Kind::Choice(&["references", IMPLEMENTATIONS]),
 };
 const TOKENS: Argument = Argument {
     name: "tokens",
-    description: "Size limit of the answer, default 4000",
+    description: "Size limit, default 4000",
     kind: Kind::Number(MIN_TOKENS, MAX_TOKENS),
 };
-const CURSOR: Argument =
-    text("cursor", "From a cut answer or file, to get its rest; keep the other arguments");
-const REVISION: Argument = text("revision", "Branch, tag or commit, such as main~3");
-const AT: Argument =
-    text("at", "`owner/name:path:LINE` that has the name: follows its imports, scopes and types");
-const FILTER: Argument = text("filter", "Such as `repo:owner/name lang:rust path:src/**`");
+const CURSOR: Argument = text("cursor", "From a cut answer");
+const REVISION: Argument = text("revision", "Branch, tag or commit");
+const FILE: Argument = required("file", "`owner/name:path`");
+const LINES: Argument = text("lines", "Such as 40-80");
+const AT: Argument = text("at", "`owner/name:path:LINE` with the name: follows imports and types");
+const FILTER: Argument = text("filter", "Such as `repo:owner/name lang:go`");
 
-pub const TOOLS: [ToolSpec; 6] = [
+pub const TOOLS: [ToolSpec; 8] = [
     ToolSpec {
         task: Task::Search,
         name: "search",
-        description: "Search the code of all indexed git repositories. Prints `LINE:text` without indentation below \
-                `owner/name:path` (only `path` if the query has `repo:owner/name`), best files first, generated files last; `in NAME FIRST-LAST` is the enclosing function. \
+        description: "Search the code of all indexed git repositories. Prints `LINE:text` below `owner/name:path`, best \
+                files first; `in NAME FIRST-LAST` is the enclosing function. \
                 Words are case-insensitive substrings, all in one file; if lines have them as a phrase, only those are \
                 shown (`a AND b` avoids that). Also: `\"exact phrase\"`, `/regex/` (`/` inside needs no escape), \
                 `-excluded`, `a OR b`, `(…)`. Filters: `repo:` (`owner/name` or any part of a name), `set:NAME`, \
-                `path:src/**/*.rs`, `lang:go`, `case:yes`, `type:path` (match file names), `type:issue`, `rev:` (any commit or date; default: indexed branches and tags). \
+                `path:src/**/*.rs`, `lang:go`, `case:yes`, `type:path` (file names), `type:issue`, `rev:` (any commit or date; default: indexed branches and tags), \
                 `in:code`, `in:comment`, `patterntype:ast f($A, $$$)`, `file:has.owner(@team)`. \
-                History, newest first: `type:diff` (`added:`, `removed:`), `type:commit`, with `author:`, `after:`. A question in English gets the best passage and a line of four more, marked `(related, not exact)`, as do words that match little; \
-                `patterntype:question` lists more, `patterntype:exact` none. Unmarked results are exact. A query without results \
-                is corrected and run, with a note. An answer of any tool is complete unless it has a cursor or a note \
-                `incomplete`. Example: `\"retry after\" lang:rust -path:tests`",
+                History: `type:diff` (`added:`, `removed:`), `type:commit`, with `author:`, `after:`. \
+                Paste a log message or stack trace to get its lines, or ask in English for passages (`patterntype:question`: more). \
+                These are marked `(related…)`; other results are exact. An answer of any tool is complete unless it has a cursor or a note \
+                `incomplete`",
         arguments: &[
             required("query", "What to search for"),
             CONTEXT,
@@ -111,29 +110,26 @@ pub const TOOLS: [ToolSpec; 6] = [
     ToolSpec {
         task: Task::Read,
         name: "read",
-        description: "Read a file with line numbers. Example: file `owner/name:src/main.rs`, lines `40-80`",
+        description: "Read a file with line numbers",
+        arguments: &[FILE, LINES, REVISION, TOKENS, CURSOR],
+    },
+    ToolSpec {
+        task: Task::List,
+        name: "list",
+        description: "List a folder, the files that match a glob, or without a path all repositories",
         arguments: &[
-            required("file", "`owner/name:path`"),
-            text("lines", "A range; all lines when missing"),
+            text("path", "`owner/name:src`, `owner/name:**/*.rs`"),
             REVISION,
             TOKENS,
             CURSOR,
         ],
     },
     ToolSpec {
-        task: Task::List,
-        name: "list",
-        description: "List a folder (path `owner/name:src`), the files that match a glob (`owner/name:src/**/*.rs`), or, \
-                without a path, all repositories, with their indexed revisions if there are several",
-        arguments: &[text("path", "`owner/name:path`"), REVISION, TOKENS, CURSOR],
-    },
-    ToolSpec {
         task: Task::Definitions,
         name: "definitions",
-        description: "Print the whole definition of functions, types and constants; only first lines if there are many. \
-                A qualifier (type or package) must match exactly. Example: name `Parser::next, MAX_DEPTH`",
+        description: "Print whole definitions of functions, types and constants, or implementations of an interface or method",
         arguments: &[
-            required("name", "Names, qualified or not, between commas"),
+            required("name", "Such as `Parser::next, MAX_DEPTH`"),
             AT,
             REVISION,
             FILTER,
@@ -146,11 +142,10 @@ pub const TOOLS: [ToolSpec; 6] = [
     ToolSpec {
         task: Task::References,
         name: "references",
-        description: "Find the lines that use a name, each below its enclosing function, without the definitions. Without `at`, compares \
-                text, not types: `pkg.New` skips `other.New`; `Type.method` skips `Other.method` and files that never \
-                name `Type`. Example: name `parse_header`",
+        description: "Find the uses of a name, each below its function. Without `at`, compares text: `pkg.New` skips \
+                `other.New`; `Type.method` skips files that never name `Type`",
         arguments: &[
-            required("name", "A name, qualified or not"),
+            required("name", "Qualified or not"),
             AT,
             REVISION,
             FILTER,
@@ -168,6 +163,24 @@ pub const TOOLS: [ToolSpec; 6] = [
             required("by", "repo, folder, lang, owner, group number, $A, week or month"),
             text("since", "Such as 2025-01"),
         ],
+    },
+    ToolSpec {
+        task: Task::Commit,
+        name: "commit",
+        description: "Show a commit's message and diff, or with `base` the commits and diff between two revisions",
+        arguments: &[
+            text("path", "`owner/name`, or `owner/name:path` for a part"),
+            REVISION,
+            text("base", "Older revision, such as main~3"),
+            TOKENS,
+            CURSOR,
+        ],
+    },
+    ToolSpec {
+        task: Task::Blame,
+        name: "blame",
+        description: "Show who last changed lines, when, and in which commit",
+        arguments: &[FILE, LINES, REVISION, TOKENS, CURSOR],
     },
 ];
 
@@ -281,6 +294,10 @@ impl Arguments {
     pub fn then(&self) -> Option<Task> {
         let name = self.text(AFTER_SEARCH.name)?;
         TOOLS.iter().find(|tool| tool.name == name).map(|tool| tool.task)
+    }
+
+    pub fn wants_implementations(&self) -> bool {
+        self.text(AFTER_DEFINITIONS.name) == Some(IMPLEMENTATIONS)
     }
 
     pub fn tokens(&self) -> u64 {

@@ -99,6 +99,15 @@ fn an_agent_finds_what_it_has_just_written() {
         let defined =
             agent.call("definitions", &json!({"name": format!("fresh_{round}")})).unwrap();
         assert!(defined.contains(&format!("pub fn fresh_{round}")), "{defined}");
+        let changes = agent.call("commit", &json!({"base": "HEAD"})).unwrap();
+        assert!(
+            changes.contains(&format!("src/fresh.rs (added)\n@@ -0 +1 @@\n+pub fn fresh_{round}")),
+            "{changes}"
+        );
+        let last = agent.call("commit", &json!({})).unwrap();
+        assert!(last.contains("+// committed_word") && !last.contains("fresh"), "{last}");
+        let blame = agent.call("blame", &json!({"file": "src/fresh.rs"})).unwrap();
+        assert!(blame.contains("Not Committed Yet"), "{blame}");
         // The next call starts another server.
         assert_eq!(user.run(&git.path(), &["stop", "--local"]).code, 0);
     }
