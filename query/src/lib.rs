@@ -43,6 +43,7 @@ mod names;
 mod options;
 mod parse;
 pub mod past;
+mod pasted;
 mod paths;
 mod predicates;
 mod print;

@@ -58,7 +58,7 @@ fn without_related(mut answer: Value) -> Value {
 }
 
 /// Runs `aeterna search` with stdout and stderr on a pseudo-terminal.
-fn on_terminal(server: &Server, arguments: &str) -> Ran {
+pub fn on_terminal(server: &Server, arguments: &str) -> Ran {
     let line = format!("'{}' search --color never {arguments}", binary().display());
     let mut script = Command::new("script");
     script.args(["--quiet", "--return", "--command", &line, "/dev/null"]).stdin(Stdio::null());

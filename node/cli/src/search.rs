@@ -6,12 +6,13 @@ mod related;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::Path;
 
-use aeterna_index::search::{GapReason, Intent, reads_as_sentence};
+use aeterna_index::search::{GapReason, Intent};
 use aeterna_node_api::json as api_json;
 use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
+use aeterna_node_api::pasted::may_be_pasted;
 use aeterna_node_api::question::{SearchMode, remove_repeated};
 use aeterna_node_api::search::{
-    MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped,
+    Corrected, MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped,
 };
 use aeterna_query::tree::ResultType;
 use aeterna_query::{About, Query, TicketKind, Together};
@@ -153,7 +154,7 @@ impl Search<'_> {
         }
         // Do not make the server search for related results that would not be printed.
         let wants_related = self.shows_related() || self.args.json && !self.args.exact;
-        if !wants_related && Intent::from(query) == Intent::Either {
+        if !wants_related && (Intent::from(query) == Intent::Either || may_be_pasted(query)) {
             body.mode = Some(SearchMode::Exact);
         }
         let takes_lines = self.takes_lines(&body);
@@ -221,8 +222,7 @@ impl Search<'_> {
         if is_for_people
             && apart.is_none()
             && self.shows_related()
-            && reads_as_sentence(typed)
-            && let Some(exit) = self.typed_question(typed).await?
+            && let Some(exit) = self.instead_of_matches(typed).await?
         {
             return Ok(exit);
         }
@@ -245,7 +245,14 @@ impl Search<'_> {
             if std::mem::take(&mut is_first) {
                 print_notices(&found.rest);
                 related = std::mem::take(&mut found.rest.related);
-                let corrected = found.rest.corrected.take().filter(|_| !args.explain);
+                let mut corrected = found.rest.corrected.take().filter(|_| !args.explain);
+                // A script that searches files for an id must not get a commit.
+                if let Some(commit) =
+                    corrected.take_if(|one| !is_for_people && is_commit(typed, one))
+                {
+                    eprintln!("note: this is the id of a commit");
+                    eprintln!("  try: {}", printable(commit.query.as_bytes()));
+                }
                 if let Some(corrected) = corrected {
                     remove_repeated(&mut related, &corrected.results);
                     query = typed_query(corrected.query);
@@ -310,6 +317,11 @@ impl Search<'_> {
         }
         Ok((query.clone(), None))
     }
+}
+
+/// Returns whether the server has taken a word for the id of a commit.
+fn is_commit(typed: &Query, corrected: &Corrected) -> bool {
+    typed.history_kind().is_none() && typed.for_text(&corrected.query).history_kind().is_some()
 }
 
 /// Posts a search. It is repeated without the fields that a server of an earlier release refuses. A server without

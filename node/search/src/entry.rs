@@ -1,23 +1,44 @@
-//! The entry of every search that gets an answer: chooses between an exact search and a question, and builds the answer.
+//! The entry of every search that gets an answer: chooses between an exact search, pasted text and a question, and builds
+//! the answer.
 
 use std::sync::Arc;
 use std::time::Instant;
 
 use aeterna_access::Actor;
 use aeterna_index::search::{Intent, SearchOutcome};
+use aeterna_node_api::pasted::PastedText;
 use aeterna_node_api::question::SearchMode;
-use aeterna_node_api::search::{Count, LISTED_ITEMS, Relation, SearchAnswer, Skipped};
+use aeterna_node_api::search::{
+    Count, LISTED_ITEMS, Relation, SearchAnswer, SearchParameters, Skipped,
+};
 use aeterna_node_request::problem::Problem;
+use aeterna_query::Query;
 
 use crate::advice::advise;
 use crate::answer::Collected;
-use crate::execute::search_page;
+use crate::execute::{request_for, search_page};
 use crate::missing::name_repositories;
 use crate::parsed::ParsedRequest;
-use crate::related::{explain_older_node, is_sentence_with_colon};
+use crate::pasted::{literal_alert, shortened, shortened_alert};
+use crate::related::{TIME_LIMIT, explain_older_node, is_sentence_with_colon};
 use crate::resolved::to_typed;
 use crate::sink::Sink;
 use crate::state::ServerState;
+
+/// Builds the request for [`answer`] and [`pasted()`], in which `query` replaces `parameters.q`. A log that is longer than
+/// a query may be loses its middle, and the answer says so.
+pub fn request(
+    state: &ServerState,
+    caller: &Actor,
+    query: Query,
+    parameters: SearchParameters,
+) -> Result<ParsedRequest, Problem> {
+    let short = shortened(&query, state.config.max_query_bytes);
+    let is_shortened = short.is_some();
+    let mut request = request_for(state, caller, short.unwrap_or(query), parameters)?;
+    request.is_shortened = is_shortened;
+    Ok(request)
+}
 
 /// Runs a search, and sends its matches to the sink. Returns the remaining fields of the answer, with advice and
 /// related results. Metrics and usage statistics count all of this as one search.
@@ -28,17 +49,58 @@ pub fn answer(
     mode: SearchMode,
     sink: &mut dyn Sink,
 ) -> Result<SearchAnswer, Problem> {
-    let search = Search { state, caller, request, started: Instant::now() };
-    match mode.intent_for(&request.query()) {
-        Intent::Question => search.question(mode),
-        Intent::Either if request.cursor.is_none() => search.exact_then_related(sink),
-        Intent::Either | Intent::Exact => search.exact(sink).map_err(|problem| {
-            match is_sentence_with_colon(request, mode, &problem) {
-                true => search.with_related(problem),
-                false => problem,
+    let (search, query) = (Search::new(state, caller, request), request.query());
+    let intent = mode.intent_for(&query);
+    let pasted = (intent != Intent::Question).then(|| PastedText::of(&query)).flatten();
+    let literal = pasted.as_ref().and_then(|pasted| pasted.literal_for(&query));
+    let wants_related = mode == SearchMode::Auto && request.cursor.is_none();
+    let pasted = pasted.filter(|_| wants_related);
+    let add_lines = |answer: &mut SearchAnswer| {
+        pasted.as_ref().is_some_and(|pasted| search.add_lines(pasted, answer))
+    };
+    let mut answer = match (intent, literal) {
+        (Intent::Question, _) => search.question(mode)?,
+        (_, Some(literal)) => {
+            let mut answer =
+                Search::new(state, caller, &request.with_query(literal)).exact(sink)?;
+            // Positions and rewrites would refer to a query that nobody typed.
+            for alert in &mut answer.alerts {
+                (alert.position, alert.rewrite) = (None, None);
             }
-        }),
-    }
+            answer.alerts.push(literal_alert(&query));
+            if wants_related && !add_lines(&mut answer) && answer.stats.document_count.value == 0 {
+                search.add_related(&[], &mut answer);
+            }
+            answer
+        }
+        (Intent::Either, None) if wants_related => search.exact_then_related(sink, add_lines)?,
+        (Intent::Either | Intent::Exact, None) => {
+            let mut answer =
+                search.exact(sink).map_err(|problem| {
+                    match is_sentence_with_colon(request, mode, &problem) {
+                        true => search.with_related(problem),
+                        false => problem,
+                    }
+                })?;
+            add_lines(&mut answer);
+            answer
+        }
+    };
+    answer.alerts.extend(request.is_shortened.then(shortened_alert));
+    Ok(answer)
+}
+
+/// Returns the places of the frames in a query, or the lines that print it, without an exact search. Returns `None` if
+/// there are none or the search fails; [`answer`] then reports why. Blocks.
+pub fn pasted(
+    state: &Arc<ServerState>,
+    caller: &Actor,
+    request: &ParsedRequest,
+) -> Option<SearchAnswer> {
+    let text = PastedText::of(&request.query()).filter(|_| request.cursor.is_none())?;
+    let mut answer = Search::new(state, caller, request).pasted_alone(&text)?;
+    answer.alerts.extend(request.is_shortened.then(shortened_alert));
+    Some(answer)
 }
 
 pub(crate) struct Search<'a> {
@@ -46,9 +108,16 @@ pub(crate) struct Search<'a> {
     pub caller: &'a Actor,
     pub request: &'a ParsedRequest,
     pub started: Instant,
+    /// The deadline of all searches for pasted text together.
+    pub related_until: Instant,
 }
 
-impl Search<'_> {
+impl<'a> Search<'a> {
+    fn new(state: &'a Arc<ServerState>, caller: &'a Actor, request: &'a ParsedRequest) -> Self {
+        let started = Instant::now();
+        Self { state, caller, request, started, related_until: started + TIME_LIMIT }
+    }
+
     pub fn exact(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
         let response = search_page(self.state, self.caller, self.request, sink);
         let mut answer = self.described(self.request, response)?;
@@ -100,7 +169,7 @@ impl Search<'_> {
         Ok(SearchAnswer { skipped, ..SearchAnswer::from_outcome(response, self.shards()) })
     }
 
-    fn shards(&self) -> u64 {
+    pub fn shards(&self) -> u64 {
         u64::from(self.state.manager.index().count())
     }
 }

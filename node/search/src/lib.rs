@@ -8,12 +8,12 @@
 //!
 //! 1. [`aeterna_node_request::access::admit`] identifies the caller.
 //! 2. [`execute`] makes a [`parsed::ParsedRequest`], whose query is parsed once, and waits for a free slot.
-//! 3. [`entry`] chooses between an exact search and a question.
+//! 3. [`entry`] chooses between an exact search, pasted text and a question.
 //! 4. [`saved`] replaces the sets in the query, and [`predicates`] each `repo:has.file(…)`.
 //! 5. A single server searches its shards through the cache of [`first_pages`]. In a cluster, [`gather`] has other
 //!    nodes do that too, and merges their results. `paging` makes the cursor of the next page.
-//! 6. [`answer`] writes the response while the search runs. [`related`] adds the best files for a question, and
-//!    `advice` explains an empty answer.
+//! 6. [`answer`] writes the response while the search runs. [`related`] adds the best files for a question,
+//!    `pasted` and `frames` the lines for text from a log, and `advice` explains an empty answer.
 //!
 //! # Example
 //!
@@ -62,12 +62,14 @@ pub mod entry;
 pub mod execute;
 mod file_order;
 pub mod first_pages;
+mod frames;
 pub mod gather;
 pub mod lines;
 mod missing;
 mod mixed;
 mod paging;
 pub mod parsed;
+mod pasted;
 pub mod predicates;
 pub mod related;
 mod resolved;

@@ -22,6 +22,8 @@ pub struct ParsedRequest {
     pub takes_lines: bool,
     /// Whether an expired cursor makes the search start again, which is better than a page that lacks shards.
     pub(crate) can_restart: bool,
+    /// Whether the query is pasted text whose middle was left out, as it was too long.
+    pub(crate) is_shortened: bool,
     /// Set if the results are the files after this position, and not in rank order. It is not inherited either.
     pub file_order: Option<FilePosition>,
     /// Set if the query is too long for a node of an earlier release, which gets a shorter one. Not inherited.
@@ -42,6 +44,7 @@ impl ParsedRequest {
             ignores_default_set: false,
             takes_lines: false,
             can_restart: false,
+            is_shortened: false,
             file_order: None,
             shard_lists: None,
         }
@@ -67,6 +70,7 @@ impl ParsedRequest {
             ignores_default_set: self.ignores_default_set,
             takes_lines: false,
             can_restart: self.can_restart,
+            is_shortened: self.is_shortened,
             file_order: None,
             shard_lists: None,
         }

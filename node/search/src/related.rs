@@ -30,9 +30,9 @@ use crate::state::ServerState;
 /// Plain words that match this many files get no related results.
 const ENOUGH_FILES: usize = 5;
 /// Maximum number of related results that follow matches.
-const MAX_RELATED: usize = 10;
+pub(crate) const MAX_RELATED: usize = 10;
 /// Time limit for the search that adds related results to exact matches. The request's deadline also applies.
-const TIME_LIMIT: Duration = Duration::from_secs(3);
+pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(3);
 
 /// Returns whether a query is a sentence that no file has as a phrase. Blocks.
 pub fn is_typed_question(
@@ -54,29 +54,41 @@ pub fn is_typed_question(
 }
 
 impl Search<'_> {
-    pub(crate) fn exact_then_related(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
+    /// The words are searched as a question only if `add_better` returns false.
+    pub(crate) fn exact_then_related(
+        &self,
+        sink: &mut dyn Sink,
+        add_better: impl FnOnce(&mut SearchAnswer) -> bool,
+    ) -> Result<SearchAnswer, Problem> {
         let mut observer = FewFiles { sink, files: Some(Vec::new()) };
         let mut answer = match self.exact(&mut observer) {
             Ok(answer) => answer,
             Err(problem) => return Err(self.with_related(problem)),
         };
-        let started = Instant::now();
+        if add_better(&mut answer) {
+            return Ok(answer);
+        }
         let few = observer.files.filter(|_| answer.next_cursor.is_none());
         // The best passage of a question may be in a file that has all of its words.
         let is_question = few.as_ref().is_none_or(|files| !files.is_empty())
             && is_typed_question(self.state, self.caller, self.request);
-        let Some(matched) = is_question.then(Vec::new).or(few) else { return Ok(answer) };
-        match self.related(&matched) {
+        if let Some(matched) = is_question.then(Vec::new).or(few) {
+            self.add_related(&matched, &mut answer);
+        }
+        Ok(answer)
+    }
+
+    /// Adds the best files for the query as a question, except those in `matched`.
+    pub(crate) fn add_related(&self, matched: &[FileKey], answer: &mut SearchAnswer) {
+        let started = Instant::now();
+        match self.related(matched) {
             Ok((related, gaps)) => {
                 answer.related = related;
                 answer.alerts.extend(incomplete(gaps, &answer.skipped));
             }
-            Err(reason) => {
-                answer.alerts.push(alert(RELATED_FAILED, format!("no related results: {reason}")));
-            }
+            Err(reason) => answer.alerts.push(failure(&reason)),
         }
         answer.stats.duration_ms += started.elapsed().as_micros() as f64 / 1e3;
-        Ok(answer)
     }
 
     /// Adds related results to a syntax error if the invalid query can be read as a question.
@@ -170,7 +182,7 @@ pub(crate) fn explain_older_node(request: &ParsedRequest, problem: Problem) -> P
 }
 
 /// Returns an alert for the items that the search for related results skipped, except those already in `reported`.
-fn incomplete(gaps: Vec<Skipped>, reported: &[Skipped]) -> Option<SearchNotice> {
+pub(crate) fn incomplete(gaps: Vec<Skipped>, reported: &[Skipped]) -> Option<SearchNotice> {
     let is_new = |gap: &Skipped| {
         !reported.iter().any(|other| other.reason == gap.reason && other.items == gap.items)
     };
@@ -179,7 +191,11 @@ fn incomplete(gaps: Vec<Skipped>, reported: &[Skipped]) -> Option<SearchNotice> 
     (!messages.is_empty()).then(|| alert(RELATED_INCOMPLETE, message))
 }
 
-fn alert(code: &str, message: String) -> SearchNotice {
+pub(crate) fn failure(reason: &str) -> SearchNotice {
+    alert(RELATED_FAILED, format!("no related results: {reason}"))
+}
+
+pub(crate) fn alert(code: &str, message: String) -> SearchNotice {
     SearchNotice { code: code.to_owned(), message, rewrite: None, position: None }
 }
 

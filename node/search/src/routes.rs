@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::Actor;
-use aeterna_index::search::Intent;
+use aeterna_index::search::{Intent, new_query};
 use aeterna_node_api::lines::LINES_TYPE;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters};
@@ -22,7 +22,7 @@ use utoipa_axum::routes;
 
 use crate::answer::Answer;
 use crate::body::{self, Writer};
-use crate::execute::{request_of, spawn, within};
+use crate::execute::{spawn, within};
 use crate::lines::{self, Frames};
 use crate::state::ServerState;
 use crate::{counts, entry, file_order, stream};
@@ -84,7 +84,8 @@ async fn answer(
     let default_mode = if is_framed { SearchMode::Exact } else { SearchMode::Auto };
     let mode = parameters.mode.unwrap_or(default_mode);
     let page_of_lines = parameters.page_size.take_if(|_| is_framed);
-    let mut request = request_of(state, &caller, parameters)?;
+    let query = new_query(std::mem::take(&mut parameters.q));
+    let mut request = entry::request(state, &caller, query, parameters)?;
     // The search for related results reads the JSON of the matches.
     request.takes_lines = is_framed && mode.intent_for(&request.query()) == Intent::Exact;
     if let Some(size) = page_of_lines {

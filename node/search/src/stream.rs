@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_index::search::{Progress, Ranked};
+use aeterna_index::search::{Progress, Ranked, new_query};
 use aeterna_node_api::json as written;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters};
 use aeterna_node_request::access::Authorized;
@@ -19,7 +19,7 @@ use serde_json::json;
 
 use super::body::{self, Sender};
 use crate::entry;
-use crate::execute::{request_of, spawn};
+use crate::execute::spawn;
 use crate::sink::Sink;
 use crate::state::ServerState;
 
@@ -44,7 +44,7 @@ pub async fn stream(
     Parameters(parameters): Parameters<SearchParameters>,
 ) -> Result<Sse<impl Stream<Item = Result<Event, io::Error>>>, Problem> {
     let mode = parameters.mode.unwrap_or_default();
-    let request = request_of(&state, &caller, parameters)?;
+    let request = entry::request(&state, &caller, new_query(&parameters.q), parameters)?;
     let (sender, parts) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let sender = sender.with_slot(&state.searches);
     // With `requireComplete`, the search may still be refused, so progress events must not start the response.

@@ -1,13 +1,16 @@
-//! Prints related results: the answer to a question, or the best partial matches if a search has few exact matches.
+//! Prints related results: the lines for pasted text, the answer to a question, or the best partial matches if a search
+//! has few exact matches.
 
 use std::io::{self, Write};
 
+use aeterna_index::search::reads_as_sentence;
+use aeterna_node_api::pasted::{PastedKind, may_be_pasted};
 use aeterna_node_api::search::SearchResult;
 use aeterna_query::Query;
 use anstyle::Style;
 
 use super::{Search, print_facets_or_plan, print_notices};
-use crate::listing::Listing;
+use crate::listing::{Listing, PAGE};
 use crate::outcome::{exit_status, is_cut_short};
 use crate::query::{count, wants_all};
 use crate::terminal::{paint, use_colors};
@@ -52,9 +55,46 @@ impl Search<'_> {
         }
     }
 
+    /// Prints the answer to pasted text or to a sentence, which no file has as a phrase. Returns `None` for other queries.
+    pub(super) async fn instead_of_matches(
+        &self,
+        typed: &Query,
+    ) -> Result<Option<Exit>, CommandError> {
+        if may_be_pasted(typed)
+            && let Some(exit) = self.pasted(typed).await?
+        {
+            return Ok(Some(exit));
+        }
+        match reads_as_sentence(typed) {
+            true => self.typed_question(typed).await,
+            false => Ok(None),
+        }
+    }
+
+    /// Prints the places of pasted frames, or the lines that print a pasted message. Returns `None` if there are none;
+    /// the exact search then reports any error.
+    async fn pasted(&self, typed: &Query) -> Result<Option<Exit>, CommandError> {
+        let found = self.ask(typed, self.limit.map(|limit| limit.min(PAGE)), None).await;
+        let Ok(mut answer) = found.map(|found| found.rest) else { return Ok(None) };
+        let Some(kind) = PastedKind::of(&answer) else { return Ok(None) };
+        answer.alerts.retain(|alert| PastedKind::of_notice(alert).is_none());
+        print_notices(&answer);
+        let heading = format!("{}:", kind.heading());
+        let mut out = io::stdout().lock();
+        paint(&mut out, Style::new().bold(), use_colors(self.args.color), heading.as_bytes())?;
+        out.write_all(b"\n\n")?;
+        let mut listing = Listing::new(self.args, None, self.paths.for_query(&typed.as_question()));
+        listing.passages(&answer.related)?;
+        listing.finish()?;
+        if answer.stats.document_count.value > 0 {
+            eprintln!("these are not matches; `--exact` shows the files with all of the words");
+        }
+        Ok(Some(exit_status(true, is_cut_short(&answer))))
+    }
+
     /// Prints the passages for a sentence that no file has. Returns `None` if there are none, or the server cannot answer
     /// questions; the exact search then reports the error.
-    pub(super) async fn typed_question(&self, typed: &Query) -> Result<Option<Exit>, CommandError> {
+    async fn typed_question(&self, typed: &Query) -> Result<Option<Exit>, CommandError> {
         let question = typed.as_question();
         let found = self.ask(&question, Some(self.limit.unwrap_or(TYPED_RESULTS)), None).await;
         let Some(answer) = found.ok().map(|found| found.rest).filter(|one| !one.related.is_empty())

@@ -1,0 +1,242 @@
+//! Recognises text that was pasted from a log, and tells clients that `related` has the lines that it leads to.
+
+mod log_line;
+
+use aeterna_query::{About, Qualifier, Query, TokenKind, quoted, tokens};
+
+pub use self::log_line::LogMessage;
+use crate::frames::has_frame;
+use crate::search::{SearchAnswer, SearchNotice};
+
+/// Alert code: `related` has the lines that print the pasted message.
+pub const RELATED_MESSAGE: &str = "related-message";
+/// Alert code: `related` has the places of the pasted frames, in their order.
+pub const RELATED_FRAMES: &str = "related-frames";
+/// Alert code: pasted text is no valid query, and was searched as one text or shortened.
+pub const PASTED_TEXT: &str = "pasted-text";
+
+/// Fewer words without a number or any mark of a log are keywords.
+const PLAIN_WORDS: usize = 4;
+const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who", "why"];
+/// Qualifiers that ask for something else than lines of files.
+const OTHER_SEARCHES: [Qualifier; 5] =
+    [Qualifier::Symbol, Qualifier::Content, Qualifier::In, Qualifier::Select, Qualifier::Type];
+
+/// What the related results of pasted text are. They answer it better than its matches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum PastedKind {
+    Message,
+    Frames,
+}
+
+impl PastedKind {
+    pub fn of(answer: &SearchAnswer) -> Option<Self> {
+        answer.alerts.iter().find_map(Self::of_notice)
+    }
+
+    pub fn of_notice(notice: &SearchNotice) -> Option<Self> {
+        [Self::Message, Self::Frames].into_iter().find(|kind| kind.code() == notice.code)
+    }
+
+    pub fn heading(self) -> &'static str {
+        match self {
+            Self::Message => "Lines that print this message",
+            Self::Frames => "Frames of this stack trace",
+        }
+    }
+
+    /// Returns the alert that marks an answer as one of this kind.
+    pub fn notice(self) -> SearchNotice {
+        let message = match self {
+            Self::Message => "the related results are the lines that print this message",
+            Self::Frames => "the related results are the frames of this stack trace, in order",
+        };
+        let (code, message) = (self.code().to_owned(), message.to_owned());
+        SearchNotice { code, message, rewrite: None, position: None }
+    }
+
+    fn code(self) -> &'static str {
+        match self {
+            Self::Message => RELATED_MESSAGE,
+            Self::Frames => RELATED_FRAMES,
+        }
+    }
+}
+
+/// How certain it is that a text was not typed. The less certain, the better a line must fit it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Certainty {
+    /// Several words, which may as well be keywords.
+    Plain,
+    /// It has a level, a word that ends in a colon, or several lines.
+    Marked,
+    /// It has a time, the fields of a log, or a frame.
+    Log,
+}
+
+/// Returns whether a server looks for the message or the frames in a query. This is decided by syntax alone.
+pub fn may_be_pasted(query: &Query) -> bool {
+    PastedText::of(query).is_some()
+}
+
+/// A query that may have been pasted from a log.
+#[derive(Clone, Debug)]
+pub struct PastedText {
+    text: String,
+    filters: Query,
+    message: LogMessage,
+    certainty: Certainty,
+}
+
+impl PastedText {
+    pub fn of(query: &Query) -> Option<Self> {
+        let input = query.text().trim();
+        let is_trace = has_frame(input);
+        if !is_trace && !input.contains(char::is_whitespace)
+            || input.to_ascii_lowercase().contains("patterntype:")
+            || query.about() != About::Code
+            || query.history_kind().is_some()
+        {
+            return None;
+        }
+        let (mut text, mut filters) = query.text_and_filters(true)?;
+        let mut message = LogMessage::read(&text);
+        let is_trace = is_trace && has_frame(&text);
+        if !is_trace && !message.is_log {
+            (text, filters) = query.text_and_filters(false)?;
+            message = LogMessage::read(&text);
+        }
+        let certainty = match is_trace || message.is_log {
+            true => Certainty::Log,
+            false if is_marked(&text, &message) => Certainty::Marked,
+            false => Certainty::Plain,
+        };
+        let is_pasted = match certainty {
+            Certainty::Log if message.is_log || text.contains('\n') => true,
+            Certainty::Log => !has_query_syntax(query, &text, 1, true),
+            Certainty::Marked => {
+                text.split_whitespace().count() > 2 && !has_query_syntax(query, &text, 2, true)
+            }
+            Certainty::Plain => is_like_message(&text) && !has_query_syntax(query, &text, 2, false),
+        };
+        let is_of_lines = !OTHER_SEARCHES.into_iter().any(|qualifier| filters.has(qualifier));
+        (is_pasted && is_of_lines).then_some(Self { text, filters, message, certainty })
+    }
+
+    /// Returns the text with its line breaks, and without the filters that were typed around it.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    pub fn message(&self) -> &LogMessage {
+        &self.message
+    }
+
+    pub fn certainty(&self) -> Certainty {
+        self.certainty
+    }
+
+    /// Returns `query` with the typed filters. It must have no `OR` outside of parentheses.
+    pub fn with_filters(&self, query: &str) -> Query {
+        self.filters.for_text(format!("{query} {}", self.filters).trim())
+    }
+
+    /// Like [`Self::with_filters`], without `count:`.
+    pub fn narrowed(&self, query: &str) -> Query {
+        let mut filters = self.filters.text().to_owned();
+        for token in self.filters.tokens().into_iter().rev() {
+            if token.qualifier == Some(Qualifier::Count) {
+                filters.replace_range(token.position, "");
+            }
+        }
+        self.filters.for_text(format!("{query} {filters}").trim())
+    }
+
+    /// Returns the query for the whole text, if `typed` is invalid only because text was pasted into it.
+    pub fn literal_for(&self, typed: &Query) -> Option<Query> {
+        let place = typed.tree().err()?.position;
+        let (before, rest) = typed.text().split_at_checked(place.start)?;
+        let (term, after) = rest.split_at_checked(place.len())?;
+        // A mistyped qualifier stands before or behind the words.
+        let is_inside =
+            [before, after].iter().all(|side| side.trim().contains(char::is_whitespace));
+        let has_value = term.contains(':') && term.contains(|c: char| c.is_ascii_digit());
+        let is_pasted = self.certainty != Certainty::Plain || is_inside || has_value;
+        is_pasted.then(|| self.with_filters(&quoted(&self.text)))
+    }
+}
+
+fn is_marked(text: &str, message: &LogMessage) -> bool {
+    !message.header.is_empty() || text.contains('\n') || text.contains(": ")
+}
+
+fn is_like_message(text: &str) -> bool {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let has_number = text.contains(|c: char| c.is_ascii_digit());
+    words.len() + usize::from(has_number) >= PLAIN_WORDS
+        && !text.ends_with('?')
+        && !QUESTION_WORDS.iter().any(|word| word.eq_ignore_ascii_case(words[0]))
+}
+
+/// Returns whether a text has operators, a regular expression, or fewer than `bare_words` words outside of quotes.
+fn has_query_syntax(query: &Query, text: &str, bare_words: usize, may_negate: bool) -> bool {
+    let all = tokens(text);
+    let is_syntax = all.iter().any(|token| match token.kind {
+        TokenKind::And | TokenKind::Or | TokenKind::Regex => true,
+        _ => {
+            let is_number = token.text.starts_with(|c: char| c.is_ascii_digit());
+            token.is_negated && !may_negate && !is_number
+        }
+    });
+    let words = all.iter().filter(|token| token.kind == TokenKind::Word).count();
+    (is_syntax || words < bare_words) && !query.is_literal()
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_index::search::new_query;
+
+    use super::*;
+
+    #[test]
+    fn queries_are_told_from_pasted_text() {
+        use Certainty::{Log, Marked, Plain};
+        for (text, expected) in [
+            ("lang:go 10:22:31 ERROR lease 7 OR 8 is lost", Some(Log)),
+            ("at shop.Cart.total(Cart.java:17)", Some(Log)),
+            ("db: pool: limit reached", Some(Marked)),
+            ("cannot seek to -12", Some(Plain)),
+            ("invalid port 99999", Some(Plain)),
+            ("timer wheel lunch", None),
+            ("how are failed uploads retried", None),
+            ("retry failed upload -test", None),
+            ("\"db: pool: limit reached\"", None),
+            ("\"Cart.java:17\"", None),
+            ("error: a OR error: b", None),
+            ("error: /a(/ here", None),
+            ("db: limit reached patterntype:exact", None),
+            ("db: limit reached type:commit", None),
+            ("db: limit reached sym:pool", None),
+            ("db: limit reached lang:rustt", None),
+        ] {
+            let found = PastedText::of(&new_query(text)).map(|pasted| pasted.certainty());
+            assert_eq!(found, expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_mistyped_qualifier_stays_an_error() {
+        let literal = |text: &str| {
+            let query = new_query(text);
+            PastedText::of(&query)?.literal_for(&query).map(|literal| literal.text().to_owned())
+        };
+        let expected = "\"error: bad status:late\" lang:go";
+        assert_eq!(literal("error: bad status:late lang:go").as_deref(), Some(expected));
+        assert!(literal("the request ended with status:503").is_some());
+        for text in ["retry the failed upload lnag:go", "a lnag:go", "error: no space left"] {
+            assert_eq!(literal(text), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! Tests of text that is pasted from a log.
+
+use serde_json::{Value, json};
+
+use crate::access::{ADMINISTRATOR, Guarded, signed};
+use crate::harness::{Cluster, Git, Server, escape, wait_until_whole};
+use crate::questions::on_terminal;
+
+const LOG: &str = "10:22:31 ERROR cannot lease volume vol-7 to node 12";
+const LEASE: &str = "package store
+
+// We cannot lease a volume to a node twice.
+var ErrFull = errors.New(\"store: disk quota reached\")
+
+func lease() error {
+\tlog.Printf(\"cannot lease volume %s\", v)
+\treturn fmt.Errorf(\"cannot lease volume %s to node %d\", v, n)
+}
+";
+const FILES: [(&str, &str); 6] = [
+    ("lease.go", LEASE),
+    ("lease_test.go", "want := \"cannot lease volume vol-7 to node 12\"\n"),
+    ("NEWS.md", "store: fewer errors when the disk is full or the quota is reached\n"),
+    ("shop.py", "def current():\n    raise Failure(\"There is no open shop session.\")\n"),
+    (
+        "session_error.py",
+        "class SessionError:\n    \"\"\"There is a shop session: no, open.\"\"\"\n",
+    ),
+    (
+        "Cart.java",
+        "// größer\nthrow new Full(\"The cart of \" + user.name()\n    + \" holds more than \" + max + \" items\");\n",
+    ),
+];
+
+fn repository() -> Git {
+    Git::with_files("store", &FILES.map(|(path, text)| (path, text.as_bytes())))
+}
+
+/// Returns `path:line` of each related result, if the answer says that they print a message.
+fn lines(answer: &Value) -> Vec<String> {
+    let alerts = answer["alerts"].as_array().unwrap_or_else(|| panic!("{answer}"));
+    let is_message = alerts.iter().any(|alert| alert["code"] == "related-message");
+    let related = answer["related"].as_array().filter(|_| is_message).into_iter().flatten();
+    let place = |one: &Value| {
+        let line = &one["chunks"][0]["ranges"][0]["start"]["line"];
+        format!("{}:{line}", one["path"].as_str().unwrap())
+    };
+    related.map(place).collect()
+}
+
+#[test]
+fn a_message_leads_to_the_line_that_prints_it() {
+    let server = Server::shared("pasted", repository);
+    let ask = |query: &str, mode: &str| {
+        server.post("/api/v1/search", &json!({"q": query, "mode": mode})).json()
+    };
+    let trace = format!("{LOG}\n{}", "\tat gone.Away.run(Away.java:12)\n".repeat(400));
+    for (query, expected) in [
+        (LOG, "lease.go:8"),
+        ("cannot lease volume data to node alpha", "lease.go:8"),
+        (r#"{"level":"error","msg":"cannot lease volume \"a b\" to node 3"}"#, "lease.go:8"),
+        ("level=warn msg=\"cannot lease volume a to node 3\" type:retry", "lease.go:8"),
+        ("sync (again): cannot lease volume status:late to node 3", "lease.go:8"),
+        (trace.as_str(), "lease.go:8"),
+        ("store: disk quota reached", "lease.go:4"),
+        ("SessionError: There is no open shop session.", "shop.py:2"),
+        ("[warn] The cart of ann holds more than 99 items", "Cart.java:2"),
+    ] {
+        let (answer, exact) = (ask(query, "auto"), ask(query, "exact"));
+        assert_eq!(lines(&answer).first().map(String::as_str), Some(expected), "{query}: {answer}");
+        assert_eq!((&answer["results"], exact.get("related")), (&exact["results"], None));
+        assert_eq!(answer["stats"]["matchCount"], exact["stats"]["matchCount"]);
+    }
+
+    let chunk =
+        &ask("ERROR The cart of ann holds more than 9 items", "auto")["related"][0]["chunks"][0];
+    let source = FILES[5].1;
+    let offset = |position: &Value| position["offset"].as_u64().unwrap() as usize;
+    let ranges = chunk["ranges"].as_array().unwrap().iter();
+    let marked: Vec<_> =
+        ranges.map(|one| &source[offset(&one["start"])..offset(&one["end"])]).collect();
+    assert_eq!(marked, ["The cart of", "holds more than", "items"]);
+    assert_eq!(chunk["content"], source[offset(&chunk["start"])..]);
+
+    let wrapped = "cannot lease volume a to node 3: store: disk quota reached";
+    assert_eq!(lines(&ask(wrapped, "auto"))[..2], ["lease.go:8", "lease.go:4"]);
+    assert_eq!(lines(&ask(&format!("{wrapped} count:1"), "auto")), ["lease.go:8"]);
+    for query in
+        [&format!("{LOG} lang:java"), &format!("repo:other {LOG}"), "lease volume node twice"]
+    {
+        assert_eq!(lines(&ask(query, "auto")), [""; 0], "{query}");
+    }
+    for (query, code) in [
+        ("cannot lease the volume lnag:go", "unknown-qualifier"),
+        ("error: bad status:late here patterntype:exact", "unknown-qualifier"),
+        ("error: cannot lease lang:goo", "unknown-language"),
+    ] {
+        server.search(query, "").assert_problem(400, code);
+    }
+}
+
+#[test]
+fn pages_and_terminals_show_the_line_first() {
+    let server = Server::shared("pasted", repository);
+    for (query, line) in [
+        (LOG, "fmt.Errorf"),
+        ("store: disk quota reached", "ErrFull"),
+        ("SessionError: There is no open shop session.", "raise Failure"),
+    ] {
+        let page = server.get(&format!("/search?q={}", escape(query))).text();
+        let first = page.split("<article").nth(1).unwrap_or_else(|| panic!("{page}"));
+        let text: String =
+            first.split('<').filter_map(|part| Some(part.split_once('>')?.1)).collect();
+        assert!(text.contains(line), "{query}: {text}");
+
+        let shown = on_terminal(&server, &format!("'{query}'"));
+        let first = shown.stdout.lines().find(|line| line.starts_with(char::is_numeric));
+        assert!(shown.code == 0 && first.is_some_and(|first| first.contains(line)), "{shown:?}");
+    }
+    let piped = server.cli(&["search", "error: bad status:late here"]);
+    assert_eq!((piped.code, piped.stdout.as_str()), (1, ""));
+}
+
+#[test]
+fn a_message_does_not_lead_into_a_hidden_repository() {
+    let (guarded, git) = (Guarded::start(), repository());
+    guarded.with_policy(
+        "forbid (principal, action, resource is CodeSearch::Repository)
+            when { resource.owner == \"secret\" };",
+    );
+    let ann = guarded.token("default", "ann", "developer");
+    let get = |token: &str, target: &str| signed("GET", target, token).send(guarded.server.address);
+    let name = "secret/store";
+    let added = guarded.cli(ADMINISTRATOR, &["repo", "add", &git.url(), "--name", name, "--wait"]);
+    assert_eq!(added.code, 0, "{added:?}");
+    wait_until_whole(&escape(name), |target| get(ADMINISTRATOR, target));
+    let target = format!("/api/v1/search?q={}", escape(LOG));
+    assert_eq!(lines(&get(ADMINISTRATOR, &target).json())[0], "lease.go:8");
+    let hidden = get(&ann, &target);
+    assert!(hidden.status == 200 && !hidden.text().contains("lease.go"), "{}", hidden.text());
+}
+
+#[test]
+fn every_node_of_a_cluster_finds_the_line() {
+    let (cluster, git) = (Cluster::start(2, &[]), repository());
+    cluster.settled(0, 2);
+    cluster.add_whole(0, &git.url());
+    for node in 0..2 {
+        let answer = cluster.search(node, "ERROR The cart of 7 holds more than 9 items", "").json();
+        assert_eq!(lines(&answer), ["Cart.java:2"], "{answer}");
+    }
+}
