@@ -34,14 +34,33 @@ pub fn read_from(source: impl Read, limit: u64) -> io::Result<String> {
 /// Decodes UTF-8 or UTF-16. The result has no byte order mark, and its lines end with LF. An error never quotes the
 /// text, which may be a secret.
 pub fn decode(bytes: &[u8]) -> io::Result<String> {
+    decode_with(bytes, |bytes| {
+        str::from_utf8(bytes).map(str::to_owned).map_err(|error| {
+            let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
+            invalid(&format!("line {line} is neither UTF-8 nor UTF-16"))
+        })
+    })
+}
+
+/// Like [`decode`], but reads bytes that are not UTF-8 as Windows-1252. This suits the files of a repository, such as
+/// `CODEOWNERS`, whose authors see no error: a comment in an old encoding must not turn off the rules.
+pub fn decode_leniently(bytes: &[u8]) -> io::Result<String> {
+    decode_with(bytes, |bytes| {
+        let mut text = String::with_capacity(bytes.len());
+        for chunk in bytes.utf8_chunks() {
+            text.push_str(chunk.valid());
+            text.extend(chunk.invalid().iter().copied().map(windows_1252));
+        }
+        Ok(text)
+    })
+}
+
+fn decode_with(bytes: &[u8], narrow: fn(&[u8]) -> io::Result<String>) -> io::Result<String> {
     let text = match bytes {
         [0xFF, 0xFE, 0, 0, ..] | [0, 0, 0xFE, 0xFF, ..] => return Err(invalid("it is in UTF-32")),
         [0xFF, 0xFE, ..] | [1..=0x7F, 0, ..] => utf16(bytes, u16::from_le_bytes)?,
         [0xFE, 0xFF, ..] | [0, 1..=0x7F, ..] => utf16(bytes, u16::from_be_bytes)?,
-        _ => str::from_utf8(bytes).map(str::to_owned).map_err(|error| {
-            let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
-            invalid(&format!("line {line} is neither UTF-8 nor UTF-16"))
-        })?,
+        _ => narrow(bytes)?,
     };
     Ok(text.trim_start_matches(MARK).replace("\r\n", "\n").replace('\r', "\n"))
 }
@@ -66,6 +85,13 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> io::Result<String> {
     text.ok().filter(|_| rest.is_empty()).ok_or_else(|| invalid("it is not valid UTF-16"))
 }
 
+fn windows_1252(byte: u8) -> char {
+    // The bytes from 0xA0 on are those of Latin-1.
+    const FROM_0X80: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
+    let own = byte.checked_sub(0x80).and_then(|place| FROM_0X80.chars().nth(place.into()));
+    own.unwrap_or(char::from(byte))
+}
+
 fn invalid(cause: &str) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, format!("{cause}; save it as UTF-8"))
 }
@@ -84,10 +110,17 @@ mod tests {
                 let big = saved.encode_utf16().flat_map(u16::to_be_bytes).collect();
                 for bytes in [saved.clone().into_bytes(), little, big] {
                     assert_eq!(decode(&bytes).unwrap(), text, "{bytes:?}");
+                    assert_eq!(decode_leniently(&bytes).unwrap(), text, "{bytes:?}");
                 }
             }
         }
         assert_eq!(of_variable("\u{feff} a b \r\n"), " a b ");
+    }
+
+    #[test]
+    fn the_lenient_reader_takes_windows_1252_beside_utf8() {
+        let text = decode_leniently(b"# J\xFCrgen\x92s \x80\x9F\rgr\xC3\xBCn/\r").unwrap();
+        assert_eq!(text, "# Jürgen’s €Ÿ\ngrün/\n");
     }
 
     #[test]

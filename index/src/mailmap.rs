@@ -33,7 +33,8 @@ impl Mailmap {
     /// Reads the file. Like git, this skips invalid lines.
     pub fn parse(text: &[u8]) -> Self {
         let mut entries: HashMap<_, Replacement> = HashMap::new();
-        for line in String::from_utf8_lossy(text).lines().filter(|line| !line.starts_with('#')) {
+        let text = aeterna_files::text::decode_leniently(text).unwrap_or_default();
+        for line in text.lines().filter(|line| !line.starts_with('#')) {
             let first = split_person(line).filter(|(_, address, _)| !address.is_empty());
             let Some((name, address, rest)) = first else { continue };
             let (old_name, old_address, address) = match split_person(rest) {

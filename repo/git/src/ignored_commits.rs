@@ -25,9 +25,9 @@ pub fn ignored_commits(
     let mut ignored = HashSet::new();
     for commit in commits {
         let Some((_, text)) = trees.file(commit, PATH, MAX_BYTES)? else { continue };
-        let lines = text.split(|byte| *byte == b'\n');
-        let ids = lines.filter_map(|line| line.split(|byte| *byte == b'#').next());
-        ignored.extend(ids.filter_map(|id| ObjectId::from_hex(id.trim_ascii()).ok()));
+        let text = aeterna_files::text::decode_leniently(text).unwrap_or_default();
+        let ids = text.lines().filter_map(|line| line.split('#').next());
+        ignored.extend(ids.filter_map(|id| ObjectId::from_hex(id.trim().as_bytes()).ok()));
     }
     Ok(ignored)
 }
