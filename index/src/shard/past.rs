@@ -501,13 +501,23 @@ fn add_names(snapshot: &mut Snapshot, wanted: &Wanted) {
     snapshot.past.insert(id, wanted.commits.keys().cloned().collect());
 }
 
-/// Lists the files of the wanted commits. For a part of a repository, it lists only that part's files.
+/// Lists the files of the wanted commits, each once. For a part of a repository, it lists only that part's files.
 fn listings(wanted: &Wanted, allowance: &Allowance) -> Result<Vec<RevisionChange>, Refusal> {
-    let list = |(name, commit): (&RevisionName, &String)| {
+    let mut names: BTreeMap<&String, Vec<&RevisionName>> = BTreeMap::new();
+    for (name, commit) in &wanted.commits {
+        names.entry(commit).or_default().push(name);
+    }
+    let mut all = Vec::new();
+    for (commit, names) in names {
         let files = wanted.source.list(commit, &|| allowance.is_late());
         let mut files = files.map_err(|why| allowance.refusal(|| why))?;
         files.retain(|file| wanted.repository.part.is_none_or(|part| part.has(&file.path)));
-        Ok(RevisionChange::Replace { name: name.clone(), commit: commit.clone(), files })
-    };
-    wanted.commits.iter().map(list).collect()
+        let copies = std::iter::repeat_n(files, names.len());
+        all.extend(names.into_iter().zip(copies).map(|(name, files)| RevisionChange::Replace {
+            name: name.clone(),
+            commit: commit.clone(),
+            files,
+        }));
+    }
+    Ok(all)
 }

@@ -18,7 +18,7 @@ use crate::shard::past::{Allowance, MAX_SEARCH_BYTES, Needs, PastRevisions, Refu
 
 /// Maximum number of repositories in which a node looks for a commit.
 const MAX_LOOKUPS: usize = 2_000;
-/// Maximum number of commits that a node searches at once.
+/// Maximum number of different commits that a node searches at once.
 const MAX_COMMITS: usize = 64;
 /// The same for a search that counts matches by revision, which asks for many dates of each repository.
 const MAX_COUNTED_COMMITS: usize = 3_200;
@@ -141,7 +141,7 @@ impl Lookup<'_> {
                     continue;
                 }
             };
-            count += wanted.commits.len();
+            count += BTreeSet::from_iter(wanted.commits.values()).len();
             if count > most {
                 let message = format!(
                     "at most {most} commits that are not indexed are searched at once; \
