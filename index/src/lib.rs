@@ -126,7 +126,7 @@ pub use document::{
 pub use error::IndexError;
 pub use mailmap::Mailmap;
 pub use options::{NoProgress, ProgressSink, ShardOptions, yield_to_searches};
-pub use owners::CodeOwners;
+pub use owners::{CodeOwners, OwnersFile};
 pub use remote::{RemoteFile, RemoteFiles};
 pub use shard::{
     Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, ExclusionRules, Exclusions,

@@ -1,15 +1,55 @@
 //! Reads `CODEOWNERS` by the rules of GitHub and GitLab.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
+use std::sync::{Arc, OnceLock};
 
+use aeterna_files::text::decode_leniently;
 use globset::{GlobBuilder, GlobSet, GlobSetBuilder};
+use serde::{Deserialize, Serialize};
+
+/// Maximum size of the rules of an [`OwnersFile`], which every commit of its shard writes again.
+const MAX_STORED_BYTES: usize = 256 << 10;
+
+/// A `CODEOWNERS` that applies although it is no document, because it is hidden or excluded.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct OwnersFile {
+    path: String,
+    /// The lines without comments; `None` if they are too long or cannot be read.
+    rules: Option<String>,
+    #[serde(skip)]
+    parsed: Arc<OnceLock<Option<Arc<CodeOwners>>>>,
+}
+
+impl OwnersFile {
+    /// Size of the largest file that is read.
+    pub const MAX_BYTES: u64 = CodeOwners::MAX_BYTES as u64;
+
+    /// `content` is `None` for a file that exists but cannot be read. Its owners are then unknown.
+    pub fn new(path: &str, content: Option<&[u8]>) -> Self {
+        let text = content.and_then(|content| decode_leniently(content).ok());
+        let rules = text.map(|text| rule_lines(&text).join("\n"));
+        let rules = rules.filter(|rules| rules.len() <= MAX_STORED_BYTES);
+        Self { path: path.to_owned(), rules, parsed: Arc::default() }
+    }
+
+    pub(crate) fn owners(&self) -> Option<Arc<CodeOwners>> {
+        let parse = || CodeOwners::parse(&self.path, self.rules.as_ref()?.as_bytes()).map(Arc::new);
+        self.parsed.get_or_init(parse).clone()
+    }
+}
+
+impl PartialEq for OwnersFile {
+    fn eq(&self, other: &Self) -> bool {
+        self.path == other.path && self.rules == other.rules
+    }
+}
 
 /// The owners of a repository's files.
 ///
-/// The last rule that matches a file names its owners. A file with GitLab's sections, or in `.gitlab`, follows GitLab's
-/// rules: each section names owners, and a path without a leading slash matches at any depth.
+/// The last rule that matches a file names its owners. A file in `.gitlab`, or with sections and not in `.github`,
+/// follows GitLab's rules: each section names owners, and a path without a leading slash matches at any depth.
 #[derive(Debug)]
 pub struct CodeOwners {
     globs: GlobSet,
@@ -31,24 +71,25 @@ impl CodeOwners {
     /// GitHub's limit on the size of the file.
     pub(crate) const MAX_BYTES: u32 = 3 << 20;
 
-    /// Skips invalid lines, as the forges do. Returns `None` if the patterns together are too complex.
-    pub(crate) fn parse(path: &str, text: &str) -> Option<Self> {
-        let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
-        let lines = Vec::from_iter(lines.filter(|line| !line.is_empty() && !line.starts_with('#')));
-        let is_gitlab =
-            path.starts_with(".gitlab/") || lines.iter().any(|line| heading(line).is_some());
+    /// Skips invalid lines, as the forges do. Returns `None` if the file is no text, or the patterns together are too
+    /// complex.
+    pub(crate) fn parse(path: &str, content: &[u8]) -> Option<Self> {
+        let text = decode_leniently(content).ok()?;
+        let lines = rule_lines(&text);
+        let is_gitlab = follows_gitlab(path, &lines);
+        let mut spellings = HashMap::new();
         let (mut globs, mut rules) = (GlobSetBuilder::new(), Vec::new());
         let (mut sections, mut section, mut defaults) = (BTreeMap::new(), 0, Vec::new());
         for line in lines {
-            if let Some((name, rest)) = heading(line) {
+            if let Some((name, rest)) = heading(line).filter(|_| is_gitlab) {
                 let next = sections.len() + 1;
                 section = *sections.entry(name.to_lowercase()).or_insert(next);
-                defaults = owners_in(rest);
+                defaults = owners_in(rest, &mut spellings);
                 continue;
             }
             let ends = |(at, c): &(usize, char)| c.is_whitespace() && !line[..*at].ends_with('\\');
             let end = line.char_indices().find(ends).map_or(line.len(), |(at, _)| at);
-            let (pattern, named) = (&line[..end], owners_in(&line[end..]));
+            let (pattern, named) = (&line[..end], owners_in(&line[end..], &mut spellings));
             let (pattern, owners) = match pattern.strip_prefix('!') {
                 Some(pattern) if is_gitlab => (pattern, None),
                 Some(_) => continue,
@@ -92,9 +133,24 @@ pub(crate) fn is_owner(owner: &str, wanted: &str) -> bool {
         || owner.trim_start_matches('@').eq_ignore_ascii_case(wanted.trim_start_matches('@'))
 }
 
-fn owners_in(text: &str) -> Vec<String> {
+fn rule_lines(text: &str) -> Vec<&str> {
+    text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')).collect()
+}
+
+/// Each forge reads only its own folder. Elsewhere, a line in brackets that no rule follows is a path, not a section.
+fn follows_gitlab(path: &str, lines: &[&str]) -> bool {
+    let is_section = |pair: &[&str]| heading(pair[0]).is_some() && heading(pair[1]).is_none();
+    path.starts_with(".gitlab/")
+        || !path.starts_with(".github/") && lines.windows(2).any(is_section)
+}
+
+/// Returns each owner as the file first spells it. `spellings` has these by their lower case.
+fn owners_in(text: &str, spellings: &mut HashMap<String, String>) -> Vec<String> {
     let words = text.split_whitespace().take_while(|word| !word.starts_with('#'));
-    words.filter(|word| word.contains('@')).map(str::to_owned).collect()
+    let spelled = |word: &str| {
+        spellings.entry(word.to_ascii_lowercase()).or_insert_with(|| word.to_owned()).clone()
+    };
+    words.filter(|word| word.contains('@')).map(spelled).collect()
 }
 
 /// Splits a line such as `^[Name][2] @owner` into the section's name and its default owners.
@@ -135,7 +191,7 @@ mod tests {
     use super::*;
 
     fn assert_owners(text: &str, expected: &[(&str, &str)]) {
-        let owners = CodeOwners::parse("CODEOWNERS", text).unwrap();
+        let owners = CodeOwners::parse("CODEOWNERS", text.as_bytes()).unwrap();
         for (path, expected) in expected {
             assert_eq!(Vec::from_iter(owners.of(path.as_bytes())).join(" "), *expected, "{path}");
         }
@@ -161,6 +217,37 @@ mod tests {
                 ("x", "@all"),
             ],
         );
+    }
+
+    #[test]
+    fn a_line_in_brackets_is_a_section_only_where_gitlab_may_read_it() {
+        let (last, middle) = ("* @all\n/web @web\n[id] @id", "* @all\n[id] @id\n/web @web");
+        for (path, text, expected) in [
+            (".github/CODEOWNERS", last, ["@web", "@id"]),
+            (".github/CODEOWNERS", middle, ["@web", "@id"]),
+            ("CODEOWNERS", last, ["@web", "@id"]),
+            ("CODEOWNERS", middle, ["@all", "@all"]),
+            (".gitlab/CODEOWNERS", last, ["@all", "@all"]),
+        ] {
+            let owners = CodeOwners::parse(path, text.as_bytes()).unwrap();
+            let of = |file: &str| Vec::from_iter(owners.of(file.as_bytes())).join(" ");
+            assert_eq!(["web/a", "app/[id]/a"].map(of), expected, "{path}: {text}");
+        }
+    }
+
+    #[test]
+    fn an_owner_has_one_spelling() {
+        assert_owners("/a @Web @web\r/b @WEB\r", &[("a", "@Web"), ("b", "@Web")]);
+    }
+
+    #[test]
+    fn a_stored_file_keeps_its_rules_unless_they_are_too_long() {
+        let stored = |content: &[u8]| {
+            let json = serde_json::to_vec(&OwnersFile::new("CODEOWNERS", Some(content))).unwrap();
+            serde_json::from_slice::<OwnersFile>(&json).unwrap().owners()
+        };
+        assert!(stored(b"# J\xFCrgen\r/a @web\r").unwrap().of(b"a").contains("@web"));
+        assert!(stored("/a @web\n".repeat(MAX_STORED_BYTES / 4).as_bytes()).is_none());
     }
 
     #[test]

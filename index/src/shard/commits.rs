@@ -437,6 +437,7 @@ fn record_update(
         history: None,
         coverage: Some(coverage),
         exclusions: super::Exclusions::default(),
+        owners_file: None,
     };
     manifest.repositories.insert(id, state);
     manifest.lost.remove(&id);

@@ -13,6 +13,7 @@ use super::exclusions::Exclusions;
 use super::history::HistoryEntry;
 use crate::IndexError;
 use crate::document::{BranchKind, ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
+use crate::owners::OwnersFile;
 use crate::segment::build::Built;
 
 /// Name of the file that lists all other files of a shard.
@@ -75,6 +76,8 @@ pub(crate) struct RepositoryState {
     pub(crate) coverage: Option<Coverage>,
     #[serde(default, skip_serializing_if = "Exclusions::is_default")]
     pub(crate) exclusions: Exclusions,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) owners_file: Option<OwnersFile>,
 }
 
 impl RepositoryState {

@@ -1,11 +1,11 @@
-//! Finds the `CODEOWNERS` of a repository among its documents.
+//! Finds the `CODEOWNERS` of a repository among its documents, or in the manifest if it is none of them.
 
 use std::sync::Arc;
 
-use super::Snapshot;
+use super::{Shard, Snapshot};
 use crate::IndexError;
 use crate::document::RepositoryId;
-use crate::owners::CodeOwners;
+use crate::owners::{CodeOwners, OwnersFile};
 
 pub(crate) enum Owners {
     Read(Arc<CodeOwners>),
@@ -13,6 +13,30 @@ pub(crate) enum Owners {
     Absent,
     /// The file is beyond a limit, or may be in another part of the repository.
     Unknown,
+}
+
+impl Shard {
+    /// Returns the `CODEOWNERS` that was set for a repository.
+    pub fn owners_file(&self, id: RepositoryId) -> Option<OwnersFile> {
+        self.snapshot().manifest.repositories.get(&id)?.owners_file.clone()
+    }
+
+    /// Sets the `CODEOWNERS` that applies in place of any document. Does nothing for an unknown repository.
+    ///
+    /// # Errors
+    /// When the manifest cannot be written, or the shard is closed.
+    pub fn set_owners_file(
+        &self,
+        id: RepositoryId,
+        file: Option<OwnersFile>,
+    ) -> Result<(), IndexError> {
+        let _writing = self.writing()?;
+        let _commit = self.commit.lock();
+        let mut manifest = self.snapshot().manifest.clone();
+        let Some(state) = manifest.repositories.get_mut(&id) else { return Ok(()) };
+        state.owners_file = file;
+        self.commit_manifest(manifest)
+    }
 }
 
 impl Snapshot {
@@ -28,6 +52,10 @@ impl Snapshot {
     }
 
     pub(crate) fn owners(&self, id: RepositoryId) -> Result<Owners, IndexError> {
+        let state = self.manifest.repositories.get(&id);
+        if let Some(file) = state.and_then(|state| state.owners_file.as_ref()) {
+            return Ok(file.owners().map_or(Owners::Unknown, Owners::Read));
+        }
         let Some(revision) = self.main_revision(id) else { return Ok(Owners::Absent) };
         for path in CodeOwners::PATHS {
             for loaded in &self.segments {
@@ -50,7 +78,7 @@ impl Snapshot {
                         }
                         view.read_blob(number, &mut text)?;
                         view.check()?;
-                        let owners = CodeOwners::parse(path, &String::from_utf8_lossy(&text));
+                        let owners = CodeOwners::parse(path, &text);
                         parsed.entry(document).or_insert(owners.map(Arc::new)).clone()
                     }
                 };

@@ -350,6 +350,7 @@ fn update_revisions(manifest: &mut Manifest, entry: &Entry<'_>) {
             history: None,
             coverage: None,
             exclusions: super::Exclusions::default(),
+            owners_file: None,
         });
     state.info = update.repository.clone();
     state.texts = texts.unwrap_or(&state.texts).clone();

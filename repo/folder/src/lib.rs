@@ -34,7 +34,7 @@ mod system;
 mod tests;
 
 pub use folder::{Folder, FolderError, Options, Unlisted};
-pub use rules::project_of;
+pub use rules::{ignored_in, project_of};
 pub use skipped::SERVER_MARK;
 pub use stamp::Stamp;
 pub use system::open_file;

@@ -1,7 +1,9 @@
 //! ripgrep's default rules for the files to skip, and changes of these rules that cause no event in the folder.
 
 use std::collections::BTreeMap;
+use std::ffi::OsStr;
 use std::fs;
+use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -26,6 +28,15 @@ pub(crate) fn matcher(root: &Path) -> Option<IncrementalIgnore> {
     let mut builder = WalkBuilder::new(root);
     builder.current_dir(root).add_custom_ignore_filename(".rgignore");
     builder.build_matchers().pop()
+}
+
+/// Returns a test for the paths that a listing of the folder would skip as hidden or ignored. They need not exist.
+pub fn ignored_in(root: &Path) -> impl FnMut(&[u8]) -> bool + use<> {
+    let mut rules = matcher(root);
+    move |path: &[u8]| {
+        let path = Path::new(OsStr::from_bytes(path));
+        rules.as_mut().is_some_and(|rules| rules.matched(path, false).is_ignore())
+    }
 }
 
 /// Returns the folder to index for searches in `folder`: the working tree that it belongs to, or else the folder itself.

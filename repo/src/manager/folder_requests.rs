@@ -11,14 +11,13 @@ use aeterna_repo_folder::Options;
 use gix::hash::Kind as HashKind;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::folders::{PLAIN, SHA256, SHARED};
 use super::inner::Inner;
 use super::working_folder::WorkingFolder;
 use super::{RepoManager, blocking, commit_index};
-use crate::ManagerError;
 use crate::catalog::JobKind;
 use crate::git::{GitError, LocalSource, RemoteUrl};
 use crate::repository::DEFAULT_TENANT;
+use crate::{ManagerError, StoredUrl};
 
 /// Prefix of the branches of working folders.
 const ON_DISK: &str = RepositoryInfo::ON_DISK;
@@ -41,7 +40,7 @@ pub(super) enum Source {
 impl Source {
     /// This blocks, because it checks local paths on disk.
     pub(super) fn parse(inner: &Inner, typed: &str) -> Result<Self, GitError> {
-        let typed = typed.trim().strip_prefix(PLAIN).unwrap_or(typed);
+        let typed = StoredUrl::read(typed.trim()).folder().unwrap_or(typed);
         let parsed = RemoteUrl::parse(typed, &inner.config.git);
         let path = Path::new(typed.trim().strip_prefix("file://").unwrap_or(typed.trim()));
         let folder = || path.canonicalize().ok().filter(|path| path.is_dir());
@@ -69,7 +68,8 @@ impl Source {
         };
         let Some(text) = folder.as_deref().and_then(Path::to_str) else { return Err(refusal) };
         inner.remotes.own_files.check_folder(Path::new(text))?;
-        let (url, name) = (format!("{PLAIN}{text}"), RemoteUrl::Local(text.into()).default_name());
+        let url = StoredUrl::Folder { root: text }.to_string();
+        let name = RemoteUrl::Local(text.into()).default_name();
         Ok(Self::Plain { url, name, refusal })
     }
 
@@ -120,9 +120,8 @@ pub enum UpdateError {
 pub fn project_name(root: &Path) -> String {
     let (place, hash) = LocalSource::origin(root).unwrap_or((root.to_owned(), HashKind::Sha1));
     let name = RemoteUrl::Local(place).default_name();
-    let name = name.rsplit('/').next().unwrap_or_default().trim_end_matches(SHA256);
-    let name = &name[..name.floor_char_boundary(100)];
-    format!("local/{name}{}", if hash == HashKind::Sha256 { SHA256 } else { "" })
+    let project = name.rsplit('/').next().unwrap_or_default();
+    StoredUrl::working_folders_name(project, hash == HashKind::Sha256)
 }
 
 #[boxed]
@@ -140,7 +139,7 @@ impl RepoManager {
         root: &Path,
         options: Options,
     ) -> Result<Arc<WorkingFolder>, ManagerError> {
-        let url = format!("{SHARED}{name}");
+        let url = StoredUrl::WorkingFolders { name }.to_string();
         let id = self.index().new_id(DEFAULT_TENANT, name);
         let id = self.for_tenant(DEFAULT_TENANT).add_internal(id, (name, url), &BRANCHES).await?;
         let label = root.file_name().unwrap_or_default().to_string_lossy();
@@ -180,19 +179,21 @@ impl RepoManager {
         as_default: bool,
     ) -> Result<(), UpdateError> {
         let shared = Arc::clone(folder);
-        let (generation, refs) = blocking::run("list-folder", move || {
+        let (state, refs) = blocking::run("list-folder", move || {
             let refs = as_default.then(|| shared.git().map(|git| git.refs().clone()));
-            Ok((shared.with_files(|_, generation| generation), refs))
+            Ok((shared.state(), refs))
         })
         .await?;
-        let generation = generation.map_err(|error| UpdateError::Folder(error.to_string()))?;
+        let (generation, owners) = state.map_err(|error| UpdateError::Folder(error.to_string()))?;
         let shard = self.inner.index.shard_of(folder.repository).map_err(ManagerError::from)?;
         let current = || {
             let indexed =
                 folder.indexed_in(&shard).filter(|indexed| indexed.generation >= generation);
             indexed.filter(|_| !as_default || self.is_default_folder(folder))
         };
-        if current().is_some_and(|indexed| refs.is_none_or(|refs| refs == indexed.refs)) {
+        if current().is_some_and(|indexed| {
+            indexed.owners == owners && refs.is_none_or(|refs| refs == indexed.refs)
+        }) {
             return Ok(());
         }
         let mut failure = None;

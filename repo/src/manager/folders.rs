@@ -17,15 +17,9 @@ use tokio::sync::watch;
 
 use super::inner::Inner;
 use super::working_folder::{Version, WorkingFolder};
-use crate::ManagerError;
 use crate::git::{self, FetchContext, Fetched, FolderMirror, GitError, MirrorPaths};
+use crate::{ManagerError, StoredUrl};
 
-/// Prefix of the URL of a plain folder. Its absolute path follows.
-pub(super) const PLAIN: &str = "folder://";
-/// Prefix of the URL of a repository that working folders share. Its name follows.
-pub(super) const SHARED: &str = "working-folders:///";
-/// Suffix of such a name if the objects have SHA-256 ids.
-pub(super) const SHA256: &str = "-sha256";
 const PLAIN_BRANCH: &str = "files";
 /// Unused objects are removed by one in this many jobs.
 const PRUNE_EVERY: u64 = 32;
@@ -47,10 +41,6 @@ pub(super) struct Group {
     /// Number of the last request that a job has served, and the job's error.
     pub(super) served: watch::Sender<(u64, Option<String>)>,
     jobs: u64,
-}
-
-pub(super) fn is_of_folders(url: &str) -> bool {
-    url.starts_with(PLAIN) || url.starts_with(SHARED)
 }
 
 impl Folders {
@@ -85,6 +75,10 @@ impl Folders {
 
     fn of(&self, id: RepositoryId) -> Vec<Arc<WorkingFolder>> {
         self.groups.lock().get(&id).map(|group| group.folders.clone()).unwrap_or_default()
+    }
+
+    pub(super) fn of_branch(&self, id: RepositoryId, branch: &str) -> Option<Arc<WorkingFolder>> {
+        self.of(id).into_iter().find(|folder| folder.branch == branch)
     }
 
     pub(crate) fn forget(&self, is_gone: impl Fn(&RepositoryId) -> bool) {
@@ -131,7 +125,7 @@ fn plain(
     id: RepositoryId,
     url: &str,
 ) -> Result<Option<Arc<WorkingFolder>>, GitError> {
-    let Some(root) = url.strip_prefix(PLAIN) else { return Ok(None) };
+    let Some(root) = StoredUrl::read(url).folder() else { return Ok(None) };
     if !inner.config.git.allow_local_paths {
         return Err(GitError::LocalPathNotAllowed);
     }
@@ -158,9 +152,9 @@ pub(super) fn has_changed(
     url: &str,
 ) -> Result<bool, ManagerError> {
     let Some(folder) = plain(inner, id, url)? else { return Ok(false) };
-    let now =
-        folder.with_files(|_, generation| generation).map_err(|error| folder.unreadable(&error))?;
-    Ok(folder.versions.lock().indexed.as_ref().is_none_or(|indexed| indexed.generation < now))
+    let (now, owners) = folder.state().map_err(|error| folder.unreadable(&error))?;
+    let indexed = folder.versions.lock().indexed.clone();
+    Ok(indexed.is_none_or(|indexed| indexed.generation < now || indexed.owners != owners))
 }
 
 /// Writes snapshots of the folders that were asked for. This blocks.
@@ -176,7 +170,7 @@ pub(super) fn fetch(
         config: &inner.config.git,
         stop: &|| cancel.load(Ordering::Acquire),
         report: &|progress| inner.report(id, progress),
-        location: url.strip_prefix(PLAIN).unwrap_or(url).to_owned(),
+        location: StoredUrl::read(url).folder().unwrap_or(url).to_owned(),
         started: Instant::now(),
     };
     let place = MirrorPaths { home: &home, temporary: &temporary };
@@ -194,7 +188,7 @@ fn write_snapshots(
     context: &FetchContext<'_>,
 ) -> Result<Fetched, GitError> {
     let plain = plain(inner, id, url)?;
-    let is_sha256 = url.starts_with(SHARED) && url.ends_with(SHA256);
+    let is_sha256 = StoredUrl::read(url).has_sha256_folders();
     let hash = if is_sha256 { HashKind::Sha256 } else { HashKind::Sha1 };
     let mut mirror = FolderMirror::open(place, hash, from_scratch)?;
     let (default, jobs) = inner.folders.groups.lock().get_mut(&id).map_or((None, 0), |group| {

@@ -3,23 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use aeterna_files::text::decode_leniently;
 use aeterna_index::{
-    Applied, BranchKind, ExclusionRules, IndexError, OmitReason, OmittedContent, Part,
+    Applied, BranchKind, ExclusionRules, IndexError, OmitReason, OmittedContent, OwnersFile, Part,
     ProgressSink, RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange, Shard, Updates,
 };
 use gix::hash::ObjectId;
 use gix::objs::Kind;
 use gix::objs::tree::EntryKind;
 
-use super::batches;
 use super::inner::Inner;
 use super::parts::{self, IndexTarget};
-use crate::ManagerError;
+use super::{batches, code_owners};
 use crate::catalog::Record;
 use crate::excluded::{Excluded, IGNORE_FILE, MAX_IGNORE_FILE_BYTES};
 use crate::git::{self, Fetched, GitError, MirrorSource, ObjectDb, SelectedRevision, Tips, Trees};
 use crate::license;
 use crate::repository::{Phase, Progress};
+use crate::{ManagerError, StoredUrl};
 
 const MAX_NOTICES: usize = 20;
 
@@ -115,6 +116,7 @@ impl Indexer<'_> {
             applied: Applied::default(),
         };
         let has_new_rules = pending.record(rules)?;
+        pending.record_owners(self.owners_file(&shard, &objects, &selected, &excluded)?)?;
         let whole = whole || has_new_rules;
         let wanted: BTreeSet<&str> =
             selected.iter().map(|revision| revision.name.as_str()).collect();
@@ -172,6 +174,43 @@ impl Indexer<'_> {
         Ok(Outcome { applied: pending.applied, deferred: None, part, notices })
     }
 
+    fn default_target(&self, selected: &[SelectedRevision]) -> Option<ObjectId> {
+        let default = self.record.repository.default_branch.as_ref();
+        let default = selected.iter().find(|revision| Some(&revision.name) == default);
+        default.map(|revision| revision.target).or(self.fetched.refs.head)
+    }
+
+    /// Returns the default branch's `CODEOWNERS` if it is hidden or excluded.
+    fn owners_file(
+        &self,
+        shard: &Shard,
+        objects: &ObjectDb,
+        selected: &[SelectedRevision],
+        excluded: &Excluded,
+    ) -> Result<Option<OwnersFile>, GitError> {
+        let repository = &self.record.repository;
+        if self.fetched.mirror.is_of_folders() {
+            let mut snapshots = self.inner.folders.snapshots(repository.id);
+            let default =
+                repository.default_branch.as_ref().and_then(|name| snapshots.remove(name));
+            return Ok(match default {
+                Some((version, _)) => version.owners.clone(),
+                // That folder was not read since the start.
+                None => shard.owners_file(repository.id),
+            });
+        }
+        let Some(target) = self.default_target(selected).filter(|_| !excluded.is_empty()) else {
+            return Ok(None);
+        };
+        let (mut reader, stop) = (objects.reader(), || self.cancel.load(Ordering::Acquire));
+        let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, &stop);
+        match code_owners::excluded_in(&mut trees, target, excluded) {
+            // Listing the revision reports unreadable objects.
+            Err(GitError::Object { .. }) => Ok(shard.owners_file(repository.id)),
+            read => read,
+        }
+    }
+
     /// Returns the patterns, with the default branch's [`IGNORE_FILE`].
     fn exclusion_rules(
         &self,
@@ -181,9 +220,7 @@ impl Indexer<'_> {
     ) -> Result<ExclusionRules, GitError> {
         let mut rules = ExclusionRules::default();
         rules.patterns = self.patterns.to_vec();
-        let default = self.record.repository.default_branch.as_ref();
-        let default = selected.iter().find(|revision| Some(&revision.name) == default);
-        let target = default.map(|revision| revision.target).or(self.fetched.refs.head);
+        let target = self.default_target(selected);
         // A working folder has the files that ripgrep searches.
         let Some(target) = target.filter(|_| !self.fetched.mirror.is_of_folders()) else {
             return Ok(rules);
@@ -197,7 +234,7 @@ impl Indexer<'_> {
                 return Ok(None);
             }
             let file = trees.file(&commit, IGNORE_FILE, MAX_IGNORE_FILE_BYTES)?;
-            Ok(Some(file.and_then(|(_, bytes)| aeterna_files::text::decode(bytes).ok())))
+            Ok(Some(file.and_then(|(_, bytes)| decode_leniently(bytes).ok())))
         };
         match read() {
             Ok(Some(Some(text))) => rules.ignore_file = text,
@@ -349,6 +386,17 @@ impl Pending<'_> {
         Ok(true)
     }
 
+    fn record_owners(&mut self, file: Option<OwnersFile>) -> Result<(), ManagerError> {
+        let id = self.indexing.record.repository.id;
+        if self.shard.owners_file(id) == file {
+            return Ok(());
+        }
+        if self.shard.revisions(id).is_none() {
+            self.flush()?;
+        }
+        Ok(self.shard.set_owners_file(id, file)?)
+    }
+
     fn push(&mut self, mut change: RevisionChange) -> Result<(), ManagerError> {
         if let Some(part) = self.part {
             retain(&mut change, |path| part.has(path));
@@ -379,9 +427,9 @@ impl Pending<'_> {
         let id = update.repository.id;
         let sink = Sink { inner: self.indexing.inner, id, cancel: self.indexing.cancel };
         let (texts, source) = (self.indexing.record.texts(), MirrorSource::new(self.objects));
-        let kind = match self.indexing.record.repository.url.starts_with(super::folders::SHARED) {
-            true => BranchKind::WorkingFolders,
-            false => BranchKind::Revisions,
+        let kind = match StoredUrl::read(&self.indexing.record.repository.url) {
+            StoredUrl::WorkingFolders { .. } => BranchKind::WorkingFolders,
+            _ => BranchKind::Revisions,
         };
         let mut updates = Updates::default();
         updates.insert(&update, Some(&texts), &source);
@@ -440,7 +488,7 @@ pub(crate) fn license(fetched: &Fetched) -> Result<Option<String>, ManagerError>
     let mut text = Vec::new();
     for (_, _, id) in files.iter().take(4) {
         if reader.read(id, license::MAX_LICENSE_BYTES, &mut text).is_ok()
-            && let Some(found) = license::detect(&String::from_utf8_lossy(&text))
+            && let Some(found) = license::detect(&decode_leniently(&text).unwrap_or_default())
         {
             return Ok(Some(found.to_owned()));
         }

@@ -9,6 +9,7 @@ mod backlog;
 mod batches;
 mod browse;
 mod bulk;
+mod code_owners;
 mod commit_index;
 mod commits;
 mod content_check;
@@ -75,8 +76,7 @@ pub use commit_index::HistoryTotals;
 pub use commits::{ChangedFile, Comparison, Diff};
 pub use counters::RestoredMirrors;
 pub use document_source::{
-    ACCOUNT_BRANCHES, DocumentSink, DocumentSource, Documents, ISSUE_BRANCHES, SCHEME as DOCUMENTS,
-    Wiki,
+    ACCOUNT_BRANCHES, DocumentSink, DocumentSource, Documents, ISSUE_BRANCHES, Wiki,
 };
 pub use exclusions::ExcludedFile;
 pub use folder_requests::{PendingWork, UpdateError, project_name};
@@ -97,6 +97,7 @@ use crate::ManagerError;
 use crate::blocking;
 pub use crate::catalog::ListFilter;
 use crate::catalog::{Catalog, CatalogError};
+pub use crate::compat::DOCUMENTS;
 use crate::config::ManagerConfig;
 use crate::repository::State;
 pub use crate::shards::{

@@ -1,5 +1,6 @@
 //! Reads unindexed commits from the mirrors, for searches at those commits.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
@@ -11,6 +12,7 @@ use gix::hash::ObjectId;
 
 use super::inner::Inner;
 use super::revisions::{Indexed, Revisions};
+use super::working_folder::WorkingFolder;
 use crate::ManagerError;
 use crate::git::{
     GitError, MAX_LISTED_TAGS, Mirror, MirrorSource, ObjectDb, Trees, ancestor_keys, node,
@@ -41,7 +43,8 @@ impl RevisionSource for Mirrors {
         let (mirror, objects) = opened.map_err(explain)?;
         let revisions = indexed.into_iter().map(|(name, commit)| Revision { name, commit });
         let (repository, revisions) = (repository.clone(), revisions.collect());
-        Ok(Box::new(Commits { inner, repository, revisions, mirror, objects }))
+        let of_folders = RefCell::default();
+        Ok(Box::new(Commits { inner, repository, revisions, mirror, objects, of_folders }))
     }
 }
 
@@ -51,6 +54,8 @@ struct Commits {
     revisions: Vec<Revision>,
     mirror: Mirror,
     objects: ObjectDb,
+    /// The commits that stand for a folder at a date. They have only the files that are searched in the folder.
+    of_folders: RefCell<BTreeMap<ObjectId, Arc<WorkingFolder>>>,
 }
 
 impl Commits {
@@ -109,8 +114,8 @@ impl CommitSource for Commits {
             ancestries: &self.inner.ancestries,
             is_cluster: self.inner.cluster.is_some(),
         };
-        let start = match revisions.resolve(Some(&wanted.start)) {
-            Ok(start) => start.commit,
+        let (branch, start) = match revisions.resolve(Some(&wanted.start)) {
+            Ok(start) => (start.name, start.commit),
             Err(ManagerError::RevisionNotIndexed { .. }) => {
                 return self.check_absent(&revisions, wanted, stop).map(|()| None);
             }
@@ -118,8 +123,10 @@ impl CommitSource for Commits {
         };
         let Some(second) = wanted.before else { return Ok(Some(start.to_string())) };
         let mut reader = self.objects.reader();
-        let found = last_before(&mut Trees::new(&mut reader, usize::MAX, stop), start, second);
-        Ok(found?.map(|commit| commit.to_string()))
+        let found = last_before(&mut Trees::new(&mut reader, usize::MAX, stop), start, second)?;
+        let folder = self.inner.folders.of_branch(self.repository.id, &branch);
+        self.of_folders.borrow_mut().extend(found.zip(folder));
+        Ok(found.map(|commit| commit.to_string()))
     }
 
     fn list(&self, commit: &str, stop: &dyn Fn() -> bool) -> Result<Vec<FileEntry>, String> {
@@ -132,6 +139,9 @@ impl CommitSource for Commits {
         let (mut files, excluded) =
             (listed.map_err(explain)?.files, self.inner.excluded(self.repository.id));
         files.retain(|file| !excluded.has(&file.path));
+        if let Some(folder) = self.of_folders.borrow().get(&commit) {
+            folder.retain_searched(&mut files);
+        }
         Ok(files)
     }
 

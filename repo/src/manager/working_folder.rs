@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_index::{RepositoryId, Shard};
-use aeterna_repo_folder::{Folder, FolderError, Options, Unlisted};
+use aeterna_index::{FileEntry, FileKind, OwnersFile, RepositoryId, Shard};
+use aeterna_repo_folder::{Folder, FolderError, Options, Unlisted, ignored_in};
 use parking_lot::Mutex;
 
+use super::code_owners;
 use crate::git::{
     FetchContext, FolderFiles, FolderMirror, GitError, LocalSource, RefSnapshot, Snapshot,
 };
@@ -50,6 +51,8 @@ pub(super) struct Version {
     files: u64,
     /// The refs of the folder's repository at that time.
     pub(super) refs: Option<RefSnapshot>,
+    /// The `CODEOWNERS` at that time, if it is hidden or ignored.
+    pub(super) owners: Option<OwnersFile>,
 }
 
 /// The entries of a folder in which ripgrep may find a match. Paths are relative to the folder.
@@ -151,6 +154,25 @@ impl WorkingFolder {
         })
     }
 
+    /// Returns the generation of the files, and a `CODEOWNERS` that is none of them. Its changes start no generation.
+    pub(super) fn state(&self) -> Result<(u64, Option<OwnersFile>), FolderError> {
+        self.with_files(|folder, generation| (generation, self.unlisted_owners(folder)))
+    }
+
+    fn unlisted_owners(&self, folder: &Folder) -> Option<OwnersFile> {
+        code_owners::unlisted_in(&self.root, |path| folder.stamp(path).is_some())
+    }
+
+    /// Removes the files of a commit that would not be searched if they were on disk now.
+    pub(super) fn retain_searched(&self, files: &mut Vec<FileEntry>) {
+        let written = self.versions.lock().written.clone();
+        let is_hidden = |path: &[u8]| written.as_ref().is_some_and(|one| one.snapshot.hides(path));
+        let mut is_ignored = ignored_in(&self.root);
+        files.retain(|file| {
+            file.kind == FileKind::File && !is_hidden(&file.path) && !is_ignored(&file.path)
+        });
+    }
+
     /// Returns the snapshot that a shard holds, unless it has lost it.
     pub(super) fn indexed_in(&self, shard: &Shard) -> Option<Arc<Version>> {
         self.versions.lock().indexed.clone().filter(|indexed| self.is_in(shard, indexed))
@@ -204,9 +226,10 @@ impl WorkingFolder {
                 None => (None, folder.files().map(|(path, stamp)| (path, Some(stamp))).collect()),
             };
             let unlisted: BTreeSet<Vec<u8>> = folder.unlisted().map(|(path, _)| path).collect();
-            (base, changed, unlisted, generation, folder.file_count() as u64)
+            let owners = self.unlisted_owners(folder);
+            (base, changed, unlisted, generation, folder.file_count() as u64, owners)
         });
-        let (base, changed, unlisted, generation, files) =
+        let (base, changed, unlisted, generation, files, owners) =
             listed.map_err(|error| self.unreadable(&error))?;
         let folder = FolderFiles {
             root: &self.root,
@@ -221,7 +244,8 @@ impl WorkingFolder {
             outdated.into_iter().for_each(|path| folder.mark(path));
         }
         let files = files - snapshot.vanished;
-        Ok(Version { snapshot, generation, files, refs: git.map(|git| git.refs().clone()) })
+        let refs = git.map(|git| git.refs().clone());
+        Ok(Version { snapshot, generation, files, refs, owners })
     }
 
     pub(super) fn unreadable(&self, error: &FolderError) -> GitError {
