@@ -1,5 +1,9 @@
 //! Tests of counts by value and of trends.
 
+mod owners;
+mod property;
+mod trends;
+
 use serde_json::{Value, json};
 
 use crate::harness::{Cluster, Git, Reply, Server, escape};
@@ -23,12 +27,26 @@ pub fn migrating(name: &str) -> Git {
         ("2020-05-01", &["ReadAll"]),
     ] {
         git.write("main.go", source(calls).as_bytes());
-        git.git(&["add", "-A"]);
-        let commit =
-            format!("alias.dated=!GIT_COMMITTER_DATE={day}T23:30:00Z git commit -qm {day}");
-        git.git(&["-c", &commit, "dated"]);
+        commit_on(&git, day);
     }
     git
+}
+
+/// Commits everything, also ignored files.
+pub fn commit_on(git: &Git, day: &str) {
+    let commit = format!(
+        "alias.dated=!git add -Af && GIT_COMMITTER_DATE={day}T23:30:00Z git commit -qm {day}"
+    );
+    git.git(&["-c", &commit, "dated"]);
+}
+
+fn alerts(answer: &Value) -> Vec<&str> {
+    answer["alerts"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|one| one["message"].as_str().unwrap())
+        .collect()
 }
 
 fn counts(get: impl Fn(&str) -> Reply, query: &str, by: &str) -> Value {
@@ -85,6 +103,11 @@ fn matches_are_counted_by_value_and_each_value_has_its_search() {
     for (query, by, expected) in [
         (CALLS, "1", &["2 ReadAll", "1 ReadFile"][..]),
         (r"/ioutil\.(?<call>Read)/", "$call", &["3 Read"]),
+        (
+            r"/ioutil\.(ReadAll)/ OR /\.(ReadF)/ OR /util\.(Read)All/",
+            "1",
+            &["2 ReadAll", "1 ReadF"],
+        ),
         ("patterntype:ast lang:go ioutil.$F($A)", "F", &["2 ReadAll", "1 ReadFile"]),
         (CALLS, "repo", &["3 owner/shop"]),
         (CALLS, "folder", &["2 owner/shop:pay/", "1 owner/shop:/"]),
@@ -94,7 +117,24 @@ fn matches_are_counted_by_value_and_each_value_has_its_search() {
     ] {
         assert_eq!(rows(get, &counts(get, query, by)), expected, "{query} by {by}");
     }
+    let mixed = counts(get, r"/\.(ReadFile)/ OR func", "1");
+    let expected = json!({"value": "", "count": 2, "files": 2, "query": null});
+    assert_eq!((&mixed[0], &mixed[1]["value"]), (&expected, &json!("ReadFile")));
     assert_trend(get, &[git]);
+
+    for (query, hint) in [
+        ("ioutil repo:owner/shpo", "no repository `owner/shpo`; did you mean `owner/shop`?"),
+        ("ioutil org:ownr", "no organisation `ownr`; did you mean `owner`?"),
+        (
+            "ioutil file:has.owner(@acme/paymnts)",
+            "no file has the owner `@acme/paymnts`; did you mean `@acme/payments`?",
+        ),
+    ] {
+        for route in ["?", "/counts?by=repo&", "/trend?"] {
+            let answer = get(&format!("/api/v1/search{route}q={}", escape(query))).json();
+            assert_eq!(alerts(&answer), [hint], "{route}");
+        }
+    }
 }
 
 #[test]
@@ -128,8 +168,13 @@ fn what_cannot_be_counted_is_refused() {
     get("counts", "a", "by=colour").assert_problem(400, "invalid-parameter");
     get("counts", "a count:5", "by=repo").assert_problem(400, "not-supported-here");
     get("trend", "a rev:main", "").assert_problem(400, "not-supported-here");
-    get("trend", "type:diff a", "").assert_problem(400, "not-supported-here");
-    for wrong in ["since=soon", "since=9999", "since=1970&step=week", "branch=a)"] {
+    for query in ["type:diff a", "a select:repo", "type:repo a", "type:symbol a", "a author:ann"] {
+        get("trend", query, "").assert_problem(400, "not-supported-here");
+    }
+    for by in ["by=lang", "by=folder", "by=owner", "by=0"] {
+        get("counts", "a select:repo", by).assert_problem(400, "not-supported-here");
+    }
+    for wrong in ["since=soon", "since=9999", "since=1970&step=week", "branch=a)", "cursor=on"] {
         get("trend", "a", wrong).assert_problem(400, "invalid-parameter");
     }
     let problem = get("counts", "a /(/", "by=owner").json();

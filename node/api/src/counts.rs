@@ -1,9 +1,21 @@
 //! The parameters and responses of counts and trends.
 
+mod compat;
+mod trend;
+
+use std::fmt;
+
+use aeterna_index::search::GapReason;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::search::{SearchNotice, Skipped};
+#[allow(deprecated)]
+pub use self::compat::{CountAnswer, TrendAnswer, TrendParameters};
+pub use self::trend::{FIRST_CURSOR, Trend, TrendProgress, TrendRequest};
+use super::search::{LISTED_ITEMS, Relation, SearchNotice, Skipped};
+
+/// Number of different gaps that an answer lists.
+const MAX_SKIPPED: usize = 100;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -23,17 +35,160 @@ pub struct CountParameters {
 /// The matches of a query, by value.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct CountAnswer {
+#[schema(as = CountAnswer)]
+#[non_exhaustive]
+pub struct Counts {
     /// The most frequent first. A file with several owners counts for each.
     pub values: Vec<CountedValue>,
     /// Number of values beyond `limit`.
     pub other_values: u64,
     /// Number of all matches.
     pub total: u64,
+    /// `gte` if repositories or matches were left out, so that all numbers are lower bounds.
+    #[serde(default = "exact")]
+    pub relation: Relation,
     /// Whether everything that may match was searched. If not, the counts are lower bounds.
     pub complete: bool,
     pub skipped: Vec<Skipped>,
     pub alerts: Vec<SearchNotice>,
+}
+
+impl Counts {
+    pub fn new(
+        (values, other_values): (Vec<CountedValue>, u64),
+        total: u64,
+        skipped: Vec<Skipped>,
+        alerts: Vec<SearchNotice>,
+    ) -> Self {
+        let relation = relation(!skipped.iter().any(lowers_counts));
+        Self {
+            values,
+            other_values,
+            total,
+            relation,
+            complete: skipped.is_empty(),
+            skipped,
+            alerts,
+        }
+    }
+
+    pub fn rows(&self) -> Vec<Row> {
+        self.values.iter().map(|one| Row::new(one.clone(), self.is_exact())).collect()
+    }
+
+    /// Returns the number of all matches.
+    pub fn sum(&self) -> Figure {
+        Figure::new(self.total, self.is_exact())
+    }
+
+    /// A server of an earlier release sends no relation.
+    fn is_exact(&self) -> bool {
+        self.relation == Relation::Eq && !self.skipped.iter().any(lowers_counts)
+    }
+}
+
+fn exact() -> Relation {
+    Relation::Eq
+}
+
+fn relation(is_exact: bool) -> Relation {
+    if is_exact { Relation::Eq } else { Relation::Gte }
+}
+
+/// Returns whether a gap turns counts into lower bounds. As in a search, files whose text is not indexed do not.
+pub fn lowers_counts(skipped: &Skipped) -> bool {
+    skipped.reason != GapReason::FileNotIndexed.as_str()
+}
+
+/// Adds a gap of a further search, or only its items if it is known.
+pub fn add_skipped(all: &mut Vec<Skipped>, skipped: Skipped) {
+    let Some(at) = all.iter().position(|known| known.message == skipped.message) else {
+        if all.len() < MAX_SKIPPED {
+            all.push(skipped);
+        }
+        return;
+    };
+    // Numbers of files overlap, and cannot be added.
+    if lowers_counts(&skipped) {
+        let items = &mut all[at].items;
+        for item in skipped.items {
+            if items.len() < LISTED_ITEMS && !items.contains(&item) {
+                items.push(item);
+            }
+        }
+    }
+}
+
+/// A number as far as it was counted. It is displayed as `12`, `12+` or `?`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Figure {
+    Exact(u64),
+    /// Never 0.
+    AtLeast(u64),
+    Unknown,
+}
+
+impl Figure {
+    fn new(number: u64, is_exact: bool) -> Self {
+        match (number, is_exact) {
+            (_, true) => Self::Exact(number),
+            (0, false) => Self::Unknown,
+            (_, false) => Self::AtLeast(number),
+        }
+    }
+
+    pub fn number(self) -> Option<u64> {
+        match self {
+            Self::Exact(number) | Self::AtLeast(number) => Some(number),
+            Self::Unknown => None,
+        }
+    }
+
+    pub fn is_exact(self) -> bool {
+        matches!(self, Self::Exact(_))
+    }
+}
+
+impl fmt::Display for Figure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Exact(number) => f.pad(&number.to_string()),
+            Self::AtLeast(number) => f.pad(&format!("{number}+")),
+            Self::Unknown => f.pad("?"),
+        }
+    }
+}
+
+/// A value or a day, as it is shown.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Row {
+    pub value: String,
+    pub matches: Figure,
+    pub files: Figure,
+    pub query: Option<String>,
+}
+
+impl Row {
+    /// Unless `is_exact`, the numbers are lower bounds.
+    pub fn new(CountedValue { value, count, files, query }: CountedValue, is_exact: bool) -> Self {
+        Self {
+            value,
+            matches: Figure::new(count, is_exact),
+            files: Figure::new(files, is_exact),
+            query,
+        }
+    }
+
+    /// Returns the value for people.
+    pub fn label(&self) -> &str {
+        label(&self.value)
+    }
+}
+
+fn label(value: &str) -> &str {
+    if value.is_empty() { "(none)" } else { value }
 }
 
 /// The matches with one value, or on one day.
@@ -52,7 +207,7 @@ pub struct CountedValue {
 impl CountedValue {
     /// Returns the value for people.
     pub fn label(&self) -> &str {
-        if self.value.is_empty() { "(none)" } else { &self.value }
+        label(&self.value)
     }
 }
 
@@ -62,33 +217,4 @@ pub enum TrendStep {
     Week,
     #[default]
     Month,
-}
-
-#[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-pub struct TrendParameters {
-    /// The query, without `rev:`.
-    pub q: String,
-    /// The first year, month or day, such as `2025-01`. Default: a year ago.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub since: Option<String>,
-    /// `month` (the default) or `week`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[param(inline)]
-    pub step: Option<TrendStep>,
-    /// The branch whose history is searched. Default: each repository's default branch.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub branch: Option<String>,
-}
-
-/// The matches of a query over time.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct TrendAnswer {
-    /// The matches at the end of each week or month in UTC, oldest first. The last point is today.
-    pub points: Vec<CountedValue>,
-    /// Whether everything that may match was searched. If not, the counts are lower bounds.
-    pub complete: bool,
-    pub skipped: Vec<Skipped>,
-    pub alerts: Vec<SearchNotice>,
 }

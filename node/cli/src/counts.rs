@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 
-use aeterna_node_api::counts::{CountAnswer, CountedValue, TrendAnswer};
+use aeterna_node_api::counts::{Counts, FIRST_CURSOR, Figure, Row, Trend};
 use aeterna_node_api::search::{SearchNotice, Skipped};
 use aeterna_query::Query;
 use clap::Args;
@@ -67,12 +67,51 @@ pub async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
     let optional = [("since", &args.since), ("branch", &args.branch)];
     let optional = optional.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?)));
     let parameters = Vec::from_iter(optional.chain([("step", &*args.step)]));
-    let answer: TrendAnswer = ask(&client, "trend", &args.query, &parameters).await?;
+    let in_parts = add_up_parts(&client, &args.query, &parameters).await;
+    show_progress("");
+    let answer: Trend = match in_parts {
+        // A server of an earlier release has no cursors.
+        Err(CommandError::Search { problem, .. })
+            if problem.parameter.as_deref() == Some("cursor") =>
+        {
+            ask(&client, "trend", &args.query, &parameters).await?
+        }
+        answer => answer?,
+    };
+    let rows = answer.rows();
     match args.json {
         true => print_json(&answer)?,
-        false => print("DATE", &answer.points, &answer.skipped, &answer.alerts)?,
+        false => print("DATE", &rows, &answer.skipped, &answer.alerts)?,
     }
-    Ok(exit(&answer.points, answer.complete, &answer.skipped))
+    Ok(exit(&rows, answer.complete, &answer.skipped))
+}
+
+/// The server's cursor advances through a finite list of repositories, so this ends.
+async fn add_up_parts(
+    client: &Client,
+    query: &str,
+    parameters: &[(&str, &str)],
+) -> Result<Trend, CommandError> {
+    let first = [parameters, &[("cursor", FIRST_CURSOR)]].concat();
+    let mut trend: Trend = ask(client, "trend", query, &first).await?;
+    while let Some(cursor) = trend.next_cursor().map(str::to_owned) {
+        if let Some(progress) = &trend.progress {
+            show_progress(&format!(
+                "counted {} of {} repositories",
+                progress.counted, progress.total
+            ));
+        }
+        let next = [parameters, &[("cursor", cursor.as_str())]].concat();
+        trend.add(ask(client, "trend", query, &next).await?);
+    }
+    Ok(trend)
+}
+
+/// Replaces the last line of a terminal.
+fn show_progress(line: &str) {
+    if io::stderr().is_terminal() {
+        eprint!("\r\x1b[K{line}");
+    }
 }
 
 pub async fn by_value(
@@ -84,16 +123,17 @@ pub async fn by_value(
     let is_for_people = io::stdout().is_terminal() && !args.json;
     let limit = args.limit.unwrap_or(if is_for_people { SHOWN_VALUES } else { MAX_VALUES });
     let limit = limit.min(MAX_VALUES).to_string();
-    let answer: CountAnswer =
+    let answer: Counts =
         ask(client, "counts", query.text(), &[("by", by), ("limit", &limit)]).await?;
     if args.require_complete && !answer.complete {
         let reasons = Vec::from_iter(answer.skipped.iter().map(skipped_line));
         return Err(CommandError::Other(reasons.join("; ")));
     }
+    let rows = answer.rows();
     if args.json {
         print_json(&answer)?;
     } else {
-        print("VALUE", &answer.values, &answer.skipped, &answer.alerts)?;
+        print("VALUE", &rows, &answer.skipped, &answer.alerts)?;
         if answer.other_values > 0 {
             eprintln!("{} more values; `--limit` lists more", answer.other_values);
         }
@@ -102,7 +142,7 @@ pub async fn by_value(
     if answer.other_values > 0 && args.limit.is_none() && !is_for_people {
         return Ok(exit_status(true, true));
     }
-    Ok(exit(&answer.values, answer.complete, &answer.skipped))
+    Ok(exit(&rows, answer.complete, &answer.skipped))
 }
 
 async fn ask<T: DeserializeOwned>(
@@ -120,32 +160,42 @@ async fn ask<T: DeserializeOwned>(
 }
 
 /// A count of zero is an error whatever the reason why the answer is incomplete.
-fn exit(values: &[CountedValue], is_complete: bool, skipped: &[Skipped]) -> Exit {
-    let is_found = values.iter().any(|one| one.count > 0);
+fn exit(rows: &[Row], is_complete: bool, skipped: &[Skipped]) -> Exit {
+    let is_found = rows.iter().any(|row| matches(row) > 0);
     exit_status(is_found, lacks_results(is_complete, skipped) || !is_found && !is_complete)
+}
+
+fn matches(row: &Row) -> u64 {
+    row.matches.number().unwrap_or(0)
 }
 
 /// Prints a table with bars on a terminal, and otherwise the count, a tab and the value.
 fn print(
     heading: &str,
-    values: &[CountedValue],
+    values: &[Row],
     skipped: &[Skipped],
     alerts: &[SearchNotice],
 ) -> io::Result<()> {
     let mut out = io::stdout().lock();
-    let most = values.iter().map(|one| one.count).max().unwrap_or(0).max(1);
+    let most = values.iter().map(matches).max().unwrap_or(0).max(1);
     if out.is_terminal() && !values.is_empty() {
-        let row = |one: &CountedValue| {
-            let bar = "█".repeat((one.count * BAR_LENGTH).div_ceil(most) as usize);
+        let row = |one: &Row| {
+            let bar = "█".repeat((matches(one) * BAR_LENGTH).div_ceil(most) as usize);
             let label = printable(one.label().as_bytes());
-            [label, format!("{:>7}", one.count), format!("{:>5}", one.files), bar]
+            [label, format!("{:>7}", one.matches), format!("{:>5}", one.files), bar]
         };
         let heading = [heading, "MATCHES", "FILES", ""].map(str::to_owned);
         let rows = Vec::from_iter([heading].into_iter().chain(values.iter().map(row)));
         out.write_all(aligned(&rows).as_bytes())?;
     } else {
+        // One repository that cannot be indexed must not change what every script reads, as it does not fail them.
+        let is_failure = lacks_results(skipped.is_empty(), skipped);
         for one in values {
-            writeln!(out, "{}\t{}", one.count, printable(one.value.as_bytes()))?;
+            let count = match one.matches {
+                Figure::AtLeast(number) if !is_failure => Figure::Exact(number),
+                count => count,
+            };
+            writeln!(out, "{count}\t{}", printable(one.value.as_bytes()))?;
         }
     }
     skipped.iter().for_each(|one| eprintln!("{}", skipped_line(one)));

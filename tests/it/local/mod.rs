@@ -1,6 +1,7 @@
 //! Tests of the commands that search the files on disk through the local server.
 
 mod changes;
+mod counts;
 mod flags;
 mod queries;
 mod server;

@@ -1,12 +1,15 @@
 //! Counts matches by an attribute of their files, or by the text that they capture.
 
-use aeterna_node_api::counts::{CountAnswer, CountParameters, CountedValue};
-use aeterna_node_api::search::{FacetValue, SearchResult};
+use std::collections::{BTreeSet, HashMap};
+
+use aeterna_node_api::counts::{CountParameters, CountedValue, Counts};
+use aeterna_node_api::search::{FacetValue, SearchNotice, SearchResult};
 use aeterna_node_request::problem::Problem;
 use aeterna_query::regex::escaped;
-use aeterna_query::{Qualifier, in_slashes, quoted};
+use aeterna_query::{About, Qualifier, in_slashes, quoted};
 
-use super::tally::{MAX_VALUES, Tally, ValuesOf, matches_of, selected_values};
+use super::SEVERAL_BRANCHES;
+use super::tally::{Counter, MAX_VALUES, Sum, Tally, add_alerts, add_gaps, matches_of, notice};
 use crate::execute::within;
 
 const DEFAULT_LIMIT: i64 = 100;
@@ -44,22 +47,12 @@ impl By {
         })
     }
 
-    /// Returns the terms that make the results list their values, and the function that reads these.
-    fn selection(&self) -> (String, ValuesOf) {
-        fn whole(result: &SearchResult, value: String) -> Vec<FacetValue> {
-            vec![FacetValue { value, count: matches_of(result) }]
-        }
+    /// Returns the terms that make the results list their values.
+    fn selection(&self) -> String {
         match self {
-            Self::Repository => (String::new(), |result| whole(&result, result.repository.clone())),
-            Self::Folder => (String::new(), |result| {
-                let folder = result.path.rsplit_once('/').map_or("", |(folder, _)| folder);
-                whole(&result, format!("{}:{folder}/", result.repository))
-            }),
-            Self::Language => (String::new(), |result| {
-                whole(&result, result.language.clone().unwrap_or_default())
-            }),
-            Self::Owner => ("select:value.owner".to_owned(), selected_values),
-            Self::Capture(name) => (format!("select:value.{name}"), selected_values),
+            Self::Repository | Self::Folder | Self::Language => String::new(),
+            Self::Owner => "select:value.owner".to_owned(),
+            Self::Capture(name) => format!("select:value.{name}"),
         }
     }
 
@@ -87,29 +80,104 @@ impl By {
     }
 }
 
+/// Reads the values of results, and what the rows cannot show.
+#[derive(Default)]
+struct Reader {
+    /// The spelling of each owner that is shown, by the form in which owners are compared.
+    spellings: HashMap<String, String>,
+    /// Whether some match is of a pattern that lacks the group.
+    has_other_matches: bool,
+    /// The first branch of the first result in each repository.
+    branches: HashMap<String, Option<String>>,
+    has_several_branches: bool,
+}
+
+impl Reader {
+    fn values(&mut self, by: &By, result: SearchResult) -> Option<Vec<FacetValue>> {
+        let (count, branch) = (matches_of(&result), result.branches.first());
+        if self.branches.len() < MAX_VALUES {
+            let first =
+                self.branches.entry(result.repository_id).or_insert_with(|| branch.cloned());
+            self.has_several_branches |= first.as_ref() != branch;
+        }
+        let whole = |value: String| FacetValue { value, count };
+        Some(match by {
+            By::Repository => vec![whole(result.repository)],
+            By::Folder => {
+                let folder = result.path.rsplit_once('/').map_or("", |(folder, _)| folder);
+                vec![whole(format!("{}:{folder}/", result.repository))]
+            }
+            By::Language => vec![whole(result.language.unwrap_or_default())],
+            By::Owner => {
+                let owners = result.values?.into_iter().map(|one| self.owner(one.value));
+                BTreeSet::from_iter(owners).into_iter().map(whole).collect()
+            }
+            By::Capture(_) => {
+                let mut values = result.values?;
+                let rest = count.saturating_sub(values.iter().map(|one| one.count).sum());
+                self.has_other_matches |= rest > 0;
+                match values.iter().position(|one| one.value.is_empty()) {
+                    Some(at) => values[at].count += rest,
+                    None if rest > 0 => {
+                        values.push(FacetValue { value: String::new(), count: rest })
+                    }
+                    None => {}
+                }
+                values
+            }
+        })
+    }
+
+    /// Returns a name as `file:has.owner(…)` compares it.
+    fn owner(&mut self, written: String) -> String {
+        let compared = written.trim_start_matches('@').to_ascii_lowercase();
+        // The smallest spelling does not depend on the order of the results.
+        let is_shown = match self.spellings.get(&compared) {
+            Some(shown) => written < *shown,
+            None => self.spellings.len() < MAX_VALUES,
+        };
+        if is_shown {
+            self.spellings.insert(compared.clone(), written);
+        }
+        compared
+    }
+}
+
 pub(super) fn count(
-    mut tally: Tally<'_>,
+    counter: &Counter<'_>,
     parameters: &CountParameters,
-) -> Result<CountAnswer, Problem> {
+) -> Result<Counts, Problem> {
     let limit = within("limit", parameters.limit.unwrap_or(DEFAULT_LIMIT), 1, MAX_VALUES as u64)?;
     let by = By::read(&parameters.by)?;
-    let (terms, values_of) = by.selection();
-    tally.add(&terms, values_of)?;
-    let mut sums = Vec::from_iter(&tally.sums);
-    sums.sort_unstable_by_key(|(value, sum)| (std::cmp::Reverse(sum.matches), *value));
+    if !matches!(by, By::Repository) {
+        counter.check_results(matches!(by, By::Folder | By::Language))?;
+    }
+    let mut reader = Reader::default();
+    let Tally { sums, total, gaps, mut alerts } =
+        counter.count(&by.selection(), &mut |result| reader.values(&by, result))?;
+    let spelled =
+        |(value, sum): (String, Sum)| (reader.spellings.remove(&value).unwrap_or(value), sum);
+    let mut sums = Vec::from_iter(sums.into_iter().map(spelled));
+    sums.sort_unstable_by(|a, b| b.1.matches.cmp(&a.1.matches).then_with(|| a.0.cmp(&b.0)));
     let other_values = (sums.len() as u64).saturating_sub(limit);
-    let values = sums.into_iter().take(limit as usize).map(|(value, sum)| CountedValue {
-        value: value.clone(),
-        count: sum.matches,
-        files: sum.files,
-        query: by.terms_for(value).map(|terms| tally.text_with(&terms)),
-    });
-    let values = values.collect();
-    // Other patterns of the query may have matches too.
-    let total = match by {
-        By::Capture(_) => tally.sums.values().map(|sum| sum.matches).sum(),
-        _ => tally.total,
+    let row = |(value, sum): (String, Sum)| {
+        let terms =
+            by.terms_for(&value).filter(|_| !(value.is_empty() && reader.has_other_matches));
+        let query = terms.map(|terms| counter.text_with(&terms));
+        CountedValue { value, count: sum.matches, files: sum.files, query }
     };
-    let Tally { skipped, alerts, .. } = tally;
-    Ok(CountAnswer { values, other_values, total, complete: skipped.is_empty(), skipped, alerts })
+    let values = sums.into_iter().take(limit as usize).map(row).collect();
+    if total.files == 0 {
+        add_alerts(&mut alerts, counter.advice(""));
+    }
+    let query = counter.query();
+    let is_of_code = query.about() == About::Code && query.history_kind().is_none();
+    if reader.has_several_branches && is_of_code && !query.names_revision() {
+        let message = "the counts cover several branches; `rev:HEAD` counts only the default branch, as a trend does";
+        let rewrite = Some(counter.text_with("rev:HEAD"));
+        alerts.push(SearchNotice { rewrite, ..notice(SEVERAL_BRANCHES, message.to_owned()) });
+    }
+    let mut skipped = Vec::new();
+    add_gaps(&mut skipped, gaps);
+    Ok(Counts::new((values, other_values), total.matches, skipped, alerts))
 }

@@ -6,10 +6,11 @@
 mod by_value;
 mod tally;
 mod trend;
+mod turns;
 
 use std::sync::Arc;
 
-use aeterna_node_api::counts::{CountAnswer, CountParameters, TrendAnswer, TrendParameters};
+use aeterna_node_api::counts::{CountParameters, Counts, Trend, TrendRequest};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
@@ -19,9 +20,12 @@ use axum::extract::State;
 use crate::execute::spawn;
 use crate::state::ServerState;
 
+/// Code of the alert that says why a count and a trend of one query may differ.
+const SEVERAL_BRANCHES: &str = "several-branches";
+
 /// Counts the matches of a query by repository, folder, language, owner, group or variable.
 #[utoipa::path(get, path = "/api/v1/search/counts", tag = "search", params(CountParameters), responses(
-    (status = 200, body = CountAnswer),
+    (status = 200, body = Counts),
     (status = 400, description = "The query or a parameter is wrong"),
     (status = 429, description = "Too many searches run; try again after `Retry-After` seconds"),
 ))]
@@ -29,28 +33,28 @@ pub(crate) async fn count_matches(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<CountParameters>,
-) -> Result<Json<CountAnswer>, Problem> {
+) -> Result<Json<Counts>, Problem> {
     let request = tally::request(&state, &caller, &parameters.q)?;
     let counting = spawn(&state, caller, request, move |state, caller, request| {
-        by_value::count(tally::Tally::new(state, caller, request)?, &parameters)
+        by_value::count(&tally::Counter::new(state, caller, request)?, &parameters)
     })?;
     counting.finish().await.map(Json)
 }
 
 /// Counts the matches of a query at the end of each week or month, in the history of a branch.
-#[utoipa::path(get, path = "/api/v1/search/trend", tag = "search", params(TrendParameters), responses(
-    (status = 200, body = TrendAnswer),
+#[utoipa::path(get, path = "/api/v1/search/trend", tag = "search", params(TrendRequest), responses(
+    (status = 200, body = Trend),
     (status = 400, description = "The query or a parameter is wrong"),
     (status = 429, description = "Too many searches run; try again after `Retry-After` seconds"),
 ))]
 pub(crate) async fn count_over_time(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
-    Parameters(parameters): Parameters<TrendParameters>,
-) -> Result<Json<TrendAnswer>, Problem> {
+    Parameters(parameters): Parameters<TrendRequest>,
+) -> Result<Json<Trend>, Problem> {
     let request = tally::request(&state, &caller, &parameters.q)?;
     let counting = spawn(&state, caller, request, move |state, caller, request| {
-        trend::count(tally::Tally::new(state, caller, request)?, &parameters)
+        trend::count(&tally::Counter::new(state, caller, request)?, &parameters)
     })?;
     counting.finish().await.map(Json)
 }

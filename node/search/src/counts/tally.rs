@@ -6,22 +6,28 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
-use aeterna_index::search::{GapReason, Ranked};
+use aeterna_index::search::{Gap, GapReason, Ranked, SearchOutcome};
+use aeterna_node_api::counts::add_skipped;
 use aeterna_node_api::search::{
     FacetValue, ResultType, SearchAnswer, SearchNotice, SearchParameters, SearchResult, Skipped,
     Span,
 };
 use aeterna_node_request::problem::Problem;
 use aeterna_query::Query;
-use aeterna_query::tree::Count;
+use aeterna_query::tree::{self, Count, Select};
 use axum::http::StatusCode;
 
+use crate::advice::advise;
 use crate::answer::read_results;
-use crate::execute::{find, request_of};
+use crate::execute::{find, find_one_kind, request_of};
 use crate::parsed::ParsedRequest;
-use crate::resolved::typed_span;
+use crate::resolved::{typed_span, without_position};
+use crate::saved::query_in_sets;
 use crate::sink::Sink;
 use crate::state::ServerState;
+
+const NO_VALUES: &str =
+    "only matches in files can be counted this way; leave out `type:` and `select:`";
 
 /// Number of different values that are counted.
 pub(super) const MAX_VALUES: usize = 100_000;
@@ -53,21 +59,38 @@ pub(super) struct Sum {
     pub(super) files: u64,
 }
 
-/// Returns the values of a result, each with its number of matches.
-pub(super) type ValuesOf = fn(SearchResult) -> Vec<FacetValue>;
+/// Returns the values of a result, each with its number of matches, or `None` if such a result has none.
+pub(super) type ValuesOf<'f> = &'f mut dyn FnMut(SearchResult) -> Option<Vec<FacetValue>>;
 
-pub(super) struct Tally<'a> {
-    state: &'a Arc<ServerState>,
-    caller: &'a Actor,
-    pub(super) request: &'a ParsedRequest,
-    until: Instant,
+type Find =
+    fn(&Arc<ServerState>, &Actor, &ParsedRequest, &mut dyn Sink) -> Result<SearchOutcome, Problem>;
+
+/// The sums of all pages of one search.
+#[derive(Default)]
+pub(super) struct Tally {
     pub(super) sums: HashMap<String, Sum>,
-    pub(super) total: u64,
-    pub(super) skipped: Vec<Skipped>,
+    pub(super) total: Sum,
+    pub(super) gaps: Vec<Gap>,
     pub(super) alerts: Vec<SearchNotice>,
 }
 
-impl<'a> Tally<'a> {
+impl Tally {
+    fn skip(&mut self, gap: Gap) {
+        if self.gaps.iter().all(|known| known.message != gap.message) {
+            self.gaps.push(gap);
+        }
+    }
+}
+
+/// Runs the searches of one count or trend, which share its time limit.
+pub(super) struct Counter<'a> {
+    state: &'a Arc<ServerState>,
+    caller: &'a Actor,
+    request: &'a ParsedRequest,
+    until: Instant,
+}
+
+impl<'a> Counter<'a> {
     pub(super) fn new(
         state: &'a Arc<ServerState>,
         caller: &'a Actor,
@@ -85,14 +108,34 @@ impl<'a> Tally<'a> {
             return Err(refused("all matches are counted; leave out `count:`"));
         }
         let time = options.timeout.unwrap_or(Duration::MAX).min(request.limits.deadline);
-        let (until, sums) = (Instant::now() + time, HashMap::new());
-        let (skipped, alerts) = (Vec::new(), Vec::new());
-        Ok(Self { state, caller, request, until, sums, total: 0, skipped, alerts })
+        Ok(Self { state, caller, request, until: Instant::now() + time })
+    }
+
+    pub(super) fn query(&self) -> Query {
+        self.request.query()
+    }
+
+    pub(super) fn is_late(&self) -> bool {
+        Instant::now() >= self.until
+    }
+
+    /// Fails if the results are repositories, or definitions unless `takes_symbols`.
+    pub(super) fn check_results(&self, takes_symbols: bool) -> Result<(), Problem> {
+        let options = self.query().options().cloned().unwrap_or_default();
+        match (options.result_type, options.select) {
+            (tree::ResultType::Repository, _) | (_, Some(Select::Repository)) => {
+                Err(refused(NO_VALUES))
+            }
+            (tree::ResultType::Symbol, _) | (_, Some(Select::Symbol(_))) if !takes_symbols => {
+                Err(refused(NO_VALUES))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Returns the query with further terms, which apply to all of its alternatives.
-    pub(super) fn query_with(&self, terms: &str) -> Query {
-        self.request.query().restricted_to(terms)
+    fn query_with(&self, terms: &str) -> Query {
+        if terms.is_empty() { self.query() } else { self.query().restricted_to(terms) }
     }
 
     /// Returns that query as the answer shows it.
@@ -100,79 +143,142 @@ impl<'a> Tally<'a> {
         self.query_with(terms).text().trim().to_owned()
     }
 
-    /// Adds all pages of results of the query with further terms.
-    pub(super) fn add(&mut self, terms: &str, values_of: ValuesOf) -> Result<(), Problem> {
-        let query = if terms.is_empty() { self.request.query() } else { self.query_with(terms) };
-        let mut request = self.request.with_query(query.clone());
-        // A position in a changed part has no place in the typed query.
-        let length = |span: &Span| span.end.saturating_sub(span.start);
-        let shifted =
-            |span| Some(typed_span(&query, span)).filter(|typed| length(typed) == length(&span));
+    /// Returns the query with filters in place of its sets, or of the caller's default set. It must not be shown.
+    pub(super) fn resolved(&self) -> Result<Query, Problem> {
+        let resolved = query_in_sets(self.state, self.caller, self.request)?;
+        Ok(resolved.unwrap_or_else(|| self.query()))
+    }
+
+    /// Counts the query with further terms. Metrics and usage statistics count this as a search.
+    pub(super) fn count(&self, terms: &str, values_of: ValuesOf<'_>) -> Result<Tally, Problem> {
+        let query = self.query_with(terms);
+        let counted = self.pages(self.request.with_query(query.clone()), find, values_of);
+        let mut tally = counted.map_err(|mut problem| {
+            let body = problem.body_mut();
+            (body.position, body.rewrite) = (as_typed(&query, body.position), None);
+            problem
+        })?;
+        for alert in &mut tally.alerts {
+            (alert.position, alert.rewrite) = (as_typed(&query, alert.position), None);
+        }
+        Ok(tally)
+    }
+
+    /// Counts a query that was made from the [resolved](Self::resolved) one.
+    pub(super) fn count_resolved(
+        &self,
+        query: Query,
+        values_of: ValuesOf<'_>,
+    ) -> Result<Tally, Problem> {
+        let mut request = self.request.with_query(query);
+        request.ignores_default_set = true;
+        self.pages(request, find_one_kind, values_of).map_err(without_position)
+    }
+
+    fn pages(
+        &self,
+        mut request: ParsedRequest,
+        find: Find,
+        values_of: ValuesOf<'_>,
+    ) -> Result<Tally, Problem> {
+        let mut pages = Pages { tally: Tally::default(), values_of, lacks_values: false };
         loop {
             request.limits.deadline = self.until.saturating_duration_since(Instant::now());
-            let mut page = Page { tally: self, values_of, is_full: false };
-            let response = find(page.tally.state, page.tally.caller, &request, &mut page);
-            let is_full = page.is_full;
-            let response = response.map_err(|mut problem| {
-                let body = problem.body_mut();
-                (body.position, body.rewrite) = (body.position.and_then(shifted), None);
-                problem
-            })?;
-            let answer =
-                SearchAnswer::from_outcome(response, u64::from(self.state.manager.index().count()));
-            for alert in answer.alerts {
-                if self.alerts.iter().all(|known| known.message != alert.message) {
-                    let position = alert.position.and_then(shifted);
-                    self.alerts.push(SearchNotice { position, rewrite: None, ..alert });
-                }
+            if request.limits.deadline.is_zero() {
+                let message = "the time ran out before everything was counted; narrow the query";
+                pages.tally.skip(Gap::new(GapReason::ShardTimeout, message));
+                return Ok(pages.tally);
             }
-            if is_full {
-                self.cut(format!(
-                    "only the first {MAX_VALUES} values are counted; narrow the query"
+            let outcome = find(self.state, self.caller, &request, &mut pages)?;
+            if pages.lacks_values {
+                return Err(refused(NO_VALUES));
+            }
+            let tally = &mut pages.tally;
+            add_alerts(&mut tally.alerts, outcome.alerts.into_iter().map(SearchNotice::from));
+            if !outcome.complete && outcome.skipped.is_empty() {
+                tally.skip(Gap::new(
+                    GapReason::MatchLimit,
+                    "the search stopped early; narrow the query",
                 ));
             }
-            if !answer.complete && answer.skipped.is_empty() {
-                self.cut("the search stopped early; narrow the query".to_owned());
-            }
-            answer.skipped.into_iter().for_each(|skipped| self.skip(skipped));
-            request.cursor = answer.next_cursor;
+            outcome.skipped.into_iter().for_each(|gap| tally.skip(gap));
+            request.cursor = outcome.next;
             if request.cursor.is_none() {
-                return Ok(());
+                return Ok(pages.tally);
             }
         }
     }
 
-    fn cut(&mut self, message: String) {
-        let reason = GapReason::MatchLimit.as_str().to_owned();
-        self.skip(Skipped { reason, message, items: Vec::new(), repositories: None });
+    /// Returns the hints that a search gives if the query with further terms finds nothing.
+    pub(super) fn advice(&self, terms: &str) -> Vec<SearchNotice> {
+        let query = self.query_with(terms);
+        let mut request = self.request.with_query(query.clone());
+        request.page_size = 1;
+        request.limits.deadline = self.until.saturating_duration_since(Instant::now());
+        let shards = u64::from(self.state.manager.index().count());
+        let mut answer = SearchAnswer::from_outcome(SearchOutcome::default(), shards);
+        advise(self.state, self.caller, &request, &mut answer);
+        for alert in &mut answer.alerts {
+            alert.position = as_typed(&query, alert.position);
+            alert.rewrite = alert.rewrite.take().and_then(|rewrite| query.typed_rewrite(&rewrite));
+        }
+        answer.alerts
     }
+}
 
-    fn skip(&mut self, skipped: Skipped) {
-        if self.skipped.iter().all(|known| known.message != skipped.message) {
-            self.skipped.push(skipped);
+/// A position in a changed part has no place in the typed query.
+fn as_typed(changed: &Query, span: Option<Span>) -> Option<Span> {
+    let length = |span: &Span| span.end.saturating_sub(span.start);
+    let span = span?;
+    Some(typed_span(changed, span)).filter(|typed| length(typed) == length(&span))
+}
+
+pub(super) fn add_alerts(
+    all: &mut Vec<SearchNotice>,
+    more: impl IntoIterator<Item = SearchNotice>,
+) {
+    for alert in more {
+        if all.iter().all(|known| known.message != alert.message) {
+            all.push(alert);
         }
     }
 }
 
-struct Page<'t, 'a> {
-    tally: &'t mut Tally<'a>,
-    values_of: ValuesOf,
-    is_full: bool,
+pub(super) fn notice(code: &str, message: String) -> SearchNotice {
+    SearchNotice { code: code.to_owned(), message, rewrite: None, position: None }
 }
 
-impl Sink for Page<'_, '_> {
+pub(super) fn add_gaps(all: &mut Vec<Skipped>, gaps: impl IntoIterator<Item = Gap>) {
+    gaps.into_iter().for_each(|gap| add_skipped(all, Skipped::from_gap(gap)));
+}
+
+struct Pages<'f> {
+    tally: Tally,
+    values_of: ValuesOf<'f>,
+    lacks_values: bool,
+}
+
+impl Sink for Pages<'_> {
     fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        let Tally { sums, total, .. } = self.tally;
+        let mut is_full = false;
+        let Tally { sums, total, .. } = &mut self.tally;
         for result in read_results(&ranked) {
-            *total += matches_of(&result);
-            for FacetValue { value, count } in (self.values_of)(result) {
+            (total.matches, total.files) = (total.matches + matches_of(&result), total.files + 1);
+            let values = (self.values_of)(result);
+            self.lacks_values |= values.is_none();
+            for FacetValue { value, count } in values.unwrap_or_default() {
                 if sums.len() >= MAX_VALUES && !sums.contains_key(&value) {
-                    self.is_full = true;
+                    is_full = true;
                     continue;
                 }
                 let sum = sums.entry(value).or_default();
                 (sum.matches, sum.files) = (sum.matches + count, sum.files + 1);
             }
+        }
+        if is_full {
+            let message =
+                format!("only the first {MAX_VALUES} values are counted; narrow the query");
+            self.tally.skip(Gap::new(GapReason::MatchLimit, message));
         }
         ControlFlow::Continue(())
     }
@@ -181,9 +287,4 @@ impl Sink for Page<'_, '_> {
 /// A file that its path or the qualifiers select counts once.
 pub(super) fn matches_of(result: &SearchResult) -> u64 {
     if result.kind == ResultType::Path { 1 } else { result.match_count.max(1) }
-}
-
-/// Returns the values that `select:value.…` has added to a result.
-pub(super) fn selected_values(result: SearchResult) -> Vec<FacetValue> {
-    result.values.unwrap_or_default()
 }

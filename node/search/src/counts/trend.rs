@@ -1,40 +1,107 @@
 //! Counts matches at the end of each week or month.
 //!
-//! One search covers many dates. It verifies each version of a file once, and lists the dates that have it.
+//! Today's point is the ordinary search of the branch. The earlier days are counted [in turns](super::turns).
 
 use aeterna_index::search::GapReason;
-use aeterna_node_api::counts::{CountedValue, TrendAnswer, TrendParameters, TrendStep};
+use aeterna_node_api::counts::{
+    CountedValue, FIRST_CURSOR, Trend, TrendProgress, TrendRequest, TrendStep,
+};
 use aeterna_node_request::problem::Problem;
+use aeterna_query::tree::Filter;
+use aeterna_query::{About, Query};
 use time::{Date, Duration, Month, OffsetDateTime};
 
-use super::tally::{Tally, refused, selected_values};
+use super::tally::{Counter, Sum, add_alerts, add_gaps, refused};
+use super::turns::{Position, Turns, lowers_counts};
 
 /// Ten years of weeks.
 const MAX_POINTS: usize = 530;
-/// A search holds the lists of files of all its dates in memory.
-const DATES_PER_SEARCH: usize = 32;
 
-pub(super) fn count(
-    mut tally: Tally<'_>,
-    parameters: &TrendParameters,
-) -> Result<TrendAnswer, Problem> {
-    let parsed = tally.request.query();
-    if parsed.history_kind().is_some() || parsed.about().branch().is_some() {
-        return Err(refused("a trend counts matches in code; leave out `type:`"));
-    }
-    if parsed.tree().is_ok_and(|tree| tree.root.any_filter(&|filter| filter.revision().is_some())) {
-        return Err(refused(
-            "a trend chooses its own revisions; name a branch apart from the query",
-        ));
-    }
-    let branch = parameters.branch.as_deref().filter(|name| !name.is_empty());
+pub(super) fn count(counter: &Counter<'_>, request: &TrendRequest) -> Result<Trend, Problem> {
+    check_query(&counter.query())?;
+    counter.check_results(false)?;
+    let branch = request.branch.as_deref().filter(|name| !name.is_empty());
     if branch.is_some_and(|name| {
         name.contains(|c: char| c.is_whitespace() || "\"\\(),:*?[{".contains(c))
     }) {
         return Err(Problem::parameter("branch", "`branch` must be the name of one branch"));
     }
-    let today = OffsetDateTime::now_utc().date();
-    let since = match parameters.since.as_deref().filter(|text| !text.is_empty()) {
+    let cursor = request.cursor.as_deref().filter(|text| !text.is_empty());
+    let resumed = cursor.filter(|text| *text != FIRST_CURSOR).map(read_cursor).transpose()?;
+    let is_first = resumed.is_none();
+    let (today, position) =
+        resumed.unwrap_or_else(|| (OffsetDateTime::now_utc().date(), Position::default()));
+    let days = days_before(today, request)?;
+    let revisions = Vec::from_iter(days.iter().map(|day| match branch {
+        Some(branch) => format!("at.time({day},{branch})"),
+        None => format!("at.time({day})"),
+    }));
+    let tip = branch.unwrap_or("HEAD");
+    let now = is_first
+        .then(|| counter.count(&format!("rev:{tip}"), &mut |_| Some(Vec::new())))
+        .transpose()?;
+
+    let turns = Turns::new(counter, &revisions, branch.is_some())?;
+    let (mut past, counted, next) = turns.count(position, cursor.is_some())?;
+    let point = |day: Date, revision: &str, sum: Sum| CountedValue {
+        value: day.to_string(),
+        count: sum.matches,
+        files: sum.files,
+        query: Some(counter.text_with(&format!("rev:{revision}"))),
+    };
+    let (mut last, mut alerts) = (None, Vec::new());
+    if let Some(now) = now {
+        // A branch that no repository has looks like one without old commits.
+        if now.gaps.iter().any(|gap| gap.reason.broad() == GapReason::RevisionNotIndexed) {
+            past.days.iter_mut().for_each(|(_, is_exact)| *is_exact = false);
+        }
+        last = Some((point(today, tip, now.total), !now.gaps.iter().any(lowers_counts)));
+        add_gaps(&mut past.skipped, now.gaps);
+        alerts = now.alerts;
+        if now.total.files == 0 && past.days.iter().all(|(sum, _)| sum.files == 0) {
+            let terms = branch.map(|name| format!("rev:{name}")).unwrap_or_default();
+            add_alerts(&mut alerts, counter.advice(&terms));
+        }
+        alerts.extend(turns.notes());
+    }
+    let earlier = days.iter().zip(&revisions).zip(past.days);
+    let earlier =
+        earlier.map(|((day, revision), (sum, is_exact))| (point(*day, revision, sum), is_exact));
+    let next = next.map(|Position { size, after }| format!("{today}:{size}:{after}"));
+    let progress = TrendProgress::new(counted as u64, turns.repositories() as u64, next);
+    let points = earlier.chain(last).collect();
+    Ok(Trend::new((points, &today.to_string()), progress, past.skipped, alerts))
+}
+
+fn check_query(query: &Query) -> Result<(), Problem> {
+    let has =
+        |test: &dyn Fn(&Filter) -> bool| query.tree().is_ok_and(|tree| tree.root.any_filter(test));
+    let detail = if query.history_kind().is_some() || query.about() != About::Code {
+        "a trend counts matches in code; leave out `type:`"
+    } else if has(&|filter| filter.revision().is_some()) {
+        "a trend chooses its own revisions; name a branch apart from the query"
+    } else if has(&|filter| matches!(filter, Filter::Author(_) | Filter::Updated(_))) {
+        "the last change of a file is not known for earlier days; leave out `author:` and dates"
+    } else {
+        return Ok(());
+    };
+    Err(refused(detail))
+}
+
+/// A cursor has the day of the first request, so that all parts count the same days.
+fn read_cursor(text: &str) -> Result<(Date, Position), Problem> {
+    let read = || {
+        let (today, rest) = text.split_once(':')?;
+        let (size, after) = rest.split_once(':')?;
+        Some((first_day(today)?, Position { size: size.parse().ok()?, after: after.to_owned() }))
+    };
+    read().ok_or_else(|| {
+        Problem::parameter("cursor", "`cursor` must be `start`, or the `nextCursor` of a trend")
+    })
+}
+
+fn days_before(today: Date, request: &TrendRequest) -> Result<Vec<Date>, Problem> {
+    let since = match request.since.as_deref().filter(|text| !text.is_empty()) {
         Some(text) => first_day(text).filter(|day| *day <= today).ok_or_else(|| {
             let detail =
                 format!("`since` must be a past year, month or day, such as 2025-01, not `{text}`");
@@ -42,37 +109,14 @@ pub(super) fn count(
         })?,
         None => today - Duration::days(365),
     };
-    let days = Vec::from_iter(
-        ends(since, parameters.step.unwrap_or_default())
-            .take_while(|day| *day < today)
-            .take(MAX_POINTS),
-    );
+    let days = ends(since, request.step.unwrap_or_default()).take_while(|day| *day < today);
+    let days = Vec::from_iter(days.take(MAX_POINTS));
     if days.len() == MAX_POINTS {
         let detail =
             format!("a trend has at most {MAX_POINTS} points; start later, or count by month");
         return Err(Problem::parameter("since", detail));
     }
-    let at = |day: Date| match branch {
-        Some(branch) => (day, format!("at.time({day},{branch})")),
-        None => (day, format!("at.time({day})")),
-    };
-    let now = (today, branch.unwrap_or("HEAD").to_owned());
-    let points = Vec::from_iter(days.into_iter().map(at).chain([now]));
-    // The newest first, so that the oldest are missing if the time runs out.
-    for some in points.rchunks(DATES_PER_SEARCH) {
-        let terms = Vec::from_iter(some.iter().map(|(_, revision)| format!("rev:{revision}")));
-        tally.add(&format!("select:value.rev ({})", terms.join(" OR ")), selected_values)?;
-    }
-    // Before its first commit, a repository has no matches.
-    tally.skipped.retain(|skipped| skipped.gap_reason() != Some(GapReason::NoCommitThatOld));
-    let point = |(day, revision): (Date, String)| {
-        let sum = tally.sums.get(&revision).copied().unwrap_or_default();
-        let query = Some(tally.text_with(&format!("rev:{revision}")));
-        CountedValue { value: day.to_string(), count: sum.matches, files: sum.files, query }
-    };
-    let points = points.into_iter().map(point).collect();
-    let Tally { skipped, alerts, .. } = tally;
-    Ok(TrendAnswer { points, complete: skipped.is_empty(), skipped, alerts })
+    Ok(days)
 }
 
 /// Reads `2025`, `2025-01` or `2025-01-31`.

@@ -1,0 +1,353 @@
+//! Counts the earlier days of a trend, some repositories at a time.
+//!
+//! A turn is an ordinary search of its repositories at many days, within the limits of a node of any release. It verifies
+//! each version of a file once, and lists the days that have it. A search that lacks something is split, until only the
+//! days that really cannot be counted are left.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+use aeterna_index::RepositoryInfo;
+use aeterna_index::search::{Gap, GapReason, new_query};
+use aeterna_node_api::counts::add_skipped;
+use aeterna_node_api::search::{FacetValue, LISTED_ITEMS, SearchNotice, SearchResult, Skipped};
+use aeterna_node_request::problem::Problem;
+use aeterna_query::tree::{Filter, Node};
+use aeterna_query::{Query, RepositoryNames, simplify};
+
+use super::SEVERAL_BRANCHES;
+use super::tally::{Counter, Sum, add_gaps, matches_of, notice};
+
+/// A search holds the lists of files of all its days in memory.
+const DAYS_PER_SEARCH: usize = 32;
+/// Repositories of the first turn.
+const FIRST_TURN: usize = 16;
+/// With another commit on each day, a turn has as many commits as a node searches at once.
+const MAX_TURN: usize = 100;
+/// A turn that takes less time is followed by a larger one.
+const QUICK_TURN: Duration = Duration::from_secs(1);
+/// Time after which a request with a cursor starts no further turn.
+const PART_TIME: Duration = Duration::from_secs(2);
+/// Each part lists the repositories again, and counts for at least this many times as long.
+const PART_PER_LISTING: u32 = 4;
+/// Room in a query for terms besides the names and the days.
+const OTHER_TERMS_BYTES: usize = 64;
+
+pub(super) fn lowers_counts(gap: &Gap) -> bool {
+    gap.reason.broad() != GapReason::FileNotIndexed
+}
+
+/// Where the next turn starts.
+pub(super) struct Position {
+    /// Its number of repositories.
+    pub(super) size: usize,
+    /// The last repository that was counted.
+    pub(super) after: String,
+}
+
+impl Default for Position {
+    fn default() -> Self {
+        Self { size: FIRST_TURN, after: String::new() }
+    }
+}
+
+/// The sums of some repositories.
+pub(super) struct Past {
+    /// The sum of each day, and whether it is exact.
+    pub(super) days: Vec<(Sum, bool)>,
+    pub(super) skipped: Vec<Skipped>,
+    is_late: bool,
+}
+
+impl Past {
+    fn new(days: usize, is_exact: bool) -> Self {
+        Self { days: vec![(Sum::default(), is_exact); days], skipped: Vec::new(), is_late: false }
+    }
+
+    fn add(&mut self, other: Self) {
+        for (day, more) in self.days.iter_mut().zip(other.days) {
+            add_day(day, more);
+        }
+        other.skipped.into_iter().for_each(|one| add_skipped(&mut self.skipped, one));
+    }
+}
+
+fn add_day((sum, is_exact): &mut (Sum, bool), (more, is_more_exact): (Sum, bool)) {
+    (sum.matches, sum.files) = (sum.matches + more.matches, sum.files + more.files);
+    *is_exact &= is_more_exact;
+}
+
+/// The repositories that a search has listed.
+struct Listed {
+    /// In lower case, as `repo:` ignores case, and sorted.
+    names: Vec<String>,
+    has_several_branches: bool,
+    gaps: Vec<Gap>,
+}
+
+impl Listed {
+    fn read(counter: &Counter<'_>, query: Query) -> Result<Self, Problem> {
+        let (mut names, mut has_several_branches) = (BTreeSet::new(), false);
+        let tally = counter.count_resolved(query, &mut |result: SearchResult| {
+            if let [first, others @ ..] = result.branches.as_slice() {
+                // A search of working folders covers only one of them.
+                has_several_branches |=
+                    !others.is_empty() && !first.starts_with(RepositoryInfo::ON_DISK);
+                names.insert(result.repository.to_ascii_lowercase());
+            }
+            Some(Vec::new())
+        })?;
+        let gaps = tally.gaps.into_iter().filter(lowers_counts).collect();
+        Ok(Self { names: Vec::from_iter(names), has_several_branches, gaps })
+    }
+}
+
+pub(super) struct Turns<'a> {
+    counter: &'a Counter<'a>,
+    query: Query,
+    /// The value of `rev:` for each day.
+    revisions: &'a [String],
+    listed: Listed,
+    /// The search for all selected repositories, if only those with their default branch in the index are listed.
+    wider: Option<Query>,
+    part_time: Duration,
+}
+
+impl<'a> Turns<'a> {
+    /// Lists the repositories that may have matches.
+    pub(super) fn new(
+        counter: &'a Counter<'a>,
+        revisions: &'a [String],
+        has_branch: bool,
+    ) -> Result<Self, Problem> {
+        let (started, query) = (Instant::now(), counter.resolved()?);
+        let all = repositories_of(&query.tree()?.root);
+        let (listing, wider) = match has_branch {
+            true => (all, None),
+            false => (all.restricted_to("rev:HEAD"), Some(all)),
+        };
+        let listed = Listed::read(counter, listing)?;
+        let part_time = PART_TIME.max(started.elapsed() * PART_PER_LISTING);
+        Ok(Self { counter, query, revisions, listed, wider, part_time })
+    }
+
+    pub(super) fn repositories(&self) -> usize {
+        self.listed.names.len()
+    }
+
+    /// Says which matches of a search without `rev:` the trend leaves out.
+    pub(super) fn notes(&self) -> Vec<SearchNotice> {
+        let Some(wider) = self.wider.clone() else { return Vec::new() };
+        let mut notes = Vec::new();
+        if self.listed.has_several_branches {
+            let message = "the trend follows the default branch; a search or count without `rev:HEAD` covers all indexed branches";
+            notes.push(notice(SEVERAL_BRANCHES, message.to_owned()));
+        }
+        // Only a note is lost if this fails.
+        let all = Listed::read(self.counter, wider).map(|all| all.names).unwrap_or_default();
+        let others = all.into_iter().filter(|name| self.listed.names.binary_search(name).is_err());
+        let others = Vec::from_iter(others.take(LISTED_ITEMS));
+        if !others.is_empty() && self.listed.gaps.is_empty() {
+            let message = format!(
+                "the trend leaves out repositories whose default branch is not indexed; name a branch for {}",
+                others.join(", ")
+            );
+            notes.push(notice("default-branch-not-indexed", message));
+        }
+        notes
+    }
+
+    /// Counts from a position until the time is up. Returns the sums, the number of repositories up to the end, and the
+    /// next position if some are left. Each call advances, or makes the next turn smaller.
+    pub(super) fn count(
+        &self,
+        from: Position,
+        is_brief: bool,
+    ) -> Result<(Past, usize, Option<Position>), Problem> {
+        let (names, days) = (&self.listed.names, self.revisions.len());
+        let mut past = Past::new(days, self.listed.gaps.is_empty());
+        add_gaps(&mut past.skipped, self.listed.gaps.iter().cloned());
+        let first = names.partition_point(|name| *name <= from.after);
+        let (mut done, mut size) = (first, from.size.clamp(1, MAX_TURN));
+        // If not even the listing ends in time, no further request would get anywhere.
+        if self.counter.is_late() && !self.listed.gaps.is_empty() {
+            return Ok((past, done, None));
+        }
+        let started = Instant::now();
+        while done < names.len() {
+            if done > first && is_brief && started.elapsed() >= self.part_time {
+                break;
+            }
+            let (turn, begun) = (self.fitting(&names[done..], size), Instant::now());
+            let counted = self.turn(turn)?;
+            if counted.is_late && (done > first || turn.len() > 1) {
+                // What the turn has indexed is cached for the next one.
+                size = turn.len().div_ceil(4);
+                break;
+            }
+            past.add(counted);
+            done += turn.len();
+            if begun.elapsed() < QUICK_TURN {
+                size = (size * 2).min(MAX_TURN);
+            }
+        }
+        let after = names[..done].last().cloned().unwrap_or(from.after);
+        Ok((past, done, (done < names.len()).then_some(Position { size, after })))
+    }
+
+    /// Returns at least one name, and no more than a node of an earlier release takes in a query.
+    fn fitting<'n>(&self, names: &'n [String], mut size: usize) -> &'n [String] {
+        let days = self.terms(&[], 0..self.revisions.len().min(DAYS_PER_SEARCH));
+        let used = self.query.text().len() + days.len() + OTHER_TERMS_BYTES;
+        let room = self.query.parse_options().max_length.saturating_sub(used);
+        size = size.min(names.len());
+        while size > 1 && filter_of(&names[..size]).len() > room {
+            size = size * 3 / 4;
+        }
+        &names[..size]
+    }
+
+    fn turn(&self, names: &[String]) -> Result<Past, Problem> {
+        let mut past = Past::new(self.revisions.len(), true);
+        // The newest first, so that the oldest are missing if the time runs out.
+        for end in (1..=self.revisions.len()).rev().step_by(DAYS_PER_SEARCH) {
+            self.search(names, end.saturating_sub(DAYS_PER_SEARCH)..end, &mut past)?;
+        }
+        Ok(past)
+    }
+
+    fn terms(&self, names: &[String], days: Range<usize>) -> String {
+        let days = Vec::from_iter(self.revisions[days].iter().map(|one| format!("rev:{one}")));
+        format!("select:value.rev {} ({})", filter_of(names), days.join(" OR "))
+    }
+
+    fn search(&self, names: &[String], days: Range<usize>, past: &mut Past) -> Result<(), Problem> {
+        let query = self.query.restricted_to(&self.terms(names, days.clone()));
+        let mut tally = self.counter.count_resolved(query, &mut |result: SearchResult| {
+            let count = matches_of(&result);
+            Some(result.values?.into_iter().map(|one| FacetValue { count, ..one }).collect())
+        })?;
+        // Before its first commit, a repository has no matches.
+        tally.gaps.retain(|gap| gap.reason != GapReason::NoCommitThatOld);
+        let is_exact = !tally.gaps.iter().any(lowers_counts);
+        let is_late = tally.gaps.iter().any(|gap| gap.reason == GapReason::ShardTimeout)
+            || !is_exact && self.counter.is_late();
+        if let Some(parts) = split(names, days.clone(), &tally.gaps).filter(|_| !is_late) {
+            return parts.into_iter().try_for_each(|(names, days)| self.search(&names, days, past));
+        }
+        for day in days {
+            let sum = tally.sums.get(&self.revisions[day]).copied().unwrap_or_default();
+            add_day(&mut past.days[day], (sum, is_exact));
+        }
+        past.is_late |= is_late;
+        add_gaps(&mut past.skipped, tally.gaps);
+        Ok(())
+    }
+}
+
+fn filter_of(names: &[String]) -> String {
+    RepositoryNames::from_iter(names.iter().cloned()).filter()
+}
+
+type Search = (Vec<String>, Range<usize>);
+
+/// Returns two searches that together may lack less, if a limit was reached or a repository could not be read.
+fn split(names: &[String], days: Range<usize>, gaps: &[Gap]) -> Option<[Search; 2]> {
+    let is_too_large = gaps.iter().any(|gap| gap.reason == GapReason::MatchLimit);
+    let unread = gaps.iter().filter(|gap| gap.reason == GapReason::ShardUnavailable);
+    let unread = BTreeSet::from_iter(unread.flat_map(Gap::names).map(str::to_ascii_lowercase));
+    let (some, others): (Vec<String>, Vec<String>) = if is_too_large {
+        let (some, others) = names.split_at(names.len() / 2);
+        (some.to_vec(), others.to_vec())
+    } else if unread.is_empty() {
+        return None;
+    } else {
+        // A full list may lack names.
+        names
+            .iter()
+            .cloned()
+            .partition(|name| unread.len() >= LISTED_ITEMS || unread.contains(name))
+    };
+    if !some.is_empty() && !others.is_empty() {
+        return Some([(some, days.clone()), (others, days)]);
+    }
+    let middle = days.start + days.len() / 2;
+    (days.len() > 1)
+        .then(|| [(names.to_vec(), middle..days.end), (names.to_vec(), days.start..middle)])
+}
+
+/// Returns the search for the repositories in which a query may match on some day.
+fn repositories_of(root: &Node) -> Query {
+    let all = new_query("type:repo");
+    let narrowed = || {
+        let mut tree = all.tree().ok()?.clone();
+        tree.root = Some(simplify(without_files(root, true))).filter(|root| *root != Node::All)?;
+        Some(new_query(tree.print()?)).filter(|query| query.tree().is_ok())
+    };
+    narrowed().unwrap_or(all)
+}
+
+/// Replaces each condition on files by the value that lets most repositories pass.
+fn without_files(node: &Node, is_positive: bool) -> Node {
+    let all = |nodes: &[Node]| -> Vec<Node> {
+        nodes.iter().map(|node| without_files(node, is_positive)).collect()
+    };
+    match node {
+        Node::And(nodes) => Node::And(all(nodes)),
+        Node::Or(nodes) => Node::Or(all(nodes)),
+        Node::Not(node) => Node::Not(Box::new(without_files(node, !is_positive))),
+        Node::All
+        | Node::Nothing
+        | Node::Filter(
+            Filter::Repository(_)
+            | Filter::Repositories(_)
+            | Filter::Organisation(_)
+            | Filter::Archived(_)
+            | Filter::Fork(_)
+            | Filter::Visibility(_)
+            | Filter::License(_)
+            | Filter::Topic(_),
+        ) => node.clone(),
+        Node::Pattern(_) | Node::Filter(_) if is_positive => Node::All,
+        Node::Pattern(_) | Node::Filter(_) => Node::Nothing,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_conditions_on_repositories_narrow_the_listing() {
+        for (query, expected) in [
+            ("needle lang:go -path:test", "type:repo"),
+            ("needle org:a -repo:a/old", "type:repo org:a -repo:a/old"),
+            ("(repo:a/b x) OR (org:c y)", "type:repo (repo:a/b OR org:c)"),
+            ("(repo:a/b x) OR y", "type:repo"),
+            ("x -(repo:a/b path:test)", "type:repo"),
+            ("x repo:has.path(go.mod) org:a", "type:repo org:a"),
+        ] {
+            let printed = |query: Query| query.tree().unwrap().print();
+            let listing = repositories_of(&new_query(query).tree().unwrap().root);
+            assert_eq!(printed(listing), printed(new_query(expected)), "{query}");
+        }
+    }
+
+    #[test]
+    fn a_search_is_split_by_repositories_and_then_by_days() {
+        let parts = |names: &str, days, gap: Gap| {
+            let names = Vec::from_iter(names.chars().map(String::from));
+            let shown = |(names, days): Search| format!("{} {days:?}", names.concat());
+            split(&names, days, &[gap]).map(|parts| parts.map(shown).join(", "))
+        };
+        let large = || Gap::new(GapReason::MatchLimit, "");
+        let unread = || Gap::new(GapReason::ShardUnavailable, "");
+        assert_eq!(parts("abc", 0..4, large()).unwrap(), "a 0..4, bc 0..4");
+        assert_eq!(parts("a", 0..4, large()).unwrap(), "a 2..4, a 0..2");
+        assert_eq!(parts("abc", 0..4, unread().with_names(["B"])).unwrap(), "b 0..4, ac 0..4");
+        assert_eq!(parts("b", 1..4, unread().with_names(["B"])).unwrap(), "b 2..4, b 1..2");
+        assert_eq!(parts("b", 1..2, unread().with_names(["B"])), None);
+        assert_eq!(parts("abc", 0..4, unread().with_shards([1])), None);
+    }
+}

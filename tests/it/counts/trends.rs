@@ -1,0 +1,90 @@
+//! Trends of several turns, and days that cannot be counted.
+
+use serde_json::{Value, json};
+
+use super::{alerts, commit_on};
+use crate::harness::{Git, Server, escape};
+
+fn trend(server: &Server, query: &str, more: &str) -> Value {
+    let answer = server.get(&format!("/api/v1/search/trend?q={}&{more}", escape(query)));
+    assert_eq!(answer.status, 200, "{}", answer.text());
+    answer.json()
+}
+
+/// Returns the first column of the command's output, without repetitions.
+fn printed(server: &Server, arguments: &[&str]) -> (String, i32) {
+    let ran = server.cli(&[&["trend"], arguments].concat());
+    let mut counts = Vec::from_iter(ran.stdout.lines().filter_map(|line| line.split('\t').next()));
+    counts.dedup();
+    (counts.join(" "), ran.code)
+}
+
+#[test]
+fn more_repositories_than_one_turn_has_are_added_up() {
+    let (git, server) = (Git::new("first"), Server::start());
+    git.write("a.txt", b"oldcall\n");
+    commit_on(&git, "2020-02-10");
+    for number in 10..28 {
+        let copy = git.path().with_file_name(number.to_string());
+        git.git(&["clone", "-q", "--bare", "--template=", ".", copy.to_str().unwrap()]);
+        let added = server.try_add(copy.to_str().unwrap(), &format!("many/r{number}")).unwrap();
+        assert!(added.status < 300, "{}", added.text());
+    }
+    assert_eq!(server.settled().len(), 18);
+    assert_eq!(printed(&server, &["oldcall", "--since", "2020"]), ("0 18".to_owned(), 0));
+    assert_eq!(printed(&server, &["oldcall -repo:r2"]), ("10".to_owned(), 0));
+
+    let whole = trend(&server, "oldcall", "");
+    assert_eq!(whole["progress"], json!({"counted": 18, "total": 18}));
+    let points = whole["points"].as_array().unwrap();
+    let today = points[points.len() - 1]["value"].as_str().unwrap();
+    let rest = trend(&server, "oldcall", &format!("cursor={today}:16:many/r22"));
+    let counts = Vec::from_iter(rest["points"].as_array().unwrap().iter().map(|one| &one["count"]));
+    assert_eq!(counts, vec![&json!(5); points.len() - 1]);
+
+    // Days with the same commit count once towards the limit of a search.
+    let days = "oldcall (rev:2021-01-01 OR rev:2022-01-01 OR rev:2023-01-01 OR rev:2024-01-01)";
+    let found = server.search(days, "").json();
+    assert_eq!(
+        (&found["complete"], &found["stats"]["matchCount"]["value"]),
+        (&json!(true), &json!(18))
+    );
+}
+
+#[test]
+fn a_day_that_was_not_counted_has_no_number() {
+    let (git, server) = (Git::new("full"), Server::start());
+    for day in ["2019-01-10", "2020-01-10", "2021-01-10"] {
+        git.write(&format!("{day}.txt"), b"oldcall\n");
+        commit_on(&git, day);
+    }
+    let shallow = git.path().with_file_name("shallow");
+    let shallow = shallow.to_str().unwrap();
+    git.git(&["clone", "-q", "--depth=2", &format!("file://{}", git.url()), shallow]);
+    server.add(shallow);
+    server.add(&git.url());
+    let since = |query| printed(&server, &[query, "--since", "2018-11"]);
+    assert_eq!(since("oldcall repo:owner/full"), ("0 1 2 3".to_owned(), 0));
+    assert_eq!(since("oldcall repo:owner/shallow"), ("? 2 3".to_owned(), 2));
+    assert_eq!(since("oldcall"), ("? 1+ 4 6".to_owned(), 2));
+
+    let answer = trend(&server, "oldcall", "since=2018-12");
+    assert_eq!(
+        answer["uncounted"],
+        json!([{"value": "2018-12-31", "query": "rev:at.time(2018-12-31) oldcall"}])
+    );
+    let shown =
+        |at: usize| ["value", "count", "relation"].map(|name| answer["points"][at][name].clone());
+    assert_eq!(
+        json!([shown(0), shown(12)]),
+        json!([["2019-01-31", 1, "gte"], ["2020-01-31", 4, "eq"]])
+    );
+    assert_eq!(
+        (&answer["complete"], &answer["skipped"][0]["items"]),
+        (&json!(false), &json!(["owner/shallow"]))
+    );
+
+    assert_eq!(printed(&server, &["oldcall", "--branch", "mian"]), ("?".to_owned(), 2));
+    let hint = "no branch or tag `mian`; did you mean `main`?";
+    assert_eq!(alerts(&trend(&server, "oldcall", "branch=mian")), [hint]);
+}
