@@ -1,11 +1,15 @@
 //! Offers two interpretations of consecutive words: as a phrase, and as separate terms. Users who type a line of code,
 //! such as `return nil, ErrGone`, usually mean the phrase.
 
+use super::error::{Alert, AlertCode};
 use super::interpret::quote;
 use super::lex::{Form, Name, PatternType, Token};
 use super::options::ParseOptions;
 use super::parse::{find_pattern_type, parse_once, read};
 use super::qualifiers::Qualifier;
+
+/// Among this many words, `or` and `-v` are more likely a part of a message than the syntax of another tool.
+const MESSAGE_WORDS: usize = 4;
 
 /// A query of consecutive words, rewritten in two unambiguous ways.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,8 +26,7 @@ pub fn together(input: &str, options: &ParseOptions<'_>) -> Option<Together> {
     if find_pattern_type(input) != Ok(PatternType::Literal) {
         return None;
     }
-    // Queries with alerts probably need other corrections first.
-    parse_once(input, options).ok().filter(|query| query.alerts.is_empty())?;
+    let alerts = parse_once(input, options).ok()?.alerts;
     let (tokens, _) = read(input, PatternType::Literal, options).ok()?;
     let mut words = Vec::new();
     let mut others_after = false;
@@ -49,7 +52,14 @@ pub fn together(input: &str, options: &ParseOptions<'_>) -> Option<Together> {
         is_negated = false;
     }
     let (first, last) = (words.first()?.start, words.last()?.end);
-    if words.len() < 2 {
+    let is_usual_in_messages = |alert: &Alert| match alert.code {
+        AlertCode::LooksLikeQualifier => true,
+        AlertCode::LowercaseOperator if input.get(alert.position.clone()) == Some("not") => true,
+        AlertCode::LowercaseOperator | AlertCode::LooksLikeOption => words.len() >= MESSAGE_WORDS,
+        _ => false,
+    };
+    // Queries with other alerts probably need corrections first.
+    if words.len() < 2 || !alerts.iter().all(is_usual_in_messages) {
         return None;
     }
     let instead = |text: &str| [&input[..first], text, &input[last..]].concat();
@@ -67,9 +77,9 @@ pub fn typed_phrase(query: &str) -> Option<String> {
         let Some((name, value)) = word.trim_start_matches('-').split_once(':') else {
             return false;
         };
-        // `std::io` is a name, not a qualifier.
-        let is_name = value.starts_with(':');
-        !is_name && !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_lowercase())
+        // `std::io` and `error:` are text.
+        let is_text = value.is_empty() || value.starts_with(':');
+        !is_text && !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_lowercase())
     };
     let is_plain = |word: &&str| {
         let is_operator = matches!(*word, "AND" | "OR" | "NOT") || word.starts_with(['-', '/']);
@@ -89,6 +99,7 @@ mod tests {
         let found = |query| typed_phrase(query).unwrap_or_default();
         assert_eq!(found("start a  runtime lang:rust a runtime"), "start a runtime a runtime");
         assert_eq!(found("use std::io"), "use std::io");
+        assert_eq!(found("db: pool: limit reached"), "db: pool: limit reached");
         for query in ["one", "lang:go one", "a OR b", "a -b", "\"a b\" c", "(a b)", "a /b/"] {
             assert_eq!(found(query), "", "{query}");
         }
@@ -103,6 +114,9 @@ mod tests {
             "repo:a/b return AND nil, AND ErrGone -path:x".to_owned(),
         );
         assert_eq!(found, Some(expected));
+        for message in ["db: pool: limit reached", "file not found", "no such file or folder"] {
+            assert_eq!(of(message).map(|one| one.phrase), Some(quote(message)));
+        }
         for one in [
             "main",
             "a AND b",
