@@ -103,7 +103,7 @@ pub(super) fn ask(
 fn read_html(page: &http::Answer) -> Result<Answer> {
     let html = String::from_utf8_lossy(&page.body);
     let status = match page.status {
-        200 if html.contains(r#"aria-label="What is missing""#) => Status::Incomplete,
+        200 if html.contains("<b>Results may be missing</b>") => Status::Incomplete,
         200 => Status::Complete,
         BAD_REQUEST => Status::Refused,
         other => bail!("the search page has the status {other}"),
