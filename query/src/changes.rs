@@ -10,7 +10,6 @@ use super::qualifiers::Qualifier;
 use super::query::Query;
 use super::repository_names::{MAX_LIST_BYTES, RepositoryNames};
 use super::restate::with_whole_words;
-use super::rewrite::without;
 use super::sets::{GLOBAL_SET, restricted_to, with_groups};
 use super::simplify::simplify;
 use super::structure::terms;
@@ -69,6 +68,12 @@ impl Query {
         }
     }
 
+    /// Appends the negation of a printed filter, like [`Self::with_filter`].
+    #[must_use]
+    pub fn excluding(&self, filter: &str) -> Self {
+        self.with_filter(&format!("-{filter}"))
+    }
+
     /// Puts a printed filter before the query, so that it applies to all alternatives.
     #[must_use]
     pub fn restricted_to(&self, filter: &str) -> Self {
@@ -95,18 +100,6 @@ impl Query {
             }
         }
         text
-    }
-
-    /// Removes every term with this qualifier outside of parentheses, with its negation.
-    #[must_use]
-    pub fn without_all(&self, qualifier: Qualifier) -> Self {
-        let mut query = self.clone();
-        while let Some(place) =
-            query.outer_terms(qualifier).last().map(|last| last.position.clone())
-        {
-            query = query.changed(&without(query.text(), &place).unwrap_or_default());
-        }
-        query
     }
 
     /// Replaces the value of the option that applies, or appends the option.
