@@ -108,7 +108,7 @@ impl<'q> List<'q> {
             None => self.narrowed.with_filter(&term),
         };
         // If some values are selected, all others are excluded already and need no link for exclusion.
-        let exclude = chosen.is_none().then(|| self.narrowed.with_filter(&format!("-{term}")));
+        let exclude = chosen.is_none().then(|| self.narrowed.excluding(&term));
         Value {
             is_chosen: self.is_chosen(name),
             exclude: exclude.map(|query| links::search(query.text())),
@@ -313,7 +313,7 @@ fn by_folder(query: &Query, answer: &SearchAnswer) -> Option<Facet> {
         }
         let term = folders::filter(folder);
         let value = Value {
-            exclude: Some(links::search(narrowed.with_filter(&format!("-{term}")).text())),
+            exclude: Some(links::search(narrowed.excluding(&term).text())),
             ..Value::new(folder, Count { value, relation }, &folders::within(&narrowed, &term))
         };
         facet.bytes += value.bytes();

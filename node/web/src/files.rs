@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use aeterna_index::languages::{Language, detect};
+use aeterna_index::search::new_query;
 use aeterna_node_api::repos::{File, Repository, Tree};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
@@ -358,9 +359,8 @@ async fn file(
         about.push(file.kind.clone());
     }
     let files_of = |owner: &String| {
-        let query =
-            format!("{} file:has.owner({owner})", Qualifier::Repository.with(&repository.name));
-        (owner.clone(), links::search(&query))
+        let all = new_query(Qualifier::Repository.with(&repository.name));
+        (owner.clone(), links::search(all.with_filter(&Qualifier::owned_by(owner)).text()))
     };
     let owners = file.owners.iter().map(files_of).collect();
     let scope = Scope::new(&repository, revision);

@@ -5,12 +5,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use aeterna_index::search::new_query;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::SearchAnswer;
 use aeterna_node_request::blocking;
 use aeterna_node_request::problem::Problem;
-use aeterna_query::FilePlace;
+use aeterna_query::{FilePlace, Qualifier};
 use askama::Template;
 use axum::response::Response;
 use futures_util::future::try_join_all;
@@ -111,8 +110,8 @@ async fn candidates(
     words: &[String],
 ) -> Result<Vec<SearchAnswer>, Problem> {
     let search = |patterns: Vec<String>, most: u64| {
-        let paths = patterns.iter().map(|pattern| format!("path:/{pattern}/"));
-        let query = new_query(scope.filter()).with_filter(&paths.collect::<Vec<_>>().join(" "));
+        let paths = patterns.iter().map(|pattern| Qualifier::Path.matching(pattern));
+        let query = paths.fold(scope.query(), |query, path| query.with_filter(&path));
         scope::search(visitor, query, most, None)
     };
     let Some(last) = words.last() else {
@@ -126,8 +125,8 @@ async fn candidates(
     let name = last.rsplit('/').next().unwrap_or_default();
     let with = |pattern: String| [scattered.as_slice(), &[pattern]].concat();
     let narrower = [
-        with(format!("(?:^|\\/){}(?:\\.[^\\/]*)?$", literal(name.as_bytes()))),
-        with(format!("(?:^|\\/){}[^\\/]*$", letters(name, "[^\\/]*"))),
+        with(format!("(?:^|/){}(?:\\.[^/]*)?$", literal(name.as_bytes()))),
+        with(format!("(?:^|/){}[^/]*$", letters(name, "[^/]*"))),
         words.iter().map(|word| literal(word.as_bytes())).collect(),
     ];
     let mut answers =

@@ -42,7 +42,7 @@ pub async fn find(
         results: links::search(query),
     };
     let narrowed =
-        new_query(query).with_filter(&format!("{} {}", scope.filter(), scope::file(path)));
+        new_query(query).with_filter(scope.query().with_filter(&scope::file(path)).text());
     let search = scope::search(visitor, narrowed, MAX_RESULTS, Some(0));
     // The error is not shown here; the summary links to the results page, which explains it.
     let Ok(answer) = search.await else {

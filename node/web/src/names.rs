@@ -34,6 +34,10 @@ const MAX_FILES: u64 = 20;
 /// The value of the parameter `part` that requests only a small first page of references. The browser requests this
 /// page before the whole panel.
 const QUICK_PART: &str = "panel";
+/// The kinds of definitions that other code can implement or override.
+const IMPLEMENTED: [&str; 7] =
+    ["class", "interface", "trait", "struct", "module", "method", "property"];
+const NO_SCIP_INDEX: &str = "noScipIndex";
 
 /// A name, and the file in which it occurs.
 struct Lookup<'a> {
@@ -158,13 +162,20 @@ impl Lookup<'_> {
         panel: &mut Panel,
     ) -> Result<(), Problem> {
         let references = self.at(wanted, Kind::References).await?.unwrap_or_default();
-        let implementations = match found.exact {
+        let kind = found.results.first().and_then(|place| place.kind.as_deref());
+        let may_be_implemented =
+            found.exact || kind.is_some_and(|kind| IMPLEMENTED.contains(&kind));
+        let mut implementations = match may_be_implemented {
             true => self.at(wanted, Kind::Implementations).await?.unwrap_or_default(),
             false => Navigation::default(),
         };
+        // The panel already shows that the definition is not indexed.
+        implementations.skipped.retain(|gap| gap.reason != NO_SCIP_INDEX);
         panel.method = match found.results.first().map(|place| place.confidence) {
             Some(Confidence::Sure) if found.exact => "from SCIP",
-            best => best.map_or("", Confidence::label),
+            Some(Confidence::Sure) | None => "",
+            Some(Confidence::Likely) => "best guess",
+            Some(Confidence::SameName) => "by name",
         };
         panel.hover = found.hover.as_deref().map(places::hover);
         let listed = |places: &[Place]| {
@@ -204,14 +215,14 @@ impl Lookup<'_> {
     }
 
     fn within(&self, query: &Query) -> Query {
-        query.restricted_to(&self.scope.filter())
+        query.restricted_to(self.scope.query().text())
     }
 
     /// Returns a query for the file, one for the rest of its folder, and one for the repository.
     fn widening(&self, query: &Query) -> [Query; 3] {
         let (all, file) = (self.within(query), scope::file(self.path));
-        let neighbours = format!("{} -{file}", scope::neighbours(self.path));
-        [all.with_filter(&file), all.with_filter(&neighbours), all]
+        let neighbours = all.with_filter(&scope::neighbours(self.path)).excluding(&file);
+        [all.with_filter(&file), neighbours, all]
     }
 
     /// Returns the nearest definitions, and why some may be missing. The search widens until it has found `enough`.
@@ -219,8 +230,10 @@ impl Lookup<'_> {
     async fn definitions(&self, enough: usize) -> Result<(Vec<Definition>, Vec<Skipped>), Problem> {
         let languages: Vec<String> =
             self.languages.iter().map(|one| Qualifier::Language.with(one)).collect();
-        let filters = format!("{} ({})", Qualifier::Revision.with("HEAD"), languages.join(" OR "));
-        let elsewhere = (!languages.is_empty()).then(|| self.defined().with_filter(&filters));
+        let elsewhere = (!languages.is_empty()).then(|| {
+            let at_heads = self.defined().with_filter(&Qualifier::Revision.with("HEAD"));
+            at_heads.with_filter(&format!("({})", languages.join(" OR ")))
+        });
         let queries = self.widening(&self.defined()).map(|query| (query, enough));
         let (mut found, mut gaps) = (Vec::<(bool, Definition)>::new(), Vec::new());
         for (query, enough) in queries.into_iter().chain(elsewhere.map(|query| (query, 1))) {

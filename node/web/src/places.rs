@@ -131,8 +131,8 @@ impl Origin<'_> {
             let confidence = places[0].confidence;
             groups.push(Group {
                 title: match confidence {
-                    Confidence::Sure => "Sure",
-                    Confidence::Likely => "Likely",
+                    Confidence::Sure => "References",
+                    Confidence::Likely => "Possible references",
                     Confidence::SameName => "Same name",
                 },
                 total: total(count(places.len()), count(all.len())),

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use aeterna_index::search::new_query;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters};
@@ -37,23 +38,21 @@ impl Scope {
         }
     }
 
-    pub fn filter(&self) -> String {
-        format!(
-            "{} {}",
-            Qualifier::Repository.with(&self.repository),
-            Qualifier::Revision.with(&self.revision)
-        )
+    /// Returns the query for all files of the revision.
+    pub fn query(&self) -> Query {
+        new_query(Qualifier::Repository.with(&self.repository))
+            .with_filter(&Qualifier::Revision.with(&self.revision))
     }
 }
 
 pub fn file(path: &[u8]) -> String {
-    format!("path:/^{}$/", literal(path))
+    Qualifier::Path.matching(&format!("^{}$", literal(path)))
 }
 
 /// Returns a qualifier that selects the files in the same folder as a path.
 pub fn neighbours(path: &[u8]) -> String {
     let end = path.iter().rposition(|byte| *byte == b'/').map_or(0, |slash| slash + 1);
-    format!("path:/^{}[^\\/]*$/", literal(&path[..end]))
+    Qualifier::Path.matching(&format!("^{}[^/]*$", literal(&path[..end])))
 }
 
 /// Escapes bytes for a regular expression, leaving no character that has a meaning in a query.
