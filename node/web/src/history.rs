@@ -10,6 +10,7 @@ use askama::Template;
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use super::code::{escape, plain};
 use super::files::Breadcrumbs;
@@ -21,6 +22,8 @@ use super::{filters, links, text};
 const AGE_LENGTH: usize = 9;
 const AUTHOR_LENGTH: usize = 12;
 const SUMMARY_LENGTH: usize = 28;
+/// The ages in days at which the colour of a line in the blame column fades by one step.
+const AGE_STEPS: [i64; 4] = [7, 30, 365, 3 * 365];
 /// Maximum number of characters of a summary in a tooltip.
 const TOOLTIP_LENGTH: usize = 100;
 /// Size limits for a commit's author and summary, in bytes of HTML.
@@ -183,8 +186,8 @@ async fn history_across_renames(visitor: &Visitor, asked: &str) -> Result<FileHi
     }
 }
 
-/// Returns the blame column: the age, author and summary of each line whose commit differs from that of the
-/// previous line.
+/// Returns the blame column: a colour for the age of each line, and the age, author and summary of each line whose
+/// commit differs from that of the previous line.
 pub async fn origins(
     visitor: &Visitor,
     name: &str,
@@ -196,13 +199,21 @@ pub async fn origins(
     let commits: HashMap<&str, &Commit> = commits.iter().map(|one| (&*one.id, one)).collect();
     let (mut origins, now) = (Vec::new(), OffsetDateTime::now_utc());
     for part in lines {
-        origins.push(match part.commit.and_then(|id| commits.get(&*id)) {
+        let commit = part.commit.and_then(|id| commits.get(&*id));
+        let entry = match commit {
             Some(commit) => origin(name, commit, part.previous.as_ref(), now),
             None => Html("   unknown".to_owned()),
-        });
-        origins.resize(part.last as usize, Html::default());
+        };
+        let class = commit.and_then(|commit| age_class(commit, now)).unwrap_or_default();
+        origins.push(Html(format!("<i class=\"first {class}\"></i>{entry}")));
+        origins.resize(part.last as usize, Html(format!("<i class=\"{class}\"></i>")));
     }
     Ok(origins)
+}
+
+fn age_class(commit: &Commit, now: OffsetDateTime) -> Option<String> {
+    let days = (now - OffsetDateTime::parse(&commit.committed_at, &Rfc3339).ok()?).whole_days();
+    Some(format!("age{}", AGE_STEPS.partition_point(|step| *step <= days)))
 }
 
 /// Renders one entry of the blame column. Its links are percent-encoded, so they need no HTML escaping.
@@ -255,7 +266,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commit_authors_and_summaries_are_escaped() {
+    fn blame_escapes_its_texts_and_grades_ages() {
         let commit = Commit {
             id: "0123456789abcdef".to_owned(),
             author: "<b> of the house of names <a@b>".to_owned(),
@@ -267,5 +278,9 @@ mod tests {
              title=\"0123456789 2026-12-01 &lt;b&gt; of the house of names: &quot;quoted&quot; &amp; &lt;i&gt;\">\
              now       &lt;b&gt; of the … &quot;quoted&quot; &amp; &lt;i&gt;</a>";
         assert_eq!(origin("a/b", &commit, None, OffsetDateTime::UNIX_EPOCH).0, expected);
+
+        let made = OffsetDateTime::parse(&commit.committed_at, &Rfc3339).unwrap();
+        let class = |days| age_class(&commit, made + time::Duration::days(days)).unwrap();
+        assert_eq!([-1, 6, 7, 400, 5_000].map(class), ["age0", "age0", "age1", "age3", "age4"]);
     }
 }

@@ -103,7 +103,7 @@ impl RepositoryView {
 }
 
 /// A repository is `approved` until its first job starts, also on a server without requests.
-fn label_of(state: &str) -> &str {
+pub fn label_of(state: &str) -> &str {
     if state == "approved" { "queued" } else { state }
 }
 
@@ -322,7 +322,7 @@ impl Overview {
             may_sync: visitor.may_with(Action::SyncRepository, &repository),
             may_archive: visitor.may_with(Action::ArchiveRepository, &repository),
             idle_time: match visitor.state.config.idle_days().of(&visitor.caller.tenant) {
-                0 => "only on request".to_owned(),
+                0 => "off".to_owned(),
                 1 => "after a day without use".to_owned(),
                 days => format!("after {days} days without use"),
             },
