@@ -130,8 +130,9 @@ const journeys = {
 
     await type('often');
     await page.waitForSelector('.hit');
-    const before = [searches.length, await steps(), 'q'];
-    await page.keyboard.press('Enter');
+    // Enter searches again, without a new entry in the browser's history.
+    const before = [searches.length + 1, await steps(), 'q'];
+    await Promise.all([page.waitForResponse(/part=results&q=often$/), page.keyboard.press('Enter')]);
     await page.clock.resume();
     await page.waitForSelector('#facets:not([aria-busy]) .total');
     assert.deepEqual([searches.length, await steps(), await focus()], before);
@@ -164,6 +165,42 @@ const journeys = {
     await openSearch(page);
     await page.click('#recent button');
     await page.waitForSelector('#recent', { state: 'hidden' });
+  },
+
+  /** The box has two options, and keeps the lines of a pasted stack trace. */
+  async box(page) {
+    await openSearch(page);
+    await page.click('[aria-label="Match case"]');
+    await page.waitForSelector('[aria-label="Match case"][aria-pressed="true"]');
+    await page.keyboard.type('Often');
+    await page.waitForURL('**/search?q=case%3Ayes%20Often');
+    await page.waitForSelector('.nothing');
+    await page.click('[aria-label="Match case"]');
+    await page.waitForSelector('.hit mark:text-is("often")');
+    assert.equal(await page.inputValue('#q'), 'Often ');
+
+    const paste = async (text) => {
+      await page.fill('#q', '');
+      await page.locator('#q').evaluate((box, text) => {
+        const clipboardData = new DataTransfer();
+        clipboardData.setData('text/plain', text);
+        box.dispatchEvent(new ClipboardEvent('paste', { clipboardData, cancelable: true }));
+      }, text);
+    };
+    const query = () => new URL(page.url()).searchParams.get('q');
+    const trace = 'stack backtrace:\n   0: shop::needle_7\n             at ./src/m7.rs:2:5\n   1: shop::needle_3\n             at ./src/m3.rs:1:1';
+    await paste(`${trace}\n`);
+    await page.waitForSelector('.pasted');
+    assert.deepEqual(await page.locator('.hit h3 a').allTextContents(), ['src/m7.rs', 'src/m3.rs']);
+    assert.equal(query(), trace);
+    assert.deepEqual(await barriersOf(page), []);
+    await page.reload();
+    await Promise.all([page.waitForResponse(/part=results/), page.press('#q', 'Enter')]);
+    assert.equal(query(), trace);
+
+    await paste(`first\n${'  at a long frame (of/some/file.js:1:2)\n'.repeat(1000)}last`);
+    await page.waitForURL(/q=first.*last$/);
+    assert.ok(page.url().length < 7000, `${page.url().length} bytes`);
   },
 
   /** More lines, selecting a word, filters in their drawer, and the export. */
@@ -202,6 +239,8 @@ const journeys = {
     await page.click('a[title="Exclude Rust"]');
     await page.waitForSelector('#total:has-text("1 file in")');
     assert.equal(await page.inputValue('#q'), 'needle -lang:Rust');
+    await page.click('button:text-is("Actions")');
+    assert.deepEqual(await barriersOf(page), []);
     const [download] = await Promise.all([page.waitForEvent('download'), page.click('a:has-text("Export CSV")')]);
     assert.match(await readFile(await download.path(), 'utf8'), /"url"\r\n"owner\/shop","till.py",[^\n]*\n$/);
     await page.goBack();
@@ -230,8 +269,13 @@ const journeys = {
     await page.waitForSelector('.reader');
     await page.goBack();
     await page.waitForSelector('#pane .code');
-    await page.keyboard.press('p');
-    await page.waitForSelector('#pane', { state: 'detached' });
+    const closings = [() => page.keyboard.press('p'), () => page.keyboard.press('Escape'), () => page.click('[aria-label="Close the preview"]')];
+    for (const close of closings) {
+      await close();
+      await page.waitForSelector('#pane', { state: 'detached' });
+      await page.keyboard.press('p');
+      await page.waitForSelector('#pane .code');
+    }
   },
 
   /** A file's result expands in place to show all its matches. */
@@ -374,7 +418,8 @@ const journeys = {
     await page.press('#name', 'Enter');
     await page.waitForSelector('code:has-text("set:stores")');
     await page.goto(`${url}/search?q=set:stores+needle`);
-    await page.click('.tools a:has-text("Save")');
+    await page.click('button:text-is("Actions")');
+    await page.click('#actions a:has-text("Save")');
     await page.waitForFunction(() => document.activeElement?.id === 'name');
     await page.keyboard.type('sewing');
     await page.keyboard.press('Enter');

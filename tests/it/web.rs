@@ -8,6 +8,7 @@ mod previews;
 mod reader;
 mod results;
 mod sign_in;
+mod start;
 
 use crate::harness::{Cluster, Git, Reply, Request, Server, ServerOptions, escape};
 

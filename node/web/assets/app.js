@@ -1,5 +1,5 @@
 // Helpers for the other scripts, keyboard shortcuts, copy buttons and live pages. Every page also works without scripts.
-/* exported pageOf, isPlain, setting, after, atMostEvery, quietly */
+/* exported queryInBox, putInBox, pageOf, isPlain, setting, after, atMostEvery, quietly */
 'use strict';
 
 /** @type {(selector: string, within?: ParentNode) => any} */
@@ -10,6 +10,11 @@ const box = $('#q');
 // The server may run under a base path.
 const home = $('.home')?.getAttribute('href') ?? '/';
 const pageOf = (query) => (query.trim() ? `${home}search?q=${encodeURIComponent(query)}` : home);
+/** Stands for a line break, which an input cannot hold. `search_box.rs` has the same constant. */
+const LINE_BREAK = '↵\u00a0';
+const queryInBox = () => box.value.replaceAll(LINE_BREAK, '\n').trim();
+/** Replaces a range of the box's text, by default all of it. */
+const putInBox = (text, start = 0, end = box.value.length) => box.setRangeText(text.replace(/\r?\n/g, LINE_BREAK), start, end, 'end');
 const isPlain = (click) => !(click.ctrlKey || click.metaKey || click.shiftKey || click.altKey);
 /** Returns the element with this selector in which an event happened. */
 const around = (event, selector) => event.target.closest?.(selector);

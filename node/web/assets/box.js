@@ -1,5 +1,5 @@
-// The search box of every page: colours, suggestions and recent searches.
-/* global $, $$, after, around, box, home, latest, make, pageOf, quietly -- from app.js */
+// The search box of every page: colours, options, pasted lines, suggestions and recent searches.
+/* global $, $$, after, around, box, home, latest, make, pageOf, putInBox, queryInBox, quietly -- from app.js */
 export {};
 
 const list = $('#suggestions');
@@ -13,9 +13,13 @@ const TOKENS = new RegExp([
   `(?<f>(?<=^|[\\s(])-?(?:${QUALIFIERS}):)`,
   String.raw`(?<s>"(?:\\.|[^"\\])*"?)`,
   String.raw`(?<n>(?<=^|[\s(:-])/(?:\\.|[^/\\])+/(?=$|[\s)]))`,
+  String.raw`(?<c>↵\u00a0)`,
   String.raw`(?<k>(?<=^|[\s()])(?:AND|OR|NOT)(?=$|[\s(]))`,
 ].join('|'), 'gi');
 const colours = make('div', { id: 'colours', ariaHidden: 'true' });
+
+/** The terms that the buttons in the box stand for. */
+const TERMS = { case: /(?<!\S)case:yes(?!\S)/i, regex: /(?<!\S)patterntype:regexp(?!\S)/i };
 
 function follow() {
   colours.scrollLeft = box.scrollLeft;
@@ -33,6 +37,8 @@ function paint() {
   }
   colours.replaceChildren(...parts, box.value.slice(end));
   follow();
+  const unquoted = box.value.replace(/"(?:\\.|[^"\\])*"/g, '""');
+  for (const button of $$('[name=toggle]')) button.ariaPressed = String(TERMS[button.value].test(unquoted));
 }
 
 box.after(colours);
@@ -40,6 +46,59 @@ for (const type of ['input', 'focus']) box.addEventListener(type, paint);
 for (const type of ['scroll', 'blur', 'keyup']) box.addEventListener(type, follow);
 addEventListener('pageshow', paint);
 paint();
+
+// Options. The server changes the query, since only it can parse one.
+
+const fetchToggled = latest();
+
+async function toggle(page) {
+  const typed = box.value;
+  const query = await fetchToggled(`${page}&part=query`);
+  if (box.value !== typed) return;
+  putInBox(query && `${query} `);
+  box.focus();
+  box.dispatchEvent(new Event('input'));
+}
+
+for (const button of $$('[name=toggle]')) {
+  button.addEventListener('click', (event) => {
+    event.preventDefault();
+    const page = `${home}search?${new URLSearchParams({ toggle: button.value, q: queryInBox() })}`;
+    // The whole page explains a failure.
+    toggle(page).catch((error) => error.name === 'AbortError' || location.assign(page));
+  });
+}
+// Browsers put the caret before the options of a start page.
+if (box.autofocus && box.selectionStart === 0) box.setSelectionRange(box.value.length, box.value.length);
+
+// Pasted lines. An input would join them.
+
+/** Maximum length of pasted lines in a URL; many proxies refuse more than 8 KB. */
+const MAX_PASTED = 6000;
+
+/** Leaves out lines in the middle of a long text, as some stack traces begin with the failure and others end with it. */
+function shortened(text) {
+  const lines = text.split(/\r?\n/);
+  const [first, last] = [lines.splice(0, 1), lines.splice(-1)];
+  const size = (line) => new URLSearchParams({ q: line }).toString().length + 2 * line.split(' ').length;
+  let room = MAX_PASTED - size(first[0]) - size(last[0]);
+  while (lines.length > 0) {
+    const isFirst = first.length <= last.length;
+    room -= size(lines.at(isFirst ? 0 : -1));
+    if (room < 0) return [...first, '...', ...last].join('\n');
+    if (isFirst) first.push(lines.shift());
+    else last.unshift(lines.pop());
+  }
+  return text;
+}
+
+box.addEventListener('paste', (event) => {
+  const text = event.clipboardData.getData('text').trim();
+  if (!text.includes('\n')) return;
+  event.preventDefault();
+  putInBox(shortened(text), box.selectionStart, box.selectionEnd);
+  box.dispatchEvent(new Event('input'));
+});
 
 // Recent searches. They may name private repositories, so they are shown only to the visitor who ran them.
 
@@ -65,7 +124,7 @@ function recent() {
 }
 
 function remember() {
-  const query = box.value.trim();
+  const query = queryInBox();
   const queries = [query, ...recent().filter((other) => other !== query)].slice(0, MAX_RECENT);
   if (query) withStorage((storage) => storage.setItem(STORE, JSON.stringify({ visitor, queries })));
 }
@@ -133,12 +192,12 @@ function itemOf({ text, about = '', target, isRecent }, at) {
 
 /** Replaces the options, and keeps the selection if the selected option is still listed. */
 function show(found) {
-  const text = options[chosen]?.text;
+  const { text, about } = options[chosen] ?? {};
   options = found;
   list.replaceChildren(...options.map(itemOf));
   list.hidden = options.length === 0;
   box.setAttribute('aria-expanded', String(options.length > 0));
-  choose(options.findIndex((option) => option.text === text));
+  choose(options.findIndex((option) => option.text === text && option.about === about));
   // results.js holds back errors while the value of a qualifier is being completed.
   const isCompleting = completes(options[0]) && word().includes(':');
   box.dispatchEvent(new CustomEvent('completing', { detail: isCompleting }));
@@ -158,7 +217,7 @@ function recentOptions() {
 async function suggest() {
   const [current, caret] = [word(), box.selectionStart];
   const q = box.value.slice(0, caret - current.length) + box.value.slice(caret).replace(/^\S+/, '');
-  const isName = isWanted && /^[-(]*[\p{L}_]/u.test(current);
+  const isName = isWanted && !queryInBox().includes('\n') && /^[-(]*[\p{L}_]/u.test(current);
   const found = isName ? JSON.parse(await fetchSuggestions(`${home}suggest?${new URLSearchParams({ word: current, q })}`)) : [];
   if (isWanted && current === word()) show([...found, ...recentOptions()]);
 }
@@ -170,7 +229,7 @@ function open() {
 
 function insert({ text, isRecent }) {
   const end = box.selectionStart;
-  if (isRecent) box.value = text;
+  if (isRecent) putInBox(text);
   else box.setRangeText(text.endsWith(':') ? text : `${text} `, end - word().length, end, 'end');
   show([]);
   box.dispatchEvent(new Event('input'));

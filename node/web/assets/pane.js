@@ -7,6 +7,7 @@ const isWide = matchMedia('(min-width: 60.01rem)');
 const fetchFile = latest();
 const pane = make('aside', { id: 'pane', ariaLabel: 'Preview' });
 const toggle = make('button', { type: 'button', id: 'pane-toggle', className: 'tool-button', title: 'Show files beside the results (p)' }, 'Preview');
+const close = make('button', { type: 'button', className: 'plain', ariaLabel: 'Close the preview', title: 'Close (Esc)' }, '×');
 /** The address of the file in the pane, without a line. */
 let shown;
 
@@ -15,7 +16,7 @@ const fileLinkOf = (element) => element?.closest?.('.hit[data-commit]')?.querySe
 
 function showNote(text) {
   shown = undefined;
-  pane.replaceChildren(make('p', { className: 'dim' }, text));
+  pane.replaceChildren(make('p', { className: 'dim' }, text), close);
 }
 
 /** Fills the pane from a file's own page, so that both show the same. */
@@ -26,9 +27,9 @@ async function load(address, hit) {
     const link = make('link', { id: 'pane-style', rel: 'stylesheet', href: style.getAttribute('href') });
     await new Promise((done) => document.head.append(Object.assign(link, { onload: done, onerror: done })));
   }
-  const name = `${$('h2 a', hit.closest('.group')).textContent}: ${$('h3 a', hit).textContent}`;
+  const name = `${$('.repository', hit).textContent}: ${$('h3 a', hit).textContent}`;
   const heading = make('h2', {}, make('a', { href: address, title: 'Open the file' }, name));
-  pane.replaceChildren(heading, code ?? make('p', { className: 'dim' }, 'This file has no preview. Open it to see more.'));
+  pane.replaceChildren(heading, close, code ?? make('p', { className: 'dim' }, 'This file has no preview. Open it to see more.'));
   $$('.numbers a', pane).forEach((number) => { number.href = `${address}#${number.id}`; });
   shown = address;
 }
@@ -76,11 +77,17 @@ toggle.addEventListener('click', () => {
   showChosen();
 });
 
+close.addEventListener('click', () => {
+  toggle.click();
+  toggle.focus({ preventScroll: true });
+});
+
 addEventListener('keydown', (event) => {
   if (around(event, 'input, textarea, select, dialog') || event.ctrlKey || event.metaKey || event.altKey) return;
   // app.js has moved the focus already.
   if (event.key === 'j' || event.key === 'k') showChosen();
   else if (event.key === 'p' && toggle.checkVisibility()) toggle.click();
+  else if (event.key === 'Escape' && isOpen() && !$(':popover-open')) (pane.contains(document.activeElement) ? close : toggle).click();
 });
 
 // Enter and clicks with a modifier still open the file.

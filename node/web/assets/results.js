@@ -1,5 +1,5 @@
 // The start page and the results page: results while typing, filters, and more lines of a result.
-/* global $, $$, after, around, atMostEvery, box, home, isPlain, latest, make, pageOf, quietly -- from app.js */
+/* global $, $$, after, around, atMostEvery, box, home, isPlain, latest, make, pageOf, putInBox, queryInBox, quietly -- from app.js */
 export {};
 
 const parse = (html) => new DOMParser().parseFromString(html, 'text/html').body;
@@ -48,6 +48,7 @@ const loadFacetsSoon = after(400, () => quietly(loadFacets()));
 let asked = location.search;
 /** A response that is held back until typing pauses, because its query may be incomplete. */
 let held;
+let isLoading = false;
 let isTyping = false;
 let isCompleting = false;
 /** Whether the next change of the query adds a history entry, instead of replacing the current entry. */
@@ -62,9 +63,11 @@ function show(part) {
   // The facets stay, so that they do not flicker and their drawer stays open.
   if (facets && results && counted) {
     $('.results').replaceWith(results);
+    if (facets.dataset.query !== counted) facets.setAttribute('aria-busy', 'true');
     facets.dataset.query = counted;
-    facets.setAttribute('aria-busy', 'true');
   } else $('#main').replaceChildren(...part.childNodes);
+  // Once it has moved to the top, the box stays there while it is emptied for the next query.
+  if (!$('.start')) delete document.body.dataset.start;
   if (focused && !focused.isConnected) {
     const same = $$('.switches a').find((link) => link.textContent === focused.textContent);
     (same ?? $('#main')).focus({ preventScroll: true });
@@ -85,7 +88,7 @@ function showHeld() {
 }
 
 async function load() {
-  [asked, held] = [location.search, undefined];
+  [asked, held, isLoading] = [location.search, undefined, true];
   try {
     const part = parse(await fetchResults(`${home}search?part=results&${asked.slice(1)}`));
     if ($('[data-doubtful]', part)) held = part;
@@ -95,12 +98,13 @@ async function load() {
     const texts = [make('h1', {}, 'The search failed'), make('p', {}, error.message), make('p', {}, 'Press Enter to try again.')];
     [asked, held] = [null, make('div', {}, make('section', { className: 'notice bad' }, ...texts))];
   }
+  isLoading = false;
   showHeld();
 }
 
 /** Loads the first page for the query in the box, unless that page is already shown or requested. */
 function ask() {
-  const query = box.value.trim();
+  const query = queryInBox();
   if (query !== queryOfAddress() || new URLSearchParams(location.search).has('cursor')) {
     history[isKept ? 'pushState' : 'replaceState'](null, '', pageOf(query));
     isKept = false;
@@ -131,13 +135,16 @@ box.addEventListener('completing', (event) => {
 });
 box.form.addEventListener('submit', (event) => {
   event.preventDefault();
+  // More may have been indexed since the same query was answered.
+  if (!isLoading) asked = null;
   ask();
   finish();
   isKept = true;
 });
 addEventListener('popstate', () => {
   if (asked === location.search) return;
-  box.value = queryOfAddress();
+  putInBox(queryOfAddress());
+  if (!box.value && $('.invite')) document.body.dataset.start = '';
   [isKept, isTyping] = [true, false];
   load();
 });
@@ -150,7 +157,7 @@ addEventListener('click', (event) => {
   // These links belong to an earlier query.
   if (link.closest('[aria-busy]')) return;
   link.closest('#facets')?.setAttribute('aria-busy', 'true');
-  box.value = new URL(link.href).searchParams.get('q');
+  putInBox(new URL(link.href).searchParams.get('q'));
   [isKept, isTyping] = [true, false];
   ask();
   isKept = true;
@@ -173,7 +180,7 @@ function equip(hit) {
     Object.assign(number, { href: isFile ? `${page}#L${number.textContent}` : page, tabIndex: -1 });
   }
   if (!isFile || !$(':scope > .lines', hit) || $('.expand', hit)) return;
-  $('h3', hit).after(make('button', { type: 'button', className: 'expand' }, 'Show more'));
+  $('header', hit).after(make('button', { type: 'button', className: 'expand' }, 'Show more'));
 }
 
 const rowsOf = (chunks) => chunks.flatMap((chunk) => $$('.number', chunk))
@@ -216,7 +223,7 @@ async function showAllMatches(link) {
   const [file, ...others] = $$('.hit', parse(await latest()(`${link.href}&part=results`)));
   if (!file || others.length) throw new Error(`no single file: ${link.href}`);
   const hit = link.closest('.hit');
-  hit.replaceChildren($('h3', hit), ...[...file.children].slice(1));
+  hit.replaceChildren($('header', hit), ...[...file.children].slice(1));
   equip(hit);
   ($('.expand', hit) ?? $('h3 a', hit)).focus({ preventScroll: true });
 }

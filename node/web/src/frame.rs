@@ -1,22 +1,28 @@
 //! The frame around every page, and the headers of responses.
 
+use std::convert::Infallible;
 use std::fmt;
 
 use aeterna_access::Action;
 use aeterna_node_request::problem::Problem;
 use askama::{FastWritable, Template, Values};
+use axum::body::Body;
 use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use futures_util::{Stream, StreamExt, stream};
 use serde::de::DeserializeOwned;
 
 use super::code::plain;
 use super::visitor::Visitor;
-use super::{assets, links};
+use super::{assets, links, search_box};
 
 /// Allows only this server's own files: no inline scripts or styles, and no framing.
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
      img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+
+/// The place in a template for content that follows later in the same response.
+const PLACEHOLDER: &str = "<!--later-->";
 
 const MAIN_PAGES: [&str; 3] = ["/repositories", "/saved", "/help"];
 
@@ -58,6 +64,8 @@ pub struct Frame {
     pub has_search: bool,
     /// Whether results appear on this page while a query is typed.
     pub is_search: bool,
+    /// Whether the search box is large.
+    pub is_start: bool,
     /// Whether the page refreshes itself.
     pub is_live: bool,
 }
@@ -156,6 +164,30 @@ pub fn page_with_status(
     content: &impl Template,
 ) -> Result<Response, Problem> {
     Ok((status, html(render(frame, content)?)).into_response())
+}
+
+/// The content of a page that is only known later.
+#[derive(Template)]
+#[template(source = "<!--later-->", ext = "html")]
+pub struct Later;
+
+/// Sends a page at once up to its placeholder, and then the parts of `later` in its place.
+pub fn streamed(
+    frame: &Frame,
+    content: &impl Template,
+    later: impl Stream<Item = String> + Send + 'static,
+) -> Result<Response, Problem> {
+    let page = render(frame, content)?;
+    let (before, after) = page.split_once(PLACEHOLDER).ok_or_else(Problem::internal)?;
+    let [before, after] = [before, after].map(|part| stream::iter([part.to_owned()]));
+    Ok(html(Body::from_stream(before.chain(later).chain(after).map(Ok::<_, Infallible>))))
+}
+
+/// Renders a part of a page whose status is already sent.
+pub fn render_late(content: &impl Template) -> String {
+    let failed =
+        "<p class=\"notice bad\">This part cannot be shown; the server's log says why.</p>";
+    render_part(content).unwrap_or_else(|_| failed.to_owned())
 }
 
 /// Builds an HTML response with the security headers.

@@ -56,8 +56,10 @@ mod links;
 pub mod manual;
 mod matches;
 mod names;
+mod notices;
 mod open_search;
 mod outline;
+mod overview;
 mod phrase;
 mod places;
 mod policies;
@@ -68,10 +70,12 @@ mod results;
 mod saved;
 mod scope;
 mod search;
+mod search_box;
 mod searches;
 mod sign_in;
 mod signature;
 mod snippets;
+mod start;
 mod submodules;
 mod suggest;
 mod switches;
@@ -104,9 +108,9 @@ pub fn for_browsers(routes: Router, config: &Config) -> Router {
 
 /// Returns the routes of the pages, which call the routes of `api`.
 pub fn pages(api: Router, state: &Arc<ServerState>, manual: &'static [Page]) -> Router {
-    let page_state = PageState { api, state: Arc::clone(state), manual };
+    let page_state = PageState { api, state: Arc::clone(state), manual, overviews: Arc::default() };
     let for_visitors = Router::new()
-        .route("/", get(search::home))
+        .route("/", get(start::page))
         .route("/search", get(search::search))
         .route("/search.csv", get(export::csv))
         .route("/counts", get(charts::page))

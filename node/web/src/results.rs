@@ -1,6 +1,5 @@
 //! Groups search results by repository, and fits their lines into the size limit of a page.
 
-use aeterna_index::RepositoryInfo;
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::search::{Count, ForgePage, Relation, ResultType, SearchResult};
 use aeterna_query::regex::escaped;
@@ -11,7 +10,8 @@ use super::chosen::{Removable, qualified, removable};
 use super::code::{Mark, marked};
 use super::facets::nouns_of;
 use super::frame::Html;
-use super::snippets::{Line, Room, Snippets, definition};
+use super::snippets::{Line, Room, Snippets, best, definition};
+use super::visitor::Visitor;
 use super::{links, text};
 
 /// Minimum number of lines allotted to each file, regardless of the number of files on the page.
@@ -23,7 +23,7 @@ pub const PAGE_BYTES: usize = 100_000;
 /// Minimum number of bytes allotted to the lines of each file, as long as the page has space left.
 const FILE_BYTES: usize = 1_500;
 /// Estimated bytes of markup around a file's lines, excluding its names and the query.
-const HEADING_BYTES: usize = 480;
+const HEADING_BYTES: usize = 620;
 const SHOWN_BRANCHES: usize = 3;
 
 /// Consecutive results from one repository.
@@ -41,7 +41,7 @@ pub struct Group {
 pub struct Hit {
     /// Whether the chunks are the passage of a related result, instead of matches.
     pub is_passage: bool,
-    /// Link to the first match in the file.
+    /// Link to the best match in the file.
     pub link: String,
     pub path: Html,
     /// Language, number of matches and branches.
@@ -57,46 +57,66 @@ pub struct Hit {
     pub all: Option<String>,
 }
 
-/// Groups consecutive results by repository, in rank order, in about `bytes` of HTML at most.
-pub fn groups(query: &Query, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
-    group(query, results, bytes, false)
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    Matches,
+    /// The related results of a question.
+    Passages,
+    /// The lines that pasted text leads to.
+    Places,
 }
 
-/// Groups the related results of a question like [`groups`].
-pub fn passages(question: &Query, related: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
-    group(question, related, bytes, true)
+/// What a list of results answers.
+pub struct Listing {
+    query: Query,
+    kind: Kind,
+    /// Whether the results are from working folders, and not from branches.
+    is_on_disk: bool,
 }
 
-fn group(query: &Query, results: Vec<SearchResult>, bytes: usize, is_passage: bool) -> Vec<Group> {
-    let mut groups: Vec<Group> = Vec::new();
-    let narrowed = (results.len() > 1).then(|| query.grouped());
-    let lines = (PAGE_LINES / results.len().max(1)).max(FILE_LINES);
-    let in_links = 2 * links::value(query.text()).len();
-    let heading = |result: &SearchResult| {
-        HEADING_BYTES + in_links + 4 * (result.repository.len() + result.path.len())
-    };
-    let mut left = bytes.saturating_sub(results.iter().map(heading).sum());
-    for (files_left, result) in (1..=results.len()).rev().zip(results) {
-        let share = (left / files_left).max(FILE_BYTES.min(left));
-        let mut room = Room { lines, bytes: share };
-        let is_same = |group: &mut Group| group.repository == result.repository;
-        let mut group = groups.pop_if(is_same).unwrap_or_else(|| Group {
-            matching: matching(query, &result),
-            repository: result.repository.clone(),
-            link: links::repository(&result.repository),
-            description: result.description.clone(),
-            files: Vec::new(),
-            commits: Vec::new(),
-        });
-        if let Some(change) = &result.change {
-            changes::add(&mut group.commits, &result, change, &mut room);
-        } else if result.kind != ResultType::Repository {
-            group.files.push(hit(&result, query, narrowed.as_ref(), &mut room, is_passage));
-        }
-        left -= share - room.bytes;
-        groups.push(group);
+impl Listing {
+    pub fn new(visitor: &Visitor, query: Query, kind: Kind) -> Self {
+        Self { is_on_disk: visitor.is_local && !query.names_revision(), query, kind }
     }
-    groups
+
+    /// Groups consecutive results by repository, in their order, in about `bytes` of HTML at most.
+    pub fn groups(&self, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
+        let query = &self.query;
+        let mut groups: Vec<Group> = Vec::new();
+        let narrowed = (results.len() > 1).then(|| query.grouped());
+        let lines = (PAGE_LINES / results.len().max(1)).max(FILE_LINES);
+        let in_links = 2 * links::value(self.carried()).len();
+        let heading = |result: &SearchResult| {
+            HEADING_BYTES + in_links + 6 * result.repository.len() + 4 * result.path.len()
+        };
+        let mut left = bytes.saturating_sub(results.iter().map(heading).sum());
+        for (files_left, result) in (1..=results.len()).rev().zip(results) {
+            let share = (left / files_left).max(FILE_BYTES.min(left));
+            let mut room = Room { lines, bytes: share };
+            let is_same = |group: &mut Group| group.repository == result.repository;
+            let mut group = groups.pop_if(is_same).unwrap_or_else(|| Group {
+                matching: matching(query, &result),
+                repository: result.repository.clone(),
+                link: links::repository(&result.repository),
+                description: result.description.clone(),
+                files: Vec::new(),
+                commits: Vec::new(),
+            });
+            if let Some(change) = &result.change {
+                changes::add(&mut group.commits, &result, change, &mut room);
+            } else if result.kind != ResultType::Repository {
+                group.files.push(hit(&result, self, narrowed.as_ref(), &mut room));
+            }
+            left -= share - room.bytes;
+            groups.push(group);
+        }
+        groups
+    }
+
+    /// Returns the query whose matches the page of a file marks. Pasted text has none.
+    fn carried(&self) -> &str {
+        if self.kind == Kind::Places { "" } else { self.query.text() }
+    }
 }
 
 fn matching(query: &Query, result: &SearchResult) -> Option<(String, String)> {
@@ -116,13 +136,8 @@ fn matching(query: &Query, result: &SearchResult) -> Option<(String, String)> {
 }
 
 /// Prepares a file with as many lines as fit. `narrowed` is given if the page also has other files.
-fn hit(
-    result: &SearchResult,
-    query: &Query,
-    narrowed: Option<&Query>,
-    room: &mut Room,
-    is_passage: bool,
-) -> Hit {
+fn hit(result: &SearchResult, listing: &Listing, narrowed: Option<&Query>, room: &mut Room) -> Hit {
+    let (query, is_passage) = (&listing.query, listing.kind != Kind::Matches);
     let path = bytes_of(&result.path, result.path_base64.as_deref());
     let revision = result.branches.first().map_or("", String::as_str);
     let marks: Vec<Mark> = result
@@ -134,23 +149,24 @@ fn hit(
         Some(page) => (links::forge(&page.url), marked(page.title.as_bytes(), &[])),
         None => {
             let file = links::path("file", &result.repository, &path, revision);
-            (links::with_query(&file, query.text()), marked(&path, &marks))
+            (links::with_query(&file, listing.carried()), marked(&path, &marks))
         }
     };
     let language = result.language.as_deref().unwrap_or_default();
     let snippets = Snippets { page: &page, language, is_passage, is_brief: narrowed.is_some() };
-    let (mut chunks, is_cut) = snippets.chosen(&result.chunks, room);
+    let (mut chunks, is_cut) = snippets.chosen_for(query.text(), &result.chunks, room);
     if chunks.is_empty() {
         chunks.extend(result.symbol.as_ref().map(|symbol| vec![definition(symbol, &page)]));
     }
-    let first = chunks.iter().flatten().find(|line| line.is_match);
+    let first = best(&chunks);
     let is_cut = is_cut || result.ranges_cut;
     let is_file = result.page.is_none() && result.path_base64.is_none();
-    let all = narrowed.filter(|_| is_cut && is_file).map(|narrowed| {
-        let path = format!("path:/^{}$/", escaped(&result.path));
-        let repository = Qualifier::Repository.with(&result.repository);
-        links::search(narrowed.with_filter(&format!("{repository} {path}")).text())
-    });
+    let all =
+        narrowed.filter(|_| is_cut && is_file && listing.kind != Kind::Places).map(|narrowed| {
+            let path = Qualifier::Path.matching(&format!("^{}$", escaped(&result.path)));
+            let repository = Qualifier::Repository.with(&result.repository);
+            links::search(narrowed.with_filter(&repository).with_filter(&path).text())
+        });
     let has_last_change =
         result.page.is_none() && (query.has(Qualifier::Updated) || query.has(Qualifier::Author));
     Hit {
@@ -159,23 +175,37 @@ fn hit(
             .then(|| links::path("last-change", &result.repository, &path, revision)),
         link: first.map_or_else(|| page.clone(), |line| line.link.clone()),
         path: name,
-        about: about(result, is_passage),
+        about: about(result, listing),
         commit: result.commit.clone(),
-        chunks,
+        chunks: split_at_gaps(chunks),
         is_cut,
         all,
     }
 }
 
-fn about(result: &SearchResult, is_passage: bool) -> Vec<String> {
+/// Returns runs of adjacent lines, so that the page can mark the gaps between them.
+fn split_at_gaps(chunks: Vec<Vec<Line>>) -> Vec<Vec<Line>> {
+    let mut runs: Vec<Vec<Line>> = Vec::new();
+    for line in chunks.into_iter().flatten() {
+        let continues =
+            |run: &mut Vec<Line>| run.last().is_some_and(|last| last.number + 1 >= line.number);
+        let mut run = runs.pop_if(continues).unwrap_or_default();
+        run.push(line);
+        runs.push(run);
+    }
+    runs
+}
+
+fn about(result: &SearchResult, listing: &Listing) -> Vec<String> {
     if let Some(page) = &result.page {
         return about_page(page);
     }
     let mut about: Vec<String> = result.language.iter().cloned().collect();
-    if result.kind == ResultType::Content && result.match_count > 1 && !is_passage {
+    if result.kind == ResultType::Content && result.match_count > 1 && listing.kind == Kind::Matches
+    {
         about.push(format!("{} matches", text::number(result.match_count)));
     }
-    if result.branches.first().is_some_and(|name| name.starts_with(RepositoryInfo::ON_DISK)) {
+    if listing.is_on_disk {
         about.push("on disk".to_owned());
         return about;
     }
@@ -204,6 +234,11 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    fn groups(query: &Query, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
+        Listing { query: query.clone(), kind: Kind::Matches, is_on_disk: false }
+            .groups(results, bytes)
+    }
 
     fn result(repository: &str, changes: &serde_json::Value) -> SearchResult {
         let mut result = json!({
@@ -273,6 +308,7 @@ mod tests {
             groups(&new_query("x"), results, PAGE_BYTES).swap_remove(0).files.swap_remove(0).chunks;
         let numbers: Vec<u64> = first.iter().flatten().map(|line| line.number).collect();
         assert_eq!(numbers, [1, 2, 3, 399], "the definition is among them");
+        assert_eq!(Vec::from_iter(first.iter().map(Vec::len)), [3, 1], "the gap is marked");
         assert_eq!(shape(1), (PAGE_LINES, true, None));
         let all =
             "/search?q=repo%3Ao%2Fr%20path%3A%2F%5Ea%5C%2F%3Cb%3E%5C.rs%24%2F%20%28x%20OR%20y%29"

@@ -1,43 +1,39 @@
 //! The search page. Results are sent as soon as they are found; the facets follow in the same
 //! response.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
-use aeterna_access::Action;
 use aeterna_index::search::{Intent, new_query, reads_as_sentence};
-use aeterna_node_api::query::{Counting, parts};
+use aeterna_node_api::pasted::PastedKind;
+use aeterna_node_api::query::Counting;
 use aeterna_node_api::question::{SearchMode, remove_repeated};
 use aeterna_node_api::search::{
     Corrected, Count, Relation, SearchAnswer, SearchNotice, SearchParameters, SearchResult,
-    Skipped, Span,
 };
 use aeterna_node_request::blocking;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_request::visible::visible_repositories;
 use aeterna_node_search::answer::Collected;
 use aeterna_node_search::entry;
 use aeterna_node_search::execute::find_one_kind;
 use aeterna_query::{AlertCode, FilePlace, PatternType, Query};
-use aeterna_repo::ListFilter;
 use askama::Template;
-use axum::body::{Body, Bytes};
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
-use futures_util::{StreamExt, stream};
+use axum::response::{IntoResponse, Redirect, Response};
+use futures_util::stream;
 use serde::Deserialize;
 
 use super::changes::in_history;
 use super::chosen::removable;
-use super::code::message;
 use super::counts::{facets, others};
 use super::facets::{documents_of, nouns_of};
-use super::frame::{Frame, Html, Pages, html, page, render, render_part};
+use super::frame::{Frame, Pages, html, page, page_with_status, render_part, streamed};
+use super::notices::{Advice, Notices};
 use super::phrase::{self, Phrase};
-use super::results::{Group, PAGE_BYTES, groups, passages};
-use super::saved::{Entry, saved_searches};
+use super::results::{Group, Kind, Listing, PAGE_BYTES};
+use super::search_box::{self, Toggle};
 use super::searches::{request, within_limits};
+use super::start::{self, Searched};
 use super::switches::{Switch, switches};
 use super::visitor::Visitor;
 use super::{filters, links, text};
@@ -51,10 +47,6 @@ const PASSAGES: usize = 10;
 const MAX_RESULTS: usize = 100;
 /// Maximum number of matches shown for a file.
 const MATCHES: usize = 100;
-/// Maximum number of repositories listed on a page without results.
-const LISTED_REPOSITORIES: u32 = 12;
-/// Maximum number of saved searches on the start page.
-const LISTED_SEARCHES: usize = 8;
 /// Number of commits suggested on a page without results.
 const CHANGES: usize = 3;
 /// Time limit for finding the suggested commits.
@@ -63,8 +55,6 @@ const HISTORY_DEADLINE: Duration = Duration::from_secs(2);
 const QUESTION_WORDS: usize = 4;
 /// Alerts that an unfinished query causes: an open quote, an open parenthesis, or a qualifier without a value.
 const HALF_TYPED: [AlertCode; 2] = [AlertCode::LiteralQuery, AlertCode::LooksLikeQualifier];
-/// The template's placeholder for the facets.
-const FACETS_PLACEHOLDER: &str = "<!--facets-->";
 
 #[derive(Debug, Default, Deserialize)]
 pub struct Search {
@@ -72,6 +62,8 @@ pub struct Search {
     q: String,
     cursor: Option<String>,
     part: Option<Fragment>,
+    /// An option of the box to turn on or off.
+    toggle: Option<Toggle>,
 }
 
 /// A fragment of the page, which the browser's script can request separately.
@@ -80,28 +72,23 @@ pub struct Search {
 enum Fragment {
     Results,
     Facets,
+    /// The text of the query after `toggle`.
+    Query,
 }
 
-/// An alert or error about the query, with a suggested rewrite.
-struct Advice {
-    message: Html,
-    /// The parts of the query before, in and after the range that the advice refers to.
-    query: Option<[String; 3]>,
-    rewrite: Option<(String, String)>,
-}
-
-#[derive(Template)]
+#[derive(Default, Template)]
 #[template(path = "results.html")]
 struct Results {
     error: Option<Advice>,
-    alerts: Vec<Advice>,
-    skipped: Vec<Skipped>,
+    notices: Notices,
     /// Each removable filter, with a link to the query without it.
     filters: Vec<(String, String)>,
     switches: Vec<Switch>,
     total: String,
     groups: Vec<Group>,
-    /// A link to the exact matches, if the query was taken as a question.
+    /// The heading of the results, if the query was taken as pasted text.
+    pasted: Option<&'static str>,
+    /// A link to the exact matches, if the query was taken as a question or a message.
     exactly: Option<String>,
     export: Option<String>,
     /// The URL-encoded query, for the links that save it.
@@ -147,42 +134,10 @@ struct InHistory {
     all: String,
 }
 
-struct Searched {
-    repositories: Vec<(String, String, String)>,
-    has_more: bool,
-    may_add: bool,
-    may_connect: bool,
-}
-
-#[derive(Template)]
-#[template(path = "home.html")]
-struct Home {
-    searched: Searched,
-    saved: Vec<Entry>,
-    lacks_saved: bool,
-}
-
-impl Home {
-    async fn of(visitor: &Visitor) -> Result<Self, Problem> {
-        let (mut saved, lacks_saved) = match saved_searches(visitor).await {
-            Err(problem) if problem.body().code == "catalog-unavailable" => (Vec::new(), true),
-            saved => (saved?, false),
-        };
-        saved.sort_by_key(|entry| entry.summary.owner != visitor.caller.principal);
-        saved.truncate(LISTED_SEARCHES);
-        Ok(Self { searched: searched(visitor).await?, saved, lacks_saved })
-    }
-}
-
 #[derive(Template)]
 #[template(path = "help.html")]
 struct Help {
     manual: &'static [crate::manual::Page],
-}
-
-pub async fn home(visitor: Visitor) -> Result<Response, Problem> {
-    let frame = Frame { is_search: true, ..visitor.frame("Search") };
-    page(&frame, &Home::of(&visitor).await?)
 }
 
 pub async fn help(visitor: Visitor) -> Result<Response, Problem> {
@@ -193,22 +148,33 @@ pub async fn search(
     visitor: Visitor,
     Parameters(search): Parameters<Search>,
 ) -> Result<Response, Problem> {
-    if search.q.trim().is_empty() {
+    let (query, cursor) = (new_query(search_box::read(&search.q)), search.cursor.as_deref());
+    if let Some(toggle) = search.toggle {
+        let toggled = toggle.toggled(&query);
+        return Ok(match search.part {
+            Some(Fragment::Query) => toggled.to_string().into_response(),
+            _ => Redirect::to(&links::search(toggled.text())).into_response(),
+        });
+    }
+    if search_box::is_blank(&query) {
         return match search.part {
-            Some(_) => Ok(html(render_part(&Home::of(&visitor).await?)?)),
-            None => home(visitor).await,
+            Some(_) => start::part(&visitor).await,
+            None => start::with_options(visitor, query.text().trim()).await,
         };
     }
-    let (query, cursor) = (new_query(&search.q), search.cursor.as_deref());
     if search.part == Some(Fragment::Facets) {
         return Ok(html(facets(&visitor, &query).await));
     }
     let (status, results) = match found(&visitor, &query, cursor).await {
+        Ok((answer, _)) if let Some(kind) = PastedKind::of(&answer) => {
+            (StatusCode::OK, pasted(&visitor, &query, answer, kind).await?)
+        }
         Ok((answer, reading)) => {
             (StatusCode::OK, shown(&visitor, &query, cursor, answer, reading).await?)
         }
         Err(problem) if problem.status().is_client_error() => {
-            let related = Related::new(&query, problem.body().related.clone(), PAGE_BYTES).await?;
+            let related = problem.body().related.clone();
+            let related = Related::new(&visitor, &query, related, PAGE_BYTES).await?;
             (problem.status(), Results { related, ..Results::refused(&query, &problem) })
         }
         Err(problem) => return Err(problem),
@@ -216,17 +182,12 @@ pub async fn search(
     if search.part.is_some() {
         return Ok((status, html(render_part(&results)?)).into_response());
     }
-    let title = format!("{} · Search", search.q.chars().take(80).collect::<String>());
-    let frame = Frame { query: search.q.clone(), is_search: true, ..visitor.frame(&title) };
-    let page = render(&frame, &results)?;
-    let Some(((before, after), query)) = page.split_once(FACETS_PLACEHOLDER).zip(results.counted)
-    else {
-        return Ok((status, html(page)).into_response());
+    let title = format!("{} · Search", query.text().chars().take(80).collect::<String>());
+    let frame = Frame { query: query.to_string(), is_search: true, ..visitor.frame(&title) };
+    let Some(counted) = results.counted.clone() else {
+        return page_with_status(status, &frame, &results);
     };
-    let [before, after] = [before, after].map(|part| Bytes::from(part.to_owned()));
-    let counted = async move { Bytes::from(facets(&visitor, &query).await) };
-    let parts = stream::iter([before]).chain(stream::once(counted)).chain(stream::iter([after]));
-    Ok(html(Body::from_stream(parts.map(Ok::<_, Infallible>))))
+    streamed(&frame, &results, stream::once(async move { facets(&visitor, &counted).await }))
 }
 
 /// The meaning that a page gives to the words of its query.
@@ -252,12 +213,17 @@ async fn found(
         page_size: Some(RESULTS.min(largest)),
         ..SearchParameters::default()
     };
-    let mut request = request(visitor, query, parameters)?;
+    let mut request = entry::request(&visitor.state, &visitor.caller, query.clone(), parameters)?;
     let limits = &mut request.limits;
     limits.documents = limits.documents.min(MAX_RESULTS);
     limits.ranges_per_document = limits.ranges_per_document.min(MATCHES);
     within_limits(visitor, request, |state, caller, request| {
         let (query, phrase) = (request.query(), phrase::find(state, caller, request));
+        if phrase.is_none()
+            && let Some(answer) = entry::pasted(state, caller, request)
+        {
+            return Ok((answer, Reading::AsTyped));
+        }
         if phrase.is_none() && request.cursor.is_none() && reads_as_sentence(&query) {
             let mut request = request.clone();
             request.page_size = PASSAGES;
@@ -283,6 +249,32 @@ async fn found(
         ))
     })
     .await
+}
+
+/// Shows the lines that print a pasted message, or the frames of a pasted trace, in their order.
+async fn pasted(
+    visitor: &Visitor,
+    typed: &Query,
+    answer: SearchAnswer,
+    kind: PastedKind,
+) -> Result<Results, Problem> {
+    let SearchAnswer { related, alerts, skipped, stats, .. } = answer;
+    let places = Count { value: related.len() as u64, relation: Relation::Eq };
+    let places = text::counted(places, "place", "places");
+    let exact = typed.with_pattern_type(PatternType::Literal);
+    let has_words =
+        kind == PastedKind::Message && !exact.text().contains('\n') && exact.tree().is_ok();
+    let listing = Listing::new(visitor, typed.clone(), Kind::Places);
+    Ok(Results {
+        notices: Notices::new(typed, alerts, skipped, true),
+        filters: linked(typed),
+        total: format!("{places} in {:.0} ms", stats.duration_ms.ceil()),
+        groups: blocking::run(move || listing.groups(related, PAGE_BYTES)).await?,
+        pasted: Some(kind.heading()),
+        exactly: has_words.then(|| links::search(exact.text())),
+        saving: links::value(typed.text()),
+        ..Results::default()
+    })
 }
 
 async fn shown(
@@ -341,10 +333,11 @@ async fn shown(
     let counted = (has_matches && corrected.is_none()).then(|| query.clone());
     let export = has_matches.then(|| links::export(query.text()));
     let bytes = if has_matches && files > 0 { PAGE_BYTES / 2 } else { PAGE_BYTES };
-    let related = Related::new(typed, answer.related, bytes).await?;
+    let related = Related::new(visitor, typed, answer.related, bytes).await?;
     let list = links::search(query.text());
+    let listing = Listing::new(visitor, query, Kind::Matches);
     // Highlighting takes a while, and must not block other requests.
-    let mut groups = blocking::run(move || groups(&query, answer.results, bytes)).await?;
+    let mut groups = blocking::run(move || listing.groups(answer.results, bytes)).await?;
     if let Some(place) = FilePlace::find(typed.text()).filter(|_| corrected.is_some()) {
         let hits = groups.iter_mut().flat_map(|group| &mut group.files);
         for hit in hits.filter(|hit| hit.chunks.is_empty()) {
@@ -354,12 +347,12 @@ async fn shown(
     }
     Ok(Results {
         error: None,
-        alerts: answer.alerts.into_iter().map(|alert| Advice::new(typed, alert)).collect(),
-        skipped: answer.skipped,
+        notices: Notices::new(typed, answer.alerts, answer.skipped, !is_empty),
         filters: linked(typed),
         switches: switches(typed),
         total: format!("{documents} in {:.0} ms", stats.duration_ms.ceil()),
         groups,
+        pasted: None,
         exactly,
         export,
         saving: links::value(typed.text()),
@@ -392,7 +385,7 @@ async fn nothing(visitor: &Visitor, query: &Query) -> Result<Nothing, Problem> {
         fewer: fewer.map(|query| (query.to_string(), links::search(query.text()))).collect(),
         document: nouns_of(query).0,
         history: history(visitor, query).await,
-        searched: searched(visitor).await?,
+        searched: Searched::of(visitor).await?,
     })
 }
 
@@ -404,10 +397,11 @@ async fn history(visitor: &Visitor, query: &Query) -> Option<InHistory> {
     request.limits.ranges_per_document = request.limits.ranges_per_document.min(MATCHES);
     request.limits.deadline = request.limits.deadline.min(HISTORY_DEADLINE);
     let all = links::search(query.text());
+    let listing = Listing::new(visitor, query, Kind::Matches);
     let groups = within_limits(visitor, request, move |state, caller, request| {
         let mut results = Collected::default();
         find_one_kind(state, caller, request, &mut results)?;
-        Ok(groups(&query, results.take(), PAGE_BYTES / 4))
+        Ok(listing.groups(results.take(), PAGE_BYTES / 4))
     });
     // Not every query is valid for the history.
     let groups = groups.await.ok().filter(|groups| !groups.is_empty())?;
@@ -431,29 +425,17 @@ impl Results {
         let restart = (problem.status() == StatusCode::GONE).then(|| links::search(query.text()));
         Self {
             error: Some(Advice::new(query, about)),
-            alerts: Vec::new(),
-            skipped: Vec::new(),
             filters: linked(query),
-            switches: Vec::new(),
-            total: String::new(),
-            groups: Vec::new(),
-            exactly: None,
-            export: None,
-            saving: String::new(),
             is_doubtful: true,
             pages: Pages { first: restart, next: None },
-            nothing: None,
-            corrected: None,
-            apart: None,
-            as_question: None,
-            related: None,
-            counted: None,
+            ..Self::default()
         }
     }
 }
 
 impl Related {
     async fn new(
+        visitor: &Visitor,
         query: &Query,
         results: Vec<SearchResult>,
         bytes: usize,
@@ -464,46 +446,8 @@ impl Related {
         let is_question = Intent::from(query) == Intent::Question;
         let question = if is_question { query.clone() } else { query.as_question() };
         let more = (!is_question).then(|| links::search(question.text()));
-        let groups = blocking::run(move || passages(&question, results, bytes)).await?;
+        let listing = Listing::new(visitor, question, Kind::Passages);
+        let groups = blocking::run(move || listing.groups(results, bytes)).await?;
         Ok(Some(Self { groups, more }))
     }
-}
-
-impl Advice {
-    fn new(query: &Query, alert: SearchNotice) -> Self {
-        let marked = |Span { start, end }| parts(query.text(), start, end).map(str::to_owned);
-        let rewrite = alert.rewrite.map(|rewrite| (links::search(&rewrite), rewrite));
-        Self { message: message(&alert.message), query: alert.position.map(marked), rewrite }
-    }
-}
-
-/// Lists the first repositories that the visitor may find.
-async fn searched(visitor: &Visitor) -> Result<Searched, Problem> {
-    let filter = ListFilter {
-        tenant: visitor.caller.tenant.clone(),
-        name: None,
-        state: None,
-        after: None,
-        limit: LISTED_REPOSITORIES + 1,
-    };
-    let mut found = visible_repositories(&visitor.state, &visitor.caller, filter).await?;
-    let has_more = found.len() > LISTED_REPOSITORIES as usize;
-    found.truncate(LISTED_REPOSITORIES as usize);
-    let repositories = found.into_iter().map(|repository| {
-        let branches: Vec<&str> =
-            repository.revisions.iter().take(3).map(|revision| &*revision.name).collect();
-        let about = match repository.revisions.len() {
-            0 => repository.state.as_str().to_owned(),
-            1..=3 => branches.join(", "),
-            all => format!("{} and {} more", branches.join(", "), all - 3),
-        };
-        (links::repository(&repository.name), repository.name, about)
-    });
-    let may_add = visitor.may(Action::AddRepository);
-    Ok(Searched {
-        repositories: repositories.collect(),
-        has_more,
-        may_add,
-        may_connect: visitor.may(Action::ManageConnections),
-    })
 }

@@ -29,33 +29,10 @@ pub fn switches(query: &Query) -> Vec<Switch> {
     if query.about() != About::Code || Intent::from(query) == Intent::Question {
         return Vec::new();
     }
-    let case = Switch::new("Match case", query.without(Qualifier::Case, "yes"), || {
-        (!query.has(Qualifier::Case)).then(|| query.with_filter(&Qualifier::Case.with("yes")))
-    });
-    // The text is not quoted, because quoted text would not be read as a regular expression.
-    let regex = Switch::new("Regex", query.without(Qualifier::PatternType, "regexp"), || {
-        (!query.has(Qualifier::PatternType))
-            .then(|| query.with_option(Qualifier::PatternType, "regexp"))
-    });
     let tests = Switch::new("No tests", query.without_negated(Qualifier::Path, "test"), || {
-        Some(query.with_filter(&format!("-{}", Qualifier::Path.with("test"))))
+        Some(query.excluding(&Qualifier::Path.with("test")))
     });
     let history =
         Switch::new("History", query.without(Qualifier::Type, "diff"), || in_history(query));
-    [case, regex, tests, history].into_iter().flatten().collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use aeterna_index::search::new_query;
-
-    use super::*;
-
-    #[test]
-    fn quoted_text_is_no_qualifier() {
-        let names =
-            |query: &str| Vec::from_iter(switches(&new_query(query)).iter().map(|one| one.name));
-        assert_eq!(names(r#""use case:no""#), ["Match case", "Regex", "No tests", "History"]);
-        assert_eq!(names("use case:no"), ["Regex", "No tests", "History"]);
-    }
+    [tests, history].into_iter().flatten().collect()
 }

@@ -2,8 +2,8 @@
 
 pub use aeterna_node_api::change_lines::short_commit as commit;
 use aeterna_node_api::search::{Count, Relation};
-use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
+use time::{Month, OffsetDateTime};
 
 /// Formats a number with commas between thousands.
 pub fn number(number: u64) -> String {
@@ -49,6 +49,20 @@ pub fn time(rfc3339: &str) -> String {
     }
 }
 
+/// Formats a day such as `2026-12-09` as `9 Dec 2026`, and a month such as `2026-12` as `Dec 2026`.
+pub fn date(digits: &str) -> String {
+    let formatted = || {
+        let mut parts = digits.split('-');
+        let (year, month) = (parts.next()?, parts.next()?.parse::<u8>().ok()?);
+        let month = format!("{:.3} {year}", Month::try_from(month).ok()?.to_string());
+        Some(match parts.next() {
+            Some(day) => format!("{} {month}", day.trim_start_matches('0')),
+            None => month,
+        })
+    };
+    formatted().unwrap_or_else(|| digits.to_owned())
+}
+
 /// Returns the time since an RFC 3339 time in its largest unit, such as `3 days`.
 pub fn age(rfc3339: &str, now: OffsetDateTime) -> String {
     const UNITS: [(&str, i64); 4] =
@@ -78,6 +92,7 @@ mod tests {
         let sizes = [0, 999, 1_000, 12_345, 5_600_000].map(size);
         assert_eq!(sizes, ["0 B", "999 B", "1.0 kB", "12 kB", "5.6 MB"]);
         assert_eq!(time("2026-12-19T17:26:17.123Z"), "2026-12-19 17:26");
+        assert_eq!(["2026-12-09", "2026-01", "x"].map(date), ["9 Dec 2026", "Jan 2026", "x"]);
         let now = OffsetDateTime::parse("2026-12-19T12:00:00Z", &Rfc3339).unwrap();
         let times = [
             "2024-01-01T00:00:00Z",

@@ -24,6 +24,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
+use super::overview::Overviews;
 use super::{cookies, links};
 use crate::manual::Page;
 
@@ -32,6 +33,7 @@ pub struct PageState {
     pub api: Router,
     pub state: Arc<ServerState>,
     pub manual: &'static [Page],
+    pub overviews: Arc<Overviews>,
 }
 
 #[derive(Clone)]
@@ -39,9 +41,10 @@ pub struct Visitor {
     pub caller: Arc<Actor>,
     pub state: Arc<ServerState>,
     pub manual: &'static [Page],
+    pub overviews: Arc<Overviews>,
     api: InProcess,
-    /// Whether the local server has admitted the visitor, who can then manage nothing.
-    is_local: bool,
+    /// Whether the local server has admitted the visitor, who then searches folders on disk and can manage nothing.
+    pub is_local: bool,
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for Visitor {
@@ -55,7 +58,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Visitor {
 
 /// Identifies the visitor by the session cookie. Without a session, redirects to the sign-in.
 pub async fn admit(
-    State(PageState { api, state, manual }): State<PageState>,
+    State(PageState { api, state, manual, overviews }): State<PageState>,
     mut request: Request,
     next: Next,
 ) -> Response {
@@ -80,7 +83,7 @@ pub async fn admit(
         }
     };
     let api = InProcess::new(api, Arc::clone(&caller));
-    let visitor = Visitor { caller, state, manual, api, is_local };
+    let visitor = Visitor { caller, state, manual, overviews, api, is_local };
     request.extensions_mut().insert(visitor.clone());
     let mut response = next.run(request).await;
     if response.status().is_client_error() || response.status().is_server_error() {

@@ -57,6 +57,7 @@ fn results_appear_while_typing_and_stay_on_the_way_back() {
     run_journey("late", &server, &[]);
     run_journey("completion", &server, &[]);
     run_journey("matches", &server, &[]);
+    run_journey("box", &server, &[]);
     run_journey("file", &server, &["/r/owner/shop/-/file/src/m1.rs"]);
 }
 
@@ -161,6 +162,7 @@ fn pages_are_accessible() {
         "/search?q=needle+cart+lunch",
         "/search?q=needle+in+the+first+line",
         "/search?q=needle+lang:rust+case:yes+select:repo",
+        "/counts?q=needle&by=time",
         "/repositories",
         "/credentials",
         "/r/owner/shop",

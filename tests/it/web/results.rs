@@ -81,11 +81,15 @@ fn what_is_indexed_is_suggested_counted_and_filtered() {
 
     let all = search(&server, "needle");
     assert_eq!(query_of(&all, "\"Exclude Rust\""), "needle -lang:Rust");
-    assert_eq!(query_of(&all, ">Match case<"), "needle case:yes");
+    assert_has(&all, &["aria-label=\"Match case\" aria-pressed=\"false\""]);
+    let toggled = server.get("/search?q=needle&toggle=case");
+    assert_eq!(toggled.header("location"), Some("/search?q=needle%20case%3Ayes"));
     let one = search(&server, "l:rust needle case:yes");
     assert_eq!(query_of(&one, "<span>Rust<"), "needle case:yes");
     assert_eq!(query_of(&one, "<span>Ruby<"), "(l:rust OR lang:Ruby) needle case:yes");
-    assert_eq!(query_of(&one, ">Match case<"), "l:rust needle");
+    assert_has(&one, &["aria-label=\"Match case\" aria-pressed=\"true\""]);
+    let toggled = server.get("/search?q=l:rust+needle+case:yes&toggle=case&part=query");
+    assert_eq!(toggled.text(), "l:rust needle");
     let two = search(&server, "needle (lang:Rust OR lang:Ruby)");
     assert_has(&two, &[">4 files in "]);
     assert_eq!(query_of(&two, "\"Remove lang:Rust\""), "needle lang:Ruby");

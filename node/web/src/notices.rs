@@ -1,0 +1,99 @@
+//! Decides which of an answer's alerts and gaps the search page shows, and how prominently.
+
+use aeterna_index::search::{CONTENT_ELSEWHERE, GapReason};
+use aeterna_node_api::pasted::PastedKind;
+use aeterna_node_api::query::parts;
+use aeterna_node_api::search::{SearchNotice, Skipped, Span};
+use aeterna_node_api::similar::OTHER_SPELLING;
+use aeterna_query::{Qualifier, Query};
+
+use super::code::message;
+use super::frame::Html;
+use super::links;
+
+/// The qualifiers with which a query may ask for the very files that are not indexed.
+const OF_FILES: [Qualifier; 6] = [
+    Qualifier::Path,
+    Qualifier::File,
+    Qualifier::Is,
+    Qualifier::Symbol,
+    Qualifier::Author,
+    Qualifier::Updated,
+];
+
+/// An alert or error about the query, with a suggested rewrite.
+pub struct Advice {
+    pub message: Html,
+    /// The parts of the query before, in and after the range that the advice refers to.
+    pub query: Option<[String; 3]>,
+    pub rewrite: Option<(String, String)>,
+}
+
+impl Advice {
+    pub fn new(query: &Query, alert: SearchNotice) -> Self {
+        let marked = |Span { start, end }| parts(query.text(), start, end).map(str::to_owned);
+        let rewrite = alert.rewrite.map(|rewrite| (links::search(&rewrite), rewrite));
+        Self { message: message(&alert.message), query: alert.position.map(marked), rewrite }
+    }
+}
+
+#[derive(Default)]
+pub struct Notices {
+    pub alerts: Vec<Advice>,
+    /// Queries with other spellings of a name, each after its link.
+    pub spellings: Vec<(String, String)>,
+    pub gaps: Vec<Skipped>,
+    /// Sentences about files that every search of these repositories leaves out. They are shown on request.
+    pub routine: Vec<Html>,
+}
+
+impl Notices {
+    /// Files that are never indexed concern an answer only if it is empty, or if the query may aim at them.
+    pub fn new(
+        query: &Query,
+        alerts: Vec<SearchNotice>,
+        gaps: Vec<Skipped>,
+        has_results: bool,
+    ) -> Self {
+        let is_aimed = query.has_structure() || OF_FILES.into_iter().any(|one| query.has(one));
+        let (mut notices, is_unaffected) = (Self::default(), has_results && !is_aimed);
+        for gap in gaps {
+            match is_unaffected && gap.reason == GapReason::FileNotIndexed.as_str() {
+                true => notices.routine.push(message(&gap.sentence())),
+                false => notices.gaps.push(gap),
+            }
+        }
+        // The heading of the results says that the text was taken as pasted.
+        for alert in alerts.into_iter().filter(|alert| PastedKind::of_notice(alert).is_none()) {
+            if is_unaffected && alert.code == CONTENT_ELSEWHERE {
+                notices.routine.push(message(&alert.message));
+            } else if alert.code == OTHER_SPELLING && alert.rewrite.is_some() {
+                notices.spellings.extend(Advice::new(query, alert).rewrite);
+            } else {
+                notices.alerts.push(Advice::new(query, alert));
+            }
+        }
+        notices
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_index::search::{Gap, new_query};
+
+    use super::*;
+
+    #[test]
+    fn files_that_are_never_indexed_warn_only_where_they_may_matter() {
+        let warns = |query: &str, reason, has_results| {
+            let gaps = vec![Skipped::from(Gap::new(reason, "left out"))];
+            let notices = Notices::new(&new_query(query), Vec::new(), gaps, has_results);
+            assert_eq!(notices.gaps.len() + notices.routine.len(), 1);
+            notices.routine.is_empty()
+        };
+        assert!(!warns("type:diff lease", GapReason::FileNotIndexed, true));
+        assert!(warns("type:diff lease", GapReason::FileNotIndexed, false));
+        assert!(warns("type:diff lease path:api", GapReason::FileNotIndexed, true));
+        assert!(warns("type:diff lease", GapReason::ShardTimeout, true));
+    }
+}

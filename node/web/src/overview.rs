@@ -1,0 +1,237 @@
+//! Finds what the start page says about a repository: its language, its last change, and examples from its code.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use aeterna_access::Actor;
+use aeterna_index::RepositoryId;
+use aeterna_index::languages::{Language, LanguageType};
+use aeterna_index::search::{GapReason, new_query};
+use aeterna_node_api::search::{SearchParameters, SearchResult};
+use aeterna_node_request::problem::Problem;
+use aeterna_node_search::answer::Collected;
+use aeterna_node_search::execute::find_one_kind;
+use aeterna_node_search::parsed::ParsedRequest;
+use aeterna_node_search::state::ServerState;
+use aeterna_query::{Qualifier, Query, RepositoryNames, in_slashes};
+use aeterna_repo::{Readiness, Repository, State};
+use axum::http::StatusCode;
+use time::OffsetDateTime;
+
+use super::searches::{request, within_limits};
+use super::visitor::Visitor;
+
+/// Maximum number of overviews in memory.
+const MAX_CACHED: usize = 1_024;
+/// Number of repositories of a page that are searched for examples.
+const WITH_EXAMPLES: usize = 3;
+/// Time limit for one search.
+const SEARCH_TIME: Duration = Duration::from_secs(2);
+/// Time after which a page goes without the remaining overviews. The next page continues with them.
+const PAGE_TIME: Duration = Duration::from_secs(3);
+/// Number of results from which examples are taken.
+const CANDIDATES: usize = 8;
+/// Names of two or three capitalised words, which are mostly types.
+const TYPE_NAME: &str = "^(?:[A-Z][a-z]{2,9}){2,3}$";
+const ANY_NAME: &str = "^[A-Za-z][A-Za-z_]{4,23}$";
+/// The start of a string that reports a failure.
+const MESSAGE: &str = r"\x22(?:cannot|could not|failed to|unable to)(?: [a-z]{1,12}\b){2,6}";
+
+#[derive(Clone, Default)]
+pub struct Overview {
+    pub language: Option<String>,
+    /// The day of the newest commit, or the month of the newest change if the history is not indexed.
+    pub changed: Option<String>,
+    /// Names of definitions.
+    pub names: Vec<String>,
+    /// An error message in the code.
+    pub message: Option<String>,
+}
+
+/// All that an overview depends on. The visitor is not part of it: whoever may find a repository finds all of it.
+#[derive(PartialEq, Eq, Hash)]
+struct Key {
+    id: RepositoryId,
+    commit: String,
+    indexed_at: Option<OffsetDateTime>,
+    has_last_changes: bool,
+    has_examples: bool,
+}
+
+/// The overviews that this node has made.
+#[derive(Default)]
+pub struct Overviews(Mutex<HashMap<Key, Overview>>);
+
+impl Overviews {
+    fn get(&self, key: &Key) -> Option<Overview> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
+    }
+
+    fn insert(&self, key: Key, overview: Overview) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if all.len() >= MAX_CACHED {
+            all.clear();
+        }
+        all.insert(key, overview);
+    }
+}
+
+/// Returns an overview for each repository, all of which the visitor may find. What cannot be found now stays empty.
+pub async fn of(visitor: &Visitor, repositories: &[Repository]) -> Vec<Overview> {
+    let mut all = vec![Overview::default(); repositories.len()];
+    let (mut missing, mut with_examples) = (Vec::new(), 0);
+    for (at, repository) in repositories.iter().enumerate() {
+        let revision = repository.revisions.first().filter(|_| repository.state != State::Archived);
+        let Some(revision) = revision else { continue };
+        let key = Key {
+            id: repository.id,
+            commit: revision.commit.clone(),
+            indexed_at: repository.indexed_at,
+            has_last_changes: repository.last_changes == Readiness::Ready,
+            has_examples: with_examples < WITH_EXAMPLES && repository.symbols == Readiness::Ready,
+        };
+        with_examples += usize::from(key.has_examples);
+        match visitor.overviews.get(&key) {
+            Some(known) => all[at] = known,
+            None => missing.push((at, key, repository.name.clone())),
+        }
+    }
+    if missing.is_empty() {
+        return all;
+    }
+    match search(visitor, missing).await {
+        Ok(found) => found.into_iter().for_each(|(at, overview)| all[at] = overview),
+        Err(problem) => tracing::debug!(detail = problem.detail(), "the start page lacks details"),
+    }
+    all
+}
+
+async fn search(
+    visitor: &Visitor,
+    missing: Vec<(usize, Key, String)>,
+) -> Result<Vec<(usize, Overview)>, Problem> {
+    let files = new_query(Qualifier::Type.with("path"));
+    let mut request = request(visitor, &files, SearchParameters::default())?;
+    request.limits.deadline = request.limits.deadline.min(SEARCH_TIME);
+    let (cache, started) = (Arc::clone(&visitor.overviews), Instant::now());
+    within_limits(visitor, request, move |state, caller, request| {
+        let mut found = Vec::new();
+        for (at, key, name) in missing.into_iter().take_while(|_| started.elapsed() < PAGE_TIME) {
+            let all = new_query(RepositoryNames::from_iter([name]).filter())
+                .with_option(Qualifier::Fork, "yes")
+                .with_option(Qualifier::Archived, "yes");
+            let mut searches = Searches { state, caller, request, all, is_final: true };
+            let overview = searches.overview(key.has_examples);
+            if searches.is_final {
+                cache.insert(key, overview.clone());
+            }
+            found.push((at, overview));
+        }
+        Ok(found)
+    })
+    .await
+}
+
+/// The searches in one repository.
+struct Searches<'a> {
+    state: &'a Arc<ServerState>,
+    caller: &'a Actor,
+    request: &'a ParsedRequest,
+    /// The query for the whole repository.
+    all: Query,
+    /// False if searching again may find more.
+    is_final: bool,
+}
+
+#[derive(Default)]
+struct Found {
+    results: Vec<SearchResult>,
+    /// The most frequent first.
+    languages: Vec<String>,
+    newest_month: Option<String>,
+}
+
+impl Searches<'_> {
+    fn overview(&mut self, has_examples: bool) -> Overview {
+        let current = self.all.with_filter(&Qualifier::Revision.with("HEAD"));
+        let own = current.excluding(&Qualifier::Is.with("vendored"));
+        let files = self.find(own.with_type("path"), 1, true);
+        let commit = self.find(self.all.with_type("commit"), 1, false).results.pop();
+        let day = commit.and_then(|commit| commit.change).map(|change| change.day().to_owned());
+        let mut overview = Overview {
+            language: main_language(&files.languages).cloned(),
+            changed: day.or(files.newest_month),
+            ..Overview::default()
+        };
+        if has_examples {
+            let code = own.excluding(&Qualifier::Path.with("test"));
+            overview.names = self.names(&code, TYPE_NAME);
+            if overview.names.is_empty() {
+                overview.names = self.names(&code, ANY_NAME);
+            }
+            let messages = self.find(code.with_filter(&in_slashes(MESSAGE)), CANDIDATES, false);
+            overview.message = messages.results.iter().find_map(first_match);
+        }
+        overview
+    }
+
+    fn names(&mut self, code: &Query, regex: &str) -> Vec<String> {
+        let query = code.with_filter(&Qualifier::Symbol.matching(regex));
+        let query = query.with_option(Qualifier::Case, "yes").with_type("symbol");
+        let mut names = Vec::new();
+        for symbol in
+            self.find(query, CANDIDATES, false).results.into_iter().filter_map(|one| one.symbol)
+        {
+            if !names.contains(&symbol.name) {
+                names.push(symbol.name);
+            }
+        }
+        names
+    }
+
+    fn find(&mut self, query: Query, results: usize, facets: bool) -> Found {
+        let mut request = self.request.with_query(query);
+        (request.page_size, request.facets) = (results, facets);
+        request.limits.documents = results;
+        let mut collected = Collected::default();
+        let outcome = match find_one_kind(self.state, self.caller, &request, &mut collected) {
+            Ok(outcome) => outcome,
+            Err(problem) => {
+                // A server that indexes no history refuses to search it.
+                self.is_final &= problem.status() == StatusCode::BAD_REQUEST;
+                tracing::debug!(detail = problem.detail(), "the start page lacks a detail");
+                return Found::default();
+            }
+        };
+        // A search that ran out of time is not repeated, or it would slow down every visit.
+        self.is_final &= outcome.skipped.iter().all(|gap| {
+            use GapReason::{FileNotIndexed, HistoryCut, MatchLimit, ShardTimeout};
+            matches!(gap.reason, FileNotIndexed | HistoryCut | MatchLimit | ShardTimeout)
+        });
+        let mut found = Found { results: collected.take(), ..Found::default() };
+        if let Some(facets) = outcome.facets {
+            found.languages = facets.language.into_iter().map(|one| one.value).collect();
+            found.newest_month = facets.updated.into_iter().map(|one| one.value).max();
+        }
+        found
+    }
+}
+
+/// Prefers a programming language to prose and data, which many repositories have more files of.
+fn main_language(languages: &[String]) -> Option<&String> {
+    let is_code = |name: &&String| {
+        Language::from_name(name)
+            .is_some_and(|one| one.language_type() == LanguageType::Programming)
+    };
+    languages.iter().find(is_code).or(languages.first())
+}
+
+/// Returns the text of a result's first match, without its opening quote.
+fn first_match(result: &SearchResult) -> Option<String> {
+    let chunk = result.chunks.first().filter(|chunk| chunk.content_base64.is_none())?;
+    let range = chunk.ranges.first()?;
+    let place = |offset: u64| usize::try_from(offset.checked_sub(chunk.start.offset)?).ok();
+    let text = chunk.content.get(place(range.start.offset)?..place(range.end.offset)?)?;
+    text.strip_prefix('"').map(str::to_owned)
+}

@@ -1,0 +1,195 @@
+//! The start page: examples from the indexed code, saved searches, and the first repositories.
+
+use aeterna_access::Action;
+use aeterna_node_api::search::{Count, Relation};
+use aeterna_node_request::problem::Problem;
+use aeterna_node_request::visible::visible_repositories;
+use aeterna_repo::{ListFilter, Repository, State};
+use askama::Template;
+use axum::response::Response;
+use futures_util::stream;
+
+use super::frame::{Frame, Later, html, render_late, render_part, streamed};
+use super::overview::{self, Overview};
+use super::repositories::label_of;
+use super::saved::{Entry, saved_searches};
+use super::visitor::Visitor;
+use super::{filters, links, text};
+
+const LISTED_REPOSITORIES: u32 = 12;
+const LISTED_SEARCHES: usize = 8;
+/// Maximum number of examples of each kind.
+const EXAMPLES: usize = 2;
+
+/// The first repositories that the visitor may find.
+pub struct Searched {
+    pub repositories: Vec<Repository>,
+    pub has_more: bool,
+    pub may_add: bool,
+    pub may_connect: bool,
+}
+
+impl Searched {
+    pub async fn of(visitor: &Visitor) -> Result<Self, Problem> {
+        let filter = ListFilter {
+            tenant: visitor.caller.tenant.clone(),
+            name: None,
+            state: None,
+            after: None,
+            limit: LISTED_REPOSITORIES + 1,
+        };
+        let mut repositories =
+            visible_repositories(&visitor.state, &visitor.caller, filter).await?;
+        let has_more = repositories.len() > LISTED_REPOSITORIES as usize;
+        repositories.truncate(LISTED_REPOSITORIES as usize);
+        Ok(Self {
+            repositories,
+            has_more,
+            may_add: visitor.may(Action::AddRepository),
+            may_connect: visitor.may(Action::ManageConnections),
+        })
+    }
+
+    /// Returns the link, the name and the indexed branches of each repository.
+    pub fn with_branches(&self) -> Vec<(String, &str, String)> {
+        let all = self.repositories.iter();
+        all.map(|one| (links::repository(&one.name), &*one.name, branches(one))).collect()
+    }
+}
+
+fn branches(repository: &Repository) -> String {
+    let first: Vec<&str> = repository.revisions.iter().take(3).map(|one| &*one.name).collect();
+    match repository.revisions.len() {
+        0 => label_of(repository.state.as_str()).to_owned(),
+        1..=3 => first.join(", "),
+        all => format!("{} and {} more", first.join(", "), all - 3),
+    }
+}
+
+struct Card {
+    link: String,
+    name: String,
+    description: String,
+    /// The state, unless the repository can be searched.
+    state: Option<&'static str>,
+    language: Option<String>,
+    size: String,
+    changed: Option<String>,
+}
+
+impl Card {
+    fn new(repository: &Repository, overview: &Overview) -> Self {
+        let is_searched = !repository.revisions.is_empty() && repository.state != State::Archived;
+        let files = Count { value: repository.document_count, relation: Relation::Eq };
+        Self {
+            link: links::repository(&repository.name),
+            name: repository.name.clone(),
+            description: repository.description.clone(),
+            state: (!is_searched).then(|| label_of(repository.state.as_str())),
+            language: overview.language.clone(),
+            size: text::counted(files, "file", "files"),
+            changed: overview.changed.as_deref().map(text::date),
+        }
+    }
+}
+
+/// A kind of text that the box takes.
+struct Invitation {
+    title: &'static str,
+    promise: &'static str,
+    examples: Vec<String>,
+}
+
+fn invitations(overviews: &[Overview]) -> Vec<Invitation> {
+    let invitation = |title, promise, mut examples: Vec<String>| {
+        examples.dedup();
+        examples.truncate(EXAMPLES);
+        Invitation { title, promise, examples }
+    };
+    let names = overviews.iter().filter_map(|one| one.names.first().cloned());
+    let messages = overviews.iter().filter_map(|one| one.message.clone());
+    let questions = overviews.iter().filter_map(|one| one.names.last().map(|name| question(name)));
+    vec![
+        invitation("Type a name", "Its definition comes first, then its uses.", names.collect()),
+        invitation("Paste an error", "A log line or trace leads to its code.", messages.collect()),
+        invitation("Ask a question", "Plain words find the best passage.", questions.collect()),
+    ]
+}
+
+/// Makes a question from a name such as `TimerWheel` or `timer_wheel`.
+fn question(name: &str) -> String {
+    let (mut words, mut is_in_word) = (String::new(), false);
+    for letter in name.chars() {
+        if is_in_word && letter.is_uppercase() {
+            words.push(' ');
+        }
+        words.push(if letter == '_' { ' ' } else { letter.to_ascii_lowercase() });
+        is_in_word = letter.is_lowercase();
+    }
+    format!("how does the {} work", words.trim())
+}
+
+#[derive(Template)]
+#[template(path = "home.html")]
+struct Home {
+    searched: Searched,
+    saved: Vec<Entry>,
+    lacks_saved: bool,
+    invitations: Vec<Invitation>,
+    cards: Vec<Card>,
+}
+
+impl Home {
+    /// Reads what the catalog has.
+    async fn of(visitor: &Visitor) -> Result<Self, Problem> {
+        let (mut saved, lacks_saved) = match saved_searches(visitor).await {
+            Err(problem) if problem.body().code == "catalog-unavailable" => (Vec::new(), true),
+            saved => (saved?, false),
+        };
+        saved.sort_by_key(|entry| entry.summary.owner != visitor.caller.principal);
+        saved.truncate(LISTED_SEARCHES);
+        let searched = Searched::of(visitor).await?;
+        Ok(Self { searched, saved, lacks_saved, invitations: Vec::new(), cards: Vec::new() })
+    }
+
+    /// Adds what the index has.
+    async fn completed(mut self, visitor: &Visitor) -> Self {
+        let repositories = &self.searched.repositories;
+        let overviews = overview::of(visitor, repositories).await;
+        let cards = repositories.iter().zip(&overviews);
+        self.cards = cards.map(|(repository, overview)| Card::new(repository, overview)).collect();
+        self.invitations = invitations(&overviews);
+        self
+    }
+}
+
+pub async fn page(visitor: Visitor) -> Result<Response, Problem> {
+    with_options(visitor, "").await
+}
+
+/// Sends the page with options in its box. The box does not wait for the rest.
+pub async fn with_options(visitor: Visitor, options: &str) -> Result<Response, Problem> {
+    let query = if options.is_empty() { String::new() } else { format!("{options} ") };
+    let frame = Frame { query, is_search: true, is_start: true, ..visitor.frame("Search") };
+    let home = Home::of(&visitor).await?;
+    let later = async move { render_late(&home.completed(&visitor).await) };
+    streamed(&frame, &Later, stream::once(later))
+}
+
+/// Sends the content alone, for a box that was emptied.
+pub async fn part(visitor: &Visitor) -> Result<Response, Problem> {
+    let home = Home::of(visitor).await?.completed(visitor).await;
+    Ok(html(render_part(&home)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_become_questions() {
+        for name in ["TimerWheel", "timer_wheel", "TIMER_WHEEL"] {
+            assert_eq!(question(name), "how does the timer wheel work");
+        }
+    }
+}
