@@ -1,16 +1,17 @@
 //! The pages that chart the matches of a query by value and over time, and their CSV files.
 
 use aeterna_index::search::{self, new_query};
-use aeterna_node_api::counts::{CountAnswer, CountedValue, TrendAnswer};
+use aeterna_node_api::counts::{Counts, FIRST_CURSOR, Figure, Row, Trend};
 use aeterna_node_api::search::{SearchNotice, Skipped};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;
+use futures_util::{StreamExt, stream};
 use serde::Deserialize;
 
-use super::frame::{Frame, page_with_status};
+use super::frame::{Frame, Later, page_with_status, render_late, streamed};
 use super::visitor::Visitor;
 use super::{export, filters, links, text};
 
@@ -22,6 +23,12 @@ const ATTRIBUTES: [(&str, &str); 4] =
     [("repo", "Repository"), ("folder", "Folder"), ("lang", "Language"), ("owner", "Owner")];
 /// Number of groups or variables that get a tab.
 const MAX_CAPTURES: usize = 6;
+/// Maximum number of requests for one trend, each of about two seconds.
+const MAX_TREND_REQUESTS: usize = 300;
+/// Maximum number of intervals on an axis.
+const MAX_INTERVALS: u64 = 5;
+/// Maximum number of dates below a trend.
+const MAX_DATES: usize = 7;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -33,46 +40,97 @@ pub struct ChartParameters {
     branch: String,
 }
 
-#[derive(Default)]
-struct Counts {
-    values: Vec<CountedValue>,
-    other_values: u64,
-    total: u64,
-    skipped: Vec<Skipped>,
-    alerts: Vec<SearchNotice>,
-}
-
 impl ChartParameters {
     fn is_trend(&self) -> bool {
         self.by == TIME
     }
 
-    async fn counts(&self, visitor: &Visitor, limit: usize) -> Result<Counts, Problem> {
-        let Self { q, by, since, step, branch } = self;
-        if !self.is_trend() {
-            let (q, by) = (links::value(q), links::value(by));
-            let target = format!("/api/v1/search/counts?q={q}&by={by}&limit={limit}");
-            let CountAnswer { values, other_values, total, skipped, alerts, .. } =
-                visitor.get(&target).await?;
-            return Ok(Counts { values, other_values, total, skipped, alerts });
-        }
+    async fn by_value(&self, visitor: &Visitor, limit: usize) -> Result<Table, Problem> {
+        let (q, by) = (links::value(&self.q), links::value(&self.by));
+        let counts: Counts =
+            visitor.get(&format!("/api/v1/search/counts?q={q}&by={by}&limit={limit}")).await?;
+        Ok(Table {
+            rows: counts.rows(),
+            other_values: counts.other_values,
+            sum: Some(counts.sum()),
+            skipped: counts.skipped,
+            alerts: counts.alerts,
+        })
+    }
+
+    async fn trend(&self, visitor: &Visitor) -> Result<RunningTrend, Problem> {
+        let Self { q, since, step, branch, .. } = self;
         let mut target = format!("/api/v1/search/trend?q={}", links::value(q));
         for (name, value) in [("since", since), ("step", step), ("branch", branch)] {
             if !value.trim().is_empty() {
                 target += &format!("&{name}={}", links::value(value.trim()));
             }
         }
-        let TrendAnswer { points, skipped, alerts, .. } = visitor.get(&target).await?;
-        Ok(Counts { values: points, skipped, alerts, ..Counts::default() })
+        let trend = visitor.get(&links::page_of(&target, Some(FIRST_CURSOR))).await?;
+        Ok(RunningTrend { visitor: visitor.clone(), target, trend, requests: 1 })
     }
 }
 
+/// A trend that is counted in several requests.
+struct RunningTrend {
+    visitor: Visitor,
+    target: String,
+    trend: Trend,
+    requests: usize,
+}
+
+impl RunningTrend {
+    fn is_over(&self) -> bool {
+        self.trend.next_cursor().is_none() || self.requests >= MAX_TREND_REQUESTS
+    }
+
+    async fn advance(&mut self) -> Result<(), Problem> {
+        let target = links::page_of(&self.target, self.trend.next_cursor());
+        self.requests += 1;
+        self.trend.add(self.visitor.get(&target).await?);
+        Ok(())
+    }
+
+    fn progress(&self) -> Progress {
+        let (counted, total) =
+            self.trend.progress.as_ref().map_or((0, 0), |one| (one.counted, one.total));
+        Progress { counted, total }
+    }
+
+    fn table(self) -> Table {
+        let rows = self.trend.rows();
+        Table { rows, skipped: self.trend.skipped, alerts: self.trend.alerts, ..Table::default() }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "progress.html")]
+struct Progress {
+    counted: u64,
+    total: u64,
+}
+
+#[derive(Default)]
+struct Table {
+    rows: Vec<Row>,
+    other_values: u64,
+    /// `None` for a trend.
+    sum: Option<Figure>,
+    skipped: Vec<Skipped>,
+    alerts: Vec<SearchNotice>,
+}
+
 struct Bar {
-    value: CountedValue,
     label: String,
     link: Option<String>,
-    /// Length in percent of the longest bar.
+    matches: String,
+    files: String,
+    /// `exact`, `partial` or `uncounted`.
+    class: &'static str,
+    /// Length in percent of the axis. A bar that was not counted is a pale band of the full length.
     percent: f64,
+    /// The date below the bar of a trend, if it has a tick.
+    tick: Option<String>,
 }
 
 #[derive(Template)]
@@ -81,11 +139,79 @@ struct ChartPage {
     given: ChartParameters,
     /// The link and the name of each way to count, and whether it is the current one.
     tabs: Vec<(String, String, bool)>,
-    counts: Counts,
+    table: Table,
     bars: Vec<Bar>,
-    most: u64,
+    /// The labels of the axis of matches, evenly spaced from 0.
+    ticks: Vec<String>,
+    /// Whether everything was counted, and nothing matches.
+    is_zero: bool,
     error: Option<String>,
     export: String,
+}
+
+impl ChartPage {
+    fn filled(self, table: Table) -> Self {
+        let rows = &table.rows;
+        let ticks = axis(rows.iter().filter_map(|row| row.matches.number()).max().unwrap_or(0));
+        let end = ticks.last().map_or(1.0, |last| *last as f64);
+        let every = rows.len().div_ceil(MAX_DATES).max(1);
+        let is_weekly = self.given.step == "week";
+        let bar = |(at, row): (usize, &Row)| Bar {
+            label: row.label().to_owned(),
+            link: row.query.as_deref().map(links::search),
+            matches: figure(row.matches),
+            files: figure(row.files),
+            class: match row.matches.number() {
+                None => "uncounted",
+                Some(_) if row.matches.is_exact() => "exact",
+                Some(_) => "partial",
+            },
+            percent: row
+                .matches
+                .number()
+                .map_or(100.0, |count| (1000.0 * count as f64 / end).ceil() / 10.0),
+            tick: (rows.len() - 1 - at).is_multiple_of(every).then(|| {
+                let month = row.value.rsplit_once('-').filter(|_| !is_weekly);
+                text::date(month.map_or(&*row.value, |(month, _)| month))
+            }),
+        };
+        let mut figures = rows.iter().map(|row| row.matches).chain(table.sum);
+        Self {
+            bars: rows.iter().enumerate().map(bar).collect(),
+            ticks: ticks.into_iter().map(text::number).collect(),
+            is_zero: figures.all(|figure| figure == Figure::Exact(0)),
+            table,
+            ..self
+        }
+    }
+
+    fn has(&self, class: &str) -> bool {
+        self.bars.iter().any(|bar| bar.class == class)
+    }
+
+    fn sum(&self) -> Option<String> {
+        self.table.sum.map(|sum| match sum.number() {
+            Some(_) => format!("{} in all", figure(sum)),
+            None => "Not counted".to_owned(),
+        })
+    }
+}
+
+fn figure(figure: Figure) -> String {
+    match figure.number() {
+        Some(number) if figure.is_exact() => text::number(number),
+        Some(number) => format!("{}+", text::number(number)),
+        None => "?".to_owned(),
+    }
+}
+
+/// Returns round numbers from 0 to at least `most`.
+fn axis(most: u64) -> Vec<u64> {
+    let most = most.max(1);
+    let mut steps = (0..=u64::MAX.ilog10())
+        .flat_map(|power| [1, 2, 5].map(|digit| 10_u64.pow(power).saturating_mul(digit)));
+    let step = steps.find(|step| most.div_ceil(*step) <= MAX_INTERVALS).unwrap_or(most);
+    (0..=most.div_ceil(step)).map(|at| at.saturating_mul(step)).collect()
 }
 
 /// Returns the groups or variables of a query, each as `by` takes it and with its name.
@@ -115,44 +241,95 @@ pub async fn page(
         let link = format!("/counts?q={}&by={}", links::value(&given.q), links::value(&by));
         (link, name, by == given.by)
     };
-    let tabs = ways.into_iter().map(tab).collect();
-    let (mut counts, error) = match given.counts(&visitor, SHOWN_VALUES).await {
-        Ok(counts) => (counts, None),
-        Err(problem) if problem.status() == StatusCode::BAD_REQUEST => {
-            (Counts::default(), Some(problem.detail().to_owned()))
-        }
-        Err(problem) => return Err(problem),
-    };
-    let most = counts.values.iter().map(|one| one.count).max().unwrap_or(0);
-    let bar = |value: CountedValue| Bar {
-        label: value.label().to_owned(),
-        link: value.query.as_deref().map(links::search),
-        percent: (1000.0 * value.count as f64 / most.max(1) as f64).ceil() / 10.0,
-        value,
-    };
-    let bars = std::mem::take(&mut counts.values).into_iter().map(bar).collect();
     let frame =
         Frame { query: given.q.clone(), ..visitor.frame(&format!("Counts of {}", given.q)) };
-    let status = if error.is_some() { StatusCode::BAD_REQUEST } else { StatusCode::OK };
-    page_with_status(status, &frame, &ChartPage { given, tabs, counts, bars, most, error, export })
+    let chart = ChartPage {
+        tabs: ways.into_iter().map(tab).collect(),
+        given,
+        table: Table::default(),
+        bars: Vec::new(),
+        ticks: Vec::new(),
+        is_zero: false,
+        error: None,
+        export,
+    };
+    let table = match chart.given.is_trend() {
+        true => match chart.given.trend(&visitor).await {
+            Ok(running) if !running.is_over() => return with_progress(&frame, chart, running),
+            running => running.map(RunningTrend::table),
+        },
+        false => chart.given.by_value(&visitor, SHOWN_VALUES).await,
+    };
+    match table {
+        Ok(table) => page_with_status(StatusCode::OK, &frame, &chart.filled(table)),
+        Err(problem) if problem.status() == StatusCode::BAD_REQUEST => {
+            let chart = ChartPage { error: Some(problem.detail().to_owned()), ..chart };
+            page_with_status(problem.status(), &frame, &chart)
+        }
+        Err(problem) => Err(problem),
+    }
+}
+
+/// Sends a line of progress after each request, and then the chart. The style sheet shows only the last of these.
+fn with_progress(
+    frame: &Frame,
+    chart: ChartPage,
+    running: RunningTrend,
+) -> Result<Response, Problem> {
+    let first = stream::iter([render_late(&running.progress())]);
+    let rest = stream::unfold(Some((chart, running)), |state| async move {
+        let (mut chart, mut running) = state?;
+        chart.error = running.advance().await.err().map(|problem| problem.detail().to_owned());
+        Some(match chart.error.is_some() || running.is_over() {
+            true => (render_late(&chart.filled(running.table())), None),
+            false => (render_late(&running.progress()), Some((chart, running))),
+        })
+    });
+    streamed(frame, &Later, first.chain(rest))
 }
 
 pub async fn csv(
     visitor: Visitor,
     Parameters(given): Parameters<ChartParameters>,
 ) -> Result<Response, Problem> {
-    let Counts { values, skipped, .. } = given.counts(&visitor, EXPORTED_VALUES).await?;
-    let mut table = String::from(export::BYTE_ORDER_MARK);
+    let table = if given.is_trend() {
+        let mut running = given.trend(&visitor).await?;
+        while !running.is_over() {
+            running.advance().await?;
+        }
+        running.table()
+    } else {
+        given.by_value(&visitor, EXPORTED_VALUES).await?
+    };
+    let mut text = String::from(export::BYTE_ORDER_MARK);
     export::write_row(
         &[if given.is_trend() { "date" } else { "value" }, "matches", "files"],
-        &mut table,
+        &mut text,
     );
-    for CountedValue { value, count, files, .. } in values {
-        export::write_row(&[&value, &count.to_string(), &files.to_string()], &mut table);
+    let cell = |figure: Figure| figure.number().map(|_| figure.to_string()).unwrap_or_default();
+    for row in &table.rows {
+        export::write_row(&[&row.value, &cell(row.matches), &cell(row.files)], &mut text);
     }
-    if !skipped.is_empty() {
-        let reasons = Vec::from_iter(skipped.iter().map(Skipped::sentence)).join(". ");
-        export::write_row(&[&format!("Not complete: {reasons}"), "", ""], &mut table);
+    let mut reasons = Vec::from_iter(table.skipped.iter().map(Skipped::sentence));
+    if table.other_values > 0 {
+        reasons.push(format!("{} less frequent values are left out", table.other_values));
     }
-    Ok(export::download("counts", table, skipped.is_empty()))
+    if !reasons.is_empty() {
+        export::write_row(&[&format!("Not complete: {}", reasons.join(". ")), "", ""], &mut text);
+    }
+    Ok(export::download("counts", text, reasons.is_empty()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_axis_has_round_ticks() {
+        assert_eq!(axis(0), [0, 1]);
+        assert_eq!(axis(3), [0, 1, 2, 3]);
+        assert_eq!(axis(7), [0, 2, 4, 6, 8]);
+        assert_eq!(axis(1_234), [0, 500, 1_000, 1_500]);
+        assert_eq!(axis(u64::MAX).last(), Some(&u64::MAX));
+    }
 }
