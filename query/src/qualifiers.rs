@@ -2,6 +2,7 @@
 
 use super::history::Field;
 use super::interpret::quote;
+use super::restate::in_slashes;
 
 /// The meaning of the name before a colon. Most qualifiers have several names, such as `lang:` and `l:`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,6 +69,16 @@ impl Qualifier {
     /// Prints a term with this qualifier, and quotes its value if necessary.
     pub fn with(self, value: &str) -> String {
         term(self.name(), value)
+    }
+
+    /// Prints a term with this qualifier and a regular expression.
+    pub fn matching(self, regex: &str) -> String {
+        format!("{}:{}", self.name(), in_slashes(regex))
+    }
+
+    /// Prints the filter for the files of an owner, as `CODEOWNERS` names them.
+    pub fn owned_by(owner: &str) -> String {
+        format!("{}:has.owner({owner})", Self::File.name())
     }
 
     /// Returns whether a term with this qualifier can be offered for removal, as it only narrows or shapes a search.
