@@ -186,7 +186,8 @@ impl<'a> Lookup<'a> {
         }
         let (results, gaps) = self.search.side_search(&request)?;
         for gap in gaps {
-            if !self.gaps.iter().any(|known| known.reason == gap.reason) {
+            let is_same = |known: &Skipped| known.reason == gap.reason && known.items == gap.items;
+            if !self.gaps.iter().any(is_same) {
                 self.gaps.push(gap);
             }
         }

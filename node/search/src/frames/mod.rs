@@ -64,7 +64,13 @@ pub(crate) fn find(search: &Search<'_>, pasted: &PastedText) -> Result<Option<Fo
     let files = lookup.files(&frames, &paths)?;
     let (mut found, mut missing) = (Found::default(), 0);
     let mut failure = lookup.limit_reached.take();
+    let page = search.request.with_query(pasted.with_filters("")).results_per_page();
+    let page = page.unwrap_or(search.request.page_size);
     for (frame, candidates) in frames.iter().zip(candidates(&paths, &files)) {
+        // One more shows that the page is too short.
+        if found.related.len() > page {
+            break;
+        }
         let places = match places(&mut lookup, frame, &candidates, frames.len() == 1) {
             Ok(places) => places,
             Err(reason) => {
