@@ -443,7 +443,7 @@ fn unserved_shards_make_counts_a_lower_bound() {
         gather.finish(Duration::ZERO).response
     };
     let whole = missed_by(|_, _| {});
-    assert!(whole.skipped.iter().all(|s| s.reason == GapReason::FileNotIndexed));
+    assert!(whole.skipped.iter().all(|s| s.reason.broad() == GapReason::FileNotIndexed));
     assert!(whole.facets.unwrap().exact);
     assert_eq!(whole.counts.documents.relation, Relation::Equal);
     // Either the gathering node or the part itself can report the unavailable shard.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use aeterna_index::search::{
     Ending, Finding, Gap, GapItem, GapReason, Gather, Match, NO_COMMIT_THAT_OLD, Output,
     PartSelection, Place, Progress, Ranked, SearchError, SearchEvent, SearchFailure, SearchOutcome,
-    SearchRequest, SearchResponse, SkipReason, Skipped, SourceSummary, Step, values_of,
+    SearchRequest, SearchResponse, SkipReason, Skipped, SourceSummary, Step, Summary, values_of,
 };
 use aeterna_index::{ShardSet, Ticket};
 use serde_json::json;
@@ -123,7 +123,7 @@ fn released_searches_are_pulled_and_gathered() {
 }
 
 #[test]
-fn a_summary_of_a_released_node_is_decoded_and_encoded_unchanged() {
+fn summaries_are_exchanged_with_released_and_current_nodes() {
     let count = json!({"value": 0, "relation": "equal"});
     let id = "00000000-0000-0000-0000-000000000001";
     let gap = |reason: &str, message: &str, items: &[&str]| json!({"reason": reason, "message": message, "items": items});
@@ -134,6 +134,8 @@ fn a_summary_of_a_released_node_is_decoded_and_encoded_unchanged() {
                    add `after:`";
     let uneven =
         "these repositories are indexed in parts, of which some are missing or of another commit";
+    let unchanged = "the last change of some files that may match is unknown";
+    let submodule = "the query selects files whose text is not in their repository";
     let too_early =
         "no commit of this branch is that old in the selected repositories; choose a later date";
     assert_eq!(NO_COMMIT_THAT_OLD, too_early);
@@ -151,6 +153,8 @@ fn a_summary_of_a_released_node_is_decoded_and_encoded_unchanged() {
             gap("fileNotIndexed", "left out", &["2: too large", "1 too deep"]),
             gap("indexStale", limited, &["acme/old"]),
             gap("indexStale", uneven, &["acme/large"]),
+            gap("fileNotIndexed", unchanged, &["1: older than a shallow clone"]),
+            gap("fileNotIndexed", submodule, &["1: a submodule"]),
         ],
         "unindexed": [0],
         "alerts": [
@@ -174,6 +178,8 @@ fn a_summary_of_a_released_node_is_decoded_and_encoded_unchanged() {
         GapReason::FileNotIndexed,
         GapReason::HistoryCut,
         GapReason::UnevenParts,
+        GapReason::LastChangeUnknown,
+        GapReason::TextElsewhere,
     ];
     assert_eq!(reasons, expected);
     assert_eq!(Vec::from_iter(summary.skipped[4].shards()), [3]);
@@ -182,5 +188,14 @@ fn a_summary_of_a_released_node_is_decoded_and_encoded_unchanged() {
     assert_eq!(summary.skipped[5].items, [files, unparsed]);
     assert_eq!(summary.content_elsewhere, 5);
     assert_eq!(summary.parts[0].selection, PartSelection::Excluded);
-    assert_eq!(serde_json::to_value(&summary).unwrap(), sent);
+    let released: Summary = serde_json::from_value(json!(summary)).unwrap();
+    assert_eq!(json!(released), sent);
+
+    let mut reworded = summary;
+    for gap in &mut reworded.skipped {
+        // The message of one finer reason, which must not decide any reason.
+        gap.message = uneven.to_owned();
+    }
+    reworded.alerts[0].message = "other words".to_owned();
+    assert_eq!(serde_json::from_value::<SourceSummary>(json!(reworded)).unwrap(), reworded);
 }

@@ -1,6 +1,7 @@
 //! The released encoding of gaps and summaries, which nodes exchange and caches store.
 //!
-//! It has eight reasons, and only text for items. Decoding recovers the finer reasons from their messages.
+//! It has eight reasons, and only text for items. Further fields carry what it lacks; for a node that sends none,
+//! decoding recovers that from the messages.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -8,7 +9,7 @@ use super::convert_all;
 use super::results::SearchResponse;
 use crate::document::{OmitReason, Part, RepositoryId};
 use crate::search::candidates::owners::OWNERS_UNKNOWN;
-use crate::search::gaps::files_left_out::{ALERT_START, SELECTED_ELSEWHERE};
+use crate::search::gaps::files_left_out::{ALERT_START, SELECTED_ELSEWHERE, UNKNOWN_CHANGE};
 use crate::search::gaps::parts::UNEVEN_PARTS;
 use crate::search::history::gaps::{LIMITED, MISSING};
 use crate::search::snapshots::past::{self, NOT_INDEXED};
@@ -75,7 +76,9 @@ impl From<GapReason> for SkipReason {
             GapReason::ShardTimeout => Self::ShardTimeout,
             GapReason::MatchLimit => Self::MatchLimit,
             GapReason::RevisionNotIndexed | GapReason::NoCommitThatOld => Self::RevisionNotIndexed,
-            GapReason::FileNotIndexed => Self::FileNotIndexed,
+            GapReason::FileNotIndexed | GapReason::LastChangeUnknown | GapReason::TextElsewhere => {
+                Self::FileNotIndexed
+            }
             GapReason::IndexStale
             | GapReason::OwnersUnknown
             | GapReason::HistoryCut
@@ -115,6 +118,8 @@ impl From<Skipped> for Gap {
             (SkipReason::IndexStale, OWNERS_UNKNOWN) => GapReason::OwnersUnknown,
             (SkipReason::IndexStale, LIMITED | MISSING) => GapReason::HistoryCut,
             (SkipReason::IndexStale, UNEVEN_PARTS) => GapReason::UnevenParts,
+            (SkipReason::FileNotIndexed, UNKNOWN_CHANGE) => GapReason::LastChangeUnknown,
+            (SkipReason::FileNotIndexed, SELECTED_ELSEWHERE) => GapReason::TextElsewhere,
             _ => reason.into(),
         };
         let decode = |text: String| {
@@ -140,7 +145,7 @@ fn decode_item(reason: GapReason, text: &str) -> Option<GapItem> {
 
 /// Removes the binary files, which nodes of an earlier version also report. Returns `None` if nothing else is missing.
 pub(crate) fn without_binary_files(mut gap: Gap) -> Option<Gap> {
-    if gap.reason != GapReason::FileNotIndexed || gap.message == SELECTED_ELSEWHERE {
+    if gap.reason != GapReason::FileNotIndexed {
         return Some(gap);
     }
     let is_binary = |cause: &str| {
@@ -288,15 +293,95 @@ impl From<Summary> for SourceSummary {
     }
 }
 
+/// The reasons that [`SkipReason`] lacks, with their names between nodes.
+const FINER_REASONS: [(GapReason, &str); 6] = [
+    (GapReason::NoCommitThatOld, "noCommitThatOld"),
+    (GapReason::OwnersUnknown, "ownersUnknown"),
+    (GapReason::HistoryCut, "historyCut"),
+    (GapReason::UnevenParts, "unevenParts"),
+    (GapReason::LastChangeUnknown, "lastChangeUnknown"),
+    (GapReason::TextElsewhere, "textElsewhere"),
+];
+
+/// The fields of a [`Summary`], and further ones that released nodes ignore. `#[serde(flatten)]` would buffer every
+/// value of the facets.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct SentSummary {
+    counts: Counts,
+    complete: bool,
+    skipped: Vec<Skipped>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    unindexed: Vec<usize>,
+    alerts: Vec<Alert>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    archived: Vec<String>,
+    #[serde(default)]
+    facets: Option<Facets>,
+    #[serde(default)]
+    explain: Option<Explain>,
+    #[serde(default)]
+    steps: Vec<(String, u64)>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    parts: Vec<SearchedPart>,
+    /// Indexes into `skipped`, each with a name from [`FINER_REASONS`]. A later release may send other names, and
+    /// an earlier one sends no list.
+    #[serde(default)]
+    finer_reasons: Option<Vec<(usize, String)>>,
+    #[serde(default)]
+    content_elsewhere: Option<u64>,
+}
+
 impl Serialize for SourceSummary {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Summary::from(self.clone()).serialize(serializer)
+        let finer_reasons = self.skipped.iter().enumerate().filter_map(|(place, gap)| {
+            let (_, name) = FINER_REASONS.into_iter().find(|(reason, _)| *reason == gap.reason)?;
+            Some((place, name.to_owned()))
+        });
+        let summary = Summary::from(self.clone());
+        let sent = SentSummary {
+            counts: summary.counts,
+            complete: summary.complete,
+            skipped: summary.skipped,
+            unindexed: summary.unindexed,
+            alerts: summary.alerts,
+            archived: summary.archived,
+            facets: summary.facets,
+            explain: summary.explain,
+            steps: summary.steps,
+            parts: summary.parts,
+            finer_reasons: Some(finer_reasons.collect()),
+            content_elsewhere: Some(self.content_elsewhere),
+        };
+        sent.serialize(serializer)
     }
 }
 
 impl<'de> Deserialize<'de> for SourceSummary {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Summary::deserialize(deserializer).map(Self::from)
+        let sent = SentSummary::deserialize(deserializer)?;
+        let mut summary = Self::from(Summary {
+            counts: sent.counts,
+            complete: sent.complete,
+            skipped: sent.skipped,
+            unindexed: sent.unindexed,
+            alerts: sent.alerts,
+            archived: sent.archived,
+            facets: sent.facets,
+            explain: sent.explain,
+            steps: sent.steps,
+            parts: sent.parts,
+        });
+        let Some(finer_reasons) = sent.finer_reasons else { return Ok(summary) };
+        summary.skipped.iter_mut().for_each(|gap| gap.reason = gap.reason.broad());
+        for (place, name) in finer_reasons {
+            let known = FINER_REASONS.into_iter().find(|(_, known)| *known == name);
+            if let (Some((reason, _)), Some(gap)) = (known, summary.skipped.get_mut(place)) {
+                gap.reason = reason;
+            }
+        }
+        summary.content_elsewhere = sent.content_elsewhere.unwrap_or_default();
+        Ok(summary)
     }
 }
 

@@ -21,7 +21,7 @@ use crate::segment::has_binary_name;
 pub const CONTENT_ELSEWHERE: &str = "content-elsewhere";
 pub(crate) const SELECTED_ELSEWHERE: &str =
     "the query selects files whose text is not in their repository";
-const UNKNOWN_CHANGE: &str = "the last change of some files that may match is unknown";
+pub(crate) const UNKNOWN_CHANGE: &str = "the last change of some files that may match is unknown";
 
 /// Numbers of files in one segment.
 #[derive(Default)]
@@ -38,7 +38,8 @@ impl Finder<'_, '_> {
     /// `allowed` has the visible documents, and `left` those of them that pass the filters.
     pub(crate) fn files_left_out(
         &self,
-        (allowed, left): (&Bits, &Bits),
+        allowed: &Bits,
+        left: &Bits,
         filters: &[Bits],
         paths: &[Bits],
         pace: &Pace,
@@ -167,11 +168,15 @@ pub(crate) fn reasons(segments: &[SegmentCandidates]) -> impl Iterator<Item = Ga
     ];
     let too_old = "older than a shallow clone, or than `indexing.history_commits`";
     let unknown = vec![item(|files| files.unknown_changes, too_old)];
-    let all =
-        [(SELECTED_ELSEWHERE, elsewhere), (UNKNOWN_CHANGE, unknown)].map(|(message, items)| {
-            let items = items.into_iter().flatten().collect();
-            Gap { reason: GapReason::FileNotIndexed, message: message.to_owned(), items }
-        });
+    let gap = |reason, message: &str, items: Vec<Option<GapItem>>| Gap {
+        reason,
+        message: message.to_owned(),
+        items: items.into_iter().flatten().collect(),
+    };
+    let all = [
+        gap(GapReason::TextElsewhere, SELECTED_ELSEWHERE, elsewhere),
+        gap(GapReason::LastChangeUnknown, UNKNOWN_CHANGE, unknown),
+    ];
     all.into_iter().filter(|skipped| !skipped.items.is_empty())
 }
 

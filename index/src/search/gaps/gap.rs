@@ -30,6 +30,10 @@ pub enum GapReason {
     HistoryCut,
     /// Parts of a repository are missing, or were searched at different commits.
     UnevenParts,
+    /// `author:` or `updated:` cannot be tested for some files, since their last change was not read.
+    LastChangeUnknown,
+    /// `path:` selects submodules or files in Git LFS.
+    TextElsewhere,
 }
 
 impl GapReason {
@@ -38,6 +42,7 @@ impl GapReason {
         match self {
             Self::NoCommitThatOld => Self::RevisionNotIndexed,
             Self::OwnersUnknown | Self::HistoryCut | Self::UnevenParts => Self::IndexStale,
+            Self::LastChangeUnknown | Self::TextElsewhere => Self::FileNotIndexed,
             broad => broad,
         }
     }
@@ -50,7 +55,9 @@ impl GapReason {
             Self::ShardTimeout => "shardTimeout",
             Self::MatchLimit => "matchLimit",
             Self::RevisionNotIndexed | Self::NoCommitThatOld => "revisionNotIndexed",
-            Self::FileNotIndexed => "fileNotIndexed",
+            Self::FileNotIndexed | Self::LastChangeUnknown | Self::TextElsewhere => {
+                "fileNotIndexed"
+            }
             Self::IndexStale | Self::OwnersUnknown | Self::HistoryCut | Self::UnevenParts => {
                 "indexStale"
             }
@@ -154,6 +161,8 @@ impl Gap {
             | GapReason::RevisionNotIndexed
             | GapReason::NoCommitThatOld
             | GapReason::FileNotIndexed
+            | GapReason::LastChangeUnknown
+            | GapReason::TextElsewhere
             | GapReason::IndexStale
             | GapReason::OwnersUnknown
             | GapReason::HistoryCut

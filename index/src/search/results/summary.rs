@@ -255,7 +255,7 @@ fn unite(all: &mut Vec<Gap>, skipped: Gap) {
         |known: &&mut Gap| known.reason == skipped.reason && known.message == skipped.message;
     let Some(known) = all.iter_mut().find(same) else { return all.push(skipped) };
     for item in skipped.items {
-        match skipped.reason {
+        match skipped.reason.broad() {
             GapReason::FileNotIndexed => add_counted(&mut known.items, item),
             _ if !known.items.contains(&item) => known.items.push(item),
             _ => {}
