@@ -95,4 +95,14 @@ fn places_and_revisions_that_cannot_be_searched_are_reported() {
         assert!(gaps.contains(wanted), "{query}: {gaps}");
         assert_eq!(gaps.contains("not found"), wanted == "not found", "{query}: {gaps}");
     }
+
+    for (query, code) in [
+        ("repo:owner/app author:nobody", 1),
+        ("repo:owner/shallow absent", 1),
+        ("repo:owner/shallow author:nobody", 2),
+        ("author:a state", 0),
+    ] {
+        let ran = server.cli(&["search", query]);
+        assert_eq!(ran.code, code, "{query}: {ran:?}");
+    }
 }

@@ -26,7 +26,18 @@ pub fn lacks_results(is_complete: bool, skipped: &[Skipped]) -> bool {
 }
 
 pub fn is_cut_short(answer: &SearchAnswer) -> bool {
-    lacks_results(answer.complete, &answer.skipped)
+    lacks_results(answer.complete, &answer.skipped) || is_undecided(answer)
+}
+
+/// Returns whether nothing was found, but the query asks about a past that the index knows only in part. "Nothing"
+/// would then be a guess.
+fn is_undecided(answer: &SearchAnswer) -> bool {
+    let is_of_the_past = |skipped: &Skipped| {
+        matches!(skipped.gap_reason(), Some(GapReason::LastChangeUnknown | GapReason::HistoryCut))
+    };
+    answer.stats.document_count.value == 0
+        && answer.related.is_empty()
+        && answer.skipped.iter().any(is_of_the_past)
 }
 
 fn hides_results(skipped: &Skipped) -> bool {
@@ -59,7 +70,7 @@ impl Gaps {
 
     /// Adds a later page, and returns the reasons for missing results that no earlier page had.
     pub fn add(&mut self, page: &SearchAnswer) -> Vec<Skipped> {
-        self.is_cut_short |= is_cut_short(page);
+        self.is_cut_short |= lacks_results(page.complete, &page.skipped);
         let mut is_new = |one: &Skipped| {
             self.reported.len() < MAX_REPORTED && self.reported.insert(skipped_line(one))
         };
