@@ -206,11 +206,20 @@ impl Query {
 
     /// Returns the qualifiers that every result of a search of code must satisfy, apart from predicates.
     pub fn conditions(&self) -> Vec<Condition> {
-        let predicates = terms(self.parsed_tokens()).filter_map(Predicate::read);
-        let predicates = Vec::from_iter(predicates.map(|predicate| predicate.position));
-        let mut all = conditions(self.text(), &self.parse_options());
-        all.retain(|condition| !predicates.contains(&condition.position));
+        let mut all = self.conditions_and_predicates();
+        all.retain(|condition| !self.is_predicate(condition));
         all
+    }
+
+    /// Like [`Self::conditions`], with each `repo:has…` that every result must satisfy.
+    pub fn conditions_and_predicates(&self) -> Vec<Condition> {
+        conditions(self.text(), &self.parse_options())
+    }
+
+    /// Returns whether a condition of this query is a `repo:has…`, whose value is no name.
+    pub fn is_predicate(&self, condition: &Condition) -> bool {
+        let mut predicates = terms(self.parsed_tokens()).filter_map(Predicate::read);
+        predicates.any(|predicate| predicate.position == condition.position)
     }
 
     /// Translates the query from the syntax of other search tools. Use this when it has no results as typed.

@@ -1,6 +1,8 @@
 //! Tests of what people type and expect after using other tools.
 
-use crate::harness::{Git, Request, Server, ServerOptions};
+use serde_json::json;
+
+use crate::harness::{Git, Request, Server, ServerOptions, wait_until_whole};
 
 #[test]
 fn repositories_are_selected_by_their_files() {
@@ -25,6 +27,47 @@ fn repositories_are_selected_by_their_files() {
         assert_eq!(server.paths(query), expected, "{query}");
     }
     assert_eq!(server.search("needle repo:has.file(size:1)", "").status, 400);
+
+    let alerts = |query| server.search(query, "&mode=exact").json()["alerts"].clone();
+    let unmet = alerts("needle repo:has.content(absent)");
+    assert_eq!(unmet[0]["code"], "matches-nothing", "{unmet}");
+    assert_eq!(unmet[0]["position"], json!({"start": 7, "end": 31}));
+    assert!(unmet[0]["message"].to_string().contains("no repository has a file"), "{unmet}");
+    for query in ["absent repo:has.path(go.mod)", "absent -repo:has.content(absent)"] {
+        assert_eq!(alerts(query), json!([]), "{query}");
+    }
+}
+
+#[test]
+fn a_predicate_selects_more_repositories_than_a_query_can_name() {
+    const SELECTED: usize = 17;
+    let server = Server::start_with(&ServerOptions::set(&["indexing.shards=2"]));
+    // A printed list takes six bytes for each `é`, so these names exceed the 8 KiB of a query.
+    let name = |number: usize| format!("owner/{}{number:02}", "é".repeat(90));
+    let add = |number: usize| {
+        let text = format!("needle {number}\n");
+        let other = if number < SELECTED { "go.mod" } else { "README" };
+        let git = Git::with_files("any", &[("a.go", text.as_bytes()), (other, b"")]);
+        let added = server.post("/api/v1/repos", &json!({"url": git.url(), "name": name(number)}));
+        assert_eq!(added.status, 202, "{}", added.text());
+        (git, added.json()["id"].as_str().unwrap().to_owned())
+    };
+    let added = Vec::from_iter((0..=SELECTED).map(add));
+    for (_, id) in &added {
+        wait_until_whole(id, |target| server.get(target));
+    }
+    let files = Vec::from_iter((0..=SELECTED).map(|number| format!("{}:a.go", name(number))));
+    let query = "needle repo:has.path(go.mod)";
+    assert_eq!(server.paths(query), files[..SELECTED]);
+    assert_eq!(server.paths("needle -repo:has.path(go.mod)"), files[SELECTED..]);
+
+    let first = server.search(query, "&pageSize=10").json();
+    let cursor = first["nextCursor"].as_str().unwrap();
+    assert!(cursor.len() <= 1024, "{cursor}");
+    let rest = server.search(query, &format!("&pageSize=10&cursor={cursor}")).json();
+    assert_eq!(rest["results"].as_array().map(Vec::len), Some(SELECTED - 10), "{rest}");
+    let piped = server.cli(&["search", "-l", query]);
+    assert_eq!((piped.code, piped.stdout.lines().count()), (0, SELECTED), "{piped:?}");
 }
 
 #[test]

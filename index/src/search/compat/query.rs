@@ -193,9 +193,9 @@ pub fn interpretations(query: &str) -> Interpretations {
 }
 
 /// Returns the qualifiers that every result must satisfy.
-#[deprecated(note = "use `Query::conditions`")]
+#[deprecated(note = "use `Query::conditions_and_predicates`")]
 pub fn conditions(query: &str) -> Vec<Condition> {
-    new_query(query).conditions()
+    new_query(query).conditions_and_predicates()
 }
 
 /// Returns both readings of several words in a row: as one text, and as words anywhere in a file.
