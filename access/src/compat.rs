@@ -7,9 +7,30 @@ pub mod audit {
     use super::caller::Caller;
     pub use crate::audit::Entitlements as Standing;
     use crate::audit::{AuditEvent, Entitlements};
-    use crate::caller::Actor;
+    use crate::caller::{Actor, SignIn};
+
+    const TOKEN: &str = "token:";
 
     impl AuditEvent {
+        /// Returns the text of the field `sign_in`, which the chain's hashes cover.
+        pub(crate) fn encode_sign_in(sign_in: &SignIn) -> String {
+            match sign_in {
+                SignIn::Local => "local".to_owned(),
+                SignIn::Node => "node".to_owned(),
+                SignIn::AdministratorToken => "administratorToken".to_owned(),
+                SignIn::Token(id) => format!("{TOKEN}{id}"),
+                SignIn::OpenId => "openId".to_owned(),
+            }
+        }
+
+        /// Returns `None` for a sign-in that this version does not know.
+        pub(crate) fn decode_sign_in(&self) -> Option<SignIn> {
+            match self.sign_in.strip_prefix(TOKEN) {
+                Some(id) => id.parse().ok().map(SignIn::Token),
+                None => serde_json::from_value(self.sign_in.clone().into()).ok(),
+            }
+        }
+
         #[deprecated(note = "use `actor`")]
         pub fn caller(&self) -> Option<Caller> {
             self.actor().map(Caller::from)
@@ -238,7 +259,12 @@ pub mod oidc {
 pub mod policy {
     use super::caller::Caller;
     use crate::caller::Actor;
-    use crate::policy::PerActor;
+    use crate::policy::{PerActor, RepositoryAttributes};
+
+    impl RepositoryAttributes<'_> {
+        /// The id of a repository that only a forge has so far.
+        pub const NOT_ADDED: uuid::Uuid = uuid::Uuid::nil();
+    }
 
     #[deprecated(note = "use `PerActor`")]
     pub struct PerCaller<B, V>(PerActor<B, V>);

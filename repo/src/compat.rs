@@ -16,8 +16,11 @@ use uuid::Uuid;
 use crate::catalog::ArchiveStatus;
 use crate::{
     AddRepository, Added, Event, FileContent, ListFilter, ManagerError, NewUrl, NotIndexed,
-    Operations, RepoManager, Repository, State, TreeEntry,
+    Operations, RepoManager, Repository, State, StoredUrl, TreeEntry,
 };
+
+/// URL scheme of repositories that hold documents instead of code. New code uses [`StoredUrl`].
+pub const DOCUMENTS: &str = StoredUrl::DOCUMENTS_SCHEME;
 
 pub mod manager {
     pub use crate::manager::{

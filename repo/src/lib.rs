@@ -58,7 +58,7 @@ pub use aeterna_repo_folder::SERVER_MARK;
 pub use aeterna_repo_git as git;
 #[doc(hidden)]
 pub use aeterna_repo_model::failpoint;
-pub use aeterna_repo_model::{collection, mask_password, repository};
+pub use aeterna_repo_model::{StoredUrl, collection, mask_password, repository};
 use aeterna_repo_model::{spans, stage};
 #[doc(inline)]
 pub use aeterna_repo_storage as cold_storage;

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use crate::action::{Action, Scope};
-use crate::caller::{Actor, AsActor, SignIn};
+use crate::caller::{Actor, AsActor};
 use crate::memberships::Memberships;
 
 /// Maximum number of characters in each field, except the tenant and the details.
@@ -21,7 +21,7 @@ pub struct AuditEvent {
     #[serde(with = "time::serde::rfc3339")]
     pub at: OffsetDateTime,
     pub principal: String,
-    /// `token:` and the id of an API token, or the name of another [`SignIn`].
+    /// `token:` and the id of an API token, or the name of another [`SignIn`](crate::SignIn).
     pub sign_in: String,
     /// Name of the [`Action`]. It is text so that records of other versions stay readable.
     pub action: String,
@@ -39,18 +39,11 @@ impl AuditEvent {
         allowed: bool,
     ) -> Self {
         let caller = &*caller.as_actor();
-        let sign_in = match caller.sign_in {
-            SignIn::Local => "local".to_owned(),
-            SignIn::Node => "node".to_owned(),
-            SignIn::AdministratorToken => "administratorToken".to_owned(),
-            SignIn::Token(id) => format!("token:{id}"),
-            SignIn::OpenId => "openId".to_owned(),
-        };
         Self {
             tenant: caller.tenant.clone(),
             at: OffsetDateTime::now_utc(),
             principal: caller.principal.clone(),
-            sign_in,
+            sign_in: Self::encode_sign_in(&caller.sign_in),
             action: action.name().to_owned(),
             resource: resource.into(),
             allowed,
@@ -88,10 +81,7 @@ impl AuditEvent {
     pub fn actor(&self) -> Option<Actor> {
         let StoredDetail { detail, required } = serde_json::from_str(&self.detail).ok()?;
         let Entitlements { roles, groups, scopes } = detail.standing;
-        let sign_in = match self.sign_in.strip_prefix("token:") {
-            Some(id) => SignIn::Token(id.parse().ok()?),
-            None => serde_json::from_value(self.sign_in.clone().into()).ok()?,
-        };
+        let sign_in = self.decode_sign_in()?;
         let caller =
             Actor::new(&self.tenant, &self.principal, sign_in).in_request(&self.request_id);
         let caller = Actor { roles, groups, scopes, ..caller };
@@ -192,6 +182,7 @@ impl fmt::Display for Entitlements {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::caller::SignIn;
 
     #[test]
     fn an_event_records_the_callers_roles_groups_and_scopes() {

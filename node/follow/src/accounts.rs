@@ -12,18 +12,17 @@ use aeterna_node_service::cluster::local_repository_id;
 use aeterna_repo::catalog::Connection;
 use aeterna_repo::collection::{ACCOUNTS, account, collection};
 use aeterna_repo::git::{Document, DocumentText};
-use aeterna_repo::{ACCOUNT_BRANCHES, DOCUMENTS, DocumentSink, Documents, ManagerError, Wiki};
+use aeterna_repo::{ACCOUNT_BRANCHES, DocumentSink, Documents, ManagerError, Wiki};
 use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
 use time::{Duration, OffsetDateTime};
 use tokio::runtime::Handle;
 use uuid::Uuid;
 
+use super::compat::DocumentAddress;
 use super::issues::{AT_ONCE, MAX_READ_TIME, digest, failure};
 use super::{Forges, caller_of};
 
-/// Prefix of the documents' addresses, followed by the id of the connection.
-pub(super) const PREFIX: &str = "accounts/";
 /// Interval at which an account is queried again, as forges do not report changes of accounts.
 const QUERY_INTERVAL: Duration = Duration::days(1);
 /// Accounts to query before progress is saved.
@@ -59,7 +58,7 @@ impl Forges {
         connection: &Connection,
     ) -> Result<Option<RepositoryId>, ManagerError> {
         let tenant = collection(&connection.tenant, ACCOUNTS);
-        let url = format!("{DOCUMENTS}{PREFIX}{}", connection.id);
+        let url = DocumentAddress::Accounts { connection: connection.id }.url();
         let found = self.manager.catalog().find_url(&tenant, &url).await?;
         Ok(found.map(|record| record.repository.id))
     }
@@ -77,8 +76,8 @@ impl Forges {
             (None, true) => {
                 let Some(id) = local_repository_id(self.cluster.as_deref()) else { return Ok(()) };
                 let name = connection.url.split_once("://").map_or("", |(_, name)| name);
-                let (name, address) =
-                    (name.trim_end_matches('/'), format!("{PREFIX}{}", connection.id));
+                let name = name.trim_end_matches('/');
+                let address = DocumentAddress::Accounts { connection: connection.id }.to_string();
                 let operations = self.manager.for_caller(&caller);
                 operations.add_documents(id, (name, &address), &ACCOUNT_BRANCHES).await.map(drop)
             }
@@ -101,11 +100,10 @@ impl Forges {
 impl Accounts {
     pub(super) async fn open(
         forges: Arc<Forges>,
-        connection: &str,
+        id: Uuid,
         runtime: Handle,
     ) -> Result<Self, ManagerError> {
-        let gone = || ManagerError::NotFound { what: connection.to_owned() };
-        let id = Uuid::parse_str(connection).map_err(|_| gone())?;
+        let gone = || ManagerError::NotFound { what: id.to_string() };
         let all = forges.manager.catalog().connections(None).await?;
         let found = all.into_iter().find(|one| one.id == id && wants_issues(one));
         let connection = found.ok_or_else(gone)?;

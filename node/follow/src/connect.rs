@@ -11,14 +11,12 @@ use tokio::sync::Notify;
 use url::Url;
 use uuid::Uuid;
 
+use super::compat::CONFIGURATION;
 use super::detect::DetectedForge;
 use super::rights::Rights;
 use super::scan::ScanError;
 use super::widening::{ChangedBy, WIDEN, Widening};
 use super::{Filter, Forges, caller_of, filter_of};
-
-/// Name that is recorded as the creator of connections from the configuration.
-pub(super) const CONFIGURATION: &str = "configuration";
 
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {

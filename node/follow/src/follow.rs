@@ -12,10 +12,11 @@ use aeterna_node_service::cluster::{Location, local_repository_id};
 use aeterna_repo::catalog::{PendingRepository, Work};
 use aeterna_repo::collection::{ISSUES, collection};
 use aeterna_repo::manager::Relatives;
-use aeterna_repo::{DOCUMENTS, ForgeFacts, ISSUE_BRANCHES, ManagerError};
+use aeterna_repo::{ForgeFacts, ISSUE_BRANCHES, ManagerError};
 use uuid::Uuid;
 
 use self::apply::{Applied, Applier};
+use super::compat::DocumentAddress;
 use super::{Forges, caller_of};
 
 /// Interval at which the catalog is checked for changes.
@@ -137,8 +138,11 @@ impl Forges {
         let catalog = self.manager.catalog();
         let caller = caller_of(&collection(&pending.tenant, ISSUES));
         let operations = self.manager.for_caller(&caller);
-        let address = format!("{}/{}", pending.connection, pending.connected.forge_id);
-        let documents = || ForgeFacts { url: format!("{DOCUMENTS}{address}"), ..facts(pending) };
+        let address = DocumentAddress::Issues {
+            connection: pending.connection,
+            forge_id: &pending.connected.forge_id,
+        };
+        let documents = || ForgeFacts { url: address.url(), ..facts(pending) };
         match pending.issues {
             None if !is_wanted => Ok(()),
             None => {
@@ -146,6 +150,7 @@ impl Forges {
                 // Store the id first, so that the read permissions are in place before the
                 // documents exist.
                 catalog.set_issues(pending, Some(id)).await?;
+                let address = address.to_string();
                 let called = (&*pending.connected.name, &*address);
                 let added = operations.add_documents(id, called, &ISSUE_BRANCHES).await?;
                 // Policies about issues refer to the attributes of their repository.

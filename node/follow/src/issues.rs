@@ -24,7 +24,8 @@ use uuid::Uuid;
 
 use self::inventory::{Inventory, QUIET_INTERVAL_SECONDS};
 use super::Forges;
-use super::accounts::{self, Accounts};
+use super::accounts::Accounts;
+use super::compat::DocumentAddress;
 use super::names::Renamed;
 
 /// Maximum time to read issues before indexing those read so far.
@@ -107,11 +108,17 @@ impl DocumentSource for Issues {
             || ManagerError::Internal("reading issues before the forges are set up".to_owned());
         let (forges, runtime) = self.0.get().ok_or_else(away)?;
         let forges = forges.upgrade().ok_or(ManagerError::ShuttingDown)?;
-        if let Some(connection) = address.strip_prefix(accounts::PREFIX) {
-            let opened = runtime.block_on(Accounts::open(forges, connection, runtime.clone()));
-            return Ok(Box::new(opened?));
+        match DocumentAddress::read(address) {
+            Some(DocumentAddress::Accounts { connection }) => {
+                let opened = Accounts::open(forges, connection, runtime.clone());
+                Ok(Box::new(runtime.block_on(opened)?))
+            }
+            Some(DocumentAddress::Issues { connection, forge_id }) => {
+                let opened = IssueSource::open(forges, connection, forge_id, runtime.clone());
+                Ok(Box::new(runtime.block_on(opened)?))
+            }
+            None => Err(ManagerError::NotFound { what: address.to_owned() }),
         }
-        Ok(Box::new(runtime.block_on(IssueSource::open(forges, address, runtime.clone()))?))
     }
 }
 
@@ -164,12 +171,12 @@ impl Cursor {
 impl IssueSource {
     async fn open(
         forges: Arc<Forges>,
-        address: &str,
+        connection: Uuid,
+        id: &str,
         runtime: Handle,
     ) -> Result<Self, ManagerError> {
-        let gone = || ManagerError::NotFound { what: address.to_owned() };
-        let (connection, id) = address.split_once('/').ok_or_else(gone)?;
-        let connection = Uuid::parse_str(connection).map_err(|_| gone())?;
+        let address = DocumentAddress::Issues { connection, forge_id: id };
+        let gone = || ManagerError::NotFound { what: address.to_string() };
         let all = forges.manager.catalog().connections(None).await?;
         let connection = all.into_iter().find(|one| one.id == connection).ok_or_else(gone)?;
         let failed = |detail| failure(&connection.url, detail);

@@ -11,11 +11,9 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::Forges;
-use super::connect::CONFIGURATION;
+use super::compat::creator;
 use super::rights::Rights;
 
-/// Creators that are no person: the configuration file, a server without access control, and the administrator token.
-const SERVER_NAMES: [&str; 3] = [CONFIGURATION, "local", "administrator"];
 /// Number of the creator's newest tokens that are tried for a connection without a stored owner.
 const MAX_TOKENS: u32 = 100;
 
@@ -108,10 +106,8 @@ impl Forges {
         access: &Arc<Access>,
         connection: &Connection,
     ) -> Result<Rights, ManagerError> {
-        let Connection { tenant, created_by: principal, created_at, .. } = connection;
-        if SERVER_NAMES.contains(&principal.as_str()) {
-            return Ok(Rights::All);
-        }
+        let Connection { tenant, created_at, .. } = connection;
+        let Some(principal) = creator(connection) else { return Ok(Rights::All) };
         let catalog = self.manager.catalog();
         let person = catalog.person_record(tenant, principal).await?;
         if person.signed_out_at.is_some_and(|at| at >= *created_at) {

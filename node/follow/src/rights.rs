@@ -80,7 +80,7 @@ pub(super) fn attributes_on_forge<'a>(
     listed: &'a ForgeRepository,
 ) -> RepositoryAttributes<'a> {
     RepositoryAttributes {
-        id: Uuid::nil(),
+        id: RepositoryAttributes::NOT_ADDED,
         tenant,
         name: &listed.name,
         public: listed.public,
@@ -94,7 +94,7 @@ pub(super) fn attributes_on_forge<'a>(
 
 fn attributes_of_listing<'a>(tenant: &'a str, listed: &'a Listing) -> RepositoryAttributes<'a> {
     RepositoryAttributes {
-        id: Uuid::nil(),
+        id: RepositoryAttributes::NOT_ADDED,
         tenant,
         name: &listed.name,
         public: listed.public,

@@ -9,7 +9,6 @@ use aeterna_node_search::restricted::finds_everything;
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{ConnectedCounts, ConnectedStatus, Connection, Restrictions};
-use uuid::Uuid;
 
 const MAX_ERRORS: u32 = 100;
 
@@ -93,7 +92,7 @@ fn finds(
     (one, restrictions): (&ConnectedStatus, &Restrictions),
 ) -> bool {
     let attributes = RepositoryAttributes {
-        id: one.repository.map_or(Uuid::nil(), |id| id.0),
+        id: one.repository.map_or(RepositoryAttributes::NOT_ADDED, |id| id.0),
         tenant: &connection.tenant,
         name: &one.name,
         public: one.public,
@@ -124,7 +123,7 @@ pub fn finds_private(state: &ServerState, caller: &Actor, listed: &[ListedReposi
 /// Returns whether the policies would let a caller find a repository of a forge.
 pub fn would_find(state: &ServerState, caller: &Actor, listed: &ListedRepository) -> bool {
     let attributes = RepositoryAttributes {
-        id: Uuid::nil(),
+        id: RepositoryAttributes::NOT_ADDED,
         tenant: &caller.tenant,
         name: &listed.name,
         public: listed.shown_to == Visibility::Everyone,

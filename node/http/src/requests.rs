@@ -11,6 +11,7 @@ use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_request::visible::may_find;
 use aeterna_node_search::state::ServerState;
+use aeterna_node_service::access::request_resource;
 use aeterna_repo::catalog::{
     CatalogError, Decision, NewRequest, RepositoryRequest as Stored, RequestFilter, RequestState,
 };
@@ -237,7 +238,7 @@ async fn decide(
 ) -> Result<Stored, Problem> {
     let caller = &by.caller;
     let request = visible(state, caller, id).await?;
-    let name = format!("{} (request {})", request.url, request.id);
+    let name = request_resource(&request.url, request.id);
     let host = host_of(&request.url);
     let resource = resource_of(&request, &host);
     match decision {

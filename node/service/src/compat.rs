@@ -1,4 +1,4 @@
-//! Functions that return or take former types, as adapters.
+//! Functions that return or take former types, as adapters, and the meanings that released versions store in texts.
 
 #![allow(deprecated)]
 
@@ -7,9 +7,37 @@ use std::sync::Arc;
 use aeterna_access::Caller;
 use aeterna_access::oidc::{Login, SignedIn};
 use aeterna_access::token::Secret;
+use aeterna_repo::catalog::PolicyVersion;
 use tonic::Status;
+use uuid::Uuid;
 
 use crate::access::{Access, PermissionsUnavailable, SignInFailure};
+
+/// Begins the comment of each version of the policies that a client of a Cedar Agent has made.
+const AGENT_COMMENT: &str = "Cedar Agent API: ";
+/// Stands between the URL and the id of an access request in the audit log.
+const REQUEST_ID: &str = " (request ";
+
+pub(crate) fn agent_comment(verb: &str, document: &str) -> String {
+    format!("{AGENT_COMMENT}{verb} {document}")
+}
+
+/// Returns whether further versions of the same change may follow this version.
+pub(crate) fn may_be_incomplete(version: &PolicyVersion) -> bool {
+    version.comment.starts_with(AGENT_COMMENT)
+}
+
+/// Returns the name of an access request in the audit log.
+pub fn request_resource(url: &str, id: Uuid) -> String {
+    format!("{url}{REQUEST_ID}{id})")
+}
+
+/// Reads the URL and the id of an access request, which has no id while it is being created. Returns `None` if the
+/// name continues, as it does for the withdrawal of one's own request.
+pub(crate) fn read_request_resource(resource: &str) -> Option<(&str, Option<Uuid>)> {
+    let Some((url, id)) = resource.rsplit_once(REQUEST_ID) else { return Some((resource, None)) };
+    Some((url, Some(Uuid::parse_str(id.strip_suffix(')')?).ok()?)))
+}
 
 impl Access {
     #[deprecated(note = "use `authenticate`")]

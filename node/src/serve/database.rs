@@ -73,7 +73,7 @@ impl DatabaseLock {
             let reads = match seen {
                 Some((before, reads)) if before == now => reads + 1,
                 // The counter has changed, or another server has just taken the database.
-                Some(_) if !now.start.is_nil() => return Err(ServeError::Database(now.name)),
+                Some(_) if !now.is_nobody() => return Err(ServeError::Database(now.name)),
                 _ => 0,
             };
             starting.waits_for(format!(

@@ -1,4 +1,4 @@
-//! Former public names, which stay usable. New code uses the names that they refer to.
+//! Former public names, which stay usable, and the special values in the rows of released versions.
 
 #![allow(deprecated)]
 
@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 use crate::{
     ArchiveStatus, Catalog, CatalogError, Connection, ForgeRepository, Job, PendingRepository,
-    QuietRepository, Record,
+    QuietRepository, Record, SoleServer,
 };
 
 pub use crate::{
@@ -23,6 +23,39 @@ pub use crate::{
     PartLayout as Parts, PendingRepository as Pending, QuietRepository as Quiet,
     RequestOutcome as Requested, TrackedRepository as Followed, UsageCounts as Used,
 };
+
+/// The tenant of the rows of usage that record the days on which a node ran.
+pub(crate) const USAGE_OF_NODES: &str = "";
+
+/// Returns the `repository_id` of a row of usage. `None` stands for all repositories of a tenant.
+pub(crate) fn usage_key(repository: Option<RepositoryId>) -> Uuid {
+    repository.map_or(Uuid::nil(), |id| id.0)
+}
+
+/// The condition for an alert that an administrator paused. Nodes of earlier releases record only the reason.
+macro_rules! is_held {
+    () => {
+        "(held OR COALESCE(problem, '') LIKE '% paused the alert')"
+    };
+}
+pub(crate) use is_held;
+
+/// Returns the reason that `is_held!` recognises.
+pub(crate) fn held_by(administrator: &str) -> String {
+    format!("{administrator} paused the alert")
+}
+
+impl SoleServer {
+    /// Returns the holder of a lease that was released a moment ago.
+    pub(crate) fn nobody(asking: &Self) -> Self {
+        Self { server: Uuid::nil(), start: Uuid::nil(), ..asking.clone() }
+    }
+
+    /// Returns whether the lease was released while [`Catalog::acquire_database`] looked for its holder.
+    pub fn is_nobody(&self) -> bool {
+        self.start.is_nil()
+    }
+}
 
 #[deprecated(note = "use `PersonRecord`")]
 #[derive(Clone, Debug, PartialEq, Eq)]

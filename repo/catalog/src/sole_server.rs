@@ -54,8 +54,7 @@ impl Catalog {
         .fetch_optional(pool)
         .await);
         // The holder may have released the lease between the two statements; the next attempt then succeeds.
-        let nobody = SoleServer { server: Uuid::nil(), start: Uuid::nil(), ..new.clone() };
-        Ok(Some(other.map_err(failed())?.unwrap_or(nobody)))
+        Ok(Some(other.map_err(failed())?.unwrap_or_else(|| SoleServer::nobody(new))))
     }
 
     /// Records a heartbeat. Returns whether the server still holds the lease.

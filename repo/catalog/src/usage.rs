@@ -4,18 +4,16 @@ use std::collections::BTreeMap;
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
+use aeterna_repo_model::StoredUrl;
 use sqlx::AssertSqlSafe;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
+use super::compat::{USAGE_OF_NODES, usage_key};
 use super::text::{MAX_IDS_PER_STATEMENT, placeholders};
 use super::{Catalog, CatalogError, Pool, in_transaction, now, on, read, time_of};
 
 pub(super) const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
-/// Id that stands for all repositories of a tenant.
-const ALL: Uuid = Uuid::nil();
-/// Pseudo-tenant whose rows record the days on which a node ran.
-const NODES: &str = "";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UsageCounts {
@@ -78,7 +76,7 @@ impl Catalog {
                 )
                 .bind(tenant)
                 .bind(day)
-                .bind(repository.map_or(ALL, |id| id.0))
+                .bind(usage_key(*repository))
                 .bind(count(used.searches))
                 .bind(count(used.reads))
                 .execute(&mut *tx)
@@ -92,7 +90,8 @@ impl Catalog {
     /// Records that a node runs today, and deletes the counts of days before `first`.
     #[doc(hidden)]
     pub async fn expire_usage(&self, first: i64) -> Result<(), CatalogError> {
-        self.add_usage(today(), &[((NODES.to_owned(), None), UsageCounts::default())]).await?;
+        self.add_usage(today(), &[((USAGE_OF_NODES.to_owned(), None), UsageCounts::default())])
+            .await?;
         let statement = match &self.pool {
             Pool::Sqlite(_) => "DELETE FROM codesearch_usage WHERE day < $1",
             // Monthly partitions are dropped whole by `maintain_partitions`.
@@ -111,7 +110,7 @@ impl Catalog {
         let rows: Result<Vec<(i64,)>, _> = on!(self, pool => sqlx::query_as(
             "SELECT day FROM codesearch_usage WHERE tenant = $1 ORDER BY day DESC",
         )
-        .bind(NODES)
+        .bind(USAGE_OF_NODES)
         .fetch_all(pool)
         .await);
         let rows = rows.map_err(CatalogError::database("reading usage"))?;
@@ -132,7 +131,7 @@ impl Catalog {
              (SELECT MAX(u.day) FROM codesearch_usage u WHERE u.repository_id = r.id) \
              FROM codesearch_repositories r \
              WHERE r.removed_at IS NULL AND r.part = 0 AND r.state = 'ready' \
-             AND r.url NOT LIKE 'documents:%' AND r.created_at < $1 AND ($2 < 0 OR r.shard = $2) \
+             AND r.url NOT LIKE $6 AND r.created_at < $1 AND ($2 < 0 OR r.shard = $2) \
              AND NOT EXISTS (SELECT 1 FROM codesearch_pins p WHERE p.repository_id = r.id) \
              AND NOT EXISTS (SELECT 1 FROM codesearch_archives a \
                WHERE a.repository_id = r.id AND a.phase = 'archiving') \
@@ -145,6 +144,7 @@ impl Catalog {
         .bind(since)
         .bind(i64::from(limit))
         .bind(after.0)
+        .bind(format!("{}%", StoredUrl::DOCUMENTS_SCHEME))
         .fetch_all(pool)
         .await);
         let rows = rows.map_err(CatalogError::database("listing unused repositories"))?;
@@ -174,7 +174,7 @@ impl Catalog {
         )
         .bind(tenant)
         .bind(today() - i64::from(days))
-        .bind(ALL)
+        .bind(usage_key(None))
         .bind(i64::from(limit))
         .fetch_all(pool)
         .await);
@@ -202,7 +202,7 @@ impl Catalog {
         )
         .bind(tenant)
         .bind(today() - i64::from(days))
-        .bind(repository.map_or(ALL, |id| id.0))
+        .bind(usage_key(repository))
         .fetch_all(pool)
         .await);
         let rows = rows.map_err(CatalogError::database("reading usage"))?;

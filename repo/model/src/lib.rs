@@ -24,6 +24,7 @@
 //! ```
 
 pub mod collection;
+mod compat;
 mod database_url;
 mod disk_full;
 mod failpoint;
@@ -33,6 +34,7 @@ mod secrets;
 pub mod spans;
 pub mod stage;
 
+pub use compat::StoredUrl;
 pub use database_url::DatabaseUrl;
 pub use disk_full::is_disk_full;
 pub use secrets::mask_password;

@@ -7,7 +7,7 @@ use aeterna_index::RepositoryId;
 use parking_lot::Mutex;
 
 use crate::catalog::UsageCounts;
-use crate::collection::tenant_of;
+use crate::collection::is_of_documents;
 
 /// Maximum number of counts in memory while the catalog is unavailable.
 const MAX_BUFFERED_COUNTS: usize = 100_000;
@@ -40,7 +40,7 @@ impl UsageCounters {
 
     /// Counts a search with results in a repository. Results in collections, such as issues, do not count.
     pub(crate) fn found(&self, tenant: &str, repository: RepositoryId) {
-        if tenant_of(tenant) == tenant {
+        if !is_of_documents(tenant) {
             self.add(tenant, Some(repository), UsageCounts { searches: 1, reads: 0 });
         }
     }

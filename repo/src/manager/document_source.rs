@@ -7,9 +7,6 @@ use aeterna_index::TicketKind;
 use crate::ManagerError;
 use crate::git::Document;
 
-/// URL scheme of repositories that hold documents instead of code. Users cannot add such URLs.
-pub const SCHEME: &str = "documents://";
-
 pub const ISSUE_BRANCHES: [&str; 3] =
     [TicketKind::Issue.branch(), TicketKind::PullRequest.branch(), TicketKind::WikiPage.branch()];
 

@@ -7,13 +7,12 @@ use std::time::Instant;
 use aeterna_index::RepositoryId;
 use tokio::runtime::Handle;
 
-use super::document_source::SCHEME;
 use super::inner::Inner;
 use super::mirrors::{self, MirrorBackup};
 use super::{blocking, documents, folders};
 use crate::catalog::{Archive, JobKind, Record};
 use crate::git::{self, FetchContext, Fetched, MirrorPaths, RemoteUrl};
-use crate::{ManagerError, spans};
+use crate::{ManagerError, StoredUrl, spans};
 
 pub(super) async fn verify_mirror(
     inner: &Arc<Inner>,
@@ -59,7 +58,7 @@ pub(super) async fn fetch(
     let (globs, url) = (record.repository.branches.clone(), record.repository.url.clone());
     let (inner, cancel, runtime) = (inner.clone(), cancel.clone(), Handle::current());
     let is_damaged = mirrors::is_damaged(&inner.mirror_path(id));
-    if let Some(address) = url.strip_prefix(SCHEME) {
+    if let StoredUrl::Documents { address } = StoredUrl::read(&url) {
         let (address, record, reading) = (address.to_owned(), record.clone(), Arc::clone(&inner));
         let (fetched, is_all) = blocking::run("read-documents", move || {
             aeterna_index::yield_to_searches(reading.config.background_nice);
@@ -74,7 +73,7 @@ pub(super) async fn fetch(
         }
         return Ok(fetched);
     }
-    if folders::is_of_folders(&url) {
+    if StoredUrl::read(&url).is_of_folders() {
         return blocking::run("read-folders", move || {
             aeterna_index::yield_to_searches(inner.config.background_nice);
             folders::fetch(&inner, (id, &url), is_damaged || kind == JobKind::Reindex, &cancel)

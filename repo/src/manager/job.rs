@@ -9,9 +9,8 @@ use aeterna_index::{Applied, RepositoryId};
 use super::archiving;
 use super::batches::{self, FirstUpdate};
 use super::blocking;
-use super::document_source::SCHEME;
 use super::fetching::{fetch, restore_mirror, verify_mirror};
-use super::folders::{self, is_of_folders};
+use super::folders;
 use super::indexing::{self, Indexer};
 use super::inner::Inner;
 use super::mirrors::{self, Needs, discard_archive};
@@ -19,6 +18,7 @@ use super::parts::IndexTarget;
 use super::reconcile;
 use super::revisions::ancestors;
 use super::running::attempts::{self, Attempt, SET_ASIDE, Work};
+use crate::StoredUrl;
 use crate::catalog::{
     Archive, ArchivePhase, FetchedFacts, IndexedFacts, Job, JobKind, Record, host_in, now,
 };
@@ -117,7 +117,7 @@ async fn index(
     };
     inner.set_state(id, State::Cloning, "fetching started").await?;
     let lock = inner.lock_mirror(id, cancel).await?;
-    if job.kind == JobKind::Reindex && !is_of_folders(&record.repository.url) {
+    if job.kind == JobKind::Reindex && !StoredUrl::read(&record.repository.url).is_of_folders() {
         verify_mirror(inner, id, cancel).await?;
     }
     let restoring = restore_mirror(inner, (&record, archive.as_ref()), cancel);
@@ -142,7 +142,9 @@ async fn index(
             }
             Arc::new(fetched)
         }
-        Err(ManagerError::NotFound { .. }) if record.repository.url.starts_with(SCHEME) => {
+        Err(ManagerError::NotFound { .. })
+            if StoredUrl::read(&record.repository.url).is_of_documents() =>
+        {
             inner.catalog_of(id)?.mark_removed(id).await?;
             inner.visibility.hide(&record.repository.tenant, id);
             return Ok(());
@@ -169,7 +171,7 @@ async fn index(
     drop(lock);
     // The mirror of a local repository has the files of its source, and documents are never overwritten.
     let url = &record.repository.url;
-    inner.mirrors.synced(id, host_in(url).is_some() && !url.starts_with(SCHEME));
+    inner.mirrors.synced(id, host_in(url).is_some() && !StoredUrl::read(url).is_of_documents());
     match (archive, &inner.cluster) {
         (None, _) => {}
         (Some(_), None) => discard_archive(inner, id).await,
@@ -310,7 +312,7 @@ async fn apply(
     let may_defer = inner.backlog.bulk.is_running()
         && !inner.running.attempts.is_suspect(record.repository.id, Work::Job)
         && record.repository.size_bytes <= batches::MAX_MIRROR_BYTES
-        && !is_of_folders(&record.repository.url);
+        && !StoredUrl::read(&record.repository.url).is_of_folders();
     let mut outcome =
         run_indexer(inner, (record, wanted), fetched, (kind, may_defer), cancel).await?;
     let Some(update) = outcome.deferred.take() else { return Ok(outcome) };

@@ -12,11 +12,11 @@ use super::folder_requests::Source;
 use super::namesakes::Relatives;
 use super::validation::{check_globs, check_name, shortened};
 use super::{Added, FileContent, ListFilter, NotIndexed, RepoManager, TreeEntry, blocking, copies};
-use crate::ManagerError;
 use crate::catalog::{ForgeDescription, InsertOutcome, JobKind, NewRepository, Record};
 use crate::git::{Blame, FileLog, LineOrigins, PathLog, RemoteUrl};
 use crate::repository::{Event, EventKind, Repository, Revision, State};
 use crate::stage::Stage;
+use crate::{ManagerError, StoredUrl};
 
 /// Number of names tried if the default name is taken: `name-2` and so on.
 const NAME_TRIES: u32 = 100;
@@ -147,7 +147,7 @@ impl<'a> Operations<'a> {
         (name, address): (&str, &str),
         branches: &[&str],
     ) -> Result<RepositoryId, ManagerError> {
-        let url = format!("{}{address}", super::document_source::SCHEME);
+        let url = StoredUrl::Documents { address }.to_string();
         self.add_internal(id, (name, url), branches).await
     }
 
@@ -373,7 +373,7 @@ impl<'a> Operations<'a> {
         let before = self.existing(id).await?.repository.url;
         check_name(&to.name)?;
         // A forge must not turn a git repository into one that reads the server's documents.
-        let is_of_documents = |url: &str| url.starts_with(super::document_source::SCHEME);
+        let is_of_documents = |url: &str| StoredUrl::read(url).is_of_documents();
         let (url, url_key) = match is_of_documents(&before) && is_of_documents(&to.url) {
             true => (to.url.clone(), to.url.clone()),
             false => {

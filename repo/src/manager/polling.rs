@@ -20,13 +20,12 @@ use uuid::Uuid;
 use self::schedule::Schedule;
 use self::stamps::RefsStamp;
 use super::blocking;
-use super::document_source::SCHEME;
 use super::inner::Inner;
 use super::remotes::{ACCESS_DENIED_CODES, KnownForges};
 use super::{documents, folders};
-use crate::ManagerError;
 use crate::catalog::{Catalog, Fence, JobKind, PollTarget, host_in, now};
 use crate::git::{self, Mirror, RemoteUrl};
+use crate::{ManagerError, StoredUrl};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Finds the repositories that became ready without a job on this node, as through a restore of the database.
@@ -268,11 +267,11 @@ async fn call_remote(
     blocking::run("ask-remote", move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
         let PollTarget { id, tenant, url, branches, has_failed, .. } = target;
-        if folders::is_of_folders(&url) {
+        if StoredUrl::read(&url).is_of_folders() {
             return folders::has_changed(&inner, id, &url);
         }
         let mirror = Mirror::open(&inner.mirror_path(id))?;
-        if let Some(address) = url.strip_prefix(SCHEME) {
+        if let StoredUrl::Documents { address } = StoredUrl::read(&url) {
             return documents::has_changed(&inner, &runtime, mirror.as_ref(), (&tenant, address));
         }
         let url = RemoteUrl::parse_stored(&url, &inner.config.git)?;

@@ -7,7 +7,7 @@ use aeterna_forge::Kind;
 use aeterna_index::RepositoryId;
 use aeterna_node_service::access::attributes_of;
 use aeterna_repo::catalog::{Connection, PendingRepository, Restrictions};
-use aeterna_repo::{DOCUMENTS, ForgeFacts, ManagerError, NewUrl, Repository};
+use aeterna_repo::{ForgeFacts, ManagerError, NewUrl, Repository, StoredUrl};
 use url::Url;
 use uuid::Uuid;
 
@@ -224,7 +224,7 @@ impl Forges {
         }
         let mut to = facts(pending);
         // Such an address would make the repository show the issues of another.
-        if to.url.starts_with(DOCUMENTS) {
+        if StoredUrl::read(&to.url).is_of_documents() {
             let reason = "the forge lists no git URL for it".to_owned();
             return Ok(Applied::Deferred { reason, refused: None });
         }

@@ -8,21 +8,14 @@
 use std::collections::BTreeMap;
 
 use aeterna_access::policy::{DEFAULT_DOCUMENT, DEFAULT_POLICIES, PolicyEvaluator};
-use aeterna_repo::catalog::{CatalogError, PolicyVersion};
+use aeterna_repo::catalog::CatalogError;
 
 use super::Access;
 use super::policies::PolicyChangeError;
+use crate::compat::agent_comment;
 
-/// Prefix of the comment of each version that this API creates. Nodes recognise such versions by
-/// this prefix.
-const COMMENT: &str = "Cedar Agent API: ";
 /// Maximum number of attempts to store a change that conflicts with concurrent changes.
 const ATTEMPTS: usize = 10;
-
-/// Returns whether further versions of the same change may follow this version.
-pub fn may_be_incomplete(version: &PolicyVersion) -> bool {
-    version.comment.starts_with(COMMENT)
-}
 
 impl Access {
     /// Returns the newest documents, which may not be in force yet.
@@ -69,7 +62,7 @@ impl Access {
                 _ => {}
             }
             self.check_values(&PolicyEvaluator::new(&documents)?)?;
-            let comment = format!("{COMMENT}{verb} {id}");
+            let comment = agent_comment(verb, id);
             let catalog = self.manager.catalog();
             match catalog.replace_policies(version, &documents, by, &comment).await {
                 Ok(_) => return Ok(()),

@@ -53,6 +53,7 @@ use self::sign_in::SignInMethods;
 pub use self::sign_in::{SignInFailure, encode_caller};
 pub use self::visible::attributes_of;
 use self::visible::{Inputs, VisibleSets};
+pub use crate::compat::request_resource;
 use crate::config::suggestion;
 
 const EXPIRE_EVERY: Duration = Duration::from_secs(3600);

@@ -17,6 +17,7 @@ use uuid::Uuid;
 use super::Access;
 use super::policies::PolicyChangeError;
 use super::visible::attributes_of;
+use crate::compat::read_request_resource;
 
 const REPLAY_PERIOD: time::Duration = time::Duration::DAY;
 /// Maximum number of records to replay, divided equally among the tenants. The newest records are
@@ -182,19 +183,14 @@ async fn reconstruct(
     Ok(subject.map(|subject| (caller, action, subject)))
 }
 
-/// Finds the access request that an event names: `URL (request ID)`, or only the URL while it was
-/// being created.
+/// Finds the access request that an event names.
 async fn request_of(
     catalog: &Catalog,
     event: &AuditEvent,
 ) -> Result<Option<Subject>, CatalogError> {
-    let Some((url, id)) = event.resource.rsplit_once(" (request ") else {
-        return Ok(Some(Subject::request(None, &event.resource, &event.principal)));
-    };
     // Withdrawing one's own request is not subject to policies.
-    let Some(id) = id.strip_suffix(')').and_then(|id| Uuid::parse_str(id).ok()) else {
-        return Ok(None);
-    };
+    let Some((url, id)) = read_request_resource(&event.resource) else { return Ok(None) };
+    let Some(id) = id else { return Ok(Some(Subject::request(None, url, &event.principal))) };
     let request = catalog.request(&event.tenant, id).await?;
     Ok(request.map(|request| Subject::request(Some(id), url, &request.requested_by)))
 }

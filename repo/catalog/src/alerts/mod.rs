@@ -14,6 +14,7 @@ pub(crate) use self::events::record_alert_events;
 pub use self::events::{
     AlertEvent, AlertMatch, EventContent, MAX_MATCHES, MatchKind, NewAlertEvent,
 };
+use super::compat::{held_by, is_held};
 use super::rows::from_row;
 use super::text::{check_text, shortened};
 use super::{Catalog, CatalogError, in_transaction, millis, now, on, time_of};
@@ -130,13 +131,6 @@ macro_rules! select_alerts {
              created_at, since, last_event_at FROM codesearch_alerts ",
             $rest
         )
-    };
-}
-
-/// The condition for an alert that an administrator paused. Nodes of earlier releases record only the reason.
-macro_rules! is_held {
-    () => {
-        "(held OR COALESCE(problem, '') LIKE '% paused the alert')"
     };
 }
 
@@ -307,7 +301,7 @@ impl Catalog {
 
     /// Pauses an alert so that its owner cannot resume it, until [`Catalog::release_alert`].
     pub async fn hold_alert(&self, id: Uuid, administrator: &str) -> Result<(), CatalogError> {
-        let problem = format!("{administrator} paused the alert");
+        let problem = held_by(administrator);
         self.pause_or_hold_alert(id, Some(&problem), true).await
     }
 
