@@ -21,7 +21,7 @@ pub(super) fn of_scope(
     interpreter: &mut Interpreter<'_>,
 ) -> Result<Case, QueryError> {
     let mut terms = Vec::new();
-    collect(raw, (Qualifier::Case, false), &mut terms);
+    collect(raw, Qualifier::Case, false, &mut terms);
     let mut setting = None;
     for (term, negated) in terms {
         let this = read(term, negated, interpreter)?;
@@ -47,16 +47,17 @@ pub(super) fn of_scope(
 /// Collects the terms with a qualifier outside of nested groups, each with whether it is negated.
 pub(super) fn collect<'a>(
     raw: &'a Raw,
-    (qualifier, negated): (Qualifier, bool),
+    qualifier: Qualifier,
+    negated: bool,
     terms: &mut Vec<(&'a Term, bool)>,
 ) {
     match raw {
         Raw::And(parts) | Raw::Or(parts) => {
             for part in parts {
-                collect(part, (qualifier, false), terms);
+                collect(part, qualifier, false, terms);
             }
         }
-        Raw::Not(child) => collect(child, (qualifier, !negated), terms),
+        Raw::Not(child) => collect(child, qualifier, !negated, terms),
         Raw::Term(term) if term.name == Name::Known(qualifier) => terms.push((term, negated)),
         Raw::Term(_) | Raw::Group(_) => {}
     }

@@ -17,7 +17,7 @@ pub struct QueryError {
     pub rewrite: Option<String>,
 }
 
-/// Kinds of [`QueryError`].
+/// Tells a program why a query was refused. Unlike a message, its text never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ErrorCode {
     /// The query is longer than the limit.
@@ -94,7 +94,7 @@ pub struct Alert {
     pub rewrite: Option<String>,
 }
 
-/// Kinds of [`Alert`].
+/// Tells a program which hint a query got. Unlike a message, its text never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum AlertCode {
     /// The structure of the query is invalid, so it was searched for as text.

@@ -43,7 +43,6 @@ impl NameMatcher {
         Ok(Self(Compiled::Regex(compile_source(source, case, 0..0)?)))
     }
 
-    /// Returns whether the name matches.
     #[must_use]
     pub fn is_match(&self, name: &str) -> bool {
         match &self.0 {

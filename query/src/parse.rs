@@ -187,7 +187,7 @@ impl<'a> Source<'a> {
         let lexed = self.lexed(options).map_err(QueryError::clone)?;
         let broken = match &lexed.structure {
             Ok((tokens, raw)) => {
-                return interpret(input, (tokens.as_slice(), raw), lexed.pattern_type, options);
+                return interpret(input, tokens.as_slice(), raw, lexed.pattern_type, options);
             }
             Err(Failure::Error(error)) => return Err(error.clone()),
             Err(Failure::Broken(broken)) => broken,
@@ -222,7 +222,8 @@ pub(super) fn read(
 
 fn interpret(
     input: &str,
-    (tokens, raw): (&[Token], &Raw),
+    tokens: &[Token],
+    raw: &Raw,
     pattern_type: PatternType,
     options: &ParseOptions<'_>,
 ) -> Result<Tree, QueryError> {

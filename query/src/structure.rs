@@ -182,7 +182,7 @@ impl Interpreter<'_> {
     /// Applies the terms `in:` of a query or group to its patterns. Those of a nested group were applied before.
     pub(super) fn apply_regions(&self, raw: &Raw, node: &mut Node) -> Result<(), QueryError> {
         let mut found = Vec::new();
-        super::case::collect(raw, (Qualifier::In, false), &mut found);
+        super::case::collect(raw, Qualifier::In, false, &mut found);
         let Some((first, _)) = found.first() else { return Ok(()) };
         let united = |is_negated: bool| {
             let named = found.iter().filter(|(_, negated)| *negated == is_negated);

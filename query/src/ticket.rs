@@ -20,7 +20,6 @@ pub enum TicketKind {
 }
 
 impl TicketKind {
-    /// All variants, for iteration.
     pub const ALL: [Self; 5] =
         [Self::Issue, Self::PullRequest, Self::WikiPage, Self::User, Self::Organisation];
 

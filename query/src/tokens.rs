@@ -24,7 +24,6 @@ pub struct Token<'q> {
     pub is_negated: bool,
 }
 
-/// The kinds of [`Token`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TokenKind {
@@ -70,7 +69,7 @@ fn read_term(term: lex::Term, written: &str) -> (TokenKind, Option<Qualifier>, S
         (Name::Known(qualifier), _) => (TokenKind::Qualified, Some(qualifier), term.value.text),
         (Name::None, Form::Quoted) => (TokenKind::Quoted, None, term.value.text),
         (Name::None, Form::Slashes) => (TokenKind::Regex, None, written.to_owned()),
-        _ => match written.split_once(':').and_then(half_typed) {
+        _ => match written.split_once(':').and_then(|(name, value)| half_typed(name, value)) {
             Some((qualifier, value)) => (TokenKind::Qualified, Some(qualifier), value.to_owned()),
             None => (TokenKind::Word, None, written.to_owned()),
         },
@@ -78,7 +77,7 @@ fn read_term(term: lex::Term, written: &str) -> (TokenKind, Option<Qualifier>, S
 }
 
 /// Reads a word that is still text to the parser, such as `lang:` or `in:co`.
-fn half_typed<'q>((name, value): (&str, &'q str)) -> Option<(Qualifier, &'q str)> {
+fn half_typed<'q>(name: &str, value: &'q str) -> Option<(Qualifier, &'q str)> {
     let is_in = name.eq_ignore_ascii_case("in")
         && RegionSet::ALL.names().any(|region| region.starts_with(value));
     let qualifier = Qualifier::named(name).filter(|_| value.is_empty());

@@ -247,7 +247,7 @@ pub struct QueryOptions {
     pub timeout: Option<Duration>,
 }
 
-/// Kind of results.
+/// Set by `type:`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum ResultType {
     /// Documents that match by content or path.
@@ -274,7 +274,7 @@ pub enum Select {
     Symbol(Option<SymbolKind>),
 }
 
-/// Number of results requested.
+/// Set by `count:`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Count {
     /// At most this many.

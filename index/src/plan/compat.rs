@@ -7,7 +7,7 @@ use aeterna_query::QueryError;
 use super::{Plan, plan_pattern};
 use crate::query::tree::Pattern;
 
-/// Plans one pattern.
+/// Like [`plan_pattern`](super::plan_pattern), for a pattern of the released tree.
 ///
 /// # Errors
 ///

@@ -47,7 +47,7 @@ pub struct Plan {
     pub literal: Option<Vec<u8>>,
 }
 
-/// Plans one pattern.
+/// Returns what every match of a pattern contains, so that most documents need not be read.
 ///
 /// # Errors
 ///

@@ -19,7 +19,7 @@ use crate::ticket::in_path;
 const FIELD: &str = "field ";
 const STRUCTURE: &str = "structure ";
 
-/// A parsed query.
+/// The released form of [`aeterna_query::Tree`], which encodes fields of commits, regions and shapes as symbols.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[deprecated(note = "use `aeterna_query::Tree`")]
 pub struct Query {

@@ -12,6 +12,7 @@ use aeterna_node_cli::progress::{Outcome, ProgressDisplay, outcome};
 use aeterna_node_cli::repos::ready_line;
 use aeterna_node_cli::terminal::printable;
 use aeterna_node_cli::{client_config, clones, program, shell_quoted};
+use aeterna_query::Qualifier;
 use aeterna_repo::git::GitError;
 use aeterna_repo::{ManagerError, NewUrl, RepoManager, mask_password};
 use tokio::sync::watch::Receiver;
@@ -117,7 +118,7 @@ async fn start(
 
 /// Returns a query that has results in this repository.
 async fn example(manager: &Arc<RepoManager>, name: &str) -> String {
-    let everything = format!("repo:{name}");
+    let everything = Qualifier::Repository.with(name);
     let visible = manager.for_caller(&Actor::local()).visible();
     let index = Arc::clone(manager.index());
     let request = move |query: String, facets: bool| SearchRequest {

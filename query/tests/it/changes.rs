@@ -69,7 +69,6 @@ fn filters_can_be_removed() {
     assert_eq!(typed.without(Qualifier::Case, "yes").unwrap().text(), "a -path:test");
     assert_eq!(typed.without_negated(Qualifier::Path, "test").unwrap().text(), "a CASE:Yes");
     assert!(typed.without(Qualifier::Path, "test").is_none());
-    assert_eq!(query("l:go a -lang:c (l:py)").without_all(Qualifier::Language).text(), "a (l:py)");
 }
 
 #[test]

@@ -41,7 +41,7 @@ impl Shard {
         alternatives: &[String],
     ) -> Result<Option<PossibleFiles>, IndexError> {
         let Some(syntax) = parse(alternatives) else { return Ok(None) };
-        possible_files(&self.snapshot(), (id, revision), &syntax)
+        possible_files(&self.snapshot(), id, revision, &syntax)
             .inspect_err(|error| self.report(error))
     }
 }
@@ -57,7 +57,8 @@ fn parse(alternatives: &[String]) -> Option<Hir> {
 
 fn possible_files(
     snapshot: &Snapshot,
-    (id, revision): (RepositoryId, &str),
+    id: RepositoryId,
+    revision: &str,
     syntax: &Hir,
 ) -> Result<Option<PossibleFiles>, IndexError> {
     let state = snapshot.manifest.repositories.get(&id).filter(|state| !state.damaged);
@@ -68,11 +69,12 @@ fn possible_files(
     else {
         return Ok(None);
     };
-    let live = |loaded| live_set(loaded, (id, revision));
+    let live = |loaded| live_set(loaded, id, revision);
     let segments = || snapshot.segments.iter().filter_map(|loaded| Some((loaded, live(loaded)?)));
-    if let Some(largest) = largest_segment(segments().map(|(loaded, _)| (snapshot, loaded))) {
+    if let Some((_, largest)) = largest_segment(segments().map(|(loaded, _)| (snapshot, loaded))) {
         let lookup = Lookup { plan: &plan, rows: &rows, runs: runs.as_ref() };
-        let sort = gram_sorter(largest, &Visible::All, grams_of(lookup.gram_expressions()))?;
+        let sort =
+            gram_sorter(snapshot, largest, &Visible::All, grams_of(lookup.gram_expressions()))?;
         sort(&mut plan.expr)?;
         runs.iter_mut().try_for_each(|runs| runs.rarest_first(&sort))?;
     }
@@ -97,7 +99,8 @@ fn possible_files(
 
 fn live_set<'a>(
     loaded: &'a Loaded,
-    (id, revision): (RepositoryId, &str),
+    id: RepositoryId,
+    revision: &str,
 ) -> Option<&'a roaring::RoaringBitmap> {
     loaded.live.of(id)?.get(revision)
 }

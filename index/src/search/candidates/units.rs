@@ -66,10 +66,10 @@ pub(crate) fn rarest_first(
     let all = snapshots
         .iter()
         .flat_map(|snapshot| snapshot.segments.iter().map(move |loaded| (&**snapshot, loaded)));
-    let Some(largest) = largest_segment(all) else { return Ok(()) };
+    let Some((snapshot, largest)) = largest_segment(all) else { return Ok(()) };
     let of_atoms = query.atoms.iter().flat_map(|atom| Lookup::from(atom).gram_expressions());
     let of_texts = query.wording.texts.iter().map(|plan| &plan.expr);
-    let sort = gram_sorter(largest, visible, grams_of(of_atoms.chain(of_texts)))?;
+    let sort = gram_sorter(snapshot, largest, visible, grams_of(of_atoms.chain(of_texts)))?;
     for atom in &mut query.atoms {
         sort(&mut atom.plan.expr)?;
         atom.runs.iter_mut().try_for_each(|runs| runs.rarest_first(&sort))?;
@@ -106,7 +106,8 @@ pub(crate) fn grams_of<'e>(expressions: impl IntoIterator<Item = &'e GramExpr>) 
 /// Returns a function that applies [`GramExpr::rarest_first`] with the counts of a segment's visible units, for
 /// expressions of these `grams`.
 pub(crate) fn gram_sorter<'a>(
-    (snapshot, loaded): (&Snapshot, &'a Loaded),
+    snapshot: &Snapshot,
+    loaded: &'a Loaded,
     visible: &Visible,
     grams: Vec<u32>,
 ) -> Result<impl Fn(&mut GramExpr) -> Result<u32, IndexError> + use<'a>, IndexError> {

@@ -44,7 +44,7 @@ impl Collector {
             let states =
                 running.snapshots.iter().flat_map(|snapshot| &snapshot.manifest.repositories);
             let (query, pace) = (running.query, running.pace());
-            let holds = |state, texts: &[&str]| holds((query, &pace), &query.expr, state, texts);
+            let holds = |state, texts: &[&str]| holds(query, &pace, &query.expr, state, texts);
             for (id, state) in states.filter(|(id, _)| running.request.visible.contains(id)) {
                 let name = &state.info.name;
                 let Ok(is_found) = holds(state, &[name, &state.texts.description]) else { break };
@@ -123,12 +123,13 @@ pub(crate) fn unknown_attributes(running: Running) -> impl Iterator<Item = Alert
 /// Returns whether a repository itself satisfies the query: words must occur in one of `texts`, and conditions on files
 /// fail.
 fn holds(
-    (query, pace): (&Compiled, &Pace),
+    query: &Compiled,
+    pace: &Pace,
     expr: &Expr,
     state: &RepositoryState,
     texts: &[&str],
 ) -> Result<bool, Stopped> {
-    let holds = |child| holds((query, pace), child, state, texts);
+    let holds = |child| holds(query, pace, child, state, texts);
     Ok(match expr {
         Expr::All => true,
         Expr::Nothing => false,

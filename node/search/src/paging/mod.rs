@@ -45,7 +45,7 @@ pub(crate) fn page(
     if is_other || request.file_order.is_some() {
         return search(request, sink);
     }
-    let position = Position::of(state, caller, request)?;
+    let position = Position::read(state, caller, request)?;
     let mut page = Page { request, search, sink, sent: Vec::new() };
     let shortcut = position.entry.shortcut.as_deref().and_then(Shortcut::decode);
     let filled = shortcut.map(|shortcut| page.fill(shortcut));
@@ -84,7 +84,7 @@ struct Position<'a> {
 }
 
 impl<'a> Position<'a> {
-    fn of(
+    fn read(
         state: &'a ServerState,
         caller: &Actor,
         request: &ParsedRequest,

@@ -71,8 +71,9 @@ impl DefaultSets {
                 entry => (cached.changes, entry.and_then(|entry| entry.set.clone())),
             }
         };
+        let (tenant, principal) = person.clone();
         // A separate task lets the SQL statement finish even if the search stops waiting for it.
-        let task = self.runtime.spawn(without_waiting(read(catalog.clone(), person.clone())));
+        let task = self.runtime.spawn(without_waiting(read(catalog.clone(), tenant, principal)));
         let (set, age) = match self.runtime.block_on(async { timeout(WAIT_TIMEOUT, task).await }) {
             Ok(Ok(Ok(set))) => (set.map(Arc::new), MAX_AGE),
             _ => {
@@ -92,7 +93,8 @@ impl DefaultSets {
 
 async fn read(
     catalog: Catalog,
-    (tenant, principal): (String, String),
+    tenant: String,
+    principal: String,
 ) -> Result<Option<DefaultSet>, Problem> {
     let name = catalog.default_set(&tenant, &principal).await.map_err(ManagerError::from)?;
     let Some(full_name) = name else { return Ok(None) };
