@@ -29,6 +29,7 @@ mod notebooks;
 mod omitted_files;
 mod oracle;
 mod own_contents;
+mod planned;
 mod pulled;
 mod questions;
 mod ranked;

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
+mod any_query;
 mod changes;
 mod compatibility;
 mod parse;

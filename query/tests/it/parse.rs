@@ -5,6 +5,7 @@ use aeterna_query::tree::{Case, Matcher, Node, Pattern, Scope};
 use aeterna_query::{AlertCode, ErrorCode, QueryError, parse, simplify};
 use proptest::prelude::*;
 
+use crate::any_query::{patterns, queries};
 use crate::support::{meaning, options};
 
 fn error(input: &str) -> QueryError {
@@ -115,106 +116,6 @@ fn lines_and_case_in_compiled_patterns() {
     assert!(!matches("/i/ case:yes".split(' ').next().unwrap(), "İ"));
     assert!(matches("привет", "ПРИВЕТ"));
     assert!(matches("a.b", "A.B") && !matches("a.b", "axb"));
-}
-
-fn patterns(node: &Node) -> Vec<&Pattern> {
-    match node {
-        Node::Pattern(pattern) => vec![pattern],
-        Node::And(children) | Node::Or(children) => children.iter().flat_map(patterns).collect(),
-        Node::Not(child) => patterns(child),
-        _ => Vec::new(),
-    }
-}
-
-/// Generates queries from pieces that have a meaning in the language.
-fn queries() -> impl Strategy<Value = String> {
-    let pieces = prop::sample::select(vec![
-        "a",
-        "Foo",
-        "é",
-        " ",
-        " ",
-        " ",
-        "  ",
-        "\"",
-        "\\",
-        "/",
-        "(",
-        ")",
-        "-",
-        "--",
-        " OR ",
-        " AND ",
-        "NOT ",
-        " or ",
-        "repo:",
-        "a/b",
-        "@main",
-        "path:",
-        "*",
-        "**",
-        "?",
-        "file:",
-        "lang:",
-        "go",
-        "rust",
-        "sym:",
-        "::",
-        "content:",
-        "rev:",
-        "type:",
-        "path",
-        "select:",
-        "symbol",
-        "is:",
-        "fork",
-        "archived:",
-        "only",
-        "no",
-        "yes",
-        "license:",
-        "MIT",
-        "author:",
-        "updated:",
-        "<30d",
-        "2026-01",
-        "..",
-        "count:",
-        "all",
-        "10",
-        "timeout:",
-        "5s",
-        "case:",
-        "auto",
-        "patterntype:",
-        "regexp",
-        "phrase",
-        "literal",
-        "[",
-        "]",
-        "{",
-        "}",
-        "2",
-        ".*",
-        "\\b",
-        "|",
-        "^",
-        "$",
-        "\n",
-        "langauge:",
-        "has.file(",
-        "\u{3000}",
-        "ß",
-        ":",
-        "=",
-        ">",
-        "(?=",
-        "(?i)",
-        "\\1",
-        "#",
-        "'",
-    ]);
-    prop::collection::vec(pieces, 0..14).prop_map(|pieces| pieces.concat())
 }
 
 proptest! {
