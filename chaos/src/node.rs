@@ -1,12 +1,13 @@
 //! Runs a node as a process with its own host and disk.
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::cluster::NodeProcess;
 use anyhow::{Context, Result, bail};
 use nix::mount::{MsFlags, mount};
 use nix::sys::signal::{Signal, kill};
@@ -29,7 +30,7 @@ pub(crate) struct Node {
     environment: Vec<(String, String)>,
     pub(crate) data: PathBuf,
     log: PathBuf,
-    child: Mutex<Option<Child>>,
+    child: Mutex<Option<NodeProcess>>,
     starts: AtomicU32,
     is_wanted: AtomicBool,
 }
@@ -66,14 +67,14 @@ impl Node {
         if child.is_some() {
             bail!("{} runs already", self.name);
         }
-        let log = OpenOptions::new().create(true).append(true).open(&self.log)?;
         // The kernel kills the node when this program ends for any reason.
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "--"]).arg(&self.program).arg("serve");
         command.arg("--data").arg(&self.data);
         command.env_clear().envs(self.environment.iter().cloned());
-        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-        let started = self.host.run(move || command.spawn())?;
+        command.stdin(Stdio::null());
+        let log = self.log.clone();
+        let started = self.host.run(move || NodeProcess::start(&mut command, &log))?;
         *child = Some(started.with_context(|| format!("cannot start {}", self.name))?);
         self.starts.fetch_add(1, Ordering::AcqRel);
         self.is_wanted.store(true, Ordering::Release);
@@ -204,13 +205,3 @@ impl Node {
 
 /// File that takes all free space to simulate a full disk.
 const FILLER: &str = "filler";
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        if let Some(mut child) = self.child.lock().take() {
-            // The process may have ended already.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
-}

@@ -1,15 +1,15 @@
 //! Kills the only holder of the corpus, and searches while another node restores it from a slow bucket.
 
 use std::fs;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use aeterna_testkit::cluster::node_settings;
 use aeterna_xtask::children;
+use aeterna_xtask::cluster::node::{Launch, Node};
 use aeterna_xtask::cluster::world::HEARTBEAT_TIMEOUT;
-use aeterna_xtask::http::{Client, escape};
+use aeterna_xtask::http::escape;
 use aeterna_xtask::metrics::sum_of;
 use aeterna_xtask::s3::S3;
 use aeterna_xtask::tools::{self, DebianProgram};
@@ -17,10 +17,10 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
 use super::slow_link::{Limits, SlowLink};
-use super::{Bench, Page, copies, first_page, megabytes, without_polls};
+use super::{Bench, Page, copies, first_page, megabytes};
 use crate::connection::Connection;
 use crate::engines::Want;
-use crate::engines::aeterna::{self, Aeterna};
+use crate::engines::aeterna;
 use crate::indexing;
 use crate::measure::{self, Distribution};
 use crate::report::{bytes, grouped};
@@ -34,11 +34,12 @@ const DEADLINE: Duration = Duration::from_secs(600);
 const CATALOG: &str = "catalog.db";
 const MIRRORS: &str = "repositories";
 
-/// The settings and servers that the nodes share.
+/// The nodes, and the settings and servers that they share.
 struct Cluster<'a> {
+    /// Declared first, so that the nodes stop before their bucket.
+    nodes: Vec<Node>,
     bench: &'a Bench<'a>,
     folder: PathBuf,
-    gossip: [SocketAddr; NODES],
     shards: usize,
     environment: [(&'static str, String); 6],
     link: SlowLink,
@@ -63,38 +64,34 @@ impl<'a> Cluster<'a> {
             ("AWS_ACCESS_KEY_ID", key.to_owned()),
             ("AWS_SECRET_ACCESS_KEY", secret.to_owned()),
         ];
-        let ports = aeterna_testkit::free_ports::<NODES>()?;
-        let gossip = ports.map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+        let nodes = (0..NODES).map(|number| Node::new(number, &folder)).collect::<Result<_>>()?;
         let shards = copies::shards(&bench.data)?.len();
-        Ok(Self { bench, folder, gossip, shards, environment, link, _bucket: bucket })
+        Ok(Self { nodes, bench, folder, shards, environment, link, _bucket: bucket })
     }
 
-    fn data(&self, node: usize) -> PathBuf {
-        self.folder.join(format!("node-{node}"))
-    }
-
-    fn start(&self, node: usize) -> Result<Aeterna> {
-        let name = format!("node-{node}");
-        let mut settings = node_settings(&name, self.gossip[node], &self.gossip[..1], self.shards);
+    fn start(&mut self, number: usize) -> Result<()> {
+        let join = [self.nodes[0].gossip()];
+        let node = &mut self.nodes[number];
+        let mut settings = node_settings(&node.name, node.gossip(), &join, self.shards);
         settings.extend([
             format!("cluster.heartbeat_timeout_seconds={HEARTBEAT_TIMEOUT}"),
             "rebalance.auto=false".to_owned(),
+            "indexing.sync_interval_seconds=0".to_owned(),
             format!("database_url=sqlite://{}", self.folder.join(CATALOG).display()),
         ]);
-        Aeterna::serve_with(&self.bench.binary, &self.data(node), |command, _| {
-            without_polls(command).env("no_proxy", "127.0.0.1").envs(self.environment.clone());
-            for setting in &settings {
-                command.arg("--set").arg(setting);
-            }
+        node.start(&Launch {
+            binary: &self.bench.binary,
+            settings: &settings,
+            environment: &self.environment,
         })
     }
 
     /// Creates the cluster on its first node, and gives that the indexed corpus, which it then uploads.
-    fn start_first(&self) -> Result<Aeterna> {
-        let empty = self.start(0)?;
-        wait("cluster", || Ok(is_whole(&status(&empty)?).then_some(())))?;
-        empty.stop()?;
-        let (from, to) = (&self.bench.data, self.data(0));
+    fn start_first(&mut self) -> Result<()> {
+        self.start(0)?;
+        wait("cluster", || Ok(is_whole(&self.nodes[0].status()?).then_some(())))?;
+        self.nodes[0].terminate()?;
+        let (from, to) = (&self.bench.data, self.nodes[0].data().to_owned());
         let filled = copies::filled_shard(from)?;
         copies::replace(&copies::shards(from)?[filled], &copies::shards(&to)?[filled])?;
         for entry in fs::read_dir(from.join(MIRRORS))? {
@@ -133,19 +130,19 @@ impl<'a> Cluster<'a> {
 /// Returns the results as a Markdown table.
 pub(super) fn measure(bench: &Bench<'_>) -> Result<String> {
     let section = children::section("bench: a cluster with the corpus");
-    let cluster = Cluster::new(bench)?;
-    let owner = cluster.start_first()?;
-    let others = (1..NODES).map(|node| cluster.start(node)).collect::<Result<Vec<_>>>()?;
-    let via = &others[0];
+    let mut cluster = Cluster::new(bench)?;
+    cluster.start_first()?;
+    (1..NODES).try_for_each(|number| cluster.start(number))?;
+    let (owner, via) = (&cluster.nodes[0], &cluster.nodes[1]);
     wait("green cluster with three voters", || {
-        let status = status(via)?;
+        let status = via.status()?;
         let voters = status["raft"]["voters"].as_array().map_or(0, Vec::len);
         Ok((status["status"] == "green" && voters == NODES).then_some(()))
     })?;
     // Mirrors are uploaded in the background, and have no metric for that.
-    owner.wait_until_idle(DEADLINE)?;
+    measure::wait_until_idle(owner.pid()?, DEADLINE)?;
     wait("upload", || {
-        let metrics = Client::new(owner.address()).get("/metrics", &[])?.body;
+        let metrics = owner.client().get("/metrics", &[])?.body;
         Ok((sum_of("code_search_shards_not_uploaded", &metrics) == Some(0.0)).then_some(()))
     })?;
     let queries = bench.patterns.iter().map(|pattern| aeterna::query(pattern, Want::FirstPage));
@@ -157,11 +154,11 @@ pub(super) fn measure(bench: &Bench<'_>) -> Result<String> {
     let section = children::section("bench: the owner killed");
     cluster.link.limit(LIMITS);
     let timeout = Instant::now() + Duration::from_secs(HEARTBEAT_TIMEOUT);
-    owner.kill()?;
+    cluster.nodes[0].kill()?;
     std::thread::sleep(timeout.saturating_duration_since(Instant::now() + HEAD_START));
-    let table = take_over(&cluster, via, &expected, timeout)?;
+    let table = take_over(&cluster, &cluster.nodes[1], &expected, timeout)?;
     section.done();
-    others.into_iter().try_for_each(Aeterna::kill)?;
+    cluster.nodes[1..].iter_mut().try_for_each(Node::kill)?;
     fs::remove_dir_all(&cluster.folder)?;
     Ok(table)
 }
@@ -169,7 +166,7 @@ pub(super) fn measure(bench: &Bench<'_>) -> Result<String> {
 /// Searches until the shards are whole again. `expected` has the pages from before the kill, with their queries.
 fn take_over(
     cluster: &Cluster<'_>,
-    via: &Aeterna,
+    via: &Node,
     expected: &[(Page, String)],
     timeout: Instant,
 ) -> Result<String> {
@@ -179,15 +176,14 @@ fn take_over(
         seconds
     };
     let ((first, query), rest) = expected.split_first().context("no pattern has a result")?;
-    let repositories = via.repositories()?;
-    let name =
-        repositories.first().and_then(|one| one["name"].as_str()).context("no repository")?;
+    let client = via.client();
+    let listed = client.get("/api/v1/repos", &[("limit", "1")])?.json()?;
+    let name = listed["repositories"][0]["name"].as_str().context("no repository")?;
 
     let page = wait("complete first page", || Ok(Some(ask(via, query)?.0)))?;
     let complete = since("a complete first page");
     ensure!(!page.results.is_empty(), "{query} has a complete answer without its results");
     let (target, path) = (format!("/api/v1/repos/{}/file", escape(name)), &first.results[0].path);
-    let client = Client::new(via.address());
     let asked = Instant::now();
     wait("file", || Ok(Some(client.get(&target, &[("path", path.as_str())])?.json()?)))?;
     let opened = asked.elapsed().as_secs_f64();
@@ -195,7 +191,7 @@ fn take_over(
 
     let (mut times, mut pages, mut incomplete) = (Vec::new(), Vec::new(), 0);
     for (_, query) in rest {
-        if is_whole(&status(via)?) {
+        if is_whole(&via.status()?) {
             break;
         }
         match ask(via, query) {
@@ -210,7 +206,7 @@ fn take_over(
             }
         }
     }
-    wait("whole shard", || Ok(is_whole(&status(via)?).then_some(())))?;
+    wait("whole shard", || Ok(is_whole(&via.status()?).then_some(())))?;
     let (whole, (requests, sent)) = (since("whole"), cluster.link.traffic());
     // Pages from before the kill are not comparable: the order of a common word's results depends on the number of nodes
     // that own shards.
@@ -242,13 +238,9 @@ fn take_over(
 }
 
 /// Returns a complete first page, and its time.
-fn ask(node: &Aeterna, query: &str) -> Result<(Page, Duration)> {
-    let answer = first_page(&mut Connection::open(node.address())?, query)?;
+fn ask(node: &Node, query: &str) -> Result<(Page, Duration)> {
+    let answer = first_page(&mut Connection::open(node.address)?, query)?;
     Ok((Page::of(&answer)?, answer.elapsed))
-}
-
-fn status(node: &Aeterna) -> Result<Value> {
-    Client::new(node.address()).get("/api/v1/cluster", &[])?.json()
 }
 
 fn is_whole(status: &Value) -> bool {

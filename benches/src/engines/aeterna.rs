@@ -101,10 +101,6 @@ impl Aeterna {
         self.server.stop(Signal::SIGTERM, STOP_DEADLINE)
     }
 
-    pub(crate) fn kill(mut self) -> Result<()> {
-        self.server.stop(Signal::SIGKILL, STOP_DEADLINE)
-    }
-
     /// Adds a repository without waiting until it is indexed.
     pub(crate) fn add(&self, git_dir: &Path, name: &str) -> Result<()> {
         self.add_revisions(git_dir, name, &[])

@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
-use aeterna_testkit::cluster::{node_settings, storage_settings};
+use aeterna_testkit::cluster::{NodeProcess, configure, node_settings, storage_settings};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -35,7 +35,7 @@ pub struct Cluster {
     path: PathBuf,
     settings: Vec<String>,
     /// Nodes that were restarted separately from `cluster dev`.
-    again: Vec<Child>,
+    again: Vec<NodeProcess>,
     /// Output lines of `cluster dev` that have not been read yet.
     lines: Mutex<Receiver<String>>,
     /// Output lines about exited nodes that [`Self::ended`] has not consumed yet.
@@ -111,10 +111,7 @@ impl Cluster {
         own.push("listen=127.0.0.1:0".to_owned());
         own.push(format!("cluster.key_file={}", self.path.join("cluster.key").display()));
         let mut command = aeterna(arguments);
-        command.arg("--data").arg(self.data(node));
-        for setting in own.iter().chain(&self.settings) {
-            command.args(["--set", setting]);
-        }
+        configure(&mut command, &self.data(node), own.iter().chain(&self.settings));
         command
     }
 
@@ -136,9 +133,7 @@ impl Cluster {
         command.arg("--set").arg(format!("listen={http}"));
         std::fs::create_dir_all(self.data(node)).unwrap();
         let log = self.data(node).join("log");
-        let log = std::fs::File::options().create(true).append(true).open(log).unwrap();
-        command.stdin(Stdio::piped()).stdout(log.try_clone().unwrap()).stderr(log);
-        let child = command.spawn().unwrap();
+        let child = NodeProcess::start(command.stdin(Stdio::piped()), &log).unwrap();
         self.nodes[node].pid = u64::from(child.id());
         self.nodes[node].http = http.parse().unwrap();
         self.again.push(child);
@@ -375,10 +370,7 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        for child in &mut self.again {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        self.again.clear();
         // Otherwise the nodes would drain when `cluster dev` ends, which takes processor time from the next tests.
         if matches!(self.child.try_wait(), Ok(None)) {
             let _ =

@@ -1,14 +1,16 @@
 //! Additional nodes beside those that `aeterna cluster dev` has started.
 
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 
+use aeterna_testkit::cluster::NodeProcess;
 use serde_json::Value;
 use tempfile::TempDir;
 
 use super::{Cluster, send_signal};
 
 pub struct ExtraNode {
-    child: Child,
+    /// Declared first, so that the node ends before its folder is removed.
+    child: NodeProcess,
     folder: TempDir,
 }
 
@@ -35,9 +37,8 @@ impl ExtraNode {
         command.arg("--set").arg(format!("data={}", folder.path().display()));
         settings.iter().for_each(|setting| _ = command.args(["--set", setting]));
         command.env("AWS_ACCESS_KEY_ID", key).env("AWS_SECRET_ACCESS_KEY", secret);
-        let log = std::fs::File::create(folder.path().join("log")).unwrap();
-        command.stdin(Stdio::piped()).stdout(log.try_clone().unwrap()).stderr(log);
-        let child = command.spawn().unwrap();
+        let log = folder.path().join("log");
+        let child = NodeProcess::start(command.stdin(Stdio::piped()), &log).unwrap();
         Self { child, folder }
     }
 
@@ -57,12 +58,5 @@ impl ExtraNode {
     pub fn facts(&self) -> Value {
         let text = std::fs::read(self.folder.path().join("server.json")).unwrap_or_default();
         serde_json::from_slice(&text).unwrap_or_default()
-    }
-}
-
-impl Drop for ExtraNode {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

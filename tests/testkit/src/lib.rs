@@ -3,7 +3,7 @@
 //! - [`Random`] returns the same numbers for the same seed, so that a failed run can be repeated.
 //! - [`free_address`] and [`free_ports`] choose ports for servers that cannot choose their own.
 //! - [`http`] sends requests to servers on this machine.
-//! - [`cluster`] configures the nodes of a cluster on this machine.
+//! - [`cluster`] configures and starts the nodes of a cluster on this machine.
 //! - [`services::require`] asks `cargo xtask test` for a server, such as PostgreSQL, which starts at the first request.
 //!
 //! # Example

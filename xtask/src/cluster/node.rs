@@ -1,13 +1,15 @@
 //! A node of a test cluster: an `aeterna` process that listens on loopback and has its own data folder.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::cluster::{configure, log_to};
 use anyhow::{Context, Result, bail};
 use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serde_json::{Value, json};
 
 use crate::children::{self, Running};
@@ -29,16 +31,16 @@ pub struct Node {
     process: Option<Running>,
 }
 
-pub(crate) struct Launch<'a> {
-    pub(crate) binary: &'a Path,
+pub struct Launch<'a> {
+    pub binary: &'a Path,
     /// Settings other than the HTTP address, as `KEY=VALUE`.
-    pub(crate) settings: &'a [String],
+    pub settings: &'a [String],
     /// Environment variables for secrets, because other users can see a process's arguments.
-    pub(crate) environment: &'a [(&'static str, String)],
+    pub environment: &'a [(&'static str, String)],
 }
 
 impl Node {
-    pub(crate) fn new(number: usize, folder: &Path) -> Result<Self> {
+    pub fn new(number: usize, folder: &Path) -> Result<Self> {
         let name = format!("node-{number}");
         let [http, gossip] = aeterna_testkit::free_ports::<2>()?;
         let address = SocketAddr::from(([127, 0, 0, 1], http));
@@ -47,8 +49,16 @@ impl Node {
         Ok(Self { name, address, client: Client::new(address), gossip, data, process: None })
     }
 
-    pub(crate) fn gossip(&self) -> SocketAddr {
+    pub fn gossip(&self) -> SocketAddr {
         self.gossip
+    }
+
+    pub fn data(&self) -> &Path {
+        &self.data
+    }
+
+    pub fn pid(&self) -> Result<Pid> {
+        Ok(self.process.as_ref().context("the node does not run")?.pid())
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -60,13 +70,11 @@ impl Node {
     }
 
     /// Starts the process, and waits until it listens.
-    pub(crate) fn start(&mut self, launch: &Launch) -> Result<()> {
+    pub fn start(&mut self, launch: &Launch) -> Result<()> {
         fs::create_dir_all(&self.data)?;
         let log = self.data.with_extension("log");
-        let output = OpenOptions::new().create(true).append(true).open(&log)?;
         let mut command = self.command(launch, &["serve"]);
-        let quiet = File::options().write(true).open("/dev/null")?;
-        let mut process = Running::start(command.stdout(quiet).stderr(output))?;
+        let mut process = Running::start(log_to(&mut command, &log)?)?;
         let until = Instant::now() + START_DEADLINE;
         while !self.is_ready() {
             let ended = process.child().try_wait()?;
@@ -82,11 +90,8 @@ impl Node {
     /// Returns a command with this node's configuration.
     pub(crate) fn command(&self, launch: &Launch, words: &[&str]) -> Command {
         let mut command = servers::as_account(None, launch.binary);
-        command.args(words).arg("--data").arg(&self.data);
-        command.arg("--set").arg(format!("listen={}", self.address));
-        for setting in launch.settings {
-            command.arg("--set").arg(setting);
-        }
+        let listen = [format!("listen={}", self.address)];
+        configure(command.args(words), &self.data, listen.iter().chain(launch.settings));
         // Queries repeat, and must not be answered from the cache.
         command.env("AETERNA_CACHE_BYTES", "0");
         // The forge of the workload is on loopback.
@@ -121,7 +126,7 @@ impl Node {
     }
 
     /// Stops the node with SIGTERM. Use this to stop several nodes at once, which cannot hand over their shards.
-    pub(crate) fn terminate(&mut self) -> Result<()> {
+    pub fn terminate(&mut self) -> Result<()> {
         match self.process.take() {
             Some(mut process) => process.stop(Signal::SIGTERM, STOP_DEADLINE),
             None => Ok(()),
