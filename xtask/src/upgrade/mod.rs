@@ -1,6 +1,7 @@
 //! `cargo xtask upgrade`: upgrades a cluster from the last release to this source tree, one node after another, while
 //! it is in use.
 
+mod predicates;
 pub(crate) mod repositories;
 mod traffic;
 
@@ -10,6 +11,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail};
 use serde_json::json;
 
+use self::predicates::Selection;
 use self::repositories::Repositories;
 use crate::cluster::node::Node;
 use crate::cluster::rotation::Rotation;
@@ -46,6 +48,7 @@ struct Rehearsal<'a> {
     programs: Programs<'a>,
     world: World,
     repositories: Repositories,
+    selection: Selection,
     workload: Workload,
     /// Whether each node runs the new program.
     is_new: [bool; SIZE.nodes],
@@ -67,11 +70,19 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let section = children::section("a cluster of the last release");
     let world = World::start(&old, &folder.join("cluster"), Backing::servers()?, SIZE)?;
     let repositories = Repositories::new(folder.join("repositories"))?;
+    let selection = Selection::new(&folder.join("repositories"))?;
     let workload = Workload::start(&world, &folder.join("forge"), WORKLOAD)?;
     let programs = Programs { old: &old, new: &new };
-    let mut rehearsal =
-        Rehearsal { programs, world, repositories, workload, is_new: [false; SIZE.nodes] };
+    let mut rehearsal = Rehearsal {
+        programs,
+        world,
+        repositories,
+        selection,
+        workload,
+        is_new: [false; SIZE.nodes],
+    };
     rehearsal.world.fill(rehearsal.repositories.permanent())?;
+    rehearsal.world.fill(&rehearsal.selection.parts)?;
     rehearsal.check()?;
     section.done();
     rehearsal.upgrade()?;
@@ -163,6 +174,7 @@ impl Rehearsal<'_> {
     fn check(&self) -> Result<()> {
         let clients = self.world.clients();
         self.repositories.read_through(&clients)?;
+        self.selection.read_through(&clients)?;
         self.repositories.change_through(&clients)?;
         self.check_versions()?;
         (0..WORKLOAD)

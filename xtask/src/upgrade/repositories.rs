@@ -40,6 +40,18 @@ pub(crate) struct Found {
 }
 
 impl Found {
+    pub(super) fn read(answer: &Value) -> Result<Self> {
+        let results = answer["results"].as_array().context("an answer without `results`")?;
+        let file = |result: &Value| {
+            Some(format!("{} {}", result["repository"].as_str()?, result["path"].as_str()?))
+        };
+        Ok(Self {
+            files: results.iter().filter_map(file).collect(),
+            is_complete: answer["complete"] == true,
+            skipped: answer["skipped"].clone(),
+        })
+    }
+
     /// Returns whether the answer is marked as incomplete, with a reason.
     pub(crate) fn has_reason(&self) -> bool {
         !self.is_complete && self.skipped.as_array().is_some_and(|skipped| !skipped.is_empty())
@@ -48,16 +60,7 @@ impl Found {
 
 pub(crate) fn search(client: &Client, query: &str) -> Result<Found> {
     let parameters = [("q", query), ("chunks", "false")];
-    let answer = client.get("/api/v1/search", &parameters)?.json()?;
-    let results = answer["results"].as_array().context("an answer without `results`")?;
-    let file = |result: &Value| {
-        Some(format!("{} {}", result["repository"].as_str()?, result["path"].as_str()?))
-    };
-    Ok(Found {
-        files: results.iter().filter_map(file).collect(),
-        is_complete: answer["complete"] == true,
-        skipped: answer["skipped"].clone(),
-    })
+    Found::read(&client.get("/api/v1/search", &parameters)?.json()?)
 }
 
 impl Repositories {
@@ -226,12 +229,12 @@ fn git(folder: &Path) -> Command {
     command
 }
 
-fn make(folder: &Path) -> Result<()> {
+pub(super) fn make(folder: &Path) -> Result<()> {
     fs::create_dir_all(folder)?;
     children::output(git(folder).args(["init", "--quiet", "--initial-branch=main"])).map(drop)
 }
 
-fn commit(folder: &Path, files: &[(&str, &str)]) -> Result<()> {
+pub(super) fn commit(folder: &Path, files: &[(&str, &str)]) -> Result<()> {
     for (path, text) in files {
         let path = folder.join(path);
         fs::create_dir_all(path.parent().context("a file without a folder")?)?;
