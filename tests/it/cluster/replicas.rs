@@ -1,5 +1,7 @@
 //! Tests that replicas answer every kind of read while the owner of a shard is paused or dead.
 
+use std::time::{Duration, Instant};
+
 use serde_json::{Value, json};
 
 use super::database::database;
@@ -16,6 +18,8 @@ const SETTINGS: [&str; 4] = [
 /// A copy says this if the catalog is slow, as it may be on a busy machine.
 const SLOW_CATALOG: &str = "copies that may be old";
 const LATE_HISTORY: &str = "still being read";
+/// How long a read waits for a copy to fetch a push, before it reports the copy as outdated.
+const CATCH_UP: Duration = Duration::from_secs(2);
 
 /// Creates a repository with two commits and a tag at the first. Also returns the id of that commit.
 pub(super) fn shop() -> (Git, String) {
@@ -103,6 +107,24 @@ pub(super) fn assert_whole(cluster: &Cluster, via: usize, (request, wanted): &(R
     });
 }
 
+/// Like [`assert_whole`], for a push that the copy must fetch first. On a busy machine, a read may use up its time for
+/// that, and must then say so.
+#[track_caller]
+fn assert_caught_up(cluster: &Cluster, via: usize, (request, wanted): &(Request, &str)) {
+    cluster.wait_until("caught up", || {
+        let asked = Instant::now();
+        let reply = request.send(cluster.nodes[via].http);
+        if is_whole(&reply, wanted) {
+            return true;
+        }
+        let text = reply.text();
+        let is_reported = reply.status == 503 || reply.json()["complete"] == false;
+        let is_late = text.contains(SLOW_CATALOG) || is_reported && asked.elapsed() >= CATCH_UP;
+        assert!(is_late, "{wanted}: {}\n{text}\n{}", reply.status, cluster.log(via));
+        false
+    });
+}
+
 /// Returns the owner of the repository's shard, its replica, and the node that has neither.
 fn roles(cluster: &Cluster) -> [usize; 3] {
     let owner = cluster.owner_of(0, "owner/shop");
@@ -158,7 +180,7 @@ fn every_read_is_answered_while_the_owner_is_paused_dead_or_restarting() {
         (search("freshly_pushed"), "notes.txt"),
         (get(&format!("{SHOP}/file?path=notes.txt")), "freshly_pushed"),
     ] {
-        assert_whole(&cluster, other, &read);
+        assert_caught_up(&cluster, other, &read);
     }
     // A job waits only a second for the history of its push. If that is late, the answer says so.
     let of_history = [

@@ -9,6 +9,19 @@ use crate::harness::{Cluster, ExtraNode, Request, comparable_answer, run};
 
 const QUERY: &str = "(needle_0 OR changed_meanwhile) count:all";
 
+/// A node waits only two seconds for gossip. If a busy machine has let these pass, its readiness promises no routes,
+/// so the test waits for them.
+fn restart_until_ready(cluster: &mut Cluster, node: usize) {
+    let timeouts =
+        |cluster: &Cluster| cluster.log(node).matches("stopped waiting for gossip").count();
+    let before = timeouts(cluster);
+    cluster.start_again(node);
+    cluster.wait_until("ready", || cluster.get(node, "/readyz").status == 200);
+    if timeouts(cluster) > before {
+        cluster.all_settled();
+    }
+}
+
 #[test]
 fn a_node_comes_back_with_its_old_disk_and_then_with_an_empty_one() {
     let repositories = repositories(2);
@@ -82,8 +95,7 @@ fn all_nodes_have_their_share_of_shards_after_a_rolling_restart() {
     for node in [2, 1, 0] {
         cluster.signal(node, "-TERM");
         assert_eq!(cluster.ended(node), "exit status: 0");
-        cluster.start_again(node);
-        cluster.wait_until("ready", || cluster.get(node, "/readyz").status == 200);
+        restart_until_ready(&mut cluster, node);
     }
     let owned = |status: &Value| -> Vec<u64> {
         let nodes = status["nodes"].as_array().unwrap().iter();
@@ -112,8 +124,7 @@ fn a_restarted_node_is_ready_once_it_can_route_searches() {
     cluster.kill(1);
     cluster.wait_for(0, "taken over", |status| status["nodes"][1]["shardsOwned"] == 0);
     // The disk has an outdated shard map, in which this node owns most shards.
-    cluster.start_again(1);
-    cluster.wait_until("ready", || cluster.get(1, "/readyz").status == 200);
+    restart_until_ready(&mut cluster, 1);
     let answer = comparable_answer(&cluster.search(1, QUERY, "").json());
     assert_eq!(found(&answer), wanted);
 }

@@ -297,12 +297,14 @@ impl Cluster {
         let is_down = |(_, why): &(ShardId, Unavailable)| matches!(why, Unavailable::Down(_));
         // The map saved on this disk may be older than those of the other nodes.
         let is_newest = plan.map_version >= self.router.newest_gossiped_version();
-        let is_complete = is_newest && !self.is_cut_off() && plan.unavailable.iter().all(is_down)
-            || self.joined.elapsed() >= GOSSIP_WAIT;
-        if is_complete {
-            self.had_complete_routing.store(true, Ordering::Release);
+        let is_known = is_newest && !self.is_cut_off() && plan.unavailable.iter().all(is_down);
+        if !is_known && self.joined.elapsed() < GOSSIP_WAIT {
+            return false;
         }
-        is_complete
+        if !self.had_complete_routing.swap(true, Ordering::AcqRel) && !is_known {
+            tracing::info!("stopped waiting for gossip; some shards have no known holder yet");
+        }
+        true
     }
 
     /// Returns whether the shard map names other nodes, but this node has not heard from any of them by gossip.
