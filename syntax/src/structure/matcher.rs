@@ -75,8 +75,12 @@ impl Matcher {
         format!("{}: {}", self.grammar.name(), kinds.join(", "))
     }
 
+    /// Returns whether a match may go on after the pattern. `fn $F($$$)` is valid alone, but also begins a function.
     fn is_incomplete(&self) -> bool {
-        self.readings.iter().any(|one| one.is_incomplete)
+        let is_head =
+            |name: &str| name.starts_with("function_signature") && !self.text.code.ends_with(';');
+        let mut readings = self.readings.iter();
+        readings.any(|one| one.is_incomplete || one.kind.is_some_and(|(_, name)| is_head(name)))
     }
 
     /// Signs alone mean too many things: `$A * $B` is spelled like the parameter `char *name`.
@@ -85,6 +89,7 @@ impl Matcher {
         let mut words = code.filter(|(_, byte)| is_word(*byte)).map(|(at, _)| at);
         let variables = &self.text.variables;
         variables.is_empty()
+            || !self.literals.is_empty()
             || self.is_incomplete()
             || words.any(|at| !variables.iter().any(|one| one.range.contains(&at)))
     }
@@ -143,7 +148,16 @@ impl Matcher {
         let new = self.search(parsed.root(), text, variables, stop)?;
         matches.extend(new.into_iter().filter(|one| !known.contains(&one.range.start)));
         matches.sort_by_key(|one| (one.range.start, Reverse(one.range.end)));
-        matches.dedup_by(|one, other| one.range == other.range);
+        // A list of one statement adds only the end of its line.
+        matches.dedup_by(|inner, outer| {
+            let beyond = text.get(inner.range.end..outer.range.end);
+            let is_same = inner.range.start == outer.range.start
+                && beyond.is_some_and(|it| it.trim_ascii().is_empty());
+            if is_same {
+                std::mem::swap(inner, outer);
+            }
+            is_same
+        });
         let has_gaps = damages.iter().any(|damage| self.may_hide_match(text, damage, &matches));
         Ok(ShapeMatches { matches, has_gaps })
     }

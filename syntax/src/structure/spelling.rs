@@ -155,8 +155,11 @@ impl<'a> Spelling<'a> {
             let (text, end) = (self.text(node.byte_range()), node.end_byte());
             let is_comment = place.depth > 0 && node.is_extra() && !node.is_error();
             if is_comment || text.is_empty() || !node.is_named() && text.trim_ascii().is_empty() {
-                // A comment is skipped unless the pattern has it too.
-                self.take(text.trim_ascii(), end, &mut place);
+                // A comment that the pattern lacks is skipped, except around the match: that is then an inner node.
+                let is_around = place.in_pattern == 0 || rest.is_empty() && !self.is_incomplete;
+                if !self.take(text.trim_ascii(), end, &mut place) && is_around {
+                    return Ok(false);
+                }
                 place.pass();
                 continue;
             }

@@ -90,7 +90,12 @@ fn code_is_found_by_its_own_text() {
                         && one.range.end >= start + own.trim().len()
                 };
                 let is_candidate = shape.literals().iter().all(|one| own.contains(one.as_str()));
-                match is_candidate && (answer.has_gaps || answer.matches.iter().any(is_own)) {
+                let at_start = answer.matches.iter().filter(|one| {
+                    one.range.start == start
+                        && text[one.range.clone()].trim_ascii() == own.trim().as_bytes()
+                });
+                let is_found = answer.has_gaps || answer.matches.iter().any(is_own);
+                match is_candidate && is_found && at_start.count() <= 1 {
                     true => found += 1,
                     false => wrong.push(format!("{path}: {kind} {own:?}")),
                 }

@@ -66,6 +66,13 @@ fn every_reading_of_a_pattern_matches() {
     for (language, code, marked) in [
         ("Go", "a.B", "package p\nvar v «a.B» = f(«a.B», a.Bc)\n"),
         ("Go", "Name: $A", "package p\nvar v = T{«Name: f(1)», Other: 2}\n"),
+        (
+            "Go",
+            "$A = f($A)",
+            "package p\nfunc g() {\n«a = f(a)»\n}\nfunc h() {\n«b = f(b)» // c\n}\n",
+        ),
+        ("Swift", "f($$$)", "func g() {\n  «f(1)»\n  }\n"),
+        ("Rust", "fn $A($$$)", "«fn f(a: B) -> C { g() }»\n"),
         ("Go", "import $A", "package p\n«import \"a\"»\n"),
         ("Java", "T.NULL", "class A { int f() { return g(«T.NULL»); } }"),
         ("Java", "V", "class A { «V» a = new «V»(\"V\"); /* V */ «V» f(«V» b) { «V».g(); } }"),
