@@ -410,6 +410,8 @@ fn what_an_answer_prints_and_what_a_shell_takes_name_a_file() {
     assert_eq!(error("src/b.txt"), "no file `src/b.txt`; did you mean owner/shop:src/a.txt?");
     assert!(error("owner/shop:lib/a.txt").ends_with("; did you mean owner/shop:src/a.txt?"));
     assert_eq!(error("far/away"), "no file `far/away`; search with `type:path` for a name");
+    let repository = shop.agent.call("list", &json!({"path": "owner/shopp"})).unwrap_err();
+    assert!(repository.ends_with("; did you mean owner/shop?"), "{repository}");
     let folder = shop.agent.call("list", &json!({"path": "owner/shop:srcs"})).unwrap_err();
     assert!(folder.ends_with("; did you mean owner/shop:src?"), "{folder}");
     let extra = shop.call("list", &json!({"wait_for_previous": true}));

@@ -50,8 +50,10 @@ pub async fn blame(
     // The reason for the change would be the agent's next question.
     if let (Some(Some(id)), 1, true) = (last, described.len(), is_whole) {
         let call = HistoryCall::new(repository, "commit", Some(id));
-        let details: CommitDetails = ask_history(api, call).await?;
-        rows.extend(body(&details.message));
+        match ask_history::<CommitDetails>(api, call).await {
+            Ok(details) => rows.extend(body(&details.message)),
+            Err(error) => answer.note(format!("the commit's message is not shown: {error}")),
+        }
     }
     let group = Group { title: excerpt.title.clone(), rows: rows.into_iter() };
     write_group(answer, group, excerpt.version, from, |_| "The file goes on".to_owned())

@@ -1,6 +1,6 @@
 //! The tool `count`.
 
-use aeterna_node_api::counts::{Counts, Trend};
+use aeterna_node_api::counts::{Counts, FIRST_CURSOR, Trend};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, ask};
@@ -56,7 +56,7 @@ async fn trend(
         parameters.extend(cursor.map(|cursor| ("cursor", cursor.to_owned())));
         Call::Counts("trend", query.clone(), parameters)
     };
-    let mut trend: Trend = match ask(api, from(Some("start"))).await {
+    let mut trend: Trend = match ask(api, from(Some(FIRST_CURSOR))).await {
         // `aeterna mcp` may be newer than its server.
         Err(Failure(text)) if text.contains("`cursor`") => ask(api, from(None)).await?,
         first => first?,

@@ -13,7 +13,7 @@ use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
 use super::listing::{Listing, View, write};
-use super::query::{any_of, filtered, matching, split_name, symbol, tool_query};
+use super::query::{any_of, filtered, split_name, symbol, tool_query};
 use super::results::{Content, Page, Results};
 use super::rows::{self, indentation, one_line, pieces};
 use super::source::Source;
@@ -155,7 +155,7 @@ pub fn split_list(text: &str) -> Result<Vec<String>, Failure> {
 pub fn exact_query(names: &[String]) -> Query {
     let terms = names.iter().map(|name| match split_name(name) {
         (Some(_), _) => symbol(name),
-        (None, last) => matching(Qualifier::Symbol, &format!("^{}$", escaped(&last))),
+        (None, last) => Qualifier::Symbol.matching(&format!("^{}$", escaped(&last))),
     });
     tool_query(any_of(terms)).with_option(Qualifier::Case, "yes")
 }

@@ -6,7 +6,7 @@ use aeterna_query::regex::escaped;
 use aeterna_query::{Qualifier, Query};
 
 use super::api::{Api, Failure, Location};
-use super::query::{matching, tool_query};
+use super::query::tool_query;
 use super::results::sample;
 
 /// Maximum number of leading folders that are dropped from an absolute path.
@@ -124,7 +124,7 @@ pub async fn locate(
     let starts = path.match_indices('/').map(|(at, _)| at + 1);
     let dropped = if name.starts_with('/') { MAX_DROPPED } else { 0 };
     for inner in [0].into_iter().chain(starts.take(dropped)).map(|start| &path[start..]) {
-        let query = tool_query(matching(Qualifier::Path, &format!("^{}(/|$)", escaped(inner))));
+        let query = tool_query(Qualifier::Path.matching(&format!("^{}(/|$)", escaped(inner))));
         let query =
             query.with_option(Qualifier::Case, "yes").with_option(Qualifier::Select, "repo");
         match repositories(api, &query).await?.as_slice() {

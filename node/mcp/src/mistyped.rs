@@ -5,7 +5,8 @@ use aeterna_query::Qualifier;
 use aeterna_query::regex::escaped;
 
 use super::api::{Api, Failure};
-use super::query::{matching, tool_query};
+use super::locate::all_repositories;
+use super::query::{known_prefix, tool_query};
 use super::results::sample;
 use super::rows::one_line;
 
@@ -31,7 +32,7 @@ pub async fn suggestions(
     let searches =
         [(&*folder, &same), (any_folder, &same), (&*folder, &similar), (any_folder, &similar)];
     for (start, names) in searches {
-        let mut query = tool_query(matching(Qualifier::Path, &format!("{start}{names}{end}")));
+        let mut query = tool_query(Qualifier::Path.matching(&format!("{start}{names}{end}")));
         if let Some(repository) = repository {
             query = query.with_filter(&Qualifier::Repository.with(repository));
         }
@@ -51,6 +52,14 @@ pub async fn suggestions(
         }
     }
     Ok(Vec::new())
+}
+
+/// Returns the repository that the server offers for an unknown name.
+pub async fn similar_repository(api: &impl Api, name: &str) -> Option<String> {
+    let query = all_repositories().with_filter(&Qualifier::Repository.with(name));
+    let alerts = sample(api, &query, 1).await.ok()?.alerts;
+    let offered = alerts.into_iter().find_map(|alert| known_prefix(&tool_query(alert.rewrite?)))?;
+    Some(offered.trim_end_matches(':').to_owned())
 }
 
 /// Returns a regular expression for the names that begin or end like this one, as they do after one mistake.

@@ -21,6 +21,8 @@ use super::tools::{Arguments, Task};
 /// With more definitions than this, only their first lines are shown.
 const MAX_WHOLE: usize = 4;
 const MAX_LINES: usize = 200;
+/// Maximum number of definitions of one name that are tried until one has implementations.
+const MAX_TRIED: usize = 3;
 
 enum AnswerItem<'a> {
     Heading(String),
@@ -38,18 +40,27 @@ pub async fn at(
     mut answer: Answer,
     from: Option<Cursor>,
 ) -> Result<String, Failure> {
-    let position = position(api, arguments, &mut answer).await?;
-    let mut implementations = None;
+    let candidates = positions(api, arguments, &mut answer).await?;
+    let (mut chosen, mut implementations) = (0, None);
     if arguments.wants_implementations() {
-        let found = find(api, Lookup::Implementations, &position, &mut answer).await?;
-        implementations = Some(found.results);
+        let mut found = Vec::new();
+        for (index, candidate) in candidates.iter().enumerate().take(MAX_TRIED) {
+            found = find(api, Lookup::Implementations, candidate, &mut answer).await?.results;
+            if !found.is_empty() {
+                chosen = index;
+                break;
+            }
+        }
+        implementations = Some(found);
     }
+    let position = &candidates[chosen];
+    note_others(&candidates, chosen, &mut answer);
     let (mut definitions, mut uses) = (Navigation::default(), Navigation::default());
     if task == Task::Definitions {
-        definitions = find(api, Lookup::Definitions, &position, &mut answer).await?;
+        definitions = find(api, Lookup::Definitions, position, &mut answer).await?;
     }
     if task == Task::References || arguments.then().is_some() {
-        uses = find(api, Lookup::References, &position, &mut answer).await?;
+        uses = find(api, Lookup::References, position, &mut answer).await?;
     }
     if let Some(hover) = definitions.hover.as_ref().filter(|_| definitions.results.is_empty()) {
         answer.heading(hover.clone());
@@ -97,12 +108,22 @@ async fn find(
     Ok(found)
 }
 
-/// Returns the position of the best definition of a name.
-async fn of_definition(
+fn note_others(candidates: &[PositionParameters], chosen: usize, answer: &mut Answer) {
+    let others = candidates.iter().enumerate().filter(|(index, _)| *index != chosen);
+    let places = others.map(|(_, one)| format!("{}:{}:{}", one.repo, one.path, one.line));
+    let places = Vec::from_iter(places.take(MAX_TRIED));
+    if !places.is_empty() {
+        let more = if candidates.len() > places.len() + 1 { ", …" } else { "" };
+        answer.note(format!("`at` chooses another definition: {}{more}", places.join(", ")));
+    }
+}
+
+/// Returns the positions of the definitions of a name, the best first.
+async fn of_definitions(
     api: &impl Api,
     arguments: &Arguments,
     answer: &mut Answer,
-) -> Result<PositionParameters, Failure> {
+) -> Result<Vec<PositionParameters>, Failure> {
     let typed = arguments.text("name").unwrap_or_default().trim();
     if split_list(typed)?.len() > 1 || arguments.text("revision").is_some() {
         let advice = "for implementations, give one name, and `revision` only with `at`";
@@ -117,41 +138,41 @@ async fn of_definition(
         Vec::from_iter(all.flat_map(|file| names.symbols(file).map(move |one| (file, one))));
     // Constructors are named like their type.
     all.retain(|(_, symbol)| symbol.kind != SymbolKind::Constructor.as_str());
-    let Some((file, symbol)) = all.first() else {
+    if all.is_empty() {
         let gaps = page.found.skipped.iter().map(|gap| format!("; {}", describe(gap)));
         return Err(Failure(format!(
             "no definition is named exactly {typed}{}",
             String::from_iter(gaps)
         )));
-    };
-    if all.len() > 1 {
-        answer.note(format!("{typed} has more definitions: qualify it, or choose one with `at`"));
     }
-    Ok(PositionParameters {
+    let positions = all.into_iter().map(|(file, symbol)| PositionParameters {
         repo: file.repository.clone(),
         path: file.path.clone(),
         rev: file.branches.first().cloned(),
         line: symbol.range.start.line,
         ..PositionParameters::default()
-    })
+    });
+    Ok(positions.collect())
 }
 
-async fn position(
+/// Returns at least one position.
+async fn positions(
     api: &impl Api,
     arguments: &Arguments,
     answer: &mut Answer,
-) -> Result<PositionParameters, Failure> {
-    let line = match arguments.text("at") {
-        Some(at) => of_line(api, arguments, at.trim()).await?,
-        None => of_definition(api, arguments, answer).await?,
+) -> Result<Vec<PositionParameters>, Failure> {
+    let lines = match arguments.text("at") {
+        Some(at) => vec![of_line(api, arguments, at.trim()).await?],
+        None => of_definitions(api, arguments, answer).await?,
     };
     let (_, name) = split_name(arguments.text("name").unwrap_or_default().trim());
-    Ok(PositionParameters {
-        name: Some(name),
+    let positions = lines.into_iter().map(|line| PositionParameters {
+        name: Some(name.clone()),
         context: Some(arguments.context() as u32),
         files: Some(DEFAULT_FILES),
         ..line
-    })
+    });
+    Ok(positions.collect())
 }
 
 async fn of_line(

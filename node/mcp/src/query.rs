@@ -4,8 +4,7 @@ use aeterna_index::search::new_query;
 use aeterna_query::regex::escaped;
 use aeterna_query::tree::{Matcher, Node, ResultType, Scope};
 use aeterna_query::{
-    About, AnyLanguage, ConditionOn, Qualifier, Query, Token, TokenKind, in_slashes, quoted,
-    simplify,
+    About, AnyLanguage, ConditionOn, Qualifier, Query, Token, TokenKind, quoted, simplify,
 };
 
 use super::api::Failure;
@@ -98,14 +97,9 @@ pub fn known_prefix(query: &Query) -> Option<String> {
     all.find(|one| one.on == ConditionOn::Repository).map(|one| format!("{}:", one.value))
 }
 
-/// Returns a term such as `path:/…/`.
-pub fn matching(qualifier: Qualifier, regex: &str) -> String {
-    format!("{}:{}", qualifier.name(), in_slashes(regex))
-}
-
 /// Returns the term for exactly this path.
 pub fn at_path(path: &str) -> String {
-    matching(Qualifier::Path, &format!("^{}$", escaped(path)))
+    Qualifier::Path.matching(&format!("^{}$", escaped(path)))
 }
 
 /// Joins the terms of a tool and the argument `filter`, which may contain `OR`.
@@ -177,7 +171,7 @@ mod tests {
             "a/b",
             "$x",
         ] {
-            for query in [symbol(name), matching(Qualifier::Content, &word(name))] {
+            for query in [symbol(name), Qualifier::Content.matching(&word(name))] {
                 let query = filtered(&tool_query(query), Some(" repo:a/b OR repo:c/d ")).unwrap();
                 assert_eq!(query.tree().unwrap().alerts.len(), 0, "{query}");
             }

@@ -15,7 +15,7 @@ use super::cursor::Cursor;
 use super::definitions::{Names, exact_query};
 use super::listing::{View, describe, write};
 use super::query::{
-    any_of, filtered, is_word_character, matching, repository_qualifiers, split_name, tool_query,
+    any_of, filtered, is_word_character, repository_qualifiers, split_name, tool_query,
     with_first_group_negated, word,
 };
 use super::results::{Content, Page, Results, sample};
@@ -61,10 +61,10 @@ pub async fn find(
 ) -> Result<(Results, Uses), Failure> {
     let typed = typed.trim();
     let (qualifier, name) = split_name(typed);
-    let any_use = tool_query(matching(Qualifier::Content, &word(&name)));
+    let any_use = tool_query(Qualifier::Content.matching(&word(&name)));
     let mut query = any_use.with_option(Qualifier::Case, "yes");
     if let Some(qualifier) = &qualifier {
-        let in_content = matching(Qualifier::Content, &format!("(?i){}", word(qualifier)));
+        let in_content = Qualifier::Content.matching(&format!("(?i){}", word(qualifier)));
         query = query.with_filter(&any_of([in_content, Qualifier::Path.with(qualifier)]));
     }
     let unread = unread_symbols(api, &name, filter).await;

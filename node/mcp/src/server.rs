@@ -21,7 +21,7 @@ use super::files;
 use super::follow_up::{with_owners_uses, with_uses};
 use super::listing::View;
 use super::locate::{Written, all_repositories, locate, normal, repository_of};
-use super::mistyped::suggestions;
+use super::mistyped::{similar_repository, suggestions};
 use super::positions;
 use super::query::{file_qualifiers, tool_query};
 use super::references::references;
@@ -151,7 +151,9 @@ impl<A: Api> Tools<A> {
         exact.path = normal(&exact.path);
         match show(exact).await {
             Err(failure) if is_of_repository(&failure) && !name.contains(':') => {
-                show(locate(&self.api, &name, None).await?.ok_or(failure)?).await
+                let advice = "for a deleted file, write `owner/name:path`";
+                let missing = Failure(format!("no repository, file or folder `{name}`; {advice}"));
+                show(locate(&self.api, &name, None).await?.ok_or(missing)?).await
             }
             outcome => outcome,
         }
@@ -189,7 +191,11 @@ impl<A: Api> Tools<A> {
         };
         // The missing path is the error, also if no other can be suggested.
         let similar = suggestions(&self.api, repository.as_deref(), &path, is_folder).await;
-        Err(Failure(match similar.unwrap_or_default().join(" or ") {
+        let mut similar = similar.unwrap_or_default();
+        if is_folder && repository.is_none() {
+            similar.extend(similar_repository(&self.api, &name).await);
+        }
+        Err(Failure(match similar.join(" or ") {
             none if none.is_empty() => format!("{problem}; search with `type:path` for a name"),
             similar => format!("{problem}; did you mean {similar}?"),
         }))
