@@ -307,7 +307,7 @@ const journeys = {
     await page.keyboard.type('app/src/m17.rs:2:5');
     await page.waitForSelector('#suggestions li:has-text("src/m17.rs:2")');
     await page.keyboard.press('Enter');
-    await page.click('.hit:has-text("line 2") h3 a');
+    await page.click('.results:has(.pasted) .hit h3 a');
     await page.waitForSelector('#L2.on');
     await page.keyboard.press('t');
     await page.keyboard.type('till.py:6\n');

@@ -23,7 +23,7 @@ const AGE_LENGTH: usize = 9;
 const AUTHOR_LENGTH: usize = 12;
 const SUMMARY_LENGTH: usize = 28;
 /// The ages in days at which the colour of a line in the blame column fades by one step.
-const AGE_STEPS: [i64; 4] = [7, 30, 365, 3 * 365];
+const AGE_STEPS: [i64; 4] = [30, 180, 365, 3 * 365];
 /// Maximum number of characters of a summary in a tooltip.
 const TOOLTIP_LENGTH: usize = 100;
 /// Size limits for a commit's author and summary, in bytes of HTML.
@@ -281,6 +281,6 @@ mod tests {
 
         let made = OffsetDateTime::parse(&commit.committed_at, &Rfc3339).unwrap();
         let class = |days| age_class(&commit, made + time::Duration::days(days)).unwrap();
-        assert_eq!([-1, 6, 7, 400, 5_000].map(class), ["age0", "age0", "age1", "age3", "age4"]);
+        assert_eq!([-1, 29, 30, 400, 5_000].map(class), ["age0", "age0", "age1", "age3", "age4"]);
     }
 }

@@ -39,7 +39,10 @@ impl Advice {
 
 #[derive(Default)]
 pub struct Notices {
+    /// Alerts that point at a part of the query or offer another query. Each gets a line.
     pub alerts: Vec<Advice>,
+    /// The other alerts, which share one line.
+    pub remarks: Vec<Html>,
     /// Queries with other spellings of a name, each after its link.
     pub spellings: Vec<(String, String)>,
     pub gaps: Vec<Skipped>,
@@ -69,6 +72,8 @@ impl Notices {
                 notices.routine.push(message(&alert.message));
             } else if alert.code == OTHER_SPELLING && alert.rewrite.is_some() {
                 notices.spellings.extend(Advice::new(query, alert).rewrite);
+            } else if alert.rewrite.is_none() && alert.position.is_none() {
+                notices.remarks.push(message(&alert.message));
             } else {
                 notices.alerts.push(Advice::new(query, alert));
             }

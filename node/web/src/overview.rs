@@ -8,7 +8,7 @@ use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
 use aeterna_index::languages::{Language, LanguageType};
 use aeterna_index::search::{GapReason, new_query};
-use aeterna_node_api::search::{SearchParameters, SearchResult};
+use aeterna_node_api::search::{SearchParameters, SearchResult, Symbol};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::Collected;
 use aeterna_node_search::execute::find_one_kind;
@@ -31,10 +31,14 @@ const SEARCH_TIME: Duration = Duration::from_secs(2);
 /// Time after which a page goes without the remaining overviews. The next page continues with them.
 const PAGE_TIME: Duration = Duration::from_secs(3);
 /// Number of results from which examples are taken.
-const CANDIDATES: usize = 8;
+const CANDIDATES: usize = 16;
 /// Names of two or three capitalised words, which are mostly types.
 const TYPE_NAME: &str = "^(?:[A-Z][a-z]{2,9}){2,3}$";
 const ANY_NAME: &str = "^[A-Za-z][A-Za-z_]{4,23}$";
+const TYPES: [&str; 4] = ["class", "struct", "interface", "trait"];
+/// Words that an example does not end with.
+const JOINING_WORDS: [&str; 14] =
+    ["a", "an", "and", "as", "at", "for", "from", "in", "of", "on", "or", "the", "to", "with"];
 /// The start of a string that reports a failure.
 const MESSAGE: &str = r"\x22(?:cannot|could not|failed to|unable to)(?: [a-z]{1,12}\b){2,6}";
 
@@ -43,8 +47,10 @@ pub struct Overview {
     pub language: Option<String>,
     /// The day of the newest commit, or the month of the newest change if the history is not indexed.
     pub changed: Option<String>,
-    /// Names of definitions.
-    pub names: Vec<String>,
+    /// The name of a definition.
+    pub name: Option<String>,
+    /// The name of a type to ask about.
+    pub subject: Option<String>,
     /// An error message in the code.
     pub message: Option<String>,
 }
@@ -166,28 +172,25 @@ impl Searches<'_> {
         };
         if has_examples {
             let code = own.excluding(&Qualifier::Path.with("test"));
-            overview.names = self.names(&code, TYPE_NAME);
-            if overview.names.is_empty() {
-                overview.names = self.names(&code, ANY_NAME);
+            let mut found = self.definitions(&code, TYPE_NAME);
+            if found.is_empty() {
+                found = self.definitions(&code, ANY_NAME);
             }
+            overview.name = found.first().map(|symbol| symbol.name.clone());
+            let last_type = found.into_iter().rfind(|symbol| TYPES.contains(&symbol.kind.as_str()));
+            overview.subject = last_type.map(|symbol| symbol.name);
             let messages = self.find(code.with_filter(&in_slashes(MESSAGE)), CANDIDATES, false);
-            overview.message = messages.results.iter().find_map(first_match);
+            overview.message = messages.results.iter().find_map(message_in);
         }
         overview
     }
 
-    fn names(&mut self, code: &Query, regex: &str) -> Vec<String> {
+    /// Returns definitions whose names match, the best first.
+    fn definitions(&mut self, code: &Query, regex: &str) -> Vec<Symbol> {
         let query = code.with_filter(&Qualifier::Symbol.matching(regex));
         let query = query.with_option(Qualifier::Case, "yes").with_type("symbol");
-        let mut names = Vec::new();
-        for symbol in
-            self.find(query, CANDIDATES, false).results.into_iter().filter_map(|one| one.symbol)
-        {
-            if !names.contains(&symbol.name) {
-                names.push(symbol.name);
-            }
-        }
-        names
+        let found = self.find(query, CANDIDATES, false).results;
+        found.into_iter().filter_map(|result| result.symbol).collect()
     }
 
     fn find(&mut self, query: Query, results: usize, facets: bool) -> Found {
@@ -227,11 +230,17 @@ fn main_language(languages: &[String]) -> Option<&String> {
     languages.iter().find(is_code).or(languages.first())
 }
 
-/// Returns the text of a result's first match, without its opening quote.
-fn first_match(result: &SearchResult) -> Option<String> {
+/// Returns the text of a result's first match, without its opening quote and dangling words.
+fn message_in(result: &SearchResult) -> Option<String> {
     let chunk = result.chunks.first().filter(|chunk| chunk.content_base64.is_none())?;
     let range = chunk.ranges.first()?;
     let place = |offset: u64| usize::try_from(offset.checked_sub(chunk.start.offset)?).ok();
     let text = chunk.content.get(place(range.start.offset)?..place(range.end.offset)?)?;
-    text.strip_prefix('"').map(str::to_owned)
+    let mut text = text.strip_prefix('"')?;
+    while let Some((start, _)) =
+        text.rsplit_once(' ').filter(|(_, last)| JOINING_WORDS.contains(last))
+    {
+        text = start;
+    }
+    Some(text.to_owned())
 }

@@ -311,7 +311,7 @@ mod tests {
         assert_eq!(Vec::from_iter(first.iter().map(Vec::len)), [3, 1], "the gap is marked");
         assert_eq!(shape(1), (PAGE_LINES, true, None));
         let all =
-            "/search?q=repo%3Ao%2Fr%20path%3A%2F%5Ea%5C%2F%3Cb%3E%5C.rs%24%2F%20%28x%20OR%20y%29"
+            "/search?q=repo%3Ao%2Fr%20%28x%20OR%20y%29%20path%3A%2F%5Ea%5C%2F%3Cb%3E%5C.rs%24%2F"
                 .to_owned();
         assert_eq!(shape(10), (4, true, Some(all.clone())));
         assert_eq!(shape(100), (4, true, Some(all)));

@@ -272,7 +272,6 @@ async fn pasted(
         groups: blocking::run(move || listing.groups(related, PAGE_BYTES)).await?,
         pasted: Some(kind.heading()),
         exactly: has_words.then(|| links::search(exact.text())),
-        saving: links::value(typed.text()),
         ..Results::default()
     })
 }

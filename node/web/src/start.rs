@@ -106,9 +106,9 @@ fn invitations(overviews: &[Overview]) -> Vec<Invitation> {
         examples.truncate(EXAMPLES);
         Invitation { title, promise, examples }
     };
-    let names = overviews.iter().filter_map(|one| one.names.first().cloned());
+    let names = overviews.iter().filter_map(|one| one.name.clone());
     let messages = overviews.iter().filter_map(|one| one.message.clone());
-    let questions = overviews.iter().filter_map(|one| one.names.last().map(|name| question(name)));
+    let questions = overviews.iter().filter_map(|one| one.subject.as_deref().map(question));
     vec![
         invitation("Type a name", "Its definition comes first, then its uses.", names.collect()),
         invitation("Paste an error", "A log line or trace leads to its code.", messages.collect()),

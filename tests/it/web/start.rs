@@ -20,7 +20,7 @@ fn the_start_page_describes_the_code_and_its_examples_find_it() {
     let git = Git::with_files("clock", &files);
     server.add_whole(&git.url());
     let facts = ["<b>Rust</b>", "3 files", "Changed "];
-    let examples = ["TimerWheel", "cannot advance the wheel to", "how does the timer wheel work"];
+    let examples = ["TimerWheel", "cannot advance the wheel", "how does the timer wheel work"];
     wait_until("described", || {
         let start = page(server.address, "/").text();
         facts.iter().chain(&examples).all(|text| start.contains(text))
