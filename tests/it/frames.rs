@@ -97,6 +97,8 @@ fn frames_lead_to_their_lines() {
   File \"/usr/lib/python3.11/json/decoder.py\", line 2, in decode";
     let go = "github.com/owner/till.Open(...)\n\t/go/pkg/mod/github.com/owner/till@v1.2.0/open.go:3
 main.main()\n\t/build/cmd/main.go:3 +0x2b";
+    let of_other_program: &str = &go.replace("main.main", "main.serve");
+    let renamed = r#"File "/app/shop/orders.py", line 1, in renamed"#;
     let (flat, only_till) = (JAVA.replace('\n', ""), "repo:owner/till cmd/main.go:3:2");
     let mut wrong = Vec::new();
     for (pasted, expected) in [
@@ -104,6 +106,8 @@ main.main()\n\t/build/cmd/main.go:3 +0x2b";
         (&flat, &JAVA_LINES),
         (python, &["owner/shop:api/shop/orders.py:3 return json.loads(text)"]),
         (go, &["owner/till:open.go:3 panic(1)", "owner/shop:cmd/main.go:3 till.Open()"]),
+        (of_other_program, &["owner/till:open.go:3 panic(1)"]),
+        (renamed, &["owner/shop:api/shop/orders.py:1 import json"]),
         (only_till, &["owner/till:cmd/main.go:3 println()"]),
         ("at shop.till.TillKt.open(Till.kt:3)", &["owner/shop:flat/Till.kt:3 fail()"]),
         ("at shop.Cart.pay(Cart.java:4)", &["owner/shop:src/shop/Cart.java:7 void pay() {"]),

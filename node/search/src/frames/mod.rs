@@ -100,14 +100,16 @@ pub(crate) fn find(search: &Search<'_>, pasted: &PastedText) -> Result<Option<Fo
 
 /// Returns the best files for each path, best first.
 fn candidates<'a>(paths: &[PrintedPath], files: &'a [SearchResult]) -> Vec<Vec<Candidate<'a>>> {
-    let mut voters: HashMap<&str, HashSet<&PrintedPath>> = HashMap::new();
+    // The frames of a library say nothing about the program that calls it.
+    let mut voters: HashMap<(&str, bool), HashSet<&PrintedPath>> = HashMap::new();
     let mut all = Vec::new();
     for path in paths {
         let mut fitting = Vec::new();
         for file in files {
             let Some(fit) = path.fit(&file.repository, &file.path) else { continue };
             if fit.trust >= Trust::Likely {
-                voters.entry(&file.repository_id).or_default().insert(path);
+                let key = (file.repository_id.as_str(), path.is_of_library());
+                voters.entry(key).or_default().insert(path);
             }
             fitting.push(Candidate { file, fit, votes: 0 });
         }
@@ -115,7 +117,7 @@ fn candidates<'a>(paths: &[PrintedPath], files: &'a [SearchResult]) -> Vec<Vec<C
     }
     for (path, fitting) in paths.iter().zip(&mut all) {
         for one in &mut *fitting {
-            let voters = voters.get(one.file.repository_id.as_str());
+            let voters = voters.get(&(one.file.repository_id.as_str(), path.is_of_library()));
             one.votes = voters.map_or(0, |all| all.len() - usize::from(all.contains(path)));
         }
         fitting.sort_by_key(|one| Reverse(one.score()));
@@ -146,7 +148,7 @@ fn places(
                 _ => candidate.fit.trust,
             };
             let has_support = is_alone || candidate.votes > 0;
-            if evidence >= needed(frame, trust, has_support)
+            if evidence >= needed(frame, Fit { trust, ..candidate.fit }, has_support)
                 && (frame.line.is_some() || evidence == Evidence::Definition)
                 && let Some(result) = source.result_at(line, lookup.request())
             {
@@ -163,10 +165,12 @@ fn places(
 }
 
 /// The less of a path fits, the more the file's content must agree with the frame.
-fn needed(frame: &Frame, trust: Trust, has_support: bool) -> Evidence {
-    match trust {
-        Trust::Sure => Evidence::Against,
-        Trust::Likely => Evidence::Unknown,
+fn needed(frame: &Frame, fit: Fit, has_support: bool) -> Evidence {
+    let is_coincidence = fit.is_common && frame.package.is_none() && !has_support;
+    match fit.trust {
+        Trust::Sure | Trust::Likely if is_coincidence => Evidence::Unknown,
+        Trust::Sure => Evidence::TooShort,
+        Trust::Likely => Evidence::Unmentioned,
         Trust::NameOnly if has_support => Evidence::Unknown,
         Trust::NameOnly => Evidence::InFunction,
         Trust::Doubtful => Evidence::best_for(frame).max(Evidence::InFunction),

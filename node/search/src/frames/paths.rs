@@ -7,6 +7,9 @@ use aeterna_query::regex::escaped;
 const MAX_PARTS: usize = 16;
 /// Paths that end with this many equal parts are those of the same file.
 const SURE_PARTS: usize = 3;
+/// Names that files of unrelated projects have, without their extensions.
+const COMMON_NAMES: [&str; 10] =
+    ["__init__", "app", "index", "lib", "main", "mod", "program", "server", "util", "utils"];
 
 /// How strongly two paths suggest that they name the same file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,6 +27,8 @@ pub(super) struct Fit {
     pub(super) shared: usize,
     /// Whether a printed folder has the repository's name.
     pub(super) is_named: bool,
+    /// Whether the equal parts are like `src/lib.rs`, which many projects have.
+    pub(super) is_common: bool,
     pub(super) trust: Trust,
 }
 
@@ -83,7 +88,9 @@ impl PrintedPath {
             None if shared > 1 || is_all_stored || is_named => Trust::Likely,
             None => Trust::NameOnly,
         };
-        Some(Fit { shared, is_named, trust })
+        let stem = self.parts.last().and_then(|name| name.split('.').next()).unwrap_or_default();
+        let is_common = shared < SURE_PARTS && !is_named && COMMON_NAMES.contains(&stem);
+        Some(Fit { shared, is_named, is_common, trust })
     }
 
     fn folders(&self) -> &[String] {

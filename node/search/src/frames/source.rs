@@ -11,14 +11,13 @@ use base64::engine::general_purpose::STANDARD;
 pub(super) const EVERY_LINE: &str = r"content:/^(?:(?s:.)|(?-u:.))/";
 /// Shorter lines, such as `pass`, occur too often to identify a place.
 const MIN_SOURCE_BYTES: usize = 8;
-/// Number of lines above a definition's name that may belong to it, as decorators do.
-const HEADER_LINES: u32 = 3;
 
 /// How well a file agrees with a frame, from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Evidence {
-    /// The file is too short, or does not mention the function.
-    Against,
+    TooShort,
+    /// The file has the line, but not the function's name.
+    Unmentioned,
     Unknown,
     /// The file defines the function, but not around the line.
     Definition,
@@ -39,7 +38,8 @@ impl Evidence {
     /// An equal folder counts 2.
     pub(super) fn score(self) -> usize {
         match self {
-            Self::Against => 0,
+            Self::TooShort => 0,
+            Self::Unmentioned => 1,
             Self::Unknown => 4,
             Self::Definition => 5,
             Self::InFunction => 7,
@@ -118,13 +118,13 @@ impl Source {
         }
         let index = self.index_of(printed);
         let nearest = printed.min(self.lines.last().map_or(1, |line| line.start.line));
-        let without_evidence = if index.is_some() { Evidence::Unknown } else { Evidence::Against };
+        let without_evidence = if index.is_some() { Evidence::Unknown } else { Evidence::TooShort };
         let Some(function) = &frame.function else { return Ok((nearest, without_evidence)) };
         if index.is_some_and(|index| self.is_indented_under(index, function)) {
             return Ok((printed, Evidence::InFunction));
         }
         if !self.lines.iter().any(|line| has_word(&line.text, function)) {
-            return Ok((nearest, Evidence::Against));
+            return Ok((nearest, without_evidence.min(Evidence::Unmentioned)));
         }
         let definitions = definitions()?;
         let mut named: Vec<&Symbol> =
@@ -147,7 +147,10 @@ impl Source {
     fn with_text(&self, shown: &str, printed: u32) -> Option<u32> {
         let is_shown = |line: &&Line| {
             let text = line.text.trim();
-            let is_first = shown.strip_prefix(text).is_some_and(|rest| rest.starts_with(' '));
+            let is_first = shown.strip_prefix(text).is_some_and(|rest| {
+                rest.starts_with(' ')
+                    || text.ends_with(')') && rest.starts_with(char::is_alphabetic)
+            });
             let is_last = shown.strip_suffix(text).is_some_and(|rest| rest.ends_with("  "));
             text == shown && line.start.line == printed
                 || text.len() >= MIN_SOURCE_BYTES && (text == shown || is_first || is_last)
@@ -185,7 +188,7 @@ impl Source {
             let at = other.range.start.line;
             start < at && at <= line && is_callable(other) && depth(at) <= depth(start)
         };
-        start <= line.saturating_add(HEADER_LINES) && !definitions.iter().any(ends)
+        start <= line && !definitions.iter().any(ends)
     }
 
     /// Returns the file with a line marked in it, in the form that the request asks for.
@@ -302,9 +305,11 @@ mod tests {
             ("2, in total\n    return till.sum(cart)", (9, Evidence::SameText)),
             ("2, in total\nweb-1 |     return till.sum(cart)", (9, Evidence::SameText)),
             ("2, in total     return till.sum(cart) KeyError: 1", (9, Evidence::SameText)),
+            ("2, in total    return till.sum(cart)KeyError: 1", (9, Evidence::SameText)),
+            ("8, in pay", (11, Evidence::Definition)),
             ("1, in <module>", (1, Evidence::Unknown)),
-            ("6, in refund", (6, Evidence::Against)),
-            ("99", (12, Evidence::Against)),
+            ("6, in refund", (6, Evidence::Unmentioned)),
+            ("99", (12, Evidence::TooShort)),
         ] {
             let frame = frames(&format!("File \"a.py\", line {printed}")).remove(0);
             assert_eq!(source().locate(&frame, definitions), Ok(expected), "{printed}");
