@@ -121,6 +121,17 @@ fn matches_are_counted_by_value_and_each_value_has_its_search() {
     let expected = json!({"value": "", "count": 2, "files": 2, "query": null});
     assert_eq!((&mixed[0], &mixed[1]["value"]), (&expected, &json!("ReadFile")));
     assert_trend(get, &[git]);
+    for (query, expected) in [
+        ("ioutil select:repo", [[0, 0], [1, 2], [1, 2]]),
+        ("TempDir select:repo", [[0, 0], [1, 1], [0, 0]]),
+        ("type:repo TempDir", [[0, 0], [1, 1], [0, 0]]),
+        ("type:symbol /^f$/", [[0, 0], [2, 2], [2, 2]]),
+    ] {
+        let answer = get(&format!("/api/v1/search/trend?q={}&since=2020", escape(query))).json();
+        let points = answer["points"].as_array().unwrap_or_else(|| panic!("{query}: {answer}"));
+        let shown = [0, 1, points.len() - 1].map(|at| [&points[at]["count"], &points[at]["files"]]);
+        assert_eq!(json!(shown), json!(expected), "{query}");
+    }
 
     for (query, hint) in [
         ("ioutil repo:owner/shpo", "no repository `owner/shpo`; did you mean `owner/shop`?"),
@@ -168,7 +179,7 @@ fn what_cannot_be_counted_is_refused() {
     get("counts", "a", "by=colour").assert_problem(400, "invalid-parameter");
     get("counts", "a count:5", "by=repo").assert_problem(400, "not-supported-here");
     get("trend", "a rev:main", "").assert_problem(400, "not-supported-here");
-    for query in ["type:diff a", "a select:repo", "type:repo a", "type:symbol a", "a author:ann"] {
+    for query in ["type:diff a", "a author:ann"] {
         get("trend", query, "").assert_problem(400, "not-supported-here");
     }
     for by in ["by=lang", "by=folder", "by=owner", "by=0"] {

@@ -101,14 +101,13 @@ fn any_readable_commit_is_searched_as_git_grep_does() {
     }
     let too_old = server.search("rev:2019-12-31", "").json();
     assert!(too_old["skipped"][0]["message"].as_str().unwrap().contains("that old"), "{too_old}");
-    // Each `rev:` counts towards the limit of commits, even if all resolve to the same commit.
+    // Dates with the same commit count once towards the limit of commits.
     let dates = |count: u32| {
         let dates: Vec<String> =
             (0..count).map(|year| format!("rev:{}-01-01", 2021 + year)).collect();
         format!("repo:diary ({}) run", dates.join(" OR "))
     };
-    assert_eq!(server.paths(&dates(64)), ["owner/diary:day"]);
-    assert_eq!(reasons(&server, &dates(65))[0], "matchLimit");
+    assert_eq!(server.paths(&dates(65)), ["owner/diary:day"]);
     assert_eq!(reasons(&server, "rev:main~1 author:a")[0], "matchLimit");
     server.search("rev:at.time(someday) run", "").assert_problem(400, "invalid-value");
 
@@ -116,8 +115,18 @@ fn any_readable_commit_is_searched_as_git_grep_does() {
     let query = format!("rev:{} run", days[1]);
     assert_eq!(server.paths(&query), ["owner/diary:day"]);
     diary.git(&["reset", "-q", "--hard", &days[0]]);
+    for _ in 0..65 {
+        diary.git(&["commit", "-q", "--allow-empty", "-m", "again"]);
+    }
     assert_eq!(server.cli(&["repo", "sync", "owner/diary", "--wait"]).code, 0);
     assert_eq!(reasons(&server, &query), json!(["revisionNotIndexed"]));
+
+    let ancestors = |count: u32| {
+        let all = Vec::from_iter((1..=count).map(|back| format!("rev:main~{back}")));
+        format!("repo:diary ({}) run", all.join(" OR "))
+    };
+    assert_eq!(server.paths(&ancestors(64)), ["owner/diary:day"]);
+    assert_eq!(reasons(&server, &ancestors(65))[0], "matchLimit");
 }
 
 #[test]

@@ -45,9 +45,10 @@ fn repository(name: &str, random: &mut Random) -> Git {
         if let Some(branch) = branch {
             git.git(&["checkout", "-qb", branch]);
         }
-        for path in ["main.go", "pay/card.go", "pay/old/cash.py", "web/read.js", "notes"] {
+        for path in ["main.go", "pay/card.go", "pay/old/cash.py", "web/read.js", "read.rb"] {
             if random.percent(70) {
-                let comment = if path.ends_with(".py") { "# " } else { "// " };
+                let comment =
+                    if path.ends_with(".py") || path.ends_with(".rb") { "# " } else { "// " };
                 let line =
                     |_| format!("{}{}(a)\n", random.pick(&["", "", comment]), random.pick(&CALLS));
                 git.write(path, (0..4).map(line).collect::<String>().as_bytes());
@@ -102,7 +103,8 @@ fn counts_and_trends_agree_with_the_search() {
         let query = query(&mut random);
         let mut check = |what: &str, found: Option<u64>, expected: Option<u64>, answer: &Value| {
             if found.is_none() || found != expected || answer["complete"] != true {
-                failures.push(format!("`{query}` {what}: {found:?}, not {expected:?}: {answer}"));
+                let gaps = answer.get("skipped").unwrap_or(answer);
+                failures.push(format!("`{query}` {what}: {found:?}, not {expected:?}; {gaps}"));
             }
         };
         let expected = searched(&query);

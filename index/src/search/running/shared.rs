@@ -251,6 +251,8 @@ impl<'a> Running<'a> {
                 *name = revision.commit.chars().take(ABBREVIATED_COMMIT).collect();
             }
         }
+        // Neighbouring dates often name one commit.
+        branches.dedup();
         let is_content = verified.count > 0 && self.query.options.result_type != ResultType::Path;
         let kind = if is_content { MatchKind::Content } else { MatchKind::Path };
         Ok(Some(Finding {

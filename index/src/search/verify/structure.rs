@@ -182,9 +182,11 @@ impl Verifier<'_> {
         let (atom, candidates) = (&self.query.atoms[number], &self.segments[segment as usize]);
         let record = candidates.view.documents.get(document);
         let is_omitted = candidates.view.blobs.get(record.blob).omitted != 0;
-        let Some(refinement) = atom.refinement.as_ref().filter(|_| !is_omitted) else {
+        if is_omitted {
             return Ok(Vec::new());
-        };
+        }
+        let plain = Refinement::default();
+        let refinement = atom.refinement.as_deref().unwrap_or(&plain);
         let language = candidates.loaded.segment.languages.get(usize::from(record.language));
         let language = language.copied().flatten();
         let is_of_lines = refinement.shape.is_none() && !atom.plan.crosses_lines;
@@ -320,22 +322,27 @@ impl Verifier<'_> {
         let mut all = Vec::new();
         for (number, atom) in self.query.atoms.iter().enumerate() {
             let mut values = atom.refinement.iter().flat_map(|refinement| &refinement.values);
-            let Some(counted) = values.position(|(_, equal)| equal.is_none()) else { continue };
+            let counted = values.position(|(_, equal)| equal.is_none());
+            if !atom.positive || !atom.in_content {
+                continue;
+            }
             for (range, values) in self.captured(number, segment, document)? {
-                let value = value_of(&self.whole[values[counted].clone()]);
-                all.push((range.start, Reverse(range.end), number, value));
+                let value = counted.map(|at| value_of(&self.whole[values[at].clone()]));
+                all.push((range.start, Reverse(range.end), value.is_none(), number, value));
             }
         }
-        // As in a search, a match that overlaps one of another pattern counts once.
+        // As in a search, a match that overlaps one of another pattern counts once, also if that has no value.
         all.sort_unstable();
         let (mut counts, mut last) = (BTreeMap::new(), None);
-        for (start, Reverse(end), number, value) in all {
+        for (start, Reverse(end), _, number, value) in all {
             let overlaps = |(from, to, other): (usize, usize, usize)| {
                 other != number && (start < to || (start, end) == (from, to))
             };
             if !last.is_some_and(overlaps) {
                 last = Some((start, end, number));
-                *counts.entry(value).or_default() += 1;
+                if let Some(value) = value {
+                    *counts.entry(value).or_default() += 1;
+                }
             }
         }
         Ok(counts)

@@ -3,13 +3,15 @@
 use std::collections::{BTreeSet, HashMap};
 
 use aeterna_node_api::counts::{CountParameters, CountedValue, Counts};
-use aeterna_node_api::search::{FacetValue, SearchNotice, SearchResult};
+use aeterna_node_api::search::{FacetValue, ResultType, SearchNotice, SearchResult};
 use aeterna_node_request::problem::Problem;
 use aeterna_query::regex::escaped;
 use aeterna_query::{About, Qualifier, in_slashes, quoted};
 
 use super::SEVERAL_BRANCHES;
-use super::tally::{Counter, MAX_VALUES, Sum, Tally, add_alerts, add_gaps, matches_of, notice};
+use super::tally::{
+    Counter, MAX_VALUES, NO_VALUES, Sum, Tally, add_alerts, add_gaps, matches_of, notice, refused,
+};
 use crate::execute::within;
 
 const DEFAULT_LIMIT: i64 = 100;
@@ -149,8 +151,10 @@ pub(super) fn count(
 ) -> Result<Counts, Problem> {
     let limit = within("limit", parameters.limit.unwrap_or(DEFAULT_LIMIT), 1, MAX_VALUES as u64)?;
     let by = By::read(&parameters.by)?;
-    if !matches!(by, By::Repository) {
-        counter.check_results(matches!(by, By::Folder | By::Language))?;
+    match (&by, counter.kind_without_values()) {
+        (By::Repository, _) | (_, None) | (By::Folder | By::Language, Some(ResultType::Symbol)) => {
+        }
+        _ => return Err(refused(NO_VALUES)),
     }
     let mut reader = Reader::default();
     let Tally { sums, total, gaps, mut alerts } =
@@ -167,7 +171,7 @@ pub(super) fn count(
         CountedValue { value, count: sum.matches, files: sum.files, query }
     };
     let values = sums.into_iter().take(limit as usize).map(row).collect();
-    if total.files == 0 {
+    if total.matches == 0 {
         add_alerts(&mut alerts, counter.advice(""));
     }
     let query = counter.query();

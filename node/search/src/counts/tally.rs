@@ -26,7 +26,7 @@ use crate::saved::query_in_sets;
 use crate::sink::Sink;
 use crate::state::ServerState;
 
-const NO_VALUES: &str =
+pub(super) const NO_VALUES: &str =
     "only matches in files can be counted this way; leave out `type:` and `select:`";
 
 /// Number of different values that are counted.
@@ -119,17 +119,17 @@ impl<'a> Counter<'a> {
         Instant::now() >= self.until
     }
 
-    /// Fails if the results are repositories, or definitions unless `takes_symbols`.
-    pub(super) fn check_results(&self, takes_symbols: bool) -> Result<(), Problem> {
+    /// Returns the kind of the results if they are repositories or definitions, which list no values.
+    pub(super) fn kind_without_values(&self) -> Option<ResultType> {
         let options = self.query().options().cloned().unwrap_or_default();
         match (options.result_type, options.select) {
             (tree::ResultType::Repository, _) | (_, Some(Select::Repository)) => {
-                Err(refused(NO_VALUES))
+                Some(ResultType::Repository)
             }
-            (tree::ResultType::Symbol, _) | (_, Some(Select::Symbol(_))) if !takes_symbols => {
-                Err(refused(NO_VALUES))
+            (tree::ResultType::Symbol, _) | (_, Some(Select::Symbol(_))) => {
+                Some(ResultType::Symbol)
             }
-            _ => Ok(()),
+            _ => None,
         }
     }
 
@@ -181,7 +181,8 @@ impl<'a> Counter<'a> {
         find: Find,
         values_of: ValuesOf<'_>,
     ) -> Result<Tally, Problem> {
-        let mut pages = Pages { tally: Tally::default(), values_of, lacks_values: false };
+        let mut pages =
+            Pages { tally: Tally::default(), values_of, lacks_values: false, last_file: None };
         loop {
             request.limits.deadline = self.until.saturating_duration_since(Instant::now());
             if request.limits.deadline.is_zero() {
@@ -256,14 +257,33 @@ struct Pages<'f> {
     tally: Tally,
     values_of: ValuesOf<'f>,
     lacks_values: bool,
+    /// The repository, commit and path of the last definition. Those of one file are neighbours.
+    last_file: Option<[String; 3]>,
+}
+
+impl Pages<'_> {
+    /// Returns the number of files that a result adds.
+    fn files_of(&mut self, result: &SearchResult) -> u64 {
+        match result.kind {
+            ResultType::Repository => result.match_count,
+            ResultType::Symbol => {
+                let file =
+                    Some([&result.repository_id, &result.commit, &result.path].map(String::clone));
+                u64::from(std::mem::replace(&mut self.last_file, file) != self.last_file)
+            }
+            _ => 1,
+        }
+    }
 }
 
 impl Sink for Pages<'_> {
     fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         let mut is_full = false;
-        let Tally { sums, total, .. } = &mut self.tally;
         for result in read_results(&ranked) {
-            (total.matches, total.files) = (total.matches + matches_of(&result), total.files + 1);
+            let files = self.files_of(&result);
+            let Tally { sums, total, .. } = &mut self.tally;
+            (total.matches, total.files) =
+                (total.matches + matches_of(&result), total.files + files);
             let values = (self.values_of)(result);
             self.lacks_values |= values.is_none();
             for FacetValue { value, count } in values.unwrap_or_default() {
@@ -272,7 +292,7 @@ impl Sink for Pages<'_> {
                     continue;
                 }
                 let sum = sums.entry(value).or_default();
-                (sum.matches, sum.files) = (sum.matches + count, sum.files + 1);
+                (sum.matches, sum.files) = (sum.matches + count, sum.files + files);
             }
         }
         if is_full {
@@ -282,6 +302,12 @@ impl Sink for Pages<'_> {
         }
         ControlFlow::Continue(())
     }
+}
+
+/// Returns the number of matches in a result as the value with this name. A repository is one match.
+pub(super) fn one_value(name: &str, result: &SearchResult) -> Option<Vec<FacetValue>> {
+    let count = if result.kind == ResultType::Repository { 1 } else { matches_of(result) };
+    Some(vec![FacetValue { value: name.to_owned(), count }])
 }
 
 /// A file that its path or the qualifiers select counts once.

@@ -11,7 +11,7 @@ use aeterna_query::tree::Filter;
 use aeterna_query::{About, Query};
 use time::{Date, Duration, Month, OffsetDateTime};
 
-use super::tally::{Counter, Sum, add_alerts, add_gaps, refused};
+use super::tally::{Counter, Sum, add_alerts, add_gaps, one_value, refused};
 use super::turns::{Position, Turns, lowers_counts};
 
 /// Ten years of weeks.
@@ -19,7 +19,6 @@ const MAX_POINTS: usize = 530;
 
 pub(super) fn count(counter: &Counter<'_>, request: &TrendRequest) -> Result<Trend, Problem> {
     check_query(&counter.query())?;
-    counter.check_results(false)?;
     let branch = request.branch.as_deref().filter(|name| !name.is_empty());
     if branch.is_some_and(|name| {
         name.contains(|c: char| c.is_whitespace() || "\"\\(),:*?[{".contains(c))
@@ -38,7 +37,7 @@ pub(super) fn count(counter: &Counter<'_>, request: &TrendRequest) -> Result<Tre
     }));
     let tip = branch.unwrap_or("HEAD");
     let now = is_first
-        .then(|| counter.count(&format!("rev:{tip}"), &mut |_| Some(Vec::new())))
+        .then(|| counter.count(&format!("rev:{tip}"), &mut |result| one_value(tip, &result)))
         .transpose()?;
 
     let turns = Turns::new(counter, &revisions, branch.is_some())?;
@@ -55,10 +54,11 @@ pub(super) fn count(counter: &Counter<'_>, request: &TrendRequest) -> Result<Tre
         if now.gaps.iter().any(|gap| gap.reason.broad() == GapReason::RevisionNotIndexed) {
             past.days.iter_mut().for_each(|(_, is_exact)| *is_exact = false);
         }
-        last = Some((point(today, tip, now.total), !now.gaps.iter().any(lowers_counts)));
+        let sum = now.sums.get(tip).copied().unwrap_or_default();
+        last = Some((point(today, tip, sum), !now.gaps.iter().any(lowers_counts)));
         add_gaps(&mut past.skipped, now.gaps);
         alerts = now.alerts;
-        if now.total.files == 0 && past.days.iter().all(|(sum, _)| sum.files == 0) {
+        if sum.matches == 0 && past.days.iter().all(|(sum, _)| sum.matches == 0) {
             let terms = branch.map(|name| format!("rev:{name}")).unwrap_or_default();
             add_alerts(&mut alerts, counter.advice(&terms));
         }

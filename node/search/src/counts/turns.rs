@@ -17,7 +17,7 @@ use aeterna_query::tree::{Filter, Node};
 use aeterna_query::{Query, RepositoryNames, simplify};
 
 use super::SEVERAL_BRANCHES;
-use super::tally::{Counter, Sum, add_gaps, matches_of, notice};
+use super::tally::{Counter, Sum, add_gaps, matches_of, notice, one_value};
 
 /// A search holds the lists of files of all its days in memory.
 const DAYS_PER_SEARCH: usize = 32;
@@ -112,6 +112,8 @@ pub(super) struct Turns<'a> {
     /// The search for all selected repositories, if only those with their default branch in the index are listed.
     wider: Option<Query>,
     part_time: Duration,
+    /// Whether results list the days that have them. If not, each day takes a search of its own.
+    lists_days: bool,
 }
 
 impl<'a> Turns<'a> {
@@ -129,7 +131,8 @@ impl<'a> Turns<'a> {
         };
         let listed = Listed::read(counter, listing)?;
         let part_time = PART_TIME.max(started.elapsed() * PART_PER_LISTING);
-        Ok(Self { counter, query, revisions, listed, wider, part_time })
+        let lists_days = counter.kind_without_values().is_none();
+        Ok(Self { counter, query, revisions, listed, wider, part_time, lists_days })
     }
 
     pub(super) fn repositories(&self) -> usize {
@@ -210,21 +213,26 @@ impl<'a> Turns<'a> {
 
     fn turn(&self, names: &[String]) -> Result<Past, Problem> {
         let mut past = Past::new(self.revisions.len(), true);
+        let step = if self.lists_days { DAYS_PER_SEARCH } else { 1 };
         // The newest first, so that the oldest are missing if the time runs out.
-        for end in (1..=self.revisions.len()).rev().step_by(DAYS_PER_SEARCH) {
-            self.search(names, end.saturating_sub(DAYS_PER_SEARCH)..end, &mut past)?;
+        for end in (1..=self.revisions.len()).rev().step_by(step) {
+            self.search(names, end.saturating_sub(step)..end, &mut past)?;
         }
         Ok(past)
     }
 
     fn terms(&self, names: &[String], days: Range<usize>) -> String {
         let days = Vec::from_iter(self.revisions[days].iter().map(|one| format!("rev:{one}")));
-        format!("select:value.rev {} ({})", filter_of(names), days.join(" OR "))
+        let selection = if self.lists_days { "select:value.rev " } else { "" };
+        format!("{selection}{} ({})", filter_of(names), days.join(" OR "))
     }
 
     fn search(&self, names: &[String], days: Range<usize>, past: &mut Past) -> Result<(), Problem> {
         let query = self.query.restricted_to(&self.terms(names, days.clone()));
         let mut tally = self.counter.count_resolved(query, &mut |result: SearchResult| {
+            if !self.lists_days {
+                return one_value(&self.revisions[days.start], &result);
+            }
             let count = matches_of(&result);
             Some(result.values?.into_iter().map(|one| FacetValue { count, ..one }).collect())
         })?;
