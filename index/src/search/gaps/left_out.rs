@@ -151,10 +151,14 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
 
 /// Returns a hint if an earlier version extracted some of the definitions. The answer still counts as complete.
 pub(crate) fn outdated_symbols(running: Running) -> Option<Alert> {
-    let wants_symbols = running.query.atoms.iter().any(|atom| atom.symbol.is_some());
-    let mut segments = running.segments.iter().filter(|segment| segment.has_candidates());
-    let is_outdated =
-        wants_symbols && segments.any(|segment| segment.loaded.has_outdated_symbols());
+    let atoms = running.query.atoms.iter().enumerate();
+    let named: Vec<usize> =
+        atoms.filter_map(|(at, atom)| atom.symbol.as_ref().map(|_| at)).collect();
+    // Outdated names also select the candidates, so it is enough that a text may have the name.
+    let is_outdated = running.segments.iter().any(|segment| {
+        segment.loaded.has_outdated_symbols()
+            && named.iter().any(|atom| segment.has_candidates() || segment.unit_count(*atom) > 0)
+    });
     is_outdated.then(|| Alert {
         code: "definitions-outdated".to_owned(),
         message: "the definitions of some files are being read again, as this version finds more"
