@@ -50,7 +50,6 @@ pub fn advise(
     }
     if is_empty && answer.corrected.is_none() {
         advisor.explain(answer);
-        answer.alerts.extend(advisor.unknown_owners());
         if let Some(word) = &word {
             advisor.offer_spellings(word, answer);
         }
@@ -182,7 +181,9 @@ impl Advisor<'_> {
                 (message, Some(Qualifier::Revision.with(near)))
             }
             ConditionOn::Language => (format!("no file is in the language `{value}`"), None),
-            ConditionOn::Path => (format!("no path matches `{value}`"), None),
+            ConditionOn::Path => self
+                .unknown_owner(value)
+                .unwrap_or_else(|| (format!("no path matches `{value}`"), None)),
         };
         let query = &self.request.query;
         let rewrite = instead.map(|instead| {
