@@ -85,6 +85,7 @@ fn a_day_that_was_not_counted_has_no_number() {
     );
 
     assert_eq!(printed(&server, &["oldcall", "--branch", "mian"]), ("?".to_owned(), 2));
+    assert!(alerts(&trend(&server, "oldcall timeout:50s", "")).is_empty());
     let hint = "no branch or tag `mian`; did you mean `main`?";
     assert_eq!(alerts(&trend(&server, "oldcall", "branch=mian")), [hint]);
 }

@@ -158,6 +158,11 @@ impl<'a> Counter<'a> {
             (body.position, body.rewrite) = (as_typed(&query, body.position), None);
             problem
         })?;
+        // A search gets only the time that is left, which it takes for the server's limit.
+        let asked = query.options().and_then(|options| options.timeout);
+        if asked <= Some(self.request.limits.deadline) {
+            tally.alerts.retain(|alert| alert.code != "timeout-shortened");
+        }
         for alert in &mut tally.alerts {
             (alert.position, alert.rewrite) = (as_typed(&query, alert.position), None);
         }
