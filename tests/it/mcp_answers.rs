@@ -337,8 +337,8 @@ fn pasted_text_leads_to_its_lines() {
     assert_eq!(
         shop.search(trace),
         format!(
-            "owner/shop:app/main.py (related: frame)\nin main 1-2\n2:lease(1, 2)\n\
-             owner/shop:app/lease.py (related: frame)\n{line}"
+            "owner/shop:app/main.py (related: stack trace)\nin main 1-2\n2:lease(1, 2)\n\
+             owner/shop:app/lease.py (related: stack trace)\n{line}"
         )
     );
     let spelled = shop.search("Semaphroe");

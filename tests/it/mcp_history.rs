@@ -48,9 +48,11 @@ fn an_agent_reads_why_a_line_has_changed() {
     let range = json!({"path": "owner/shop", "revision": format!("{first}..main")});
     let answers = agent.call_to_the_end("commit", &range);
     assert!(answers.len() > 1 && answers.iter().all(|answer| answer.len() <= 12_000));
-    for part in
-        [": Add data\n", ": Lower the limit\n14 files:\ndata/ 0.txt, ", "`path` selects one"]
-    {
+    for part in [
+        ": Add data\n",
+        ": Lower the limit\n14 files:\nnotes.txt\ndata/ 0.txt, ",
+        "`path` selects one",
+    ] {
         assert!(answers[0].contains(part), "{part}: {}", answers[0]);
     }
     let all = answers.join("\n");

@@ -1,5 +1,7 @@
 //! The tool `commit`, which prints a commit or compares two revisions.
 
+use std::collections::BTreeMap;
+
 use aeterna_node_api::change_lines::{name_of, short_commit};
 use aeterna_node_api::commits::{ChangedFile, CommitDetails, CommitList, Diff};
 use aeterna_node_api::history::Commit;
@@ -228,28 +230,31 @@ fn names(files: &[(usize, ChangedFile)]) -> Option<Group<Vec<Row>>> {
     Some(Group { title: format!("{} files:", all.len()), rows: by_folder(&all) })
 }
 
-/// Returns a row for each run of files in one folder. Of many files, returns their numbers in folders as deep as fit.
+/// Returns a row with the files of each folder. Of many files, returns their numbers in folders as deep as fit.
 fn by_folder(paths: &[&str]) -> Vec<Row> {
     let folder = |path: &str, depth: usize| {
         path.match_indices('/').take(depth).last().map_or(0, |(at, _)| at + 1)
     };
-    let runs =
-        |depth: usize| paths.chunk_by(move |a, b| a[..folder(a, depth)] == b[..folder(b, depth)]);
+    let grouped = |depth: usize| {
+        let mut all = BTreeMap::<&str, Vec<&str>>::new();
+        for path in paths {
+            let (start, rest) = path.split_at(folder(path, depth));
+            all.entry(start).or_default().push(rest);
+        }
+        all
+    };
     let row = |text: String| Row::plain(short_line(&text));
     if paths.len() <= MAX_NAMED {
-        let named = runs(usize::MAX).map(|run| {
-            let start = folder(run[0], usize::MAX);
-            let names = Vec::from_iter(run.iter().map(|path| &path[start..])).join(", ");
-            let gap = if start > 0 && run.len() > 1 { " " } else { "" };
-            row(format!("{}{gap}{names}", &run[0][..start]))
+        let named = grouped(usize::MAX).into_iter().map(|(start, names)| {
+            let gap = if !start.is_empty() && names.len() > 1 { " " } else { "" };
+            row(format!("{start}{gap}{}", names.join(", ")))
         });
         return named.collect();
     }
     let deepest = paths.iter().map(|path| path.matches('/').count()).max().unwrap_or(0);
-    let depth = (1..=deepest).take_while(|depth| runs(*depth).count() <= MAX_NAMED).last();
-    let counted = runs(depth.unwrap_or(1)).map(|run| {
-        let name = &run[0][..folder(run[0], depth.unwrap_or(1))];
-        row(format!("{} in {}", run.len(), if name.is_empty() { "./" } else { name }))
+    let depth = (1..=deepest).take_while(|depth| grouped(*depth).len() <= MAX_NAMED).last();
+    let counted = grouped(depth.unwrap_or(1)).into_iter().map(|(start, names)| {
+        row(format!("{} in {}", names.len(), if start.is_empty() { "./" } else { start }))
     });
     counted.collect()
 }
@@ -262,10 +267,13 @@ mod tests {
     fn many_files_are_counted_by_folder() {
         let rows =
             |paths: &[&str]| Vec::from_iter(by_folder(paths).into_iter().map(|row| row.text));
-        assert_eq!(rows(&["a", "b", "c/d", "e/f/g", "e/f/h"]), ["a, b", "c/d", "e/f/ g, h"]);
+        assert_eq!(
+            rows(&["a", "b", "c/d", "e/f/g", "e/f/h", "z"]),
+            ["a, b, z", "c/d", "e/f/ g, h"]
+        );
         let many = Vec::from_iter((0..70).map(|at| format!("src/{}/{at}/a.rs", at / 40)));
         let mut many = Vec::from_iter(many.iter().map(String::as_str));
         many.push("top");
-        assert_eq!(rows(&many), ["40 in src/0/", "30 in src/1/", "1 in ./"]);
+        assert_eq!(rows(&many), ["1 in ./", "40 in src/0/", "30 in src/1/"]);
     }
 }

@@ -247,7 +247,7 @@ pub async fn write(
             title.push_str(&format!(" (revision {})", one_line(revision)));
         }
         title.push_str(match section {
-            Section::Pasted(PastedKind::Frames) => " (related: frame)",
+            Section::Pasted(PastedKind::Frames) => " (related: stack trace)",
             Section::Pasted(_) => " (related: prints this message)",
             Section::Main => "",
             Section::Generated => " (generated)",
