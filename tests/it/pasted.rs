@@ -33,7 +33,14 @@ const FILES: [(&str, &str); 6] = [
 ];
 
 fn repository() -> Git {
-    Git::with_files("store", &FILES.map(|(path, text)| (path, text.as_bytes())))
+    let git = Git::with_files("store", &FILES.map(|(path, text)| (path, text.as_bytes())));
+    // More files than one search returns have the value of this message.
+    git.write("web/client/status.py", b"fail(f'{code} Client Error: {reason} for url: {url}')\n");
+    for number in 0..25 {
+        git.write(&format!("{number}.py"), format!("# {number}: not found for now\n").as_bytes());
+    }
+    git.commit("common words");
+    git
 }
 
 /// Returns `path:line` of each related result, if the answer says that they print a message.
@@ -62,6 +69,7 @@ fn a_message_leads_to_the_line_that_prints_it() {
         ("level=warn msg=\"cannot lease volume a to node 3\" type:retry", "lease.go:8"),
         ("sync (again): cannot lease volume status:late to node 3", "lease.go:8"),
         (trace.as_str(), "lease.go:8"),
+        ("ERROR 404 Client Error: Not Found for url: /a", "web/client/status.py:1"),
         ("store: disk quota reached", "lease.go:4"),
         ("SessionError: There is no open shop session.", "shop.py:2"),
         ("[warn] The cart of ann holds more than 99 items", "Cart.java:2"),

@@ -181,16 +181,21 @@ fn is_like_message(text: &str) -> bool {
 }
 
 /// Returns whether a text has operators, a regular expression, or fewer than `bare_words` words outside of quotes.
-fn has_query_syntax(query: &Query, text: &str, bare_words: usize, may_negate: bool) -> bool {
+fn has_query_syntax(query: &Query, text: &str, bare_words: usize, is_marked: bool) -> bool {
     let all = tokens(text);
+    let is_of_path = |c: char| c.is_alphanumeric() || "/_-".contains(c);
     let is_syntax = all.iter().any(|token| match token.kind {
-        TokenKind::And | TokenKind::Or | TokenKind::Regex => true,
+        TokenKind::And | TokenKind::Or => true,
+        // `/tmp/` is a folder.
+        TokenKind::Regex => !is_marked || !token.text.chars().all(is_of_path),
         _ => {
             let is_number = token.text.starts_with(|c: char| c.is_ascii_digit());
-            token.is_negated && !may_negate && !is_number
+            token.is_negated && !is_marked && !is_number
         }
     });
-    let words = all.iter().filter(|token| token.kind == TokenKind::Word).count();
+    // The filters have been removed, so what looks like a qualifier is text, such as `C:\src`.
+    let is_word = |kind| matches!(kind, TokenKind::Word | TokenKind::Qualified);
+    let words = all.iter().filter(|token| is_word(token.kind)).count();
     (is_syntax || words < bare_words) && !query.is_literal()
 }
 
@@ -206,7 +211,9 @@ mod tests {
         for (text, expected) in [
             ("lang:go 10:22:31 ERROR lease 7 OR 8 is lost", Some(Log)),
             ("at shop.Cart.total(Cart.java:17)", Some(Log)),
+            (r"C:\src\pool.rs:2:8", Some(Log)),
             ("db: pool: limit reached", Some(Marked)),
+            ("error: cannot create /tmp/ again", Some(Marked)),
             ("cannot seek to -12", Some(Plain)),
             ("invalid port 99999", Some(Plain)),
             ("timer wheel lunch", None),

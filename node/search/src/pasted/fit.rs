@@ -220,6 +220,7 @@ mod tests {
         ] {
             assert!(fit_of(text, other).score < right.score, "{other}");
         }
+        assert!(fit_of(text, r#"x = v ? 'cannot lease volume ' + v : 'no volume'"#).is_whole);
         assert!(!fit_of(text, r#"f("cannot lease volume")"#).is_tight);
         assert!(!fit_of(text, r#"f("cannot lease volume %s now")"#).is_whole);
         assert!(fit_of(text, r#"f("cannot lease volume", "size", n)"#).is_whole);

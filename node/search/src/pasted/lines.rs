@@ -12,12 +12,14 @@ use aeterna_node_api::search::{self as api, Chunk, Position, SearchResult};
 
 use super::Found;
 use super::fit::{Fit, fit};
-use super::message::Message;
+use super::message::{Message, Run};
 use super::template::{Template, is_word, lines, templates};
 use crate::entry::Search;
 
 /// Numbers of words in the runs of each search.
 const RUN_LENGTHS: [usize; 4] = [5, 3, 2, 1];
+/// A second search leaves out the runs whose files have filled the page of the first.
+const SEARCHES_PER_LENGTH: usize = 2;
 /// What one search returns: files, matches in each, and lines around them for strings that are continued.
 const FILES: usize = 20;
 const MATCHES: usize = 24;
@@ -29,8 +31,9 @@ const BESIDE_RIVAL: f32 = 0.75;
 const BESIDE_BEST: f32 = 0.3;
 /// Factors for a score. Tests and manuals quote messages together with their values.
 const OUTSIDE_STRINGS: f32 = 0.6;
-const QUOTING_FILE: f32 = 0.6;
+const QUOTING_FILE: f32 = 0.3;
 const FOREIGN_FILE: f32 = 0.85;
+const MINIFIED_LINE: f32 = 0.6;
 /// Gains that decide between equal texts: the message names the file, or the line has a word of its header.
 const NAMED_FILE: f32 = 1.0;
 const SAME_LEVEL: f32 = 0.5;
@@ -70,29 +73,45 @@ pub(super) fn find(search: &Search<'_>, pasted: &PastedText) -> Result<Found, St
     };
     let (mut found, mut asked) = (Found::default(), HashSet::new());
     for length in RUN_LENGTHS.into_iter().filter(|length| *length >= shortest) {
-        if !finder.is_worth_searching(length) {
-            break;
-        }
         let mut runs = finder.message.runs(length);
-        runs.retain(|run| asked.insert(run.clone()));
-        if runs.is_empty() {
-            continue;
+        runs.retain(|run| asked.insert(run.term.clone()));
+        for _ in 0..SEARCHES_PER_LENGTH {
+            if runs.is_empty() || !finder.is_worth_searching(length) {
+                break;
+            }
+            let terms: Vec<&str> = runs.iter().map(|run| run.term.as_str()).collect();
+            let query = pasted.narrowed(&format!("({})", terms.join(" OR ")));
+            let mut request = search.side_request(query, FILES)?;
+            request.chunks = true;
+            request.context_lines = request.context_lines.max(CONTEXT_LINES);
+            request.limits.ranges_per_document = MATCHES;
+            let (files, gaps) = search.side_search(&request)?;
+            found.gaps.extend(gaps);
+            runs = crowded_out(runs, &files);
+            files.into_iter().for_each(|file| finder.read(file));
+            finder.explain(length);
         }
-        let query = pasted.narrowed(&format!("({})", runs.join(" OR ")));
-        let mut request = search.side_request(query, FILES)?;
-        request.chunks = true;
-        request.context_lines = request.context_lines.max(CONTEXT_LINES);
-        request.limits.ranges_per_document = MATCHES;
-        let (files, gaps) = search.side_search(&request)?;
-        found.gaps.extend(gaps);
-        files.into_iter().for_each(|file| finder.read(file));
-        finder.explain(length);
     }
     found.related = finder.best();
     if !search.request.chunks {
         found.related.iter_mut().for_each(|result| result.chunks.clear());
     }
     Ok(found)
+}
+
+/// Returns the rare runs, if common ones such as "not found" have filled the page.
+fn crowded_out(runs: Vec<Run>, files: &[SearchResult]) -> Vec<Run> {
+    if files.len() < FILES {
+        return Vec::new();
+    }
+    let text_of = |file: &SearchResult| -> String {
+        file.chunks.iter().map(|chunk| chunk.content.to_ascii_lowercase()).collect()
+    };
+    let texts: Vec<String> = files.iter().map(text_of).collect();
+    let (common, rare): (Vec<Run>, Vec<Run>) = runs
+        .into_iter()
+        .partition(|run| texts.iter().filter(|text| text.contains(&run.text)).count() >= FILES / 4);
+    if common.is_empty() { Vec::new() } else { rare }
 }
 
 struct Finder<'m> {
@@ -146,13 +165,19 @@ impl Finder<'_> {
         let covered = self.message.text_weight(fit.covered());
         let share = covered / self.message.text_weight(0..self.message.tokens.len()).max(1.0);
         let is_all = share > 0.99;
+        // An import has the qualified name of an exception, but prints nothing.
+        let first = template.tokens.first().map_or("", |token| token.text);
+        if !template.is_string && matches!(first, "import" | "use" | "using" | "package") {
+            return false;
+        }
         // The words are scattered, or the template has many others.
         if fit.score < 0.4 * covered {
             return false;
         }
         if self.certainty == Certainty::Plain {
             let is_most = is_all || fit.words >= 3 && share >= 0.5;
-            return fit.is_whole && fit.is_tight && is_most && !is_quoting(path);
+            let is_literal = fit.is_whole && fit.is_tight && is_most;
+            return (is_literal || fit.words >= 7) && !is_quoting(path);
         }
         let is_literal = fit.is_whole && (fit.words >= 3 || share >= 0.4);
         let is_part = fit.words >= 6
@@ -174,6 +199,7 @@ impl Finder<'_> {
             [marks.first(), marks.last()].map(|mark| mark.map_or(0, |(line, _)| *line));
         let code = places.get(first).map_or("", |place| &chunk.content[place.clone()]);
         let factor = if template.is_string { 1.0 } else { OUTSIDE_STRINGS };
+        let factor = if chunk.cut { factor * MINIFIED_LINE } else { factor };
         let score = fit.score * factor * prior(&file.path) + self.gains(&file.path, code);
         let shown = first.saturating_sub(self.context_lines)
             ..last.saturating_add(self.context_lines).saturating_add(1);

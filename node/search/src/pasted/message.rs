@@ -47,6 +47,15 @@ struct Word<'m> {
     is_explained: bool,
 }
 
+/// Neighbouring words, perhaps with values between them.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Run {
+    /// The term of a query that finds them.
+    pub term: String,
+    /// Their longest text without a value, in lower case.
+    pub text: String,
+}
+
 #[derive(Default)]
 pub(super) struct Message<'m> {
     pub tokens: Vec<Token<'m>>,
@@ -127,23 +136,23 @@ impl<'m> Message<'m> {
         self.words.len()
     }
 
-    /// Returns a term of a query for each run of `length` words that is not explained yet. Shorter clauses are runs
+    /// Returns the runs of `length` words that are not explained yet. Shorter clauses are runs
     /// too, since a run across a colon may come from two places.
-    pub(super) fn runs(&self, length: usize) -> Vec<String> {
+    pub(super) fn runs(&self, length: usize) -> Vec<Run> {
         let clauses = self.words.chunk_by(|_, next| !next.begins_clause);
         let clauses = clauses.filter(|clause| (CLAUSE_WORDS..length).contains(&clause.len()));
         let neighbours = self.words.windows(length.min(self.words.len()).max(1));
         let is_open = |run: &&[Word<'_>]| {
             run.iter().filter(|word| !word.is_explained).count() >= run.len().min(2)
         };
-        let mut terms: Vec<String> = Vec::new();
-        for term in clauses.chain(neighbours).filter(is_open).filter_map(term_for) {
-            if !terms.contains(&term) {
-                terms.push(term);
+        let mut runs: Vec<Run> = Vec::new();
+        for run in clauses.chain(neighbours).filter(is_open).filter_map(run_of) {
+            if !runs.contains(&run) {
+                runs.push(run);
             }
         }
-        let count = terms.len().min(MAX_RUNS);
-        (0..count).map(|index| terms[index * terms.len() / count].clone()).collect()
+        let count = runs.len().min(MAX_RUNS);
+        (0..count).map(|index| runs[index * runs.len() / count].clone()).collect()
     }
 }
 
@@ -169,7 +178,7 @@ fn bare(text: &str) -> &str {
     text.trim_matches(|c: char| !c.is_alphanumeric() && c != '_')
 }
 
-fn term_for(run: &[Word<'_>]) -> Option<String> {
+fn run_of(run: &[Word<'_>]) -> Option<Run> {
     let is_stop_word =
         |word: &Word<'_>| STOP_WORDS.iter().any(|stop| stop.eq_ignore_ascii_case(bare(word.text)));
     let join = |part: &[Word<'_>]| {
@@ -181,16 +190,18 @@ fn term_for(run: &[Word<'_>]) -> Option<String> {
         (_, 1) => MIN_RUN_BYTES,
         _ => MIN_BYTES_BESIDE_VALUE,
     };
-    if run.iter().all(is_stop_word) || parts.iter().all(|part| part.len() < least) {
+    let longest = parts.iter().max_by_key(|part| part.len())?;
+    if run.iter().all(is_stop_word) || longest.len() < least {
         return None;
     }
-    Some(match parts.as_slice() {
+    let term = match parts.as_slice() {
         [text] => format!("content:{}", quoted(text)),
         _ => {
             let parts: Vec<String> = parts.iter().map(|part| escaped(part)).collect();
             format!("content:/{}/", parts.join(".+"))
         }
-    })
+    };
+    Some(Run { term, text: longest.to_ascii_lowercase() })
 }
 
 #[cfg(test)]
@@ -207,8 +218,9 @@ mod tests {
             "content:/sync failed: cannot lease.+to/",
             "content:/failed: cannot lease.+to node/",
         ];
-        assert_eq!(message.runs(5), expected);
+        let terms = |runs: Vec<Run>| runs.into_iter().map(|run| run.term).collect::<Vec<_>>();
+        assert_eq!(terms(message.runs(5)), expected);
         message.explain(3..message.tokens.len());
-        assert_eq!(message.runs(2), ["content:\"sync failed\""]);
+        assert_eq!(terms(message.runs(2)), ["content:\"sync failed\""]);
     }
 }

@@ -146,8 +146,7 @@ impl Search<'_> {
             (Err(reason), _) => found.alerts.push(failure(&reason)),
         }
         if kind == PastedKind::Frames && found.related.len() > page {
-            let message =
-                format!("only the first {page} of {} lines are shown", found.related.len());
+            let message = format!("only the first {page} lines are shown");
             found.alerts.push(alert(FRAMES_LEFT_OUT, message));
         }
         found.related.truncate(page);

@@ -195,6 +195,8 @@ impl Reader<'_> {
                     self.current.arguments += 1;
                     self.current.holes += 1;
                 }
+                // The sides of `a ? "x" : "y"` and of `a || "x"` are alternatives.
+                b':' | b'|' if bytes[..at].ends_with(b" ") => self.current.arguments += 1,
                 // The letter in `f"…"` is no value.
                 _ if byte.is_ascii_alphanumeric() => {
                     let is_prefix = matches!(bytes.get(at + 1), Some(b'"' | b'\''));
