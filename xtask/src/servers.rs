@@ -101,7 +101,7 @@ impl Folder {
         }
     }
 
-    fn below(parent: &Path, prefix: &str) -> Result<Self> {
+    pub(crate) fn below(parent: &Path, prefix: &str) -> Result<Self> {
         sweep(parent, prefix);
         let folder = parent.join(format!("{prefix}{}", std::process::id()));
         fs::create_dir(&folder).with_context(|| format!("cannot make {}", folder.display()))?;

@@ -61,12 +61,13 @@ impl Services {
     pub(super) fn start(aeterna: Option<&Path>) -> Result<Self> {
         check_git()?;
         let path = provider::path()?;
-        let folder = Folder::new("aeterna-test-services-")?;
-        // Responses contain passwords.
-        fs::set_permissions(&*folder, fs::Permissions::from_mode(0o700))?;
         // The name is short, because tests make sockets below it. Some run programs as other users.
         let temporary = Folder::in_memory("aeterna-")?;
         fs::set_permissions(&*temporary, fs::Permissions::from_mode(0o1777))?;
+        // Tests move their repositories to the shared servers, which only works within a file system.
+        let folder = Folder::below(&temporary, "services-")?;
+        // Responses contain passwords.
+        fs::set_permissions(&*folder, fs::Permissions::from_mode(0o700))?;
         let socket = folder.join("socket");
         let listener = UnixListener::bind(&socket)
             .with_context(|| format!("cannot listen at {}", socket.display()))?;
