@@ -252,7 +252,8 @@ impl Shard {
         self.commit_or_discard(manifest, written)
     }
 
-    /// Updates a repository's metadata. Unknown repositories are no error.
+    /// Updates a repository's metadata. Unknown repositories are no error. Its [part](RepositoryInfo::part) is kept,
+    /// because that says which files the shard holds, and so only changes with them.
     ///
     /// # Errors
     /// When the manifest cannot be written, or the shard is closed.
@@ -272,10 +273,9 @@ impl Shard {
         let _writing = self.writing()?;
         let _commit = self.commit.lock();
         let snapshot = self.snapshot();
-        let is_new = |state: &RepositoryState| {
-            state.info != info || texts.as_ref().is_some_and(|texts| state.texts != *texts)
-        };
-        if !snapshot.manifest.repositories.get(&info.id).is_some_and(is_new) {
+        let Some(held) = snapshot.manifest.repositories.get(&info.id) else { return Ok(()) };
+        let info = RepositoryInfo { part: held.info.part, ..info };
+        if held.info == info && texts.as_ref().is_none_or(|texts| held.texts == *texts) {
             return Ok(());
         }
         let mut manifest = snapshot.manifest.clone();

@@ -99,15 +99,21 @@ impl Indexer<'_> {
             let commit = held.get(&revision.name).map(|hex| ObjectId::from_hex(hex.as_bytes()));
             matches!((commit, tips.get(&revision.target)), (Some(Ok(commit)), Some(tip)) if commit == tip.commit)
         };
-        let part = self.part(&objects, &selected, selected.iter().all(is_held))?;
+        let part = self.part(&shard, &objects, &selected, selected.iter().all(is_held))?;
         // If the number of parts changes, files move between parts, so everything is listed.
-        let whole = whole || shard.part(id) != part;
+        let is_new_part = shard.part(id) != part;
+        let whole = whole || is_new_part;
+        let wanted: BTreeSet<&str> =
+            selected.iter().map(|revision| revision.name.as_str()).collect();
+        let (kept, gone): (BTreeSet<String>, BTreeSet<String>) =
+            held.keys().cloned().partition(|name| wanted.contains(name.as_str()));
         let rules = self.exclusion_rules(&objects, &selected, &mut notices)?;
         let excluded = Excluded::new(&rules);
         notices.extend(truncate_notices(excluded.problems.clone()));
         let mut pending = Pending {
             indexing: self,
             part,
+            of_former_part: if is_new_part { kept } else { BTreeSet::new() },
             excluded: &excluded,
             shard: &shard,
             objects: &objects,
@@ -118,10 +124,7 @@ impl Indexer<'_> {
         let has_new_rules = pending.record(rules)?;
         pending.record_owners(self.owners_file(&shard, &objects, &selected, &excluded)?)?;
         let whole = whole || has_new_rules;
-        let wanted: BTreeSet<&str> =
-            selected.iter().map(|revision| revision.name.as_str()).collect();
-        let gone = held.keys().filter(|name| !wanted.contains(name.as_str()));
-        pending.changes.extend(gone.map(|name| RevisionChange::Remove { name: name.clone() }));
+        pending.changes.extend(gone.into_iter().map(|name| RevisionChange::Remove { name }));
         let snapshots = self.inner.folders.snapshots(id);
         let anew = snapshots.iter().filter(|(_, (_, needs_listing))| *needs_listing);
         let mut again: BTreeSet<String> = anew.map(|(name, _)| name.clone()).collect();
@@ -285,21 +288,25 @@ impl Indexer<'_> {
 
     fn part(
         &self,
+        shard: &Shard,
         objects: &ObjectDb,
         selected: &[SelectedRevision],
         is_unchanged: bool,
     ) -> Result<Option<Part>, GitError> {
+        let id = self.record.repository.id;
         let stop = || self.cancel.load(Ordering::Acquire);
         let needed = match self.wanted {
-            // If no revision changed, skip the measurement: the number of parts stays the same.
-            IndexTarget::Whole { .. } if !self.whole && is_unchanged => 1,
+            // If no revision changed, the index has the number of parts. The catalog lacks it after an interrupted job.
+            IndexTarget::Whole { .. } if !self.whole && is_unchanged => {
+                shard.part(id).map_or(1, |part| part.of)
+            }
             IndexTarget::Whole { parts } => {
                 let objects = (&self.fetched.mirror, objects);
                 parts::count_needed(self.inner, objects, (selected, *parts), &stop)?
             }
             IndexTarget::Further { .. } => 1,
         };
-        Ok(self.wanted.part(self.record.repository.id, needed))
+        Ok(self.wanted.part(id, needed))
     }
 
     fn change(
@@ -358,6 +365,9 @@ struct Pending<'a> {
     indexing: &'a Indexer<'a>,
     /// Files of other parts are left out.
     part: Option<Part>,
+    /// Indexed revisions whose files were chosen for another number of parts. The update that records the new number
+    /// removes those that it does not replace, so that an interrupted job lists them again.
+    of_former_part: BTreeSet<String>,
     excluded: &'a Excluded,
     shard: &'a Shard,
     objects: &'a ObjectDb,
@@ -404,6 +414,9 @@ impl Pending<'_> {
         if !self.excluded.is_empty() {
             retain(&mut change, |path| !self.excluded.has(path));
         }
+        if let RevisionChange::Replace { name, .. } = &change {
+            self.of_former_part.remove(name);
+        }
         self.entries += match &change {
             RevisionChange::Replace { files, .. } => files.len(),
             RevisionChange::Update { removed, added, .. } => removed.len() + added.len(),
@@ -415,6 +428,8 @@ impl Pending<'_> {
 
     fn take(&mut self) -> RepositoryUpdate {
         self.entries = 0;
+        let stale = std::mem::take(&mut self.of_former_part);
+        self.changes.extend(stale.into_iter().map(|name| RevisionChange::Remove { name }));
         RepositoryUpdate {
             repository: RepositoryInfo { part: self.part, ..self.indexing.record.info() },
             revisions: std::mem::take(&mut self.changes),

@@ -216,9 +216,11 @@ fn difference(inner: &Inner, repository: &Repository) -> Result<Option<Differenc
     let recorded = repository.revisions.iter();
     let recorded: BTreeMap<String, String> =
         recorded.map(|revision| (revision.name.clone(), revision.commit.clone())).collect();
-    Ok(match inner.index.shard_of(repository.id)?.revisions(repository.id) {
+    let shard = inner.index.shard_of(repository.id)?;
+    Ok(match shard.revisions(repository.id) {
         None => repository.indexed_at.is_some().then_some(Difference::Missing),
-        Some(indexed) => (indexed != recorded).then_some(Difference::Other),
+        Some(indexed) => (indexed != recorded || shard.part(repository.id) != repository.part)
+            .then_some(Difference::Other),
     })
 }
 

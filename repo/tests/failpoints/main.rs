@@ -6,6 +6,7 @@
 
 mod archives;
 mod batches;
+mod parts;
 
 use std::path::Path;
 use std::process::Command;
@@ -321,14 +322,19 @@ async fn committed_changes_are_finished_though_the_answer_was_lost() {
     scenario.teardown();
 }
 
-/// Opens a manager of a cluster with one shard. All managers share a catalog and cold storage.
-async fn member(shared: &TempDir, name: &str) -> Arc<RepoManager> {
+/// Returns the settings of a cluster's manager. All managers share a catalog and cold storage.
+fn member_config(shared: &TempDir, name: &str, shards: u32) -> ManagerConfig {
     let folder = shared.path().join("cold");
     let cold = ColdStorage::open(ColdStorageConfig::Local { folder }).unwrap();
     let mut config = ManagerConfig::new(shared.path().join(name));
     config.database = DatabaseUrl::sqlite(&shared.path().join("catalog.db"));
-    config.cluster = Some(ClusterShards::new(Uuid::from_u128(1), 1, Arc::new(cold)));
-    RepoManager::open(config).await.unwrap()
+    config.cluster = Some(ClusterShards::new(Uuid::from_u128(1), shards, Arc::new(cold)));
+    config
+}
+
+/// Opens a manager of a cluster with one shard.
+async fn member(shared: &TempDir, name: &str) -> Arc<RepoManager> {
+    RepoManager::open(member_config(shared, name, 1)).await.unwrap()
 }
 
 /// Indexes a repository in the only shard, and releases the shard with everything in cold storage.
