@@ -27,7 +27,7 @@ jobs:
     needs: draft
     strategy:
       matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     permissions:
@@ -45,7 +45,9 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
-          mv target/packages/SHA256SUMS "target/packages/SHA256SUMS-$(uname -m)"
+          platform=$(uname -m)
+          if [ "$RUNNER_OS" = macOS ]; then platform="macos-$platform"; fi
+          mv target/packages/SHA256SUMS "target/packages/SHA256SUMS-$platform"
           gh release upload --clobber "$GITHUB_REF_NAME" target/packages/*
 
   publish:

@@ -125,11 +125,11 @@ pub(crate) fn bench(root: &Path) -> Result<PathBuf> {
 
 /// Builds the release binary if none is given.
 pub fn release(given: Option<&Path>) -> Result<PathBuf> {
-    optimised(given, "release")
+    with_profile(given, "release")
 }
 
 /// Builds the binary with one of cargo's profiles if none is given.
-pub(crate) fn optimised(given: Option<&Path>, profile: &str) -> Result<PathBuf> {
+pub(crate) fn with_profile(given: Option<&Path>, profile: &str) -> Result<PathBuf> {
     if let Some(path) = given {
         return path.canonicalize().with_context(|| format!("{} is not there", path.display()));
     }
@@ -143,7 +143,8 @@ pub(crate) fn optimised(given: Option<&Path>, profile: &str) -> Result<PathBuf> 
         "--bin",
         "aeterna",
     ]))?;
-    Ok(target_folder(&root)?.join(profile).join(AETERNA))
+    let folder = if profile == "dev" { "debug" } else { profile };
+    Ok(target_folder(&root)?.join(folder).join(AETERNA))
 }
 
 /// Returns the output of `cargo metadata` for the packages of a workspace, without their dependencies.

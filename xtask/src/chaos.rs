@@ -8,7 +8,6 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
-use nix::sched::{CloneFlags, unshare};
 use nix::unistd::Pid;
 
 use crate::children::{self, Running};
@@ -152,7 +151,14 @@ fn make_network() -> Result<()> {
     Ok(())
 }
 
+#[cfg(not(target_os = "linux"))]
 fn new_network() -> Result<()> {
+    bail!("chaos needs network namespaces, to isolate nodes: run it on Linux")
+}
+
+#[cfg(target_os = "linux")]
+fn new_network() -> Result<()> {
+    use nix::sched::{CloneFlags, unshare};
     unshare(CloneFlags::CLONE_NEWNET).context(
         "chaos needs network namespaces, to isolate nodes: run it as root on Linux \
          (CAP_SYS_ADMIN and CAP_NET_ADMIN), where creating them is allowed",

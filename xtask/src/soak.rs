@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use clap::ValueEnum;
 
 use crate::servers::as_account;
-use crate::{build, check, children, package, paths, stages, test};
+use crate::{build, check, children, package, paths, stages, systems, test};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Stage {
@@ -24,6 +24,10 @@ pub(crate) enum Stage {
     Documentation,
     /// The crates have the API of the last release
     Api,
+    /// The types of the program for macOS; on a Mac, the portable tests and the packages
+    Macos,
+    /// The engine's tests for ARM Linux, under emulation
+    Arm,
     /// Each fuzz target for a while; needs a nightly toolchain
     Fuzz,
     /// A long chaos run; needs root
@@ -70,6 +74,8 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         Stage::Upgrade => task(&["upgrade"]),
         Stage::Documentation => task(&["check", "documentation"]),
         Stage::Api => task(&["check", "api"]),
+        Stage::Macos => systems::check_macos(&root),
+        Stage::Arm => systems::test_arm(&root),
         Stage::Fuzz => task(&["check", "fuzz", "--fuzz-seconds", &fuzz_seconds]),
         Stage::LongChaos => task(&["chaos", "--seed", &seed, "--minutes", &minutes]),
     })

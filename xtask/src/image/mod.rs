@@ -35,7 +35,7 @@ pub(crate) struct Options {
 
 pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
-    let program = build::optimised(options.program.as_deref(), "dist")?;
+    let program = build::with_profile(options.program.as_deref(), "dist")?;
     let mut files = Files::default();
     files.add(&program, "/usr/local/bin/aeterna")?;
     add_git(&mut files)?;

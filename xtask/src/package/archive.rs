@@ -7,17 +7,22 @@ use flate2::GzBuilder;
 use tar::{Builder, EntryType, Header};
 
 use super::contents::{Contents, File, VERSION};
+use super::program::System;
 
-fn folder() -> String {
-    format!("aeterna-{VERSION}-{}-linux", std::env::consts::ARCH)
+fn folder(contents: &Contents) -> String {
+    let system = match contents.system {
+        System::Linux(_) => "linux",
+        System::Macos => "macos",
+    };
+    format!("aeterna-{VERSION}-{}-{system}", std::env::consts::ARCH)
 }
 
-pub(super) fn name(_: &Contents) -> String {
-    format!("{}.tar.gz", folder())
+pub(super) fn name(contents: &Contents) -> String {
+    format!("{}.tar.gz", folder(contents))
 }
 
 pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
-    let folder = folder();
+    let folder = folder(contents);
     let file = |name: &str, mode, bytes: &[u8]| File {
         path: format!("{folder}/{name}"),
         mode,

@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail};
 use flate2::{Compression, GzBuilder};
 
-use super::program;
+use super::program::{self, System};
 use crate::{children, paths};
 
 pub(super) const SUMMARY: &str = "Exact code search over git repositories";
@@ -33,8 +33,7 @@ pub(super) struct File {
 /// The program, and files that are generated from it.
 pub(super) struct Contents {
     pub(super) program: Vec<u8>,
-    /// Version of the C library that the program needs.
-    pub(super) glibc: (u32, u32),
+    pub(super) system: System,
     pub(super) license: Vec<u8>,
     /// Completion scripts as (shell, file name, script).
     pub(super) completions: Vec<(&'static str, &'static str, Vec<u8>)>,
@@ -51,7 +50,7 @@ pub(super) struct Contents {
 }
 
 impl Contents {
-    pub(super) fn of(program: &Path, compression: Compression) -> Result<Self> {
+    pub(super) fn read(program: &Path, compression: Compression) -> Result<Self> {
         let root = paths::workspace()?;
         let printed = program::output(program, &["--version"])?;
         if printed.trim() != format!("aeterna {VERSION}") {
@@ -73,7 +72,7 @@ impl Contents {
         ]))?;
         let program_bytes = fs::read(program)?;
         Ok(Self {
-            glibc: program::needed_glibc(&program_bytes)?,
+            system: System::detect(&program_bytes)?,
             program: program_bytes,
             license: read("LICENSE")?,
             completions: vec![

@@ -7,6 +7,7 @@ use super::archive::tar_gz;
 use super::contents::{
     CONFIGURATION, Contents, DESCRIPTION, File, HOMEPAGE, MAINTAINER, OLDEST_GIT, SUMMARY, VERSION,
 };
+use super::program::Glibc;
 
 fn architecture() -> &'static str {
     match std::env::consts::ARCH {
@@ -20,7 +21,7 @@ pub(super) fn name(_: &Contents) -> String {
     format!("aeterna_{VERSION}_{}.deb", architecture())
 }
 
-pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
+pub(super) fn make(contents: &Contents, glibc: Glibc) -> Result<Vec<u8>> {
     let files = contents.installed_files("usr/share/zsh/vendor-completions");
     let control = |name: &str, mode, text: String| File {
         path: format!("./{name}"),
@@ -28,7 +29,7 @@ pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
         bytes: text.into_bytes(),
     };
     let controls = [
-        control("control", 0o644, description(contents, &files)),
+        control("control", 0o644, description(&files, glibc)),
         control("conffiles", 0o644, format!("/{CONFIGURATION}\n")),
         control("postinst", 0o755, contents.installed.clone()),
         control("prerm", 0o755, contents.removing.clone()),
@@ -47,8 +48,8 @@ pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
     Ok(package.into_inner()?)
 }
 
-fn description(contents: &Contents, files: &[File]) -> String {
-    let (major, minor) = contents.glibc;
+fn description(files: &[File], glibc: Glibc) -> String {
+    let (major, minor) = glibc;
     let kibibytes = files.iter().map(|file| file.bytes.len().div_ceil(1024)).sum::<usize>();
     format!(
         "Package: aeterna\n\

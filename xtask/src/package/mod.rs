@@ -17,6 +17,7 @@ use flate2::Compression;
 use sha2::{Digest, Sha256};
 
 use self::contents::Contents;
+use self::program::System;
 pub(crate) use self::trial::prepare as prepare_trial;
 use crate::children;
 use crate::servers::Folder;
@@ -29,7 +30,7 @@ pub(crate) struct Options {
     /// A built `aeterna`, instead of a release build that runs on older systems
     #[arg(long, value_name = "FILE")]
     program: Option<PathBuf>,
-    /// Install each package on a fresh Debian, and search with it; needs root
+    /// Install each package and search with it; on Linux in a fresh Debian, which needs root
     #[arg(long = "try")]
     is_tried: bool,
 }
@@ -57,30 +58,41 @@ pub(crate) fn try_debug_build(program: &Path) -> Result<()> {
 
 struct Packages {
     archive: PathBuf,
+    wheel: PathBuf,
+    linux: Option<LinuxPackages>,
+}
+
+struct LinuxPackages {
     debian: PathBuf,
     redhat: PathBuf,
-    wheel: PathBuf,
 }
 
 impl Packages {
-    fn all(&self) -> [&Path; 4] {
-        [&self.archive, &self.debian, &self.redhat, &self.wheel]
+    fn all(&self) -> Vec<&Path> {
+        let linux = self.linux.iter().flat_map(|linux| [&*linux.debian, &*linux.redhat]);
+        [&*self.archive, &*self.wheel].into_iter().chain(linux).collect()
     }
 }
 
 fn make(program: &Path, folder: &Path, compression: Compression) -> Result<Packages> {
-    let contents = Contents::of(program, compression)?;
+    let contents = Contents::read(program, compression)?;
     fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
     let write = |name: String, bytes: Vec<u8>| {
         let path = folder.join(&name);
         fs::write(&path, &bytes).with_context(|| format!("cannot write {}", path.display()))?;
         anyhow::Ok(path)
     };
+    let linux = match contents.system {
+        System::Linux(glibc) => Some(LinuxPackages {
+            debian: write(debian::name(&contents), debian::make(&contents, glibc)?)?,
+            redhat: write(redhat::name(&contents), redhat::make(&contents, glibc)?)?,
+        }),
+        System::Macos => None,
+    };
     Ok(Packages {
         archive: write(archive::name(&contents), archive::make(&contents)?)?,
-        debian: write(debian::name(&contents), debian::make(&contents)?)?,
-        redhat: write(redhat::name(&contents), redhat::make(&contents)?)?,
         wheel: write(wheel::name(&contents), wheel::make(&contents)?)?,
+        linux,
     })
 }
 

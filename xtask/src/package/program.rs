@@ -5,15 +5,43 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use crate::{children, paths, tools};
+use crate::{build, children, paths, tools};
 
 /// The oldest supported C library, which Debian 11 and Ubuntu 20.04 have.
 const OLDEST_GLIBC: &str = "2.31";
 /// Zig, which can link against older versions of glibc, and its adapter for cargo.
 const COMPILER: [&str; 2] = ["ziglang==0.17.1", "cargo-zigbuild==0.24.1"];
 
-/// Returns a fully optimised build that runs with the oldest supported C library.
+/// The first macOS for Apple's processors, for which Rust builds by default.
+pub(super) const OLDEST_MACOS: u32 = 11;
+/// The first bytes of a 64-bit program for macOS.
+const MACH_O: [u8; 4] = [0xcf, 0xfa, 0xed, 0xfe];
+
+/// Major and minor version of glibc.
+pub(super) type Glibc = (u32, u32);
+
+/// The operating system that a program was built for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum System {
+    /// Linux, with the oldest C library that can run the program.
+    Linux(Glibc),
+    Macos,
+}
+
+impl System {
+    pub(super) fn detect(program: &[u8]) -> Result<Self> {
+        match program.starts_with(&MACH_O) {
+            true => Ok(Self::Macos),
+            false => needed_glibc(program).map(Self::Linux),
+        }
+    }
+}
+
+/// Returns a fully optimised build that runs on the oldest supported system.
 pub(super) fn build() -> Result<PathBuf> {
+    if cfg!(target_os = "macos") {
+        return build::with_profile(None, "dist");
+    }
     let root = paths::workspace()?;
     let (_, compiler) = tools::python_packages("zigbuild-0.24.1", &COMPILER)?;
     let platform = format!("{}-unknown-linux-gnu", std::env::consts::ARCH);
@@ -30,7 +58,7 @@ pub(super) fn build() -> Result<PathBuf> {
 }
 
 /// Returns the highest glibc version that the program's symbols require.
-pub(super) fn needed_glibc(program: &[u8]) -> Result<(u32, u32)> {
+fn needed_glibc(program: &[u8]) -> Result<Glibc> {
     const PREFIX: &[u8] = b"GLIBC_";
     let versions = program.windows(PREFIX.len()).enumerate().filter(|(_, bytes)| *bytes == PREFIX);
     versions
@@ -42,7 +70,7 @@ pub(super) fn needed_glibc(program: &[u8]) -> Result<(u32, u32)> {
         })
         .max()
         .context(
-            "the program has no glibc symbol versions; packages need a build for Linux with glibc",
+            "the program has no glibc symbol versions; packages need a build for Linux with glibc, or for macOS",
         )
 }
 
@@ -57,7 +85,12 @@ mod tests {
     #[test]
     fn the_newest_named_version_of_glibc_is_needed() {
         let program = b"\0GLIBC_2.2.5\0GLIBC_2.31\0GLIBC_2.4\0GLIBC_PRIVATE\0GLIBC_ABI\0";
-        assert_eq!(needed_glibc(program).unwrap(), (2, 31));
-        assert!(needed_glibc(b"\x7fELF, linked statically").is_err());
+        assert_eq!(System::detect(program).unwrap(), System::Linux((2, 31)));
+        assert!(System::detect(b"\x7fELF, linked statically").is_err());
+    }
+
+    #[test]
+    fn a_program_for_macos_needs_no_glibc() {
+        assert_eq!(System::detect(b"\xcf\xfa\xed\xfe\x0c\0\0\x01").unwrap(), System::Macos);
     }
 }

@@ -6,6 +6,7 @@ use rpm::{BuildConfig, CompressionWithLevel, Dependency, FileOptions, PackageBui
 use super::contents::{
     CONFIGURATION, Contents, DESCRIPTION, HOMEPAGE, LICENSE, OLDEST_GIT, SUMMARY, VERSION,
 };
+use super::program::Glibc;
 
 const RELEASE: &str = "1";
 /// Higher levels of zstd take minutes longer, and save only a few percent.
@@ -15,7 +16,7 @@ pub(super) fn name(_: &Contents) -> String {
     format!("aeterna-{VERSION}-{RELEASE}.{}.rpm", std::env::consts::ARCH)
 }
 
-pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
+pub(super) fn make(contents: &Contents, glibc: Glibc) -> Result<Vec<u8>> {
     let compression = match contents.compression.level() {
         0 => CompressionWithLevel::None,
         _ => COMPRESSION,
@@ -23,7 +24,7 @@ pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
     let config = BuildConfig::v4().compression(compression).source_date(contents.time);
     let mut package =
         PackageBuilder::new("aeterna", VERSION, LICENSE, std::env::consts::ARCH, SUMMARY);
-    let (major, minor) = contents.glibc;
+    let (major, minor) = glibc;
     package
         .using_config(config)
         .release(RELEASE)

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
-use super::Packages;
+use super::{LinuxPackages, Packages};
 use crate::servers::Folder;
 use crate::tools::{self, DebianProgram};
 use crate::{children, paths};
@@ -38,8 +38,34 @@ pub(crate) fn prepare() -> Result<()> {
 
 pub(super) fn each(packages: &Packages) -> Result<()> {
     let folder = Folder::new(FOLDER_PREFIX)?;
+    match &packages.linux {
+        Some(linux) => on_fresh_debian(&packages.archive, linux, &folder)?,
+        None => timed(&packages.archive, || {
+            let unpacked = folder.join("archive");
+            fs::create_dir(&unpacked)?;
+            let mut unpack = Command::new("tar");
+            unpack.arg("-xf").arg(&packages.archive).arg("-C").arg(&unpacked);
+            children::run(unpack.arg("--strip-components=1"))?;
+            on_this_system(&unpacked)
+        })?,
+    }
+    timed(&packages.wheel, || {
+        let python = folder.join("python");
+        tools::install_wheel(&packages.wheel, &python)?;
+        on_this_system(&python.join("bin"))
+    })
+}
+
+/// Runs a first search with the program in a folder, which is also its home folder.
+fn on_this_system(folder: &Path) -> Result<()> {
+    let mut command = Command::new("env");
+    command.env("PATH", tools::path_with(folder)?).env("HOME", folder);
+    first_search(&mut command, &["aeterna", "serve"])
+}
+
+fn on_fresh_debian(archive: &Path, packages: &LinuxPackages, folder: &Path) -> Result<()> {
     let system = FreshSystem { archive: minimal_debian()?, folder: folder.join("system") };
-    system.with(&packages.archive, |root, package| {
+    system.with(archive, |root, package| {
         let unpack = "mkdir /opt/aeterna && tar -xf \"$0\" -C /opt/aeterna --strip-components=1 \
                       && ln -s /opt/aeterna/aeterna /usr/local/bin/";
         children::run(inside(root).args(["sh", "-c", unpack]).arg(package))?;
@@ -69,13 +95,6 @@ pub(super) fn each(packages: &Packages) -> Result<()> {
         }
         as_service(root)?;
         children::run(with("--erase").args(["--nodeps", "aeterna"]))
-    })?;
-    timed(&packages.wheel, || {
-        let python = folder.join("python");
-        tools::install_wheel(&packages.wheel, &python)?;
-        let mut command = Command::new("env");
-        command.env("PATH", tools::path_with(&python.join("bin"))?).env("HOME", &*folder);
-        first_search(&mut command, &["aeterna", "serve"])
     })
 }
 

@@ -2,6 +2,7 @@
 //!
 //! The format is <https://packaging.python.org/en/latest/specifications/binary-distribution-format/>.
 
+use std::env::consts::ARCH;
 use std::io::{Cursor, Write};
 
 use anyhow::Result;
@@ -12,17 +13,23 @@ use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
 use super::contents::{Contents, DESCRIPTION, HOMEPAGE, LICENSE, SUMMARY, VERSION};
+use super::program::{OLDEST_MACOS, System};
 
 /// The name as normalised for file names. Users install `aeterna-code-search`.
 const NAME: &str = "aeterna_code_search";
 
-fn tag(contents: &Contents) -> String {
-    let (major, minor) = contents.glibc;
-    format!("py3-none-manylinux_{major}_{minor}_{}", std::env::consts::ARCH)
+fn tag(system: System, processor: &str) -> String {
+    match (system, processor) {
+        (System::Linux((major, minor)), _) => {
+            format!("py3-none-manylinux_{major}_{minor}_{processor}")
+        }
+        (System::Macos, "aarch64") => format!("py3-none-macosx_{OLDEST_MACOS}_0_arm64"),
+        (System::Macos, _) => format!("py3-none-macosx_{OLDEST_MACOS}_0_{processor}"),
+    }
 }
 
 pub(super) fn name(contents: &Contents) -> String {
-    format!("{NAME}-{VERSION}-{}.whl", tag(contents))
+    format!("{NAME}-{VERSION}-{}.whl", tag(contents.system, ARCH))
 }
 
 pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
@@ -40,7 +47,7 @@ pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
     );
     let wheel = format!(
         "Wheel-Version: 1.0\nGenerator: cargo xtask package\nRoot-Is-Purelib: false\nTag: {}\n",
-        tag(contents)
+        tag(contents.system, ARCH)
     );
     let method = match contents.compression.level() {
         0 => CompressionMethod::Stored,
@@ -76,5 +83,17 @@ impl Archive {
         let checksum = URL_SAFE_NO_PAD.encode(Sha256::digest(bytes));
         self.record.push_str(&format!("{path},sha256={checksum},{}\n", bytes.len()));
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tags_have_the_names_that_pip_looks_for() {
+        assert_eq!(tag(System::Linux((2, 31)), "aarch64"), "py3-none-manylinux_2_31_aarch64");
+        assert_eq!(tag(System::Macos, "aarch64"), "py3-none-macosx_11_0_arm64");
+        assert_eq!(tag(System::Macos, "x86_64"), "py3-none-macosx_11_0_x86_64");
     }
 }
