@@ -5,11 +5,13 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use bstr::ByteVec;
+use clap_complete::Shell;
 use grep_searcher::Encoding;
 use termcolor::ColorChoice;
 
 use crate::options::{
-    Binary, Boundary, Case, Context, Decoding, Options, Output, PatternSource, SortKey, TypeChange,
+    About, Binary, Boundary, Case, Context, Decoding, Engine, Generated, Options, Output,
+    PatternSource, SortKey, TypeChange,
 };
 
 type Parsed<T = ()> = Result<T, String>;
@@ -41,15 +43,8 @@ const fn value(
     Flag { names, help, action: Action::Value(value, set) }
 }
 
-/// Flags of ripgrep that are refused, with the reason.
-pub const UNSUPPORTED: [(&str, &str); 4] = [
-    ("-P --pcre2 --pcre2-version", NO_PCRE2),
-    ("--generate", "use `aeterna completions` or `aeterna man`"),
-    ("--hostname-bin", "links get the system's host name"),
-    ("--trace", "`--debug` shows how the index was used"),
-];
-const NO_PCRE2: &str =
-    "there is no PCRE2, so no look-around and no backreferences; use ripgrep for these";
+/// The flags that ripgrep does not have.
+pub const OWN_FLAGS: [&str; 2] = ["--no-index", "--index"];
 
 /// The flags by heading.
 pub const FLAGS: [(&str, &[Flag]); 5] = [
@@ -87,11 +82,13 @@ const MATCHING: &[Flag] = &[
     value(("--regex-size-limit", "SIZE"), "Limit on the compiled pattern, such as 200M",
         |o, v| size(v).map(|v| o.regex_size_limit = Some(v))),
     value(("--dfa-size-limit", "SIZE"), "Limit on the pattern's cache", |o, v| size(v).map(|v| o.dfa_size_limit = Some(v))),
-    value(("--engine", "ENGINE"), "Accepts default and auto, which are the same", |_, v| match text(v)?.as_str() {
-        "pcre2" => Err(NO_PCRE2.to_owned()),
-        other => choice(other.into(), &[("default", ()), ("auto", ())]),
+    switch("-P --pcre2 !--no-pcre2", "Use PCRE2, which has look-around and backreferences",
+        |o, on| o.engine = if on { Engine::Pcre2 } else { Engine::Default }),
+    value(("--engine", "ENGINE"), "default, pcre2, or auto for PCRE2 only where a pattern needs it", |o, v| {
+        choice(v, &[("default", Engine::Default), ("pcre2", Engine::Pcre2), ("auto", Engine::Auto)]).map(|v| o.engine = v)
     }),
-    switch("--auto-hybrid-regex --no-auto-hybrid-regex --no-pcre2", "", |_, _| {}),
+    switch("--auto-hybrid-regex !--no-auto-hybrid-regex", "",
+        |o, on| o.engine = if on { Engine::Auto } else { Engine::Default }),
 ];
 
 #[rustfmt::skip]
@@ -199,6 +196,8 @@ const OUTPUT: &[Flag] = &[
     value(("--colors", "SPEC"), "Change a colour, as in match:fg:blue", |o, v| parsed(v).map(|v| o.colors.push(v))),
     value(("--hyperlink-format", "FORMAT"), "Make paths links, as in vscode or file://{path}",
         |o, v| parsed(v).map(|v| o.hyperlinks = v)),
+    value(("--hostname-bin", "PROGRAM"), "Take the host name for links from this program",
+        |o, v| { o.hostname_program = (!v.is_empty()).then(|| v.into()); Ok(()) }),
     value(("--context-separator", "TEXT"), "Line between groups of lines",
         |o, v| unescaped(v).map(|v| o.context_separator = Some(Some(v)))),
     switch("--no-context-separator", "Print no such line", |o, _| o.context_separator = Some(None)),
@@ -218,12 +217,17 @@ const OUTPUT: &[Flag] = &[
 #[rustfmt::skip]
 const OTHER: &[Flag] = &[
     switch("--no-index !--index", "Read every file, and start no server", |o, on| o.no_index = on),
-    switch("--debug", "Say how the index was used", |o, _| o.debug = true),
+    switch("--debug", "Say why files are skipped, and how the index was used", |o, _| o.log_level = Some(log::Level::Debug)),
+    switch("--trace", "Like --debug, with details of each search", |o, _| o.log_level = Some(log::Level::Trace)),
     switch("--no-config", "Do not read flags from the file in RIPGREP_CONFIG_PATH", |o, _| o.no_config = true),
     switch("--no-messages !--messages", "Do not report files that cannot be read", |o, on| o.no_messages = on),
     switch("--no-ignore-messages !--ignore-messages", "Do not report invalid ignore files", |o, on| o.no_ignore_messages = on),
-    switch("-h --help", "Print help", |o, _| o.help = true),
-    switch("-V --version", "Print version", |o, _| o.version = true),
+    value(("--generate", "KIND"), "Print a file for the name rg: man, or complete-bash, -zsh, -fish or -powershell",
+        |o, v| generated(v).map(|v| o.output = Output::Generated(v))),
+    switch("-h --help", "Print help", |o, _| o.about = Some(About::Help)),
+    switch("-V", "", |o, _| o.about = Some(About::ShortVersion)),
+    switch("--version", "Print version; -V prints only its first line", |o, _| o.about = Some(About::Version)),
+    switch("--pcre2-version", "Print the version of PCRE2", |o, _| o.about = Some(About::Pcre2Version)),
 ];
 
 pub fn text(value: OsString) -> Parsed<String> {
@@ -261,6 +265,17 @@ fn sort(options: &mut Options, value: OsString, is_descending: bool) -> Parsed {
         ("created", Some(SortKey::Created)),
     ];
     choice(value, &keys).map(|key| options.sort = key.map(|key| (key, is_descending)))
+}
+
+fn generated(value: OsString) -> Parsed<Generated> {
+    let kinds = [
+        ("man", Generated::ManPage),
+        ("complete-bash", Generated::Completion(Shell::Bash)),
+        ("complete-zsh", Generated::Completion(Shell::Zsh)),
+        ("complete-fish", Generated::Completion(Shell::Fish)),
+        ("complete-powershell", Generated::Completion(Shell::PowerShell)),
+    ];
+    choice(value, &kinds)
 }
 
 fn decoding(value: OsString) -> Parsed<Decoding> {

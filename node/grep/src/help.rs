@@ -1,12 +1,19 @@
 //! Describes the command for help, man pages and completion. Parsing does not use clap, whose rules for repeated and
 //! contradicting flags differ from ripgrep's.
 
+use std::io::{self, Write};
+
 use clap::{Arg, ArgAction, Command, ValueHint};
 
 use crate::flags::{Action, FLAGS, Flag};
+use crate::matcher::pcre2_version;
+use crate::options::{About, Generated};
+use crate::ripgrep::OWN_MARK;
 
-const AFTER: &str = "The flags, the output and the exit status are those of ripgrep 15, without PCRE2. The first search in a folder
-reads every file, and starts a server that indexes the folder in the background: see `aeterna docs local`.
+/// The release of ripgrep whose behaviour this command has.
+const RIPGREP_VERSION: &str = "15.2.0";
+const AFTER: &str = "The flags, the output and the exit status are those of ripgrep 15. A command with any other flag goes to the rg in
+PATH. A slow search in a git working tree starts a server that indexes it in the background: see `aeterna docs local`.
 
 Examples:
   aeterna grep -n 'fn parse' src
@@ -34,6 +41,28 @@ pub fn command() -> Command {
         )
         .args(flags)
         .after_help(AFTER)
+}
+
+pub fn print(about: About) -> io::Result<()> {
+    let version = format!("ripgrep {RIPGREP_VERSION} ({OWN_MARK} {})", env!("CARGO_PKG_VERSION"));
+    let text = match about {
+        About::Help => return command().bin_name("aeterna grep").print_help(),
+        About::ShortVersion => version,
+        About::Version => format!("{version}\n\nfeatures:+pcre2\n\n{}", pcre2_version()),
+        About::Pcre2Version => pcre2_version(),
+    };
+    writeln!(io::stdout(), "{text}")
+}
+
+pub fn generate(kind: Generated) -> io::Result<()> {
+    let (mut command, mut text) = (command().name("rg"), Vec::new());
+    match kind {
+        Generated::ManPage => clap_mangen::Man::new(command).render(&mut text)?,
+        Generated::Completion(shell) => {
+            clap_complete::generate(shell, &mut command, "rg", &mut text)
+        }
+    }
+    io::stdout().write_all(&text)
 }
 
 fn argument(flag: &Flag) -> Arg {

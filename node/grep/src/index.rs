@@ -1,103 +1,173 @@
-//! Asks the local server which files may match, so that the walk can skip the others.
+//! Asks the local server which files may match or exist, so that the walk can skip the others.
 
-use std::collections::HashMap;
+use std::fs::File;
+use std::os::fd::AsFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_node_control::{ControlError, Directory, Home, Lookup, Places, Reply, Request};
+use aeterna_node_control::{ControlError, Directory, Listed, MAX_REQUEST_BYTES, Select, Selected};
 use ignore::gitignore::gitconfig_excludes_path;
 
 use crate::messages::Messages;
-use crate::options::{Case, Decoding, Options, Output};
+use crate::options::{Decoding, Options, Output};
+use crate::server::{self, Scan};
+use crate::visits::Visits;
 use crate::walk::{STANDARD_INPUT, Walk};
 
-/// Time after which the files are searched without the server's answer.
-const TIMEOUT: Duration = Duration::from_secs(2);
 /// With more directories in the arguments than this, the server is not asked.
 const MAX_DIRECTORIES: usize = 64;
-
-/// The entries that the walk visits, by their paths as it forms them. The value says whether everything below an entry
-/// is visited too.
-pub struct Visits(HashMap<PathBuf, bool>);
-
-impl Visits {
-    pub fn includes(&self, path: &Path) -> bool {
-        self.0.contains_key(path)
-            || path.ancestors().skip(1).any(|above| self.0.get(above) == Some(&true))
-    }
-
-    fn add(&mut self, directory: &Path, entry: PathBuf) {
-        for above in entry.ancestors().take_while(|above| *above != directory).skip(1) {
-            if self.0.contains_key(above) {
-                break;
-            }
-            self.0.insert(above.to_owned(), false);
-        }
-        self.0.insert(entry, true);
-    }
-}
+/// The endings of the files that `--search-zip` passes to a program. The index knows nothing of that program's output.
+const COMPRESSED: [&str; 12] =
+    [".Z", ".br", ".bz2", ".gz", ".lz4", ".lzma", ".tbz2", ".tgz", ".txz", ".xz", ".zst", ".zstd"];
 
 /// The outcome of asking the server.
 #[derive(Default)]
 pub struct Answer {
-    /// `None` if all files must be searched.
-    pub visits: Option<Visits>,
-    /// The directories to index if no server runs.
+    /// `None` if the walk must visit all files.
+    pub visits: Option<Arc<Visits>>,
+    /// Files that the walk does not visit, but which are to be searched or printed.
+    pub listed: Vec<Listed>,
+    /// The directories of which the server has said nothing.
     unindexed: Vec<PathBuf>,
+    has_server: bool,
 }
 
 impl Answer {
-    /// Starts a server if none was running. Call this after the search, which indexing would slow down.
-    pub fn start_server(&self, messages: &Messages) {
-        if !self.unindexed.is_empty()
-            && let Err(error) = Home::of_user().start_server(&self.unindexed)
-        {
-            messages.debug(error);
-        }
+    /// Call this after the walk, which indexing would slow down.
+    pub fn index_if_useful(&self, files: usize, elapsed: Duration, messages: &Messages) {
+        let (directories, has_server) = (&self.unindexed[..], self.has_server);
+        server::index_if_useful(&Scan { directories, has_server, files, elapsed }, messages);
     }
 }
 
-pub fn ask(
-    (options, messages): (&Options, &Messages),
-    walk: &Walk<'_>,
-    patterns: &[String],
-) -> Answer {
-    if let Some(flag) = needs_all_files(options) {
-        messages.debug(format_args!("index not used: {flag} needs all files"));
-        return Answer::default();
-    }
-    let (typed, directories): (Vec<&PathBuf>, Vec<Directory>) =
-        walk.paths.iter().filter_map(|path| Some((path, directory(path)?))).unzip();
-    // The walk must not skip a directory for one argument that it has to enter for another.
-    let is_nested =
-        |inner: &PathBuf| walk.paths.iter().filter(|outer| inner.starts_with(outer)).count() > 1;
-    if !(1..=MAX_DIRECTORIES).contains(&directories.len())
-        || typed.iter().any(|path| is_nested(path))
-    {
-        messages
-            .debug("index not used: the arguments name no folder, too many, or one inside another");
-        return Answer::default();
-    }
-    let paths = directories.iter().map(|directory| directory.path.clone()).collect();
-    let lookup = Lookup {
-        directories,
-        alternatives: alternatives(options, patterns),
-        start: walk.start.clone(),
-        global_rules: gitconfig_excludes_path(),
-        wants_excluded: walk.widens() || walk.has_selection(),
-    };
-    match Home::of_user().ask(&Request::Lookup(lookup), TIMEOUT, |_| {}) {
-        Ok(Reply::Places(places)) if places.len() == typed.len() => Answer {
-            visits: visits(messages, walk, typed.into_iter().zip(places)),
-            unindexed: Vec::new(),
-        },
-        Ok(_) => Answer::default(),
-        Err(error) => {
-            messages.debug(format_args!("index not used: {error}"));
-            let is_absent = matches!(error, ControlError::NotRunning);
-            Answer { visits: None, unindexed: if is_absent { paths } else { Vec::new() } }
+pub struct Index<'a> {
+    pub options: &'a Options,
+    pub messages: &'a Messages,
+    pub walk: &'a Walk<'a>,
+}
+
+impl Index<'_> {
+    /// Asks for the files that may match one of the alternatives. If that may be any file, the server's list of files
+    /// still saves the walk.
+    pub fn ask_for_matches(&self, alternatives: Option<Vec<String>>) -> Answer {
+        if let Some(flag) = needs_all_files(self.options) {
+            return self.unused(&format!("{flag} needs all files"));
         }
+        // The walk skips the file that receives the output, but the list has it.
+        let can_list = || self.walk.threads() > 1 && !is_output_a_file() && self.can_list();
+        let Some(alternatives) = alternatives else {
+            let unused = self.unused("the PCRE2 pattern has no text that each match needs");
+            return if can_list() { self.list("list of files") } else { unused };
+        };
+        let (typed, mut select) = match self.request() {
+            Ok(request) => request,
+            Err(reason) => return self.unused(reason),
+        };
+        select.alternatives = alternatives;
+        if self.options.search_zip {
+            select.suffixes = COMPRESSED.map(str::to_owned).into();
+        }
+        let answer = self.ask(&typed, &select, "index");
+        match answer.has_server && answer.visits.is_none() && can_list() {
+            // The server still learns of a folder whose files it lists, but whose index it lacks.
+            true => Answer { unindexed: answer.unindexed, ..self.list("list of files") },
+            false => answer,
+        }
+    }
+
+    /// Asks for the files that `--files` prints.
+    pub fn ask_for_names(&self) -> Answer {
+        match self.options.no_index {
+            true => self.unused("--no-index turns it off"),
+            false if self.can_list() => self.list("index"),
+            false => self.unused("these flags or paths need a walk of all folders"),
+        }
+    }
+
+    /// Returns whether the walk would find all listed files but those that globs and types exclude, in any order.
+    fn can_list(&self) -> bool {
+        let Self { options, walk, .. } = self;
+        // Ignore files can match differently below a path with `..` or a link.
+        let is_direct =
+            |path: &Path| path.canonicalize().is_ok_and(|real| real == walk.start.join(path));
+        walk.keeps_default_files()
+            && !options.quiet
+            && matches!(&walk.paths[..], [only] if is_direct(only))
+    }
+
+    fn list(&self, source: &str) -> Answer {
+        match self.request() {
+            Ok((typed, mut select)) => {
+                select.lists_files = true;
+                self.ask(&typed, &select, source)
+            }
+            Err(reason) => self.unused(reason),
+        }
+    }
+
+    /// Returns the directories of the arguments as they were typed, and a request for them.
+    fn request(&self) -> Result<(Vec<&PathBuf>, Select), &'static str> {
+        let walk = self.walk;
+        let (typed, directories): (Vec<&PathBuf>, Vec<Directory>) =
+            walk.paths.iter().filter_map(|path| Some((path, directory(path)?))).unzip();
+        // The walk must not skip a directory for one argument that it has to enter for another.
+        let is_nested = |inner: &PathBuf| {
+            walk.paths.iter().filter(|outer| inner.starts_with(outer)).count() > 1
+        };
+        if !(1..=MAX_DIRECTORIES).contains(&directories.len())
+            || typed.iter().any(|path| is_nested(path))
+        {
+            return Err("the arguments name no folder, too many, or one inside another");
+        }
+        let mounts = std::fs::read("/proc/self/mountinfo").ok();
+        if mounts.as_ref().is_some_and(|table| table.len() as u64 > MAX_REQUEST_BYTES / 2) {
+            return Err("there are too many mounts to compare them with the server's");
+        }
+        let mut select = Select::default();
+        select.directories = directories;
+        select.start = walk.start.clone();
+        select.global_rules = gitconfig_excludes_path();
+        select.wants_excluded = walk.widens() || walk.has_selection();
+        select.mounts = mounts.map(|table| String::from_utf8_lossy(&table).into_owned());
+        Ok((typed, select))
+    }
+
+    /// `source` names the server's knowledge in the messages of `--debug`.
+    fn ask(&self, typed: &[&PathBuf], select: &Select, source: &str) -> Answer {
+        let paths = select.directories.iter().map(|directory| directory.path.clone());
+        let Selected { places, listed, .. } = match server::select(select) {
+            Ok(selected) if selected.places.len() == typed.len() => selected,
+            Ok(_) => return self.unused("the server has answered for other folders"),
+            Err(error) => {
+                let unindexed = paths.filter(|_| matches!(error, ControlError::NotRunning));
+                return Answer {
+                    unindexed: unindexed.collect(),
+                    ..self.unused(&error.to_string())
+                };
+            }
+        };
+        let (mut visits, mut unindexed) = (Visits::everything(self.walk), Vec::new());
+        for ((directory, path), places) in typed.iter().zip(paths).zip(places) {
+            let shown = directory.display();
+            let Some(places) = places else {
+                self.messages.debug(format_args!("{source} not used for {shown}"));
+                unindexed.push(path);
+                continue;
+            };
+            let what = if select.lists_files { "entries to walk" } else { "candidates" };
+            let count = places.candidates.len();
+            self.messages.debug(format_args!("{source} used for {shown}: {count} {what}"));
+            visits.narrow(self.walk, directory, &places);
+        }
+        let visits = (unindexed.len() < typed.len()).then(|| Arc::new(visits));
+        Answer { visits, listed, unindexed, has_server: true }
+    }
+
+    fn unused(&self, reason: &str) -> Answer {
+        self.messages.debug(format_args!("index not used: {reason}"));
+        Answer::default()
     }
 }
 
@@ -111,7 +181,6 @@ fn needs_all_files(options: &Options) -> Option<&'static str> {
         (options.context.is_whole_file, "--passthru"),
         (options.stats, "--stats"),
         (options.preprocessor.is_some(), "--pre"),
-        (options.search_zip, "--search-zip"),
         (matches!(options.decoding, Decoding::As(_)), "--encoding"),
     ];
     flags.into_iter().find_map(|(is_set, flag)| is_set.then_some(flag))
@@ -123,47 +192,7 @@ fn directory(typed: &Path) -> Option<Directory> {
     Some(Directory { path, identity: (file.dev(), file.ino()) })
 }
 
-/// Returns regular expressions that together cover every match of the patterns.
-fn alternatives(options: &Options, patterns: &[String]) -> Vec<String> {
-    let group = |pattern: &String| match options.fixed_strings {
-        true => format!("(?:{})", regex_syntax::escape(pattern)),
-        false => format!("(?:{pattern})"),
-    };
-    let any = patterns.iter().map(group).collect::<Vec<_>>().join("|");
-    let cases: &[&str] = match options.case {
-        Case::Sensitive => &[""],
-        Case::Insensitive => &["i"],
-        Case::Smart => &["", "i"],
-    };
-    // With `s`, a dot matches any character, which covers all other flags.
-    let unicode = if options.no_unicode { "-u" } else { "" };
-    cases.iter().map(|case| format!("(?s{case}{unicode}){any}")).collect()
-}
-
-fn visits<'a>(
-    messages: &Messages,
-    walk: &Walk<'_>,
-    answers: impl Iterator<Item = (&'a PathBuf, Option<Places>)>,
-) -> Option<Visits> {
-    let mut visits = Visits(walk.paths.iter().map(|path| (path.clone(), true)).collect());
-    let mut is_useful = false;
-    for (directory, places) in answers {
-        let Some(Places { candidates, excluded }) = places else {
-            messages.debug(format_args!("index not used for {}", directory.display()));
-            continue;
-        };
-        messages.debug(format_args!(
-            "index used for {}: {} candidates",
-            directory.display(),
-            candidates.len()
-        ));
-        is_useful = true;
-        visits.0.insert(directory.clone(), false);
-        let excluded = excluded.iter().map(|path| directory.join(path));
-        let selected = excluded.filter(|path| walk.widens() || walk.selects(path));
-        for entry in candidates.iter().map(|path| directory.join(path)).chain(selected) {
-            visits.add(directory, entry);
-        }
-    }
-    is_useful.then_some(visits)
+fn is_output_a_file() -> bool {
+    let output = std::io::stdout().as_fd().try_clone_to_owned().map(File::from);
+    output.and_then(|output| output.metadata()).map_or(true, |output| output.is_file())
 }

@@ -4,8 +4,9 @@
 //! the files that may match, and the walk skips all others. So a search without a server, or with one that knows nothing
 //! yet, only takes longer.
 //!
-//! [`run`] parses the arguments by the table in `flags`, builds a matcher (`search`), asks the server (`index`), and
-//! searches the files of the `walk`.
+//! [`run`] parses the arguments by the table in `flags`, builds a `matcher`, asks the server (`index`), and searches the
+//! files of the `walk`. Where all files are needed, the server's `listing` takes the place of most of the walk. A command
+//! with an unknown flag goes to an installed `ripgrep`.
 //!
 //! # Example
 //!
@@ -21,12 +22,19 @@ extern crate aeterna_node_system;
 mod flags;
 mod help;
 mod index;
+mod listing;
+mod literals;
+mod matcher;
 mod messages;
 mod options;
+mod output;
 mod parse;
 mod printer;
+mod ripgrep;
 mod run;
 mod search;
+mod server;
+mod visits;
 mod walk;
 
 pub use help::command;

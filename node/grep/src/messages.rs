@@ -1,9 +1,28 @@
-//! Reports problems with single files, which do not end a search.
+//! Reports problems with single files, which do not end a search, and the explanations of `--debug`.
 
 use std::fmt::Display;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use log::{Level, Log, Metadata, Record};
+
 use crate::options::Options;
+
+/// Prints the log of ripgrep's libraries, which names each skipped file with the rule or limit that applies.
+struct LibraryLog;
+
+impl Log for LibraryLog {
+    fn enabled(&self, message: &Metadata<'_>) -> bool {
+        let is_about_files =
+            ["ignore", "grep_"].iter().any(|one| message.target().starts_with(one));
+        is_about_files || log::max_level() == Level::Trace
+    }
+
+    fn log(&self, message: &Record<'_>) {
+        print_if(self.enabled(message.metadata()), message.args());
+    }
+
+    fn flush(&self) {}
+}
 
 pub struct Messages {
     shows_errors: bool,
@@ -14,10 +33,14 @@ pub struct Messages {
 
 impl Messages {
     pub fn new(options: &Options) -> Self {
+        // A program that calls this crate keeps its own logger.
+        if let Some(level) = options.log_level.filter(|_| log::set_logger(&LibraryLog).is_ok()) {
+            log::set_max_level(level.to_level_filter());
+        }
         Self {
             shows_errors: !options.no_messages,
             shows_invalid_rules: !options.no_messages && !options.no_ignore_messages,
-            shows_debug: options.debug,
+            shows_debug: options.log_level.is_some(),
             has_error: AtomicBool::new(false),
         }
     }

@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use clap_complete::Shell;
 use grep_printer::{HyperlinkFormat, UserColorSpec};
 use grep_searcher::Encoding;
 use ignore::types::TypesBuilder;
@@ -20,6 +21,32 @@ pub enum Output {
     /// The files that would be searched.
     Files,
     Types,
+    Generated(Generated),
+}
+
+/// A file that describes the command `rg`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Generated {
+    ManPage,
+    Completion(Shell),
+}
+
+/// Information that is printed in place of any other output.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum About {
+    Help,
+    ShortVersion,
+    Version,
+    Pcre2Version,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Engine {
+    #[default]
+    Default,
+    Pcre2,
+    /// PCRE2 gets the patterns that the default engine refuses.
+    Auto,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -102,14 +129,15 @@ pub struct Options {
     pub positional: Vec<OsString>,
     pub patterns: Vec<PatternSource>,
     pub output: Output,
-    pub help: bool,
-    pub version: bool,
-    pub debug: bool,
+    pub about: Option<About>,
+    /// The most detailed messages to print.
+    pub log_level: Option<log::Level>,
     pub no_config: bool,
     pub no_index: bool,
     pub no_messages: bool,
     pub no_ignore_messages: bool,
 
+    pub engine: Engine,
     pub case: Case,
     pub boundary: Boundary,
     pub fixed_strings: bool,
@@ -161,6 +189,7 @@ pub struct Options {
     pub color: Option<ColorChoice>,
     pub colors: Vec<UserColorSpec>,
     pub hyperlinks: HyperlinkFormat,
+    pub hostname_program: Option<PathBuf>,
     /// `Some(None)` turns the separator off.
     pub context_separator: Option<Option<Vec<u8>>>,
     pub context_field_separator: Option<Vec<u8>>,
@@ -180,7 +209,12 @@ pub struct Options {
 
 impl Options {
     pub fn searches(&self) -> bool {
-        !matches!(self.output, Output::Files | Output::Types)
+        !matches!(self.output, Output::Files | Output::Types | Output::Generated(_))
+    }
+
+    /// Returns whether a NUL byte is text.
+    pub fn takes_nul(&self) -> bool {
+        self.binary == Binary::Text || self.null_data
     }
 
     pub fn has_stats(&self) -> bool {

@@ -6,21 +6,21 @@ use std::path::Path;
 
 use lexopt::Arg;
 
-use crate::flags::{Action, FLAGS, Flag, UNSUPPORTED};
+use crate::flags::{Action, FLAGS, Flag, OWN_FLAGS};
 use crate::options::{Options, Output};
 
 const CONFIG_VARIABLE: &str = "RIPGREP_CONFIG_PATH";
 /// Minimum similarity, from 0 to 1, of a suggested flag.
 const MIN_SIMILARITY: f64 = 0.85;
 
-pub fn options(arguments: Vec<OsString>) -> Result<Options, String> {
+pub fn options(arguments: &[OsString]) -> Result<Options, String> {
     let mut options = parse(arguments.iter().cloned())?;
-    let reads_config = !(options.no_config || options.help || options.version);
+    let reads_config = !options.no_config && options.about.is_none();
     if let Some(file) =
         std::env::var_os(CONFIG_VARIABLE).filter(|file| reads_config && !file.is_empty())
     {
         match std::fs::read(&file) {
-            Ok(text) => options = parse(configured(&text).chain(arguments))?,
+            Ok(text) => options = parse(configured(&text).chain(arguments.iter().cloned()))?,
             Err(_) if options.no_messages => {}
             Err(error) => {
                 eprintln!(
@@ -39,6 +39,37 @@ pub fn options(arguments: Vec<OsString>) -> Result<Options, String> {
         other => other,
     };
     Ok(options)
+}
+
+/// Returns the arguments for ripgrep.
+pub fn without_own_flags(arguments: &[OsString]) -> Vec<&OsString> {
+    let (mut kept, mut rest) = (Vec::new(), arguments.iter());
+    while let Some(argument) = rest.next() {
+        let text = argument.to_str().unwrap_or_default();
+        if !OWN_FLAGS.contains(&text) {
+            kept.push(argument);
+        }
+        if text == "--" {
+            kept.extend(rest.by_ref());
+        } else if awaits_value(text) {
+            kept.extend(rest.next());
+        }
+    }
+    kept
+}
+
+/// Returns whether the argument after this one is the value of a flag.
+fn awaits_value(argument: &str) -> bool {
+    let has_value = |name: &str| {
+        names().any(|(flag, known, _)| known == name && matches!(flag.action, Action::Value(..)))
+    };
+    match argument.strip_prefix('-').filter(|letters| !letters.starts_with('-')) {
+        Some(letters) => {
+            let first = letters.find(|letter: char| has_value(&format!("-{letter}")));
+            first.is_some_and(|first| first + 1 == letters.len())
+        }
+        None => has_value(argument),
+    }
 }
 
 /// Each line is an argument, unless it is empty or a comment.
@@ -86,11 +117,6 @@ fn names() -> impl Iterator<Item = (&'static Flag, &'static str, bool)> {
 }
 
 fn refusal(name: &str) -> String {
-    if let Some((_, reason)) =
-        UNSUPPORTED.iter().find(|(names, _)| names.split(' ').any(|one| one == name))
-    {
-        return format!("{name} is not supported: {reason}");
-    }
     let similar = names().map(|(_, known, _)| (strsim::jaro(known, name), known));
     match similar.max_by(|a, b| a.0.total_cmp(&b.0)) {
         Some((similarity, known)) if similarity >= MIN_SIMILARITY => {
@@ -113,5 +139,18 @@ mod tests {
         let mut seen = HashSet::new();
         names().for_each(|(_, name, _)| assert!(seen.insert(name), "{name}"));
         crate::command().debug_assert();
+    }
+
+    #[test]
+    fn ripgrep_gets_own_flags_only_as_values() {
+        for (typed, expected) in [
+            ("--no-index --new x --index", "--new x"),
+            ("-ie --no-index --regexp --index", "-ie --no-index --regexp --index"),
+            ("-eie --no-index --regexp=x --index", "-eie --regexp=x"),
+            ("-e -- --no-index -- --no-index", "-e -- -- --no-index"),
+        ] {
+            let typed: Vec<OsString> = typed.split(' ').map(OsString::from).collect();
+            assert_eq!(without_own_flags(&typed), Vec::from_iter(expected.split(' ')));
+        }
     }
 }

@@ -1,17 +1,20 @@
 //! Configures ripgrep's printers. Their defaults depend on the terminal and on the paths.
 
 use std::io::{self, IsTerminal, Write};
+use std::path::Path;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use grep_cli::StandardStream;
+use grep_cli::{CommandReader, StandardStream};
 use grep_printer::{
     ColorSpecs, HyperlinkConfig, HyperlinkEnvironment, JSON, JSONBuilder, PathPrinter,
     PathPrinterBuilder, Standard, StandardBuilder, Stats, Summary, SummaryBuilder, SummaryKind,
 };
 use serde_json::json;
-use termcolor::{BufferWriter, ColorChoice, WriteColor};
+use termcolor::{ColorChoice, WriteColor};
 
 use crate::options::{Options, Output};
+use crate::output::SharedOutput;
 use crate::walk::{STANDARD_INPUT, Walk};
 
 pub enum Printer<W> {
@@ -34,6 +37,8 @@ pub struct Format<'a> {
     options: &'a Options,
     is_terminal: bool,
     has_paths: bool,
+    /// Whether the matches of a file may wait for those of the next ones.
+    collects: bool,
     pub has_line_numbers: bool,
     colors: ColorSpecs,
     hyperlinks: HyperlinkConfig,
@@ -52,13 +57,16 @@ impl<'a> Format<'a> {
         let mut colors = grep_printer::default_color_specs();
         colors.extend(options.colors.iter().cloned());
         let mut environment = HyperlinkEnvironment::new();
-        environment.host(grep_cli::hostname().ok().and_then(|name| name.into_string().ok()));
+        let host = options.hostname_program.as_deref().and_then(printed_hostname);
+        environment.host(host.or_else(|| grep_cli::hostname().ok()?.into_string().ok()));
         environment
             .wsl_prefix(std::env::var("WSL_DISTRO_NAME").ok().map(|name| format!("wsl$/{name}")));
         Self {
             options,
             is_terminal,
             has_paths: options.with_filename.unwrap_or(options.vimgrep || !walk.is_one_file()),
+            // Any other argument may be a pipe, whose search does not end.
+            collects: !options.line_buffered.unwrap_or(is_terminal) && walk.has_only_directories(),
             has_line_numbers: options.line_number.unwrap_or(by_default),
             colors: ColorSpecs::new(&colors),
             hyperlinks: HyperlinkConfig::new(environment, options.hyperlinks.clone()),
@@ -97,11 +105,8 @@ impl<'a> Format<'a> {
         }
     }
 
-    /// Returns the output for several threads, each of which writes a file's matches at once.
-    pub fn shared_stream(&self) -> BufferWriter {
-        let mut stream = BufferWriter::stdout(self.color());
-        stream.separator(self.file_separator());
-        stream
+    pub fn shared_output(&self) -> SharedOutput {
+        SharedOutput::new(self.color(), self.file_separator(), self.collects)
     }
 
     /// `is_alone` says whether the printer writes the matches of all files.
@@ -168,13 +173,13 @@ impl<'a> Format<'a> {
         builder
     }
 
-    pub fn path_printer(&self) -> PathPrinter<StandardStream> {
+    pub fn path_printer<W: WriteColor>(&self, out: W) -> PathPrinter<W> {
         PathPrinterBuilder::new()
             .terminator(if self.options.null { 0 } else { b'\n' })
             .separator(self.options.path_separator)
             .color_specs(self.colors.clone())
             .hyperlink(self.hyperlinks.clone())
-            .build(self.stream())
+            .build(out)
     }
 
     pub fn stats(&self, stats: &Stats, elapsed: Duration, out: &mut dyn Write) -> io::Result<()> {
@@ -203,4 +208,11 @@ impl<'a> Format<'a> {
             stats.elapsed().as_secs_f64()
         )
     }
+}
+
+/// As in ripgrep, the system's host name is used if the program fails.
+fn printed_hostname(program: &Path) -> Option<String> {
+    let output = CommandReader::new(Command::new(program).stdin(Stdio::null())).ok()?;
+    let name = io::read_to_string(output).ok()?;
+    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
 }

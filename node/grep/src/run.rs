@@ -3,7 +3,8 @@
 use std::ffi::OsString;
 use std::io::{self, Write};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Instant;
 
 use grep_printer::Stats;
@@ -11,12 +12,17 @@ use ignore::{WalkBuilder, WalkState};
 use parking_lot::Mutex;
 
 use crate::flags::text;
+use crate::index::{Answer, Index};
+use crate::matcher::Compiled;
 use crate::messages::Messages;
 use crate::options::{Options, Output, PatternSource};
 use crate::printer::Format;
 use crate::search::{Found, Search};
 use crate::walk::{STANDARD_INPUT, Target, Walk, is_searched};
-use crate::{help, index, parse};
+use crate::{help, listing, parse, ripgrep};
+
+/// Number of listed paths that are printed at once.
+const PATHS_PER_WRITE: usize = 512;
 
 enum Failure {
     Usage(String),
@@ -36,9 +42,13 @@ impl From<io::Error> for Failure {
 }
 
 /// Runs `aeterna grep` with the arguments after its name. Returns 0 if something was found, 1 if nothing was, and 2
-/// after an error.
+/// after an error. If it refuses the arguments and `PATH` has a ripgrep, that program replaces this process.
 pub fn run(arguments: Vec<OsString>) -> u8 {
-    match parse::options(arguments).map_err(Failure::Usage).and_then(with_options) {
+    let parsed = parse::options(&arguments).map_err(|reason| {
+        ripgrep::hand_over(&arguments);
+        Failure::Usage(format!("{reason} (no other `rg` in PATH has taken the command)"))
+    });
+    match parsed.and_then(|options| with_options(options, &arguments)) {
         Ok(status) => return status,
         Err(Failure::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => return 0,
         Err(Failure::Output(error)) => eprintln!("aeterna: cannot write the output: {error}"),
@@ -47,16 +57,15 @@ pub fn run(arguments: Vec<OsString>) -> u8 {
     2
 }
 
-fn with_options(mut options: Options) -> Result<u8, Failure> {
-    if options.help {
-        help::command().bin_name("aeterna grep").print_help()?;
+fn with_options(mut options: Options, arguments: &[OsString]) -> Result<u8, Failure> {
+    if let Some(about) = options.about {
+        help::print(about)?;
         return Ok(0);
     }
-    if options.version {
-        println!(
-            "ripgrep 15.2.0 (as `aeterna grep` {})\n\nPCRE2 is not available.",
-            env!("CARGO_PKG_VERSION")
-        );
+    if let Output::Generated(kind) = options.output {
+        // ripgrep's own completions also know the values of flags.
+        ripgrep::hand_over(arguments);
+        help::generate(kind)?;
         return Ok(0);
     }
     let (patterns, has_read_input) = patterns(&mut options)?;
@@ -68,7 +77,7 @@ fn with_options(mut options: Options) -> Result<u8, Failure> {
     }
     let has_input = options.searches() && !has_read_input && grep_cli::is_readable_stdin();
     let (options, messages) = (&options, &Messages::new(&options));
-    let walk = &Walk::new((options, messages), paths, has_input)?;
+    let walk = &Walk::new(options, messages, paths, has_input)?;
     let run = Run {
         options,
         messages,
@@ -127,7 +136,8 @@ fn patterns(options: &mut Options) -> Result<(Vec<String>, bool), String> {
 #[derive(Default)]
 struct Outcome {
     has_match: AtomicBool,
-    has_searched: AtomicBool,
+    /// Number of files that were searched or listed.
+    files: AtomicUsize,
     stats: Mutex<Stats>,
 }
 
@@ -140,10 +150,29 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    fn builder(&self) -> WalkBuilder {
-        let (builder, errors) = self.walk.builder();
+    fn index(&self) -> Index<'_> {
+        Index { options: self.options, messages: self.messages, walk: self.walk }
+    }
+
+    fn builder(&self, answer: &Answer) -> WalkBuilder {
+        let (mut builder, errors) = self.walk.builder();
         errors.iter().for_each(|error| self.messages.invalid_rules(error));
+        if let Some(visits) = answer.visits.as_ref().map(Arc::clone) {
+            // To say why entries are skipped, the walk has to enter every directory.
+            let explains = self.options.log_level.is_some();
+            builder.filter_entry(move |entry| {
+                explains && entry.file_type().is_some_and(|kind| !kind.is_file())
+                    || visits.includes(entry.path())
+            });
+        }
         builder
+    }
+
+    /// Returns the files that the server has listed in place of the walk.
+    fn listed<'s>(&'s self, answer: &'s Answer) -> impl Iterator<Item = Target> + Send + 's {
+        let (walk, parts) = (self.walk, self.walk.paths.first().zip(answer.visits.as_deref()));
+        let files = parts.map(|(root, visits)| listing::files(walk, root, &answer.listed, visits));
+        files.into_iter().flatten()
     }
 
     fn list_types(&self) -> io::Result<()> {
@@ -156,9 +185,48 @@ impl Run<'_> {
     }
 
     fn list_files(&self) -> io::Result<()> {
-        let (printer, failure) = (Mutex::new(self.format.path_printer()), Mutex::new(Ok(())));
+        let answer = self.index().ask_for_names();
+        let (builder, started) = (self.builder(&answer), Instant::now());
+        let printed = match self.options.sort {
+            Some((_, is_descending)) if answer.visits.is_some() => {
+                let mut all =
+                    Vec::from_iter(self.listed(&answer).chain(self.walk.in_order(&builder)));
+                all.sort_by(|a, b| a.path().cmp(b.path()));
+                if is_descending {
+                    all.reverse();
+                }
+                self.print_paths(all.into_iter())
+            }
+            _ => self.print_paths(self.listed(&answer)).and_then(|()| self.print_walk(&builder)),
+        };
+        let files = self.outcome.files.load(Ordering::Relaxed);
+        self.outcome.has_match.store(files > 0, Ordering::Relaxed);
+        answer.index_if_useful(files, started.elapsed(), self.messages);
+        printed
+    }
+
+    fn print_paths(&self, targets: impl Iterator<Item = Target>) -> io::Result<()> {
+        let (output, mut targets) = (self.format.shared_output(), targets.peekable());
+        let mut buffer = output.buffer();
+        while targets.peek().is_some() {
+            buffer.clear();
+            let (mut printer, mut count) = (self.format.path_printer(&mut buffer), 0);
+            for target in targets.by_ref().take(PATHS_PER_WRITE) {
+                printer.write(target.path())?;
+                count += 1;
+            }
+            self.outcome.files.fetch_add(count, Ordering::Relaxed);
+            output.print(&buffer)?;
+        }
+        output.flush()
+    }
+
+    fn print_walk(&self, builder: &WalkBuilder) -> io::Result<()> {
+        let mut out = self.format.stream();
+        let (printer, failure) =
+            (Mutex::new(self.format.path_printer(&mut out)), Mutex::new(Ok(())));
         let print = |target: Target| {
-            self.outcome.has_match.store(true, Ordering::Relaxed);
+            self.outcome.files.fetch_add(1, Ordering::Relaxed);
             !self.options.quiet
                 && printer
                     .lock()
@@ -167,22 +235,20 @@ impl Run<'_> {
                     .is_ok()
         };
         match self.walk.threads() {
-            1 => _ = self.walk.in_order(&self.builder()).all(print),
-            _ => self.in_parallel(&self.builder(), || print),
+            1 => _ = self.walk.in_order(builder).all(print),
+            _ => self.walk_in_parallel(builder, || print),
         }
-        failure.into_inner()
+        failure.into_inner().and_then(|()| out.flush())
     }
 
     fn search(&self, patterns: &[String]) -> Result<(), Failure> {
         let Self { options, messages, walk, format, outcome } = self;
         let started = Instant::now();
-        let mut search = Search::new(options, walk, patterns, format.has_line_numbers)?;
-        let (mut builder, mut answer) =
-            (self.builder(), index::ask((options, messages), walk, patterns));
-        let skips_files = answer.visits.is_some();
-        if let Some(visits) = answer.visits.take() {
-            builder.filter_entry(move |entry| visits.includes(entry.path()));
-        }
+        let matcher = Compiled::new(options, patterns)?;
+        let alternatives = matcher.alternatives(options, patterns);
+        let mut search = Search::new(options, walk, matcher, format.has_line_numbers)?;
+        let answer = self.index().ask_for_matches(alternatives);
+        let (builder, scan_started) = (self.builder(&answer), Instant::now());
         let print_stats = |out: &mut dyn Write| match options.has_stats() {
             true => format.stats(&outcome.stats.lock(), started.elapsed(), out),
             false => Ok(()),
@@ -193,33 +259,39 @@ impl Run<'_> {
                 .all(|target| self.record(&target, search.file(&target, &mut printer)));
             print_stats(printer.out()).and_then(|()| printer.out().flush())
         } else {
-            let stream = format.shared_stream();
-            self.in_parallel(&builder, || {
-                let (stream, mut search) = (&stream, search.clone());
-                let mut printer = format.printer(stream.buffer(), false);
-                move |target| {
+            let output = &format.shared_output();
+            let new_worker = || {
+                let (mut search, mut printer) =
+                    (search.clone(), format.printer(output.buffer(), false));
+                move |target: Target| {
                     printer.out().clear();
                     let found = search.file(&target, &mut printer);
-                    let printed = if found.is_ok() { stream.print(printer.out()) } else { Ok(()) };
+                    let printed = if found.is_ok() { output.print(printer.out()) } else { Ok(()) };
                     self.record(&target, found)
                         && printed.map_or_else(|error| self.record(&target, Err(error)), |()| true)
                 }
-            });
-            let mut rest = stream.buffer();
-            print_stats(&mut rest).and_then(|()| stream.print(&rest))
+            };
+            if answer.listed.is_empty() || self.share(self.listed(&answer), new_worker) {
+                self.walk_in_parallel(&builder, new_worker);
+            }
+            let mut rest = output.buffer();
+            print_stats(&mut rest).and_then(|()| output.print(&rest)).and_then(|()| output.flush())
         };
-        let has_files =
-            || skips_files && walk.builder().0.build().flatten().any(|entry| is_searched(&entry));
-        if walk.is_implicit && !outcome.has_searched.load(Ordering::Relaxed) && !has_files() {
-            messages.error("no files were searched: the folder has none that ignore files, globs and types let through");
+        let files = outcome.files.load(Ordering::Relaxed);
+        let has_skipped_files = || {
+            answer.visits.is_some()
+                && walk.builder().0.build().flatten().any(|one| is_searched(&one))
+        };
+        if walk.is_implicit && files == 0 && !has_skipped_files() {
+            messages.error("no files were searched: ignore files, globs and types let none through; --debug says why");
         }
-        answer.start_server(messages);
+        answer.index_if_useful(files, scan_started.elapsed(), messages);
         Ok(printed?)
     }
 
     /// Records the result of a file, and returns whether the search goes on.
     fn record(&self, target: &Target, found: io::Result<Found>) -> bool {
-        self.outcome.has_searched.store(true, Ordering::Relaxed);
+        self.outcome.files.fetch_add(1, Ordering::Relaxed);
         match found {
             Ok(Found { has_match, stats }) => {
                 if has_match {
@@ -240,18 +312,40 @@ impl Run<'_> {
         }
     }
 
-    /// Passes the files to one function for each thread, until one of them returns `false`.
-    fn in_parallel<'s, F: FnMut(Target) -> bool + Send + 's>(
+    /// Passes the files of a walk to one worker for each thread, until one of them returns `false`.
+    fn walk_in_parallel<'s, F: FnMut(Target) -> bool + Send + 's>(
         &'s self,
         builder: &WalkBuilder,
-        mut of_thread: impl FnMut() -> F,
+        new_worker: impl Fn() -> F,
     ) {
         builder.build_parallel().run(|| {
-            let mut take = of_thread();
+            let mut take = new_worker();
             Box::new(move |entry| match self.walk.target(entry).is_none_or(&mut take) {
                 true => WalkState::Continue,
                 false => WalkState::Quit,
             })
         });
+    }
+
+    /// Like [`Self::walk_in_parallel`], for files that are known. Returns whether no worker has returned `false`.
+    fn share<F: FnMut(Target) -> bool + Send>(
+        &self,
+        targets: impl Iterator<Item = Target> + Send,
+        new_worker: impl Fn() -> F,
+    ) -> bool {
+        let queue = &Mutex::new(Some(targets));
+        let work = move |take: F| {
+            if !std::iter::from_fn(|| queue.lock().as_mut()?.next()).all(take) {
+                *queue.lock() = None;
+            }
+        };
+        std::thread::scope(|scope| {
+            for take in (1..self.walk.threads()).map(|_| new_worker()) {
+                // Without a further thread, the others search its files.
+                let _ = std::thread::Builder::new().spawn_scoped(scope, move || work(take));
+            }
+            work(new_worker());
+        });
+        queue.lock().is_some()
     }
 }

@@ -6,14 +6,14 @@ use std::path::Path;
 use std::process::Command;
 
 use grep_cli::{CommandReader, CommandReaderBuilder, DecompressionReaderBuilder};
-use grep_matcher::LineTerminator;
+use grep_matcher::{LineTerminator, Matcher};
 use grep_printer::Stats;
-use grep_regex::{ErrorKind, RegexMatcher, RegexMatcherBuilder};
 use grep_searcher::{BinaryDetection, MmapChoice, Searcher, SearcherBuilder, Sink};
 use ignore::overrides::Override;
 use termcolor::WriteColor;
 
-use crate::options::{Binary, Boundary, Case, Decoding, Options};
+use crate::matcher::Compiled;
+use crate::options::{Binary, Decoding, Options};
 use crate::printer::Printer;
 use crate::walk::{Target, Walk, glob_set};
 
@@ -24,7 +24,7 @@ const MAX_MAPPED_FILES: usize = 10;
 #[derive(Clone)]
 pub struct Search<'a> {
     options: &'a Options,
-    matcher: RegexMatcher,
+    matcher: Compiled,
     searcher: Searcher,
     preprocessed: Override,
     decompression: Option<DecompressionReaderBuilder>,
@@ -39,7 +39,7 @@ impl<'a> Search<'a> {
     pub fn new(
         options: &'a Options,
         walk: &Walk<'_>,
-        patterns: &[String],
+        matcher: Compiled,
         has_line_numbers: bool,
     ) -> Result<Self, String> {
         let decompression = options
@@ -47,7 +47,7 @@ impl<'a> Search<'a> {
             .then(|| DecompressionReaderBuilder::new().async_stderr(true).clone());
         Ok(Self {
             options,
-            matcher: matcher(options, patterns).map_err(|error| explain(&error))?,
+            matcher,
             searcher: searcher(options, walk).line_number(has_line_numbers).build(),
             preprocessed: glob_set(&walk.start, &[(&options.preprocessor_globs, false)])
                 .map_err(|error| error.to_string())?,
@@ -62,11 +62,11 @@ impl<'a> Search<'a> {
     ) -> io::Result<Found> {
         let path = target.path();
         self.searcher.set_binary_detection(match self.options.binary {
-            _ if takes_nul(self.options) => BinaryDetection::none(),
-            Binary::Skip if !target.is_named() => BinaryDetection::quit(0),
+            _ if self.options.takes_nul() => BinaryDetection::none(),
+            Binary::Skip if !target.is_named => BinaryDetection::quit(0),
             _ => BinaryDetection::convert(0),
         });
-        if target.is_standard_input() {
+        if target.is_standard_input {
             return self.print(path, Some(&mut io::stdin().lock()), printer);
         }
         let program = self.options.preprocessor.as_ref();
@@ -95,31 +95,44 @@ impl<'a> Search<'a> {
         text: Option<&mut dyn Read>,
         printer: &mut Printer<W>,
     ) -> io::Result<Found> {
-        let Self { matcher, searcher, .. } = self;
-        let matcher = &*matcher;
-        match printer {
-            Printer::Lines(printer) => {
-                let mut sink = printer.sink_with_path(matcher, path);
-                feed((searcher, matcher), (path, text), &mut sink)?;
-                Ok(Found { has_match: sink.has_match(), stats: sink.stats().cloned() })
-            }
-            Printer::Summary(printer) => {
-                let mut sink = printer.sink_with_path(matcher, path);
-                feed((searcher, matcher), (path, text), &mut sink)?;
-                Ok(Found { has_match: sink.has_match(), stats: sink.stats().cloned() })
-            }
-            Printer::Json(printer) => {
-                let mut sink = printer.sink_with_path(matcher, path);
-                feed((searcher, matcher), (path, text), &mut sink)?;
-                Ok(Found { has_match: sink.has_match(), stats: Some(sink.stats().clone()) })
-            }
+        match &self.matcher {
+            Compiled::Default(matcher) => print(&mut self.searcher, matcher, path, text, printer),
+            Compiled::Pcre2(matcher) => print(&mut self.searcher, matcher, path, text, printer),
+        }
+    }
+}
+
+fn print<W: WriteColor>(
+    searcher: &mut Searcher,
+    matcher: &impl Matcher,
+    path: &Path,
+    text: Option<&mut dyn Read>,
+    printer: &mut Printer<W>,
+) -> io::Result<Found> {
+    match printer {
+        Printer::Lines(printer) => {
+            let mut sink = printer.sink_with_path(matcher, path);
+            feed(searcher, matcher, path, text, &mut sink)?;
+            Ok(Found { has_match: sink.has_match(), stats: sink.stats().cloned() })
+        }
+        Printer::Summary(printer) => {
+            let mut sink = printer.sink_with_path(matcher, path);
+            feed(searcher, matcher, path, text, &mut sink)?;
+            Ok(Found { has_match: sink.has_match(), stats: sink.stats().cloned() })
+        }
+        Printer::Json(printer) => {
+            let mut sink = printer.sink_with_path(matcher, path);
+            feed(searcher, matcher, path, text, &mut sink)?;
+            Ok(Found { has_match: sink.has_match(), stats: Some(sink.stats().clone()) })
         }
     }
 }
 
 fn feed(
-    (searcher, matcher): (&mut Searcher, &RegexMatcher),
-    (path, text): (&Path, Option<&mut dyn Read>),
+    searcher: &mut Searcher,
+    matcher: &impl Matcher,
+    path: &Path,
+    text: Option<&mut dyn Read>,
     sink: impl Sink<Error = io::Error>,
 ) -> io::Result<()> {
     match text {
@@ -132,49 +145,6 @@ fn preprocessed(program: &Path, file: &Path) -> io::Result<CommandReader> {
     let mut command = Command::new(program);
     command.arg(file).stdin(File::open(file)?);
     Ok(CommandReaderBuilder::new().async_stderr(true).build(&mut command)?)
-}
-
-/// Returns whether a NUL byte is text.
-fn takes_nul(options: &Options) -> bool {
-    options.binary == Binary::Text || options.null_data
-}
-
-fn matcher(options: &Options, patterns: &[String]) -> Result<RegexMatcher, grep_regex::Error> {
-    let mut builder = RegexMatcherBuilder::new();
-    builder
-        .multi_line(true)
-        .unicode(!options.no_unicode)
-        .fixed_strings(options.fixed_strings)
-        .case_insensitive(options.case == Case::Insensitive)
-        .case_smart(options.case == Case::Smart)
-        .word(options.boundary == Boundary::Word)
-        .whole_line(options.boundary == Boundary::Line)
-        .dot_matches_new_line(options.multiline && options.dotall)
-        .ban_byte((!takes_nul(options)).then_some(0))
-        // This sets the line terminator too.
-        .crlf(options.crlf);
-    if options.multiline || !options.crlf {
-        builder.line_terminator((!options.multiline).then_some(if options.null_data {
-            0
-        } else {
-            b'\n'
-        }));
-    }
-    if let Some(bytes) = options.regex_size_limit {
-        builder.size_limit(bytes);
-    }
-    if let Some(bytes) = options.dfa_size_limit {
-        builder.dfa_size_limit(bytes);
-    }
-    builder.build_many(patterns)
-}
-
-fn explain(error: &grep_regex::Error) -> String {
-    match error.kind() {
-        ErrorKind::NotAllowed(_) => format!("{error}; -U lets matches span lines"),
-        ErrorKind::Banned(_) => format!("{error}; -a searches binary files as text"),
-        _ => error.to_string(),
-    }
 }
 
 fn searcher(options: &Options, walk: &Walk<'_>) -> SearcherBuilder {

@@ -1,14 +1,16 @@
 //! Chooses the files to search.
 
 use std::cmp::Reverse;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use ignore::overrides::{Override, OverrideBuilder};
 use ignore::types::{Types, TypesBuilder};
-use ignore::{DirEntry, WalkBuilder};
+use ignore::{DirEntry, Match, WalkBuilder};
 
 use crate::messages::Messages;
-use crate::options::{Options, SortKey, WithoutRules};
+use crate::options::{Options, Output, SortKey, WithoutRules};
 
 pub const STANDARD_INPUT: &str = "-";
 /// Maximum number of threads by default. More make the walk slower.
@@ -27,31 +29,25 @@ pub struct Walk<'a> {
 
 /// A file to search.
 pub struct Target {
-    entry: DirEntry,
+    path: PathBuf,
     /// Whether the `./` that the walk has added is left out.
     is_bare: bool,
+    /// Whether the file was named in the arguments.
+    pub is_named: bool,
+    pub is_standard_input: bool,
 }
 
 impl Target {
     pub fn path(&self) -> &Path {
-        let path = self.entry.path();
-        path.strip_prefix("./").ok().filter(|_| self.is_bare).unwrap_or(path)
-    }
-
-    pub fn is_standard_input(&self) -> bool {
-        self.entry.is_stdin()
-    }
-
-    /// Returns whether the file was named in the arguments.
-    pub fn is_named(&self) -> bool {
-        self.entry.depth() == 0
+        if self.is_bare { without_dot(&self.path) } else { &self.path }
     }
 }
 
 impl<'a> Walk<'a> {
     /// `has_input` says whether standard input is searched if there are no paths.
     pub fn new(
-        (options, messages): (&'a Options, &'a Messages),
+        options: &'a Options,
+        messages: &'a Messages,
         mut paths: Vec<PathBuf>,
         has_input: bool,
     ) -> Result<Self, String> {
@@ -77,6 +73,10 @@ impl<'a> Walk<'a> {
 
     pub fn is_one_file(&self) -> bool {
         matches!(&self.paths[..], [only] if only == STANDARD_INPUT || !only.is_dir())
+    }
+
+    pub fn has_only_directories(&self) -> bool {
+        self.paths.iter().all(|path| path != STANDARD_INPUT && path.is_dir())
     }
 
     pub fn threads(&self) -> usize {
@@ -107,6 +107,45 @@ impl<'a> Walk<'a> {
     pub fn selects(&self, path: &Path) -> bool {
         [false, true].into_iter().any(|is_dir| self.globs.matched(path, is_dir).is_whitelist())
             || self.types.matched(path, false).is_whitelist()
+    }
+
+    /// Returns whether only globs and types can exclude a file that is selected by default, and the order of the files
+    /// does not depend on that in their directories.
+    pub fn keeps_default_files(&self) -> bool {
+        let (options, off) = (self.options, self.options.without_rules);
+        // A rule may also select a file that is hidden, or that another rule ignores.
+        let keeps_rules = off == WithoutRules::default() && !options.no_require_git;
+        let has_no_rules = off.dot && off.vcs && options.hidden;
+        let has_any_order = match options.sort {
+            None => options.threads != 1,
+            Some((key, _)) => key == SortKey::Path,
+        };
+        (keeps_rules && !options.rules_ignore_case || has_no_rules)
+            && options.rule_files.is_empty()
+            && options.max_depth.is_none()
+            && options.max_filesize.is_none()
+            && !options.one_file_system
+            && has_any_order
+    }
+
+    pub fn has_filters(&self) -> bool {
+        !self.globs.is_empty() || !self.options.types.is_empty()
+    }
+
+    /// Returns whether the globs let the walk enter a directory that it enters by default.
+    pub fn enters(&self, directory: &Path) -> bool {
+        !self.globs.matched(without_dot(directory), true).is_ignore()
+    }
+
+    /// Returns whether the globs and types keep a file that is selected by default.
+    pub fn keeps(&self, file: &Path) -> bool {
+        let file = without_dot(file);
+        match self.globs.matched(file, false) {
+            Match::None => {
+                self.options.types.is_empty() || !self.types.matched(file, false).is_ignore()
+            }
+            glob => glob.is_whitelist(),
+        }
     }
 
     /// Returns the walk, and an error for each invalid file of `--ignore-file`.
@@ -146,7 +185,23 @@ impl<'a> Walk<'a> {
     pub fn target(&self, entry: Result<DirEntry, ignore::Error>) -> Option<Target> {
         let entry = entry.map_err(|error| self.messages.error(error)).ok()?;
         entry.error().into_iter().for_each(|error| self.messages.invalid_rules(error));
-        is_searched(&entry).then_some(Target { entry, is_bare: self.is_implicit })
+        if !is_searched(&entry) {
+            if let Some(kind) = entry.file_type().filter(|kind| !kind.is_dir() && entry.depth() > 0)
+            {
+                let what =
+                    if kind.is_symlink() { "a link, which -L follows" } else { "no regular file" };
+                self.messages
+                    .debug(format_args!("ignoring {}: it is {what}", entry.path().display()));
+            }
+            return None;
+        }
+        let (is_named, is_standard_input) = (entry.depth() == 0, entry.is_stdin());
+        Some(Target { is_named, is_standard_input, ..self.listed_target(entry.into_path()) })
+    }
+
+    /// Returns the target for a file below a directory of the arguments.
+    pub fn listed_target(&self, path: PathBuf) -> Target {
+        Target { path, is_bare: self.is_implicit, is_named: false, is_standard_input: false }
     }
 
     /// Returns the files of a walk on this thread, in the order of `--sort`.
@@ -177,6 +232,11 @@ impl<'a> Walk<'a> {
     }
 }
 
+fn without_dot(path: &Path) -> &Path {
+    let rest = path.as_os_str().as_bytes().strip_prefix(b"./");
+    rest.map_or(path, |rest| Path::new(OsStr::from_bytes(rest)))
+}
+
 /// Of the entries that the walk finds, only regular files are searched. A named one may be a pipe or a device too.
 pub fn is_searched(entry: &DirEntry) -> bool {
     entry.is_stdin()
@@ -196,7 +256,7 @@ pub fn glob_set(start: &Path, lists: &[(&Vec<String>, bool)]) -> Result<Override
 
 fn types(options: &Options) -> Result<Types, ignore::Error> {
     let mut builder = TypesBuilder::new();
-    if !options.types.is_empty() || !options.searches() {
+    if !options.types.is_empty() || options.output == Output::Types {
         builder.add_defaults();
     }
     options.types.iter().try_for_each(|(change, value)| change(&mut builder, value))?;
