@@ -1,11 +1,13 @@
 //! Search over shards: requests, execution, ranking and responses.
 //!
 //! Each step has a folder: `compile`, `snapshots`, `candidates`, `verify`, `rank`, `paging`, `results` and `gaps`.
-//! `running` drives a search through them. `history` and `question` have the steps in which those searches differ.
+//! `running` drives a search through them. `history`, `question` and `counting` have the steps in which those searches
+//! differ.
 
 mod candidates;
 mod compat;
 mod compile;
+mod counting;
 mod gaps;
 mod history;
 mod paging;
@@ -21,6 +23,7 @@ pub use compat::*;
 pub use compile::mode::results_per_page;
 pub use compile::prepared::PreparedQuery;
 pub use compile::query::{Linguist, new_query};
+pub use counting::CountMethod;
 pub use gaps::files_left_out::CONTENT_ELSEWHERE;
 pub use gaps::gap::{Gap, GapItem, GapReason};
 pub use gaps::parts::{CoveredPart, PartSelection};
@@ -41,8 +44,8 @@ pub use results::response::{
     Limits, MatchKind, MatchRange, NotInIndex, Position, Progress, Relation, SearchFailure,
     SearchOutcome, SearchRequest, StepTime, SymbolHit, UnindexedRepository, Visible,
 };
-pub use results::serializer::WriteFinding;
 pub(crate) use results::serializer::Writer;
+pub use results::serializer::{WriteBorrowed, WriteFinding};
 pub use results::summary::SourceSummary;
 pub use running::budget::Cancel;
 pub use running::execute::SearchRun;

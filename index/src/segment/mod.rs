@@ -10,9 +10,11 @@ pub(crate) mod compression;
 mod contents;
 mod derived;
 mod dictionary;
+mod document_hashes;
 pub(crate) mod file;
 mod fours;
 pub(crate) mod grams;
+mod lz4_encoder;
 mod mailmaps;
 mod paged;
 pub(crate) mod postings;
@@ -80,6 +82,7 @@ pub(crate) struct Segment {
     /// Derived sections that the file lacks.
     unit_documents: OnceLock<Box<[u8]>>,
     language_sets: OnceLock<Box<[u8]>>,
+    document_hashes: OnceLock<Vec<u32>>,
     sketch: OnceLock<Sketch>,
     tickets: OnceLock<Tickets>,
     commits: OnceLock<Commits>,
@@ -121,6 +124,7 @@ impl Segment {
             summary: OnceLock::new(),
             unit_documents: OnceLock::new(),
             language_sets: OnceLock::new(),
+            document_hashes: OnceLock::new(),
             sketch: OnceLock::new(),
             tickets: OnceLock::new(),
             commits: OnceLock::new(),

@@ -187,6 +187,8 @@ impl From<SearchResponse> for SearchOutcome {
     fn from(from: SearchResponse) -> Self {
         Self {
             content_elsewhere: content_elsewhere(&from.alerts),
+            folders: Vec::new(),
+            is_estimate: false,
             results: convert_all(from.results),
             counts: from.counts,
             complete: from.complete,

@@ -1,7 +1,7 @@
 //! The released encoding of gaps and summaries, which nodes exchange and caches store.
 //!
-//! It has eight reasons, and only text for items. Further fields carry what it lacks; for a node that sends none,
-//! decoding recovers that from the messages.
+//! The encoding has eight reasons, and its items are text. Additional fields carry the finer reasons. A node of an
+//! earlier release does not send these fields, so decoding then recovers the finer reasons from the messages.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -14,8 +14,8 @@ use crate::search::gaps::parts::UNEVEN_PARTS;
 use crate::search::history::gaps::{LIMITED, MISSING};
 use crate::search::snapshots::past::{self, NOT_INDEXED};
 use crate::search::{
-    Alert, Counts, CoveredPart, Explain, Facets, Gap, GapItem, GapReason, PartSelection,
-    SearchOutcome, SourceSummary,
+    Alert, Counts, CoveredPart, Explain, FacetValue, Facets, Gap, GapItem, GapReason,
+    PartSelection, SearchOutcome, SourceSummary,
 };
 use aeterna_query::past::is_past;
 
@@ -286,6 +286,8 @@ impl From<Summary> for SourceSummary {
             alerts: summary.alerts,
             archived: summary.archived,
             facets: summary.facets,
+            folders: Vec::new(),
+            is_estimate: false,
             explain: summary.explain,
             steps: summary.steps,
             parts: convert_all(summary.parts),
@@ -330,6 +332,11 @@ struct SentSummary {
     finer_reasons: Option<Vec<(usize, String)>>,
     #[serde(default)]
     content_elsewhere: Option<u64>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    folders: Vec<FacetValue>,
+    /// Released nodes never ask for estimates.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_estimate: bool,
 }
 
 impl Serialize for SourceSummary {
@@ -352,6 +359,8 @@ impl Serialize for SourceSummary {
             parts: summary.parts,
             finer_reasons: Some(finer_reasons.collect()),
             content_elsewhere: Some(self.content_elsewhere),
+            folders: self.folders.clone(),
+            is_estimate: self.is_estimate,
         };
         sent.serialize(serializer)
     }
@@ -372,6 +381,7 @@ impl<'de> Deserialize<'de> for SourceSummary {
             steps: sent.steps,
             parts: sent.parts,
         });
+        (summary.folders, summary.is_estimate) = (sent.folders, sent.is_estimate);
         let Some(finer_reasons) = sent.finer_reasons else { return Ok(summary) };
         summary.skipped.iter_mut().for_each(|gap| gap.reason = gap.reason.broad());
         for (place, name) in finer_reasons {

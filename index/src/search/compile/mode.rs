@@ -5,6 +5,7 @@ use aeterna_query::tree::{Count as Wanted, QueryOptions, ResultType, Select};
 
 use super::query::Compiled;
 use crate::search::candidates::file_order::FileOrder;
+use crate::search::counting::CountMethod;
 use crate::search::results::response::{SearchFailure, SearchRequest};
 use crate::search::snapshots::pin::Pinned;
 use crate::search::verify::window_size::WindowSize;
@@ -20,10 +21,17 @@ pub(crate) struct Mode {
     pub(crate) symbols: bool,
     /// Set if the results are ordered by repository and path instead of by rank.
     pub(crate) file_order: Option<FileOrder>,
+    /// Set if documents are only counted.
+    pub(crate) count: Option<CountMethod>,
 }
 
 impl Mode {
-    pub(crate) fn new(query: &Compiled, request: &SearchRequest, pinned: &Pinned) -> Self {
+    pub(crate) fn new(
+        query: &Compiled,
+        request: &SearchRequest,
+        count: Option<CountMethod>,
+        pinned: &Pinned,
+    ) -> Self {
         let all = query.options.count == Some(Wanted::All);
         let repositories = query.options.result_type == ResultType::Repository
             || query.options.select == Some(Select::Repository);
@@ -34,7 +42,13 @@ impl Mode {
             repositories,
             symbols: query.wants_symbols(),
             file_order: None,
+            count: count.filter(|_| request.facets && !repositories && query.question.is_none()),
         }
+    }
+
+    /// Returns whether no document is scored or shown.
+    pub(crate) fn only_counts(&self) -> bool {
+        self.repositories || self.count.is_some()
     }
 }
 

@@ -251,6 +251,8 @@ impl Pager {
         SearchOutcome {
             counts,
             facets: request.facets.then(|| self.collector.facets(running, all_verified)),
+            folders: mem::take(&mut self.collector.folders),
+            is_estimate: self.collector.is_estimate,
             results: mem::take(&mut self.matches),
             complete: !stopped && skipped.is_empty(),
             skipped,

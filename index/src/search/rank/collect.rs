@@ -3,15 +3,18 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap};
 
+use aeterna_query::About;
 use aeterna_query::dates::{DAY, month};
 
 use super::facets::{most_frequent, newest};
 use crate::IndexError;
 use crate::document::RepositoryId;
 use crate::search::candidates::file_order;
-use crate::search::results::response::{Count, Counts, Facets, Relation};
+use crate::search::counting::folders::{by_subfolder, folder_of};
+use crate::search::results::response::{Count, Counts, FacetValue, Facets, Relation};
 use crate::search::running::shared::Running;
 use crate::search::verify::verifier::Verified;
+use crate::segment::tables::section;
 
 #[derive(Default)]
 pub(crate) struct Collector {
@@ -23,6 +26,11 @@ pub(crate) struct Collector {
     /// Documents by the day of their last change. Computing the month of every document would take longer.
     days: HashMap<i64, u64>,
     pub(crate) repositories: BTreeMap<RepositoryId, u64>,
+    pub(crate) folders: Vec<FacetValue>,
+    /// Whether the numbers of documents come from a sample.
+    pub(crate) is_estimate: bool,
+    /// Whether matches and lines were not counted.
+    pub(crate) lacks_matches: bool,
 }
 
 impl Collector {
@@ -33,14 +41,8 @@ impl Collector {
         mut window: Vec<Verified>,
     ) -> Result<Vec<Verified>, IndexError> {
         for verified in &window {
-            self.matches += verified.matches();
-            self.lines += verified.lines;
-            self.documents += 1;
-            let repository = running.repository_of(verified);
-            *self.repositories.entry(repository).or_default() += 1;
-            if running.request.facets {
-                self.count_attributes(running, verified, repository)?;
-            }
+            self.add_matches(verified);
+            self.add_document(running, verified, 1)?;
         }
         if running.mode.file_order.is_some() {
             file_order::sort(running, &mut window);
@@ -51,14 +53,95 @@ impl Collector {
         Ok(window)
     }
 
+    pub(crate) fn add_matches(&mut self, verified: &Verified) {
+        self.matches += verified.matches();
+        self.lines += verified.lines;
+    }
+
+    /// Counts all documents of a search, each as often as its weight says. It also counts them by folder.
+    pub(crate) fn add_weighted<'v>(
+        &mut self,
+        running: Running,
+        found: impl Iterator<Item = (&'v Verified, u64)>,
+    ) -> Result<(), IndexError> {
+        let has_folders = running.query.about == About::Code && running.query.history.is_none();
+        let mut folders = Vec::new();
+        for (verified, weight) in found {
+            self.add_document(running, verified, weight)?;
+            if has_folders {
+                let path = running.segments[verified.segment as usize].view.path(verified.document);
+                folders.push((folder_of(path), weight));
+            }
+        }
+        self.folders = by_subfolder(&folders);
+        Ok(())
+    }
+
+    /// Counts all candidates by repository, language and author. Each must be known to match.
+    pub(crate) fn add_all_candidates(&mut self, running: Running) -> Result<(), IndexError> {
+        for found in running.segments.iter().filter(|found| found.has_candidates()) {
+            let Some(read) = found.read().filter(|_| running.pace().go_on()) else { break };
+            let (snapshot, segment, view) = (found.snapshot, &found.loaded.segment, &found.view);
+            if view.may_be_cold() {
+                view.prefetch_tables(&[section::DOCUMENTS]);
+            }
+            let (changes, mailmaps) = (snapshot.changes(found.loaded, view)?, snapshot.mailmaps()?);
+            let mut by_language = vec![0; segment.languages.len()];
+            let mut documents = read.may.iter().peekable();
+            for id in &segment.meta.repositories {
+                let end = view.documents_in(*id).end;
+                if documents.peek().is_none_or(|first| *first >= end) {
+                    continue;
+                }
+                let authors = snapshot.histories.get(id).map_or(&[][..], |all| all.authors());
+                let (mut by_author, mut count) = (vec![0; authors.len()], 0);
+                while let Some(document) = documents.next_if(|document| *document < end) {
+                    count += 1;
+                    increment(&mut by_language, usize::from(view.documents.get(document).language));
+                    if let Some(change) = changes.get(document) {
+                        increment(&mut by_author, change.author as usize);
+                    }
+                }
+                self.documents += count;
+                *self.repositories.entry(*id).or_default() += count;
+                for (author, count) in authors.iter().zip(by_author).filter(|(_, count)| *count > 0)
+                {
+                    self.count_author(&mailmaps.apply(*id, author), count);
+                }
+            }
+            for (language, count) in segment.languages.iter().zip(by_language) {
+                if let Some(language) = language.filter(|_| count > 0) {
+                    *self.languages.entry(language.name()).or_default() += count;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add_document(
+        &mut self,
+        running: Running,
+        verified: &Verified,
+        weight: u64,
+    ) -> Result<(), IndexError> {
+        self.documents += weight;
+        let repository = running.repository_of(verified);
+        *self.repositories.entry(repository).or_default() += weight;
+        if running.request.facets {
+            self.count_attributes(running, verified, repository, weight)?;
+        }
+        Ok(())
+    }
+
     fn count_attributes(
         &mut self,
         running: Running,
         verified: &Verified,
         repository: RepositoryId,
+        weight: u64,
     ) -> Result<(), IndexError> {
         if let Some(language) = running.language_of(verified) {
-            *self.languages.entry(language).or_default() += 1;
+            *self.languages.entry(language).or_default() += weight;
         }
         let segment = &running.segments[verified.segment as usize];
         let mailmaps = segment.snapshot.mailmaps()?;
@@ -66,7 +149,7 @@ impl Collector {
             let commits = segment.view.commits();
             if let Some(commit) = commits.of(verified.document) {
                 let author = mailmaps.apply(repository, &commits.people[commit.author as usize]);
-                self.count_change(i64::from(commit.seconds), Some(&author));
+                self.count_change(i64::from(commit.seconds), Some(&author), weight);
             }
             return Ok(());
         }
@@ -79,27 +162,34 @@ impl Collector {
             let history = segment.snapshot.histories.get(&repository);
             let author = history.and_then(|history| history.authors().get(change.author as usize));
             let author = author.map(|author| mailmaps.apply(repository, author));
-            self.count_change(change.seconds, author.as_deref());
+            self.count_change(change.seconds, author.as_deref(), weight);
         }
         Ok(())
     }
 
-    fn count_change(&mut self, seconds: i64, author: Option<&str>) {
-        *self.days.entry(seconds.div_euclid(DAY)).or_default() += 1;
-        let Some(author) = author else { return };
+    fn count_change(&mut self, seconds: i64, author: Option<&str>, weight: u64) {
+        *self.days.entry(seconds.div_euclid(DAY)).or_default() += weight;
+        if let Some(author) = author {
+            self.count_author(author, weight);
+        }
+    }
+
+    fn count_author(&mut self, author: &str, weight: u64) {
         match self.authors.get_mut(author) {
-            Some(count) => *count += 1,
-            None => _ = self.authors.insert(author.to_owned(), 1),
+            Some(count) => *count += weight,
+            None => _ = self.authors.insert(author.to_owned(), weight),
         }
     }
 
     pub(crate) fn counts(&self, exact: bool) -> Counts {
-        let relation = if exact { Relation::Equal } else { Relation::GreaterOrEqual };
-        let count = |value| Count { value, relation };
+        let count = |value, exact: bool| {
+            let relation = if exact { Relation::Equal } else { Relation::GreaterOrEqual };
+            Count { value, relation }
+        };
         Counts {
-            matches: count(self.matches),
-            lines: count(self.lines),
-            documents: count(self.documents),
+            matches: count(self.matches, exact && !self.lacks_matches),
+            lines: count(self.lines, exact && !self.lacks_matches),
+            documents: count(self.documents, exact),
         }
     }
 
@@ -129,6 +219,13 @@ impl Collector {
             kind: Vec::new(),
             exact,
         }
+    }
+}
+
+/// Ignores an index beyond the counts, such as that of a document without a language.
+fn increment(counts: &mut [u64], index: usize) {
+    if let Some(count) = counts.get_mut(index) {
+        *count += 1;
     }
 }
 

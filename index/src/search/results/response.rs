@@ -385,6 +385,12 @@ pub struct SearchOutcome {
     pub content_elsewhere: u64,
     /// Facets, if requested.
     pub facets: Option<Facets>,
+    /// For a search of code that only [counts](crate::search::SearchRun::counting): the documents by the subfolders of their
+    /// deepest common folder, each with a final `/`. That folder itself is listed if it has such documents of its own.
+    pub folders: Vec<FacetValue>,
+    /// Whether the numbers of documents in `counts`, `facets` and `folders` are estimates. Only a
+    /// [`CountMethod`](crate::search::CountMethod) asks for those.
+    pub is_estimate: bool,
     /// Cursor of the next page, if there is one.
     pub next: Option<String>,
     /// Cursor of the searched state of the index, from which [`cursor_at`] makes the cursor after any [`Ranked`]
@@ -416,6 +422,8 @@ impl Default for SearchOutcome {
             archived: Vec::new(),
             content_elsewhere: 0,
             facets: None,
+            folders: Vec::new(),
+            is_estimate: false,
             next: None,
             pinned: String::new(),
             explain: None,

@@ -10,6 +10,7 @@ use super::response::{
     STEPS, SearchOutcome, StepTime,
 };
 use crate::search::compat::wire::{is_unsupported_commit, without_binary_files};
+use crate::search::counting::folders::by_subfolder;
 use crate::search::gaps::files_left_out::{self, CONTENT_ELSEWHERE};
 use crate::search::gaps::gap::{Gap, GapItem, GapReason};
 use crate::search::gaps::parts::{CoveredPart, uneven};
@@ -34,6 +35,10 @@ pub struct SourceSummary {
     pub content_elsewhere: u64,
     /// Facets with every value, if requested.
     pub facets: Option<Facets>,
+    /// See [`SearchOutcome::folders`].
+    pub folders: Vec<FacetValue>,
+    /// See [`SearchOutcome::is_estimate`].
+    pub is_estimate: bool,
     /// Explanation of how the results were found, if requested.
     pub explain: Option<Explain>,
     /// Duration of each step, in microseconds.
@@ -56,6 +61,8 @@ impl From<SearchOutcome> for SourceSummary {
             archived: response.archived,
             content_elsewhere: response.content_elsewhere,
             facets: response.facets,
+            folders: response.folders,
+            is_estimate: response.is_estimate,
             explain: response.explain,
             steps: steps.map(|step| (step.step.to_owned(), microseconds(step.elapsed))).collect(),
             parts: response.parts,
@@ -77,6 +84,8 @@ impl SourceSummary {
             archived: self.archived,
             content_elsewhere: self.content_elsewhere,
             facets: self.facets,
+            folders: self.folders,
+            is_estimate: self.is_estimate,
             next: None,
             pinned: String::new(),
             explain: self.explain,
@@ -102,6 +111,8 @@ pub(crate) struct Together {
     elsewhere: u64,
     archived: Vec<String>,
     facets: Option<AllFacets>,
+    folders: Vec<FacetValue>,
+    is_estimate: bool,
     explain: Option<Explain>,
     steps: [Option<Duration>; STEPS.len()],
     parts: Vec<CoveredPart>,
@@ -120,6 +131,8 @@ impl Default for Together {
             elsewhere: 0,
             archived: Vec::new(),
             facets: None,
+            folders: Vec::new(),
+            is_estimate: false,
             explain: None,
             steps: [None; STEPS.len()],
             parts: Vec::new(),
@@ -131,6 +144,8 @@ impl Together {
     pub(crate) fn add(&mut self, summary: SourceSummary) {
         let SourceSummary { counts, complete, skipped, alerts, content_elsewhere, .. } = summary;
         let SourceSummary { archived, facets, explain, steps, parts, .. } = summary;
+        self.folders.extend(summary.folders);
+        self.is_estimate |= summary.is_estimate;
         self.parts.extend(parts);
         self.archived.extend(archived);
         self.archived.truncate(SKIPPED_ITEMS + 1);
@@ -228,6 +243,7 @@ impl Together {
         let alerts = alerts.chain(files_left_out::alert_of(self.elsewhere));
         let alerts = alerts.chain(archived_alert(&self.archived)).collect();
         let steps = STEPS.iter().zip(self.steps);
+        let folders = Vec::from_iter(self.folders.iter().map(|one| (&*one.value, one.count)));
         SearchOutcome {
             results: Vec::new(),
             counts: self.counts,
@@ -237,6 +253,8 @@ impl Together {
             archived: self.archived,
             content_elsewhere: self.elsewhere,
             facets: self.facets.and_then(AllFacets::listed),
+            folders: by_subfolder(&folders),
+            is_estimate: self.is_estimate,
             next: None,
             pinned: String::new(),
             explain: self.explain,

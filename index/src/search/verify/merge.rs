@@ -65,6 +65,10 @@ impl Iterator for Stream<'_> {
     }
 }
 
+fn is_whole(found: &AtomMatches) -> bool {
+    found.hits.len() as u64 == found.count
+}
+
 fn order(hit: &Hit) -> (u32, Reverse<u32>, u16) {
     (hit.start, Reverse(hit.end), hit.atom)
 }
@@ -94,7 +98,6 @@ impl Verifier<'_> {
             .filter_map(|(number, found)| Some((number, found.as_ref()?)))
             .filter(|(_, found)| found.count > 0)
             .collect();
-        let is_whole = |found: &AtomMatches| found.hits.len() as u64 == found.count;
         let mut disjoint = DisjointHits::default();
         if let [(_, found)] = sources[..] {
             disjoint.hits = found.hits[..found.hits.len().min(self.keep_hits)].to_vec();
@@ -115,36 +118,36 @@ impl Verifier<'_> {
     }
 
     /// Counts the matches of all sources in ascending order, in the text that `load_whole` has loaded.
-    fn count_again(
-        &self,
-        sources: &[(usize, &AtomMatches)],
+    fn count_again<'s>(
+        &'s self,
+        sources: &[(usize, &'s AtomMatches)],
         disjoint: &mut DisjointHits,
     ) -> Result<(), Interrupted> {
         let text = self.whole.as_slice();
-        let mut streams: Vec<_> = sources
-            .iter()
-            .map(|(number, found)| {
-                let atom = &self.query.atoms[*number];
-                match atom.symbol.is_some() || atom.is_narrowed() {
-                    true => Stream::Kept(found.hits.iter()),
-                    false => Stream::Text {
-                        matches: Matches::new(atom, text, &self.pace),
-                        number: *number,
-                        text,
-                    },
-                }
-                .peekable()
-            })
-            .collect();
+        let stream = |(number, found): &(usize, &'s AtomMatches)| {
+            let atom = &self.query.atoms[*number];
+            match is_whole(found) || atom.symbol.is_some() || atom.is_narrowed() {
+                true => Stream::Kept(found.hits.iter()),
+                false => Stream::Text {
+                    matches: Matches::new(atom, text, &self.pace),
+                    number: *number,
+                    text,
+                },
+            }
+        };
+        // The next hit of each stream, the first one last. The short words of a sentence have most of the hits, and stay near
+        // the end.
+        let mut streams: Vec<Stream> = sources.iter().map(stream).collect();
+        let heads = streams.iter_mut().enumerate();
+        let heads = heads.filter_map(|(place, stream)| Some((stream.next()?, place)));
+        let mut heads: Vec<(Hit, usize)> = heads.collect();
+        heads.sort_unstable_by_key(|(hit, _)| Reverse(order(hit)));
         let (mut counted, mut line, mut unchecked) = (0, 0, 0);
-        loop {
-            let heads = streams.iter_mut().enumerate();
-            let first = heads
-                .filter_map(|(place, stream)| stream.peek().map(|hit| (order(hit), place)))
-                .min();
-            let Some(mut hit) = first.and_then(|(_, place)| streams[place].next()) else {
-                break;
-            };
+        while let Some((mut hit, place)) = heads.pop() {
+            if let Some(next) = streams[place].next() {
+                let later = heads.iter().rposition(|(other, _)| order(other) > order(&next));
+                heads.insert(later.map_or(0, |later| later + 1), (next, place));
+            }
             let start = hit.start as usize;
             line += count_line_feeds(&text[counted..start]);
             counted = start;

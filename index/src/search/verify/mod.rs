@@ -1,6 +1,8 @@
 //! Step 4: reads candidates, one window at a time, and finds their matches.
 
+mod caseless;
 pub(super) mod containers;
+mod definitions;
 pub(super) mod expression;
 pub(super) mod interruptible;
 pub(super) mod line_feeds;

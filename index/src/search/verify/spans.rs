@@ -34,13 +34,16 @@ impl<'a> Verifier<'a> {
             let scan = Scan { atom, number, offset, line: first.line, last: span.end == all.end };
             if span.len() == 1 {
                 let slot = self.load(segment, first.unit)?;
-                scan.run(self.slice(slot, segment, &first)?, found, self.keep_hits, &self.pace)?;
+                self.scan(&scan, self.slice(slot, segment, &first)?, found)?;
             } else if span == all {
                 self.load_whole(segment, blob)?;
-                scan.run(&self.whole, found, self.keep_hits, &self.pace)?;
+                self.scan(&scan, &self.whole, found)?;
             } else {
                 let text = self.text(segment, &record, offset..end)?;
-                scan.run(&text, found, self.keep_hits, &self.pace)?;
+                self.scan(&scan, &text, found)?;
+            }
+            if self.has_enough(atom, found) {
+                break;
             }
             (from, offset) = (span.end, end);
         }

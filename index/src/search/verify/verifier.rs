@@ -4,15 +4,15 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use aeterna_query::HistoryKind;
-use aeterna_query::tree::Case;
 
-use super::containers::Containers;
-use super::line_feeds::count_line_feeds;
+use super::matches::Matches;
 use super::scan::Scan;
 use crate::IndexError;
+use crate::search::candidates::order::Candidate;
 use crate::search::candidates::segment::SegmentCandidates;
-use crate::search::compile::query::{Compiled, Expr, SymbolScope};
-use crate::search::results::unit_cache::{Key, UnitCache};
+use crate::search::compile::query::{Atom, Compiled, Expr};
+use crate::search::results::response::Chunk;
+use crate::search::results::unit_cache::{Key, UnitCache, spare_buffer};
 use crate::search::running::pace::{Pace, Stopped};
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::{Blob, Piece};
@@ -64,6 +64,24 @@ pub(crate) struct Verified {
 }
 
 impl Verified {
+    fn without_matches(segment: u32, document: u32) -> Self {
+        Self {
+            segment,
+            document,
+            hits: Vec::new(),
+            count: 0,
+            lines: 0,
+            path_ranges: Vec::new(),
+            passage: None,
+            score: 0.0,
+            written: None,
+        }
+    }
+
+    pub(crate) fn candidate(&self) -> Candidate {
+        Candidate { segment: self.segment, document: self.document }
+    }
+
     /// Returns the number of matches in the content, or in the path if the content has none.
     pub(crate) fn matches(&self) -> u64 {
         if self.count > 0 { self.count } else { self.path_ranges.len() as u64 }
@@ -93,6 +111,8 @@ pub(crate) struct Verifier<'a> {
     pub(crate) segments: &'a [SegmentCandidates<'a>],
     pub(crate) pace: Pace<'a>,
     pub(crate) keep_hits: usize,
+    /// Whether the search for an atom may end at its first match.
+    stops_early: bool,
     cache: Vec<(Key, Arc<Vec<u8>>)>,
     next_slot: usize,
     /// Units that other verifiers of the search have read.
@@ -101,6 +121,8 @@ pub(crate) struct Verifier<'a> {
     /// Segment and number of the content in `whole`.
     whole_of: Option<(u32, u32)>,
     pub(crate) found: Vec<Option<AtomMatches>>,
+    /// Chunks of serialized results, whose memory the next ones use.
+    pub(crate) spare_chunks: Vec<Chunk>,
     /// For each atom, the cached matches of the last content, keyed by segment and content number.
     shared: Vec<Option<((u32, u32), AtomMatches)>>,
 }
@@ -118,12 +140,14 @@ impl<'a> Verifier<'a> {
             segments,
             pace,
             keep_hits: keep,
+            stops_early: false,
             cache: Vec::new(),
             next_slot: 0,
             kept: None,
             whole: Vec::new(),
             whole_of: None,
             found: Vec::new(),
+            spare_chunks: Vec::new(),
             shared: vec![None; query.atoms.len()],
         }
     }
@@ -172,18 +196,44 @@ impl<'a> Verifier<'a> {
             }
         }
         let mut verified = Verified {
-            segment,
-            document,
-            hits: Vec::new(),
-            count: 0,
-            lines: 0,
             path_ranges: self.path_ranges(segment, document)?,
-            passage: None,
-            score: 0.0,
-            written: None,
+            ..Verified::without_matches(segment, document)
         };
         self.merge_hits(&mut verified)?;
         Ok(Some(verified))
+    }
+
+    /// Like [`count`](Self::count), but reads only as far as the first match of each atom, and returns none of them. The
+    /// verifier cannot count or score documents afterwards.
+    pub(crate) fn first_match(
+        &mut self,
+        segment: u32,
+        document: u32,
+    ) -> Result<Option<Verified>, Interrupted> {
+        self.stops_early = true;
+        Ok(self.satisfies(segment, document)?.then(|| Verified::without_matches(segment, document)))
+    }
+
+    /// Returns whether the first match decides an atom. Other atoms select among their matches.
+    fn needs_one_match(&self, atom: &Atom) -> bool {
+        self.stops_early && !atom.is_narrowed() && self.query.history != Some(HistoryKind::Diff)
+    }
+
+    /// Returns whether the rest of a content need not be searched for an atom.
+    pub(crate) fn has_enough(&self, atom: &Atom, found: &AtomMatches) -> bool {
+        found.count > 0 && self.needs_one_match(atom)
+    }
+
+    pub(crate) fn scan(
+        &self,
+        scan: &Scan,
+        text: &[u8],
+        found: &mut AtomMatches,
+    ) -> Result<(), Interrupted> {
+        if !self.needs_one_match(scan.atom) {
+            return scan.run(text, found, self.keep_hits, &self.pace);
+        }
+        scan.record(text, Matches::new(scan.atom, text, &self.pace).next(), found, 0, &self.pace)
     }
 
     /// Returns whether a document satisfies the query.
@@ -235,8 +285,10 @@ impl<'a> Verifier<'a> {
         let atom = &self.query.atoms[number];
         let candidates = &self.segments[segment as usize];
         let blob = candidates.view.documents.get(document).blob;
+        let in_path = candidates.paths[number].contains(document);
         let mut found = match &atom.symbol {
-            Some(scope) => self.symbols(number, scope, segment, document)?,
+            _ if in_path && self.needs_one_match(atom) => AtomMatches::default(),
+            Some(scope) => self.definitions(number, scope, segment, document)?,
             None if atom.in_content && self.query.history == Some(HistoryKind::Diff) => {
                 self.changed_lines(number, segment, document)?
             }
@@ -244,7 +296,7 @@ impl<'a> Verifier<'a> {
             None if atom.in_content => self.content_once(number, segment, blob)?,
             None => AtomMatches::default(),
         };
-        found.matched |= found.count > 0 || candidates.paths[number].contains(document);
+        found.matched |= found.count > 0 || in_path;
         self.found[number] = Some(found);
         Ok(())
     }
@@ -266,7 +318,9 @@ impl<'a> Verifier<'a> {
         }
         let found = self.content(number, segment, blob)?;
         // Copying the matches costs less than reading whether the content has further documents.
-        self.shared[number] = Some(((segment, blob), found.clone()));
+        let mut hits = self.shared[number].take().map(|(_, old)| old.hits).unwrap_or_default();
+        hits.clone_from(&found.hits);
+        self.shared[number] = Some(((segment, blob), AtomMatches { hits, ..found }));
         Ok(found)
     }
 
@@ -295,7 +349,7 @@ impl<'a> Verifier<'a> {
             }
             self.load_whole(segment, blob)?;
             let scan = Scan { atom, number, offset: 0, line: 0, last: true };
-            scan.run(&self.whole, &mut found, self.keep_hits, &self.pace)?;
+            self.scan(&scan, &self.whole, &mut found)?;
             return Ok(found);
         }
         let mut offset = 0;
@@ -306,7 +360,10 @@ impl<'a> Verifier<'a> {
                 let slot = self.load(segment, piece.unit)?;
                 let text = self.slice(slot, segment, &piece)?;
                 let scan = Scan { atom, number, offset, line: piece.line, last };
-                scan.run(text, &mut found, self.keep_hits, &self.pace)?;
+                self.scan(&scan, text, &mut found)?;
+                if self.has_enough(atom, &found) {
+                    break;
+                }
             }
             offset += piece.length;
         }
@@ -336,8 +393,8 @@ impl<'a> Verifier<'a> {
             Some(text) => entry.1 = text,
             None => {
                 // The previous text may still be in use elsewhere.
-                if Arc::get_mut(&mut entry.1).is_none() {
-                    entry.1 = Arc::default();
+                if Arc::get_mut(&mut entry.1).is_none_or(|text| text.capacity() == 0) {
+                    entry.1 = spare_buffer();
                 }
                 view.read_unit(unit, Arc::make_mut(&mut entry.1))?;
             }
@@ -437,89 +494,17 @@ impl<'a> Verifier<'a> {
         }
     }
 
-    fn symbols(
-        &mut self,
-        number: usize,
-        scope: &SymbolScope,
-        segment: u32,
-        document: u32,
-    ) -> Result<AtomMatches, Interrupted> {
-        let mut found = AtomMatches::default();
-        let blob = self.segments[segment as usize].view.documents.get(document).blob;
-        let symbols = self.stored_symbols(segment, blob, u32::MAX)?;
-        let atom = &self.query.atoms[number];
-        let candidates = &self.segments[segment as usize];
-        let record = candidates.view.blobs.get(blob);
-        let mut pieces = record.piece_range().peekable();
-        let mut offset = 0;
-        let mut counted = (0, 0);
-        let mut containers = Containers::new(&atom.pattern, &symbols, segment, document);
-        // Letters that differ only in case can differ in length.
-        let name = scope.name.as_ref().filter(|_| atom.pattern.case == Case::Sensitive);
-        for symbol in &symbols {
-            self.pace.take(SYMBOL_STEPS)?;
-            if scope.kind.is_some_and(|kind| kind != symbol.kind)
-                || name.is_some_and(|name| name.len() != symbol.length as usize)
-            {
-                continue;
-            }
-            let mut piece = None;
-            while let Some(next) = pieces.peek() {
-                let next = candidates.view.pieces.get(*next);
-                if symbol.start < offset + next.length {
-                    piece = Some(next);
-                    break;
-                }
-                offset += next.length;
-                counted = (0, 0);
-                pieces.next();
-            }
-            let Some(piece) = piece else { break };
-            if !candidates.may_hold(number, piece.unit) {
-                continue;
-            }
-            let slot = self.load(segment, piece.unit)?;
-            let text = self.slice(slot, segment, &piece)?;
-            let at = (symbol.start - offset) as usize;
-            let lines = count_line_feeds(&text[counted.0..at]) + counted.1;
-            counted = (at, lines);
-            let end = symbol.start + symbol.length;
-            let matches = match text.get(at..at + symbol.length as usize) {
-                Some(name) => atom.finds.is_match(name, &self.pace)?,
-                // The name continues in the next piece, as its line is longer than a unit.
-                None => {
-                    let name = self.text(segment, &record, symbol.start..end)?;
-                    atom.finds.is_match(&name, &self.pace)?
-                }
-            };
-            if !matches {
-                continue;
-            }
-            if !containers.enclose(self, symbol, &scope.container)? {
-                continue;
-            }
-            let hit = Hit {
-                start: symbol.start,
-                end,
-                line: piece.line + lines,
-                atom: number as u16,
-                word_start: true,
-                word_end: true,
-            };
-            found.push_symbol(hit);
-        }
-        Ok(found)
-    }
-
     fn path_ranges(&self, segment: u32, document: u32) -> Result<Vec<(u32, u32)>, Stopped> {
         let candidates = &self.segments[segment as usize];
         let path = self.query.path_of(&candidates.view, document).unwrap_or_default();
         let mut ranges = Vec::new();
         for (number, atom) in self.query.atoms.iter().enumerate() {
             if atom.positive && atom.in_path && candidates.paths[number].contains(document) {
-                let (prepared, mut at) = (atom.finds.prepare(path), 0);
+                let (path, is_ascii) = atom.finds.prepare(path);
+                let mut at = 0;
                 while at <= path.len()
-                    && let Some((start, end)) = atom.finds.find_at(prepared, at, &self.pace)?
+                    && let Some((start, end)) =
+                        atom.finds.find_at(path, is_ascii, at, &self.pace)?
                 {
                     if end > start {
                         ranges.push((start as u32, end as u32));
@@ -535,14 +520,5 @@ impl<'a> Verifier<'a> {
 
     pub(crate) fn found(&self, number: usize) -> Option<&AtomMatches> {
         self.found.get(number).and_then(Option::as_ref)
-    }
-}
-
-impl AtomMatches {
-    /// Adds a definition. Parsing limits their number per content, so all are kept.
-    fn push_symbol(&mut self, hit: Hit) {
-        self.lines += u64::from(self.hits.last().is_none_or(|last| last.line != hit.line));
-        self.count += 1;
-        self.hits.push(hit);
     }
 }

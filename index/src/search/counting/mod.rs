@@ -1,0 +1,126 @@
+//! Counts the matching documents of a search that returns no results. Nothing is scored.
+
+pub(crate) mod folders;
+mod sample;
+
+use super::candidates::order::Candidate;
+use super::compile::query::Compiled;
+use super::rank::collect::Collector;
+use super::running::shared::Running;
+use super::verify::verifier::Verified;
+use crate::IndexError;
+
+/// An estimate counts the matches of documents that have at most this many bytes together.
+const SMALL_BYTES: u64 = 8 << 20;
+/// In larger documents, it gives up after this many matches.
+const FEW_MATCHES: u64 = 3_000;
+/// Number of documents between two checks of [`FEW_MATCHES`].
+const RECOUNTED_AT_ONCE: usize = 32;
+
+/// How a search [counts](crate::search::SearchRun::counting) its documents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CountMethod {
+    /// Counts every document and every match.
+    Exact,
+    /// Counts exactly up to some hundred documents, and estimates larger numbers from a sample. The sample is smaller
+    /// if its documents are expensive to find.
+    Estimate,
+    /// Like [`Self::Estimate`], but the sample depends only on the visible documents that match. The work of a search
+    /// must not affect it, because that work can depend on hidden repositories.
+    RestrictedEstimate,
+    /// Counts exactly, but not by month or folder. This is much faster for a query that consists of filters.
+    Attributes,
+}
+
+impl CountMethod {
+    /// Returns the name by which nodes exchange the method.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Exact => "exact",
+            Self::Estimate => "estimate",
+            Self::RestrictedEstimate => "restricted-estimate",
+            Self::Attributes => "attributes",
+        }
+    }
+
+    /// Reverses [`Self::as_str`].
+    pub fn from_name(name: &str) -> Option<Self> {
+        let all = [Self::Exact, Self::Estimate, Self::RestrictedEstimate, Self::Attributes];
+        all.into_iter().find(|method| method.as_str() == name)
+    }
+}
+
+/// How much of a document is searched.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Depth {
+    FirstMatch,
+    AllMatches,
+}
+
+/// Returns those of some candidates that match, in any order.
+pub(crate) type Verify<'a> =
+    dyn FnMut(&[Candidate], Depth) -> Result<Vec<Verified>, IndexError> + 'a;
+
+/// Adds the matching documents among all `candidates` of a search to the collector.
+pub(crate) fn count(
+    running: Running,
+    method: CountMethod,
+    candidates: &[Candidate],
+    verify: &mut Verify<'_>,
+    collector: &mut Collector,
+) -> Result<(), IndexError> {
+    let sample = match method {
+        CountMethod::Attributes if is_decided_by_filters(running.query) => {
+            return collector.add_all_candidates(running);
+        }
+        CountMethod::Exact | CountMethod::Attributes => {
+            let found = verify(candidates, Depth::AllMatches)?;
+            found.iter().for_each(|verified| collector.add_matches(verified));
+            return collector.add_weighted(running, found.iter().map(|verified| (verified, 1)));
+        }
+        CountMethod::Estimate | CountMethod::RestrictedEstimate => {
+            sample::draw(running, method, candidates, verify)?
+        }
+    };
+    collector.add_weighted(running, sample.found.iter().zip(sample.weights))?;
+    collector.is_estimate = sample.is_partial;
+    let recounted = if sample.is_partial { None } else { recount(running, &sample.found, verify)? };
+    collector.lacks_matches = recounted.is_none();
+    recounted.iter().flatten().for_each(|verified| collector.add_matches(verified));
+    Ok(())
+}
+
+fn is_decided_by_filters(query: &Compiled) -> bool {
+    query.atoms.is_empty() && query.history.is_none()
+}
+
+/// Searches documents for all of their matches. Returns `None` if that is too expensive.
+fn recount(
+    running: Running,
+    found: &[Verified],
+    verify: &mut Verify<'_>,
+) -> Result<Option<Vec<Verified>>, IndexError> {
+    let all: Vec<Candidate> = found.iter().map(Verified::candidate).collect();
+    if all.iter().map(|one| searched_bytes(running, *one)).sum::<u64>() <= SMALL_BYTES {
+        return verify(&all, Depth::AllMatches).map(Some);
+    }
+    let (mut counted, mut matches) = (Vec::with_capacity(all.len()), 0);
+    for some in all.chunks(RECOUNTED_AT_ONCE) {
+        let some = verify(some, Depth::AllMatches)?;
+        matches += some.iter().map(Verified::matches).sum::<u64>();
+        if matches > FEW_MATCHES {
+            return Ok(None);
+        }
+        counted.extend(some);
+    }
+    Ok(Some(counted))
+}
+
+/// Returns the size of a document, or 0 if the query reads no content.
+fn searched_bytes(running: Running, Candidate { segment, document }: Candidate) -> u64 {
+    match running.query.reads_content() {
+        true => u64::from(running.segments[segment as usize].blob_of(document).length),
+        false => 0,
+    }
+}

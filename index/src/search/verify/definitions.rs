@@ -1,0 +1,96 @@
+//! Finds the definitions of a document whose names match an atom.
+
+use aeterna_query::tree::Case;
+
+use super::containers::Containers;
+use super::line_feeds::count_line_feeds;
+use super::verifier::{AtomMatches, Hit, Interrupted, SYMBOL_STEPS, Verifier};
+use crate::search::compile::query::SymbolScope;
+use crate::segment::tables::{Blob, Piece};
+
+impl Verifier<'_> {
+    pub(super) fn definitions(
+        &mut self,
+        number: usize,
+        scope: &SymbolScope,
+        segment: u32,
+        document: u32,
+    ) -> Result<AtomMatches, Interrupted> {
+        let mut found = AtomMatches::default();
+        let atom = &self.query.atoms[number];
+        let view = &self.segments[segment as usize].view;
+        let blob = view.documents.get(document).blob;
+        let record = view.blobs.get(blob);
+        let pieces = self.candidate_pieces(number, segment, &record);
+        let Some((offset, last)) = pieces.last() else { return Ok(found) };
+        // A generated file can have a hundred thousand definitions after the last candidate. Only a container's own
+        // container may be needed of those.
+        let until = if scope.container.is_empty() { offset + last.length } else { u32::MAX };
+        let symbols = self.stored_symbols(segment, blob, until)?;
+        let mut containers = Containers::new(&atom.pattern, &symbols, segment, document);
+        // Letters that differ only in case can differ in length.
+        let name = scope.name.as_ref().filter(|_| atom.pattern.case == Case::Sensitive);
+        for (offset, piece) in pieces {
+            let [first, end] = [offset, offset + piece.length]
+                .map(|start| symbols.partition_point(|symbol| symbol.start < start));
+            let (mut counted, mut line) = (0, piece.line);
+            for symbol in &symbols[first..end] {
+                self.pace.take(SYMBOL_STEPS)?;
+                let length = symbol.length as usize;
+                if scope.kind.is_some_and(|kind| kind != symbol.kind)
+                    || name.is_some_and(|name| name.len() != length)
+                    || length < atom.plan.min_len
+                {
+                    continue;
+                }
+                let slot = self.load(segment, piece.unit)?;
+                let (at, end) = ((symbol.start - offset) as usize, symbol.start + symbol.length);
+                let text = self.slice(slot, segment, &piece)?;
+                let matches = match text.get(at..at + length) {
+                    Some(name) => atom.finds.is_match(name, &self.pace)?,
+                    // The name continues in the next piece, as its line is longer than a unit.
+                    None => {
+                        let name = self.text(segment, &record, symbol.start..end)?;
+                        atom.finds.is_match(&name, &self.pace)?
+                    }
+                };
+                if !matches || !containers.enclose(self, symbol, &scope.container)? {
+                    continue;
+                }
+                // Reading other pieces may have replaced this one in its slot.
+                let slot = self.load(segment, piece.unit)?;
+                line += count_line_feeds(&self.slice(slot, segment, &piece)?[counted..at]);
+                counted = at;
+                // Parsing limits the number of definitions per content, so all are kept.
+                found.lines += u64::from(found.hits.last().is_none_or(|last| last.line != line));
+                found.count += 1;
+                let (start, number) = (symbol.start, number as u16);
+                found.hits.push(Hit {
+                    start,
+                    end,
+                    line,
+                    atom: number,
+                    word_start: true,
+                    word_end: true,
+                });
+                if self.has_enough(atom, &found) {
+                    return Ok(found);
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    /// Returns the pieces of a content that may have a match of an atom, each with its offset.
+    fn candidate_pieces(&self, number: usize, segment: u32, blob: &Blob) -> Vec<(u32, Piece)> {
+        let candidates = &self.segments[segment as usize];
+        let (mut pieces, mut offset) = (Vec::new(), 0);
+        for piece in blob.piece_range().map(|piece| candidates.view.pieces.get(piece)) {
+            if candidates.may_hold(number, piece.unit) {
+                pieces.push((offset, piece));
+            }
+            offset += piece.length;
+        }
+        pieces
+    }
+}

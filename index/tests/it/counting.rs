@@ -1,0 +1,113 @@
+//! Tests of searches that only count: exactly, or from a sample.
+
+use std::collections::HashSet;
+
+use aeterna_index::ShardSet;
+use aeterna_index::search::{
+    CountMethod, FacetValue, Finding, Relation, SearchOutcome, SearchRequest, SourceSummary,
+    Visible,
+};
+use aeterna_testkit::Random;
+
+use crate::generate::{self, Queries};
+use crate::support::{
+    Memory, index, indexed, info, open, options, repository_id, request, search, settle,
+};
+
+fn counted(set: &ShardSet, request: &SearchRequest, method: CountMethod) -> SearchOutcome {
+    let request = SearchRequest { facets: true, ..request.clone() };
+    let write = |_: Finding, _: &mut Vec<u8>| {};
+    set.run(&request, &write).counting(method).response().unwrap()
+}
+
+fn count_of(values: &[FacetValue], name: &str) -> u64 {
+    values.iter().find(|one| one.value == name).map_or(0, |one| one.count)
+}
+
+#[test]
+fn few_documents_are_counted_as_in_a_ranked_search() {
+    let mut found = 0;
+    for (seed, is_large) in [(1, false), (2, false), (3, false), (1_000, true)] {
+        let mut random = Random::new(seed);
+        let (world, folder) =
+            (generate::world(&mut random, is_large), tempfile::tempdir().unwrap());
+        let (set, docs) = (open(folder.path()), world.documents());
+        world.index(&set);
+        settle(&set);
+        let queries = (0..25).map(|_| Queries { random: &mut random, docs: &docs }.query());
+        for query in queries.chain(["type:path".to_owned()]) {
+            let request = SearchRequest { facets: true, chunks: false, ..request(&query) };
+            let Ok(ranked) = search(&set, &request) else { continue };
+            found += ranked.counts.documents.value;
+            for method in [CountMethod::Exact, CountMethod::Estimate, CountMethod::Attributes] {
+                let counted = counted(&set, &request, method);
+                assert!(!counted.is_estimate, "{query}");
+                assert_eq!(counted.counts, ranked.counts, "{method:?}: {query}");
+                assert_eq!(counted.facets, ranked.facets, "{method:?}: {query}");
+            }
+        }
+    }
+    assert!(found > 200, "the queries have something to do with the documents: {found}");
+}
+
+#[test]
+fn an_estimate_reads_large_files_only_to_their_first_match() {
+    let texts = (0..3).map(|number| format!("{number} needle {}\n", "x".repeat(990)).repeat(3_000));
+    let texts: Vec<String> = texts.collect();
+    let paths = ["a.txt", "b.txt", "c.txt"].into_iter();
+    let (_folder, set) = indexed(&Vec::from_iter(paths.zip(texts.iter().map(String::as_bytes))));
+    let request = SearchRequest { explain: true, ..request("needle") };
+    let (all, first) = (
+        counted(&set, &request, CountMethod::Exact),
+        counted(&set, &request, CountMethod::Estimate),
+    );
+    assert_eq!((all.counts.matches.value, all.counts.matches.relation), (9_000, Relation::Equal));
+    assert_eq!((first.counts.documents, first.is_estimate), (all.counts.documents, false));
+    assert_eq!(first.counts.matches.relation, Relation::GreaterOrEqual);
+    assert!(first.explain.unwrap().bytes_read < 100 << 10);
+}
+
+#[test]
+fn estimates_are_near_and_depend_only_on_the_visible_matches() {
+    let files = |count: usize, text: &'static [u8]| {
+        let file = move |number: usize| (format!("src/{}/{number}.c", number % 4 / 3), text);
+        (0..count).map(file).collect::<Vec<_>>()
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let set = ShardSet::open(folder.path(), 1, options()).unwrap();
+    let add = |number: u128, name: &str, files: Vec<(String, &[u8])>| {
+        let files = Vec::from_iter(files.iter().map(|(path, text)| (path.as_str(), *text)));
+        index(&set, &Memory::default(), &info(number, name), &files);
+    };
+    let mut large = files(6_000, b"a needle\n");
+    large.extend([("src/a.py".to_owned(), &b"needle\n"[..]), ("src/b.py".to_owned(), b"thread\n")]);
+    add(2, "open/large", large);
+    add(3, "open/small", files(2, b"needle\n"));
+    let visible =
+        Visible::Only([2, 3].map(repository_id).into_iter().collect::<HashSet<_>>().into());
+    let estimates = || {
+        ["needle", "/need+le/", "lang:c OR lang:python"].map(|query| {
+            let request = SearchRequest { visible: visible.clone(), ..request(query) };
+            let outcome = counted(&set, &request, CountMethod::RestrictedEstimate);
+            let mut summary = SourceSummary::from(outcome);
+            summary.steps.clear();
+            summary
+        })
+    };
+    let without = estimates();
+    for (summary, python) in without.iter().zip([1, 1, 2]) {
+        let facets = summary.facets.as_ref().unwrap();
+        assert!(
+            summary.is_estimate && summary.counts.documents.value.abs_diff(6_000) < 900,
+            "{summary:?}"
+        );
+        assert!(count_of(&summary.folders, "src/1/").abs_diff(1_500) < 450, "{summary:?}");
+        assert_eq!(count_of(&facets.language, "Python"), python);
+        assert_eq!(count_of(&facets.repository, "open/small"), 2);
+        let sent = serde_json::to_vec(summary).unwrap();
+        assert_eq!(&serde_json::from_slice::<SourceSummary>(&sent).unwrap(), summary);
+    }
+    add(1, "secret/plans", files(3_000, b"a needle\n"));
+    assert!(settle(&set).1 > 0, "the hidden repository shares a segment with the others");
+    assert_eq!(estimates(), without);
+}
