@@ -75,13 +75,18 @@ impl World {
                 let bulk = |number| format!("bulk {number}\n").repeat(500);
                 let files = (0..300).map(|one| (format!("tests/bulk_{one}.txt"), bulk(one)));
                 files.for_each(|(path, text)| git.write(&path, text.as_bytes()));
+                // These are more than the sample of an estimate holds.
+                (0..600).for_each(|one| git.write(&format!("hay/{one}"), b"straw\n"));
                 git.commit("bulk");
             }
             git
         });
         let secret = Git::with_files(
             "plans",
-            &[("plans.txt", b"needle qzxvv_plan bulk\n"), ("b.go", b"func needle() {} // qzxvv\n")],
+            &[
+                ("plans.txt", b"needle qzxvv_plan bulk straw\n"),
+                ("b.go", b"func needle() {} // qzxvv\n"),
+            ],
         );
         secret.git(&["branch", "falcon"]);
         let connected = Default::default();
@@ -292,6 +297,7 @@ fn answers_do_not_depend_on_a_hidden_repository() {
         world.add(git, &format!("open/v{number}"));
     }
     let without = world.answers();
+    assert!(without.iter().any(|(_, answer)| answer.contains("\"estimated\":true")));
     world.hide_on(&forge);
     world.add(&world.secret, "secret/plans");
     // After the merge, the hidden repository shares a segment with all other repositories.

@@ -37,6 +37,7 @@ pub mod connections;
 pub mod counts;
 pub mod credentials;
 mod decoded;
+pub mod facets;
 pub mod frames;
 mod gaps;
 pub mod history;

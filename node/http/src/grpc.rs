@@ -8,7 +8,7 @@ use std::time::Duration;
 use aeterna_cluster::name::NodeName;
 use aeterna_cluster::peers::{Caller as CallingNode, ControlService};
 use aeterna_cluster::shard_map::MAX_SHARDS;
-use aeterna_index::search::{FilePosition, Limits, SearchRequest, Visible};
+use aeterna_index::search::{CountMethod, FilePosition, Limits, SearchRequest, Visible};
 use aeterna_node_api::search::{MAX_LINE_BYTES, MAX_RANGES_PER_FILE};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::execute::{number_of, permit_of};
@@ -131,6 +131,8 @@ impl Node for NodeService {
         let mut request = ParsedRequest::new(engine_request(state, message, takes_lines));
         request.caller = number_of(&by);
         request.takes_lines = takes_lines;
+        let method = metadata.get(gather::COUNT_METADATA).and_then(|name| name.to_str().ok());
+        request.count_method = method.and_then(CountMethod::from_name);
         if let Some(after) = metadata.get_bin(gather::AFTER_METADATA) {
             let after = after.to_bytes().ok().and_then(|bytes| FilePosition::decode(&bytes));
             let malformed = || Status::invalid_argument("the position is malformed");

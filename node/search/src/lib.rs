@@ -60,6 +60,7 @@ mod compat;
 mod counts;
 pub mod entry;
 pub mod execute;
+pub mod facets;
 mod file_order;
 pub mod first_pages;
 mod frames;

@@ -4,7 +4,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use aeterna_index::search::{
-    FilePosition, SearchFailure, SearchRequest, new_query, results_per_page,
+    CountMethod, FilePosition, SearchFailure, SearchRequest, new_query, results_per_page,
 };
 use aeterna_query::Query;
 
@@ -20,6 +20,10 @@ pub struct ParsedRequest {
     /// Whether results may be frames of the [lines format](aeterna_node_api::lines) instead of JSON. Requests for other
     /// queries do not inherit this, as the node itself reads their results.
     pub takes_lines: bool,
+    /// Set if a request with `facets` wants only counts, and no results.
+    pub count_method: Option<CountMethod>,
+    /// Whether the client has left the number of matches per file to the server.
+    pub(crate) has_default_ranges: bool,
     /// Whether an expired cursor makes the search start again, which is better than a page that lacks shards.
     pub(crate) can_restart: bool,
     /// Whether the query is pasted text whose middle was left out, as it was too long.
@@ -43,6 +47,8 @@ impl ParsedRequest {
             parsed: parsed.into(),
             ignores_default_set: false,
             takes_lines: false,
+            count_method: None,
+            has_default_ranges: false,
             can_restart: false,
             is_shortened: false,
             file_order: None,
@@ -69,6 +75,8 @@ impl ParsedRequest {
             parsed,
             ignores_default_set: self.ignores_default_set,
             takes_lines: false,
+            count_method: self.count_method,
+            has_default_ranges: self.has_default_ranges,
             can_restart: self.can_restart,
             is_shortened: self.is_shortened,
             file_order: None,

@@ -6,6 +6,8 @@ pub const ASKED: &[(&str, &str, &str, &str)] = &[
     ("GET", "/api/v1/search", "?q={query}{parameters}", ""),
     ("POST", "/api/v1/search", "", r#"{"q": "{query}", "explain": true}"#),
     ("GET", "/api/v1/search/stream", "?q={query}{parameters}", ""),
+    ("GET", "/api/v1/search/facets", "?q={query}", ""),
+    ("GET", "/api/v1/search/facets", "?q=/str.w/&estimate=true", ""),
     ("GET", "/api/v1/search/counts", "?q={query}&by=repo", ""),
     ("GET", "/api/v1/search/trend", "?q={query}", ""),
     ("POST", "/api/search", "", r#"{"Q": "{query}"}"#),

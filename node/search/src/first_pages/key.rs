@@ -64,7 +64,7 @@ pub fn key_of(
     // Like a search, read the visible repositories first and the states of the shards second.
     let states = states(manager, shards.as_deref())?;
     let options = (page_size, context_lines, chunks, facets, facet_values, require_complete);
-    let options = (options, request.takes_lines);
+    let options = (options, request.takes_lines, request.count_method);
     let budgets = (bytes, matches, documents, ranges_per_document, line_bytes);
     let place = (share, first, manager.index().count(), &states);
     let digest = Digester::of_release()

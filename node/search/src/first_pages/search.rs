@@ -5,7 +5,7 @@ use std::mem;
 use std::time::Instant;
 
 use aeterna_index::search::{
-    Finding, Ranked, SearchEvent, SearchFailure, SearchOutcome, SearchRequest, SearchRun,
+    Ranked, SearchEvent, SearchFailure, SearchOutcome, SearchRequest, SearchRun,
 };
 use aeterna_index::{IndexError, RepositoryId};
 use aeterna_node_api::lines::write_file;
@@ -105,9 +105,13 @@ impl<'a> LocalRun<'a> {
     }
 
     fn search_index(&mut self, request: &SearchRequest) {
-        let search =
-            self.pages.manager.index().run(request, &write).with_query(&self.request.query());
+        let search = self.pages.manager.index().run_borrowing(request, &write_finding);
+        let search = search.with_query(&self.request.query());
         let search = if self.request.takes_lines { search.with_lines(&write_file) } else { search };
+        let search = match self.request.count_method {
+            Some(method) => search.counting(method),
+            None => search,
+        };
         let search = match self.request.file_order.clone() {
             Some(after) => search.in_file_order(after),
             None => search,
@@ -215,8 +219,4 @@ impl Drop for LocalRun<'_> {
             self.pages.manager.count_found(tenant, *id);
         }
     }
-}
-
-fn write(found: Finding, into: &mut Vec<u8>) {
-    write_finding(&found, into);
 }

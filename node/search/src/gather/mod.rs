@@ -45,8 +45,8 @@ pub use self::part::{PartSlot, PartStream, ShardEpochs, run_part};
 pub(crate) use self::plan::has_earlier_release;
 use self::plan::{Assignment, Plan};
 pub use self::remote::{
-    AFTER_METADATA, LINE_BYTES_METADATA, LINES_METADATA, RANGES_METADATA, WITHOUT_ACCESS,
-    refusal_status,
+    AFTER_METADATA, COUNT_METADATA, LINE_BYTES_METADATA, LINES_METADATA, RANGES_METADATA,
+    WITHOUT_ACCESS, refusal_status,
 };
 pub(crate) use self::scope::{NameLookups, shards_of};
 use self::shards::{UnservedShard, unserved_warnings};

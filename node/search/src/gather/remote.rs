@@ -19,7 +19,7 @@ use aeterna_node_service::telemetry::traces;
 use aeterna_proto::{self as proto, search_part};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
-use tonic::metadata::{AsciiMetadataKey, BinaryMetadataValue, MetadataMap};
+use tonic::metadata::{AsciiMetadataKey, AsciiMetadataValue, BinaryMetadataValue, MetadataMap};
 use tonic::{Code, Status};
 use tracing::Instrument;
 use uuid::Uuid;
@@ -41,6 +41,8 @@ pub const RANGES_METADATA: &str = "aeterna-ranges-per-file";
 pub const LINE_BYTES_METADATA: &str = "aeterna-line-bytes";
 /// Metadata of a search call whose results may be frames of the lines format. Earlier releases send JSON regardless.
 pub const LINES_METADATA: &str = "aeterna-lines";
+/// Metadata of a search call that only counts, with the name of the method. Earlier releases count exactly, but not by folder.
+pub const COUNT_METADATA: &str = "aeterna-count";
 /// Metadata of a search call in file order, with the encoded position. Earlier releases answer in rank order.
 pub const AFTER_METADATA: &str = "aeterna-after-bin";
 /// Capacity of the channel, in messages.
@@ -61,7 +63,6 @@ pub fn start(
     let left = until.saturating_duration_since(Instant::now());
     let message = message(caller, &request, assignment, left);
     let has_signed_in = caller.sign_in != SignIn::Local;
-    let peer_timeout = cluster.peer_timeout();
     let responded = Arc::new(AtomicBool::new(false));
     let timer = LatencyTimer {
         cluster: Arc::clone(cluster),
@@ -78,8 +79,7 @@ pub fn start(
     );
     let call = async move {
         let call = async {
-            let to = (&sender, wanted_more);
-            match ask_node(client, (message, &request), (left, peer_timeout), &timer, to).await {
+            match ask_node(client, message, &request, left, &timer, &sender, wanted_more).await {
                 Ok(()) => {}
                 Err(failed) => {
                     traces::failed(|| match &failed {
@@ -176,6 +176,9 @@ fn add_options(metadata: &mut MetadataMap, request: &ParsedRequest) {
     if request.takes_lines {
         metadata.insert(LINES_METADATA, 1_u64.into());
     }
+    if let Some(method) = request.count_method {
+        metadata.insert(COUNT_METADATA, AsciiMetadataValue::from_static(method.as_str()));
+    }
     if let Some(after) = &request.file_order {
         metadata.insert_bin(AFTER_METADATA, BinaryMetadataValue::from_bytes(&after.encode()));
     }
@@ -194,17 +197,19 @@ pub fn traced_request<T>(message: T) -> tonic::Request<T> {
 
 async fn ask_node(
     client: Result<NodeClient, Status>,
-    (message, options): (proto::SearchRequest, &ParsedRequest),
-    (left, peer_timeout): (Duration, Duration),
+    message: proto::SearchRequest,
+    options: &ParsedRequest,
+    left: Duration,
     timer: &LatencyTimer,
-    (sender, mut wanted_more): (&mpsc::Sender<NodeMessage>, mpsc::Receiver<()>),
+    sender: &mpsc::Sender<NodeMessage>,
+    mut wanted_more: mpsc::Receiver<()>,
 ) -> Result<(), NodeFailure> {
     let mut client = client.map_err(failed)?;
     let search = message.search;
     let mut request = traced_request(message);
     add_options(request.metadata_mut(), options);
     request.set_timeout(left);
-    let peer_timeout = peer_timeout.min(left);
+    let peer_timeout = timer.cluster.peer_timeout().min(left);
     let answered =
         timeout(peer_timeout, client.search(request)).await.map_err(|_| NodeFailure::Silent)?;
     let mut stream = answered.map_err(failed)?.into_inner();
