@@ -385,3 +385,27 @@ fn every_node_of_a_cluster_answers_questions() {
         assert_eq!(names, ["owner/one", "owner/three", "owner/two"]);
     }
 }
+
+#[test]
+fn a_sentence_returns_few_matches_of_each_file_unless_more_are_asked_for() {
+    let text = "the wheel is a timer\n".repeat(50);
+    let (git, server) =
+        (Git::with_files("long", &[("long.txt", text.as_bytes())]), Server::start());
+    server.add_whole(&git.url());
+    let ranges = |query: &str, parameters: &str| {
+        let answer = server.search(query, parameters).json();
+        let file = &answer["results"][0];
+        let chunks = file["chunks"].as_array().unwrap_or_else(|| panic!("{answer}")).iter();
+        let ranges: usize = chunks.map(|chunk| chunk["ranges"].as_array().unwrap().len()).sum();
+        assert_eq!(file["matchCount"], 250, "{query}");
+        assert_eq!(file["rangesCut"] == true, ranges < 250, "{query}");
+        ranges
+    };
+    let sentence = "is the timer a wheel";
+    assert_eq!(ranges(sentence, ""), 16);
+    for parameters in ["&rangesPerFile=1000", "&mode=exact"] {
+        assert_eq!(ranges(sentence, parameters), 250, "{parameters}");
+    }
+    assert_eq!(ranges(&format!("{sentence} count:all"), ""), 250);
+    assert_eq!(ranges("the wheel is a timer", ""), 250);
+}

@@ -6,7 +6,6 @@ use std::time::Instant;
 
 use aeterna_access::Actor;
 use aeterna_index::search::{Intent, SearchOutcome};
-use aeterna_node_api::pasted::PastedText;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::search::{
     Count, LISTED_ITEMS, Relation, SearchAnswer, SearchParameters, Skipped,
@@ -19,7 +18,7 @@ use crate::answer::Collected;
 use crate::execute::{request_for, search_page};
 use crate::missing::name_repositories;
 use crate::parsed::ParsedRequest;
-use crate::pasted::{literal_alert, shortened, shortened_alert};
+use crate::pasted::{Literal, shortened, shortened_alert};
 use crate::related::{TIME_LIMIT, explain_older_node, is_sentence_with_colon};
 use crate::resolved::to_typed;
 use crate::sink::Sink;
@@ -34,9 +33,10 @@ pub fn request(
     parameters: SearchParameters,
 ) -> Result<ParsedRequest, Problem> {
     let short = shortened(&query, state.config.max_query_bytes);
-    let is_shortened = short.is_some();
+    let (is_shortened, has_default_ranges) =
+        (short.is_some(), parameters.ranges_per_file.is_none());
     let mut request = request_for(state, caller, short.unwrap_or(query), parameters)?;
-    request.is_shortened = is_shortened;
+    (request.is_shortened, request.has_default_ranges) = (is_shortened, has_default_ranges);
     Ok(request)
 }
 
@@ -51,24 +51,26 @@ pub fn answer(
 ) -> Result<SearchAnswer, Problem> {
     let (search, query) = (Search::new(state, caller, request), request.query());
     let intent = mode.intent_for(&query);
-    let pasted = (intent != Intent::Question).then(|| PastedText::of(&query)).flatten();
-    let literal = pasted.as_ref().and_then(|pasted| pasted.literal_for(&query));
+    let (pasted, literal) =
+        (intent != Intent::Question).then(|| search.pasted_text()).flatten().unzip();
     let wants_related = mode == SearchMode::Auto && request.cursor.is_none();
     let pasted = pasted.filter(|_| wants_related);
     let add_lines = |answer: &mut SearchAnswer| {
         pasted.as_ref().is_some_and(|pasted| search.add_lines(pasted, answer))
     };
-    let mut answer = match (intent, literal) {
+    let mut answer = match (intent, literal.flatten()) {
         (Intent::Question, _) => search.question(mode)?,
-        (_, Some(literal)) => {
+        (_, Some(Literal { query: literal, notice })) => {
             let mut answer =
                 Search::new(state, caller, &request.with_query(literal)).exact(sink)?;
             // Positions and rewrites would refer to a query that nobody typed.
             for alert in &mut answer.alerts {
                 (alert.position, alert.rewrite) = (None, None);
             }
-            answer.alerts.push(literal_alert(&query));
-            if wants_related && !add_lines(&mut answer) && answer.stats.document_count.value == 0 {
+            answer.alerts.push(notice);
+            let lacks_lines = wants_related && !add_lines(&mut answer);
+            // A valid query is here because of an unknown set, which a question would have too.
+            if lacks_lines && answer.stats.document_count.value == 0 && query.tree().is_err() {
                 search.add_related(&[], &mut answer);
             }
             answer
@@ -97,8 +99,9 @@ pub fn pasted(
     caller: &Actor,
     request: &ParsedRequest,
 ) -> Option<SearchAnswer> {
-    let text = PastedText::of(&request.query()).filter(|_| request.cursor.is_none())?;
-    let mut answer = Search::new(state, caller, request).pasted_alone(&text)?;
+    let search = Search::new(state, caller, request);
+    let (text, _) = search.pasted_text().filter(|_| request.cursor.is_none())?;
+    let mut answer = search.pasted_alone(&text)?;
     answer.alerts.extend(request.is_shortened.then(shortened_alert));
     Some(answer)
 }

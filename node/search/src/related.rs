@@ -1,11 +1,12 @@
 //! Related results: the best files for a question, which never count as matches.
 //!
 //! An explicit question runs as one search, whose results go to `related`. Plain words are searched exactly first, and
-//! searched as a question only if they match few files, or are a sentence that no file has.
+//! searched as a question only if they match few files. For a sentence that no file has, both searches run at once.
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use aeterna_access::AsActor;
@@ -14,9 +15,11 @@ use aeterna_index::search::{Intent, Progress, Ranked, reads_as_sentence};
 use aeterna_node_api::question::{RELATED_FAILED, RELATED_INCOMPLETE, SearchMode};
 use aeterna_node_api::search::{SearchAnswer, SearchNotice, SearchResult, Skipped, Span};
 use aeterna_node_request::problem::Problem;
-use aeterna_query::{ErrorCode, Together};
+use aeterna_node_service::telemetry::request::{current, for_request};
+use aeterna_query::{ErrorCode, Qualifier, Together};
 use axum::http::StatusCode;
 use serde::Deserialize;
+use tokio::runtime::Handle;
 use uuid::Uuid;
 
 use crate::answer::Collected;
@@ -29,10 +32,15 @@ use crate::state::ServerState;
 
 /// Plain words that match this many files get no related results.
 const ENOUGH_FILES: usize = 5;
+/// Default number of matches per file for a sentence that no file has. Its short words match thousands of times.
+const SENTENCE_RANGES: usize = 16;
 /// Maximum number of related results that follow matches.
 pub(crate) const MAX_RELATED: usize = 10;
 /// Time limit for the search that adds related results to exact matches. The request's deadline also applies.
 pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(3);
+
+/// The best files for a question and what its search skipped, or the reason for a failure.
+type Related = Result<(Vec<SearchResult>, Vec<Skipped>), String>;
 
 /// Returns whether a query is a sentence that no file has as a phrase. Blocks.
 pub fn is_typed_question(
@@ -54,35 +62,75 @@ pub fn is_typed_question(
 }
 
 impl Search<'_> {
-    /// The words are searched as a question only if `add_better` returns false.
+    /// The answer gets the files for the words as a question only if `add_better` returns false.
     pub(crate) fn exact_then_related(
         &self,
         sink: &mut dyn Sink,
         add_better: impl FnOnce(&mut SearchAnswer) -> bool,
     ) -> Result<SearchAnswer, Problem> {
-        let mut observer = FewFiles { sink, files: Some(Vec::new()) };
-        let mut answer = match self.exact(&mut observer) {
-            Ok(answer) => answer,
-            Err(problem) => return Err(self.with_related(problem)),
-        };
-        if add_better(&mut answer) {
-            return Ok(answer);
+        if is_typed_question(self.state, self.caller, self.request) {
+            return self.exact_beside_related(sink, add_better);
         }
-        let few = observer.files.filter(|_| answer.next_cursor.is_none());
-        // The best passage of a question may be in a file that has all of its words.
-        let is_question = few.as_ref().is_none_or(|files| !files.is_empty())
-            && is_typed_question(self.state, self.caller, self.request);
-        if let Some(matched) = is_question.then(Vec::new).or(few) {
+        let mut observer = FewFiles { sink, files: Some(Vec::new()) };
+        let mut answer = self.exact(&mut observer).map_err(|problem| self.with_related(problem))?;
+        if !add_better(&mut answer)
+            && let Some(matched) = observer.files.filter(|_| answer.next_cursor.is_none())
+        {
             self.add_related(&matched, &mut answer);
         }
         Ok(answer)
     }
 
+    /// Answers a sentence that no file has. Its related results do not depend on its matches, since the best passage may be
+    /// in a file that has all of the words.
+    fn exact_beside_related(
+        &self,
+        sink: &mut dyn Sink,
+        add_better: impl FnOnce(&mut SearchAnswer) -> bool,
+    ) -> Result<SearchAnswer, Problem> {
+        let mut request = self.request.clone();
+        let wants_all = request.file_order.is_some() || request.query().has(Qualifier::Count);
+        if request.has_default_ranges && !wants_all {
+            request.limits.ranges_per_document = SENTENCE_RANGES;
+        }
+        let (runtime, span, ids) = (Handle::current(), tracing::Span::current(), current());
+        let ask = move || {
+            let (_runtime, _span) = (runtime.enter(), span.enter());
+            for_request(ids, || self.related(&[]))
+        };
+        thread::scope(|scope| {
+            let asked = thread::Builder::new().name("question".to_owned()).spawn_scoped(scope, ask);
+            let exact = Search { request: &request, ..*self }.exact(sink);
+            let mut answer = exact.map_err(|problem| self.with_related(problem))?;
+            if add_better(&mut answer) {
+                return Ok(answer);
+            }
+            self.add_found(&[], &mut answer, || match asked {
+                Ok(asked) => asked.join().unwrap_or_else(|_| Err("their search failed".to_owned())),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot start a thread; related results follow the matches");
+                    self.related(&[])
+                }
+            });
+            Ok(answer)
+        })
+    }
+
     /// Adds the best files for the query as a question, except those in `matched`.
     pub(crate) fn add_related(&self, matched: &[FileKey], answer: &mut SearchAnswer) {
+        self.add_found(matched, answer, || self.related(matched));
+    }
+
+    fn add_found(
+        &self,
+        matched: &[FileKey],
+        answer: &mut SearchAnswer,
+        find: impl FnOnce() -> Related,
+    ) {
         let started = Instant::now();
-        match self.related(matched) {
+        match find() {
             Ok((related, gaps)) => {
+                self.count_usage(&related, matched);
                 answer.related = related;
                 answer.alerts.extend(incomplete(gaps, &answer.skipped));
             }
@@ -99,6 +147,7 @@ impl Search<'_> {
         let body = problem.body_mut();
         let notice = match self.related(&[]) {
             Ok((related, gaps)) => {
+                self.count_usage(&related, &[]);
                 body.related = related;
                 incomplete(gaps, &[]).map(|alert| alert.message)
             }
@@ -108,9 +157,8 @@ impl Search<'_> {
         problem
     }
 
-    /// Searches the query as a question. Returns the best files that are not in `matched`, and what the search skipped.
-    /// The error is the reason for a failure.
-    fn related(&self, matched: &[FileKey]) -> Result<(Vec<SearchResult>, Vec<Skipped>), String> {
+    /// Searches the query as a question. The files in `matched` are left out.
+    fn related(&self, matched: &[FileKey]) -> Related {
         let mut request = self.request.with_query(self.request.query().as_question());
         request.facets = false;
         request.explain = false;
@@ -131,7 +179,6 @@ impl Search<'_> {
         let mut related = found.take();
         related.retain(|result| !matched.iter().any(|file| file.is(result)));
         related.truncate(wanted);
-        self.count_usage(&related, matched);
         Ok((related, response.skipped.into_iter().map(Skipped::from_gap).collect()))
     }
 
