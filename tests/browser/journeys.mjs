@@ -247,6 +247,20 @@ const journeys = {
     await page.waitForSelector('#total:has-text("31 files in")');
   },
 
+  /** The filters of many results are estimates, which a click replaces until the query changes. */
+  async estimates(page) {
+    await page.goto(`${url}/search?q=needle`);
+    await page.waitForSelector('#total:has-text("about 2,400 files in")');
+    assert.deepEqual(await barriersOf(page), []);
+    await page.click('#facets a:text-is("Count exactly")');
+    await page.waitForSelector('#facets:focus .total:text-is("4,799 matches in 2,400 files")');
+    assert.match(await page.textContent('#total'), /^2,400 files in/);
+    assert.equal(new URL(page.url()).search, '?q=needle');
+    await page.click('#facets a:has-text("Python")');
+    await page.waitForSelector('#facets a[aria-current] b:text-is("1")');
+    await page.waitForSelector('#facets a:has-text("Text") b:has-text("~")');
+  },
+
   /** The chosen file is shown beside the results. */
   async preview(page) {
     await page.goto(`${url}/search?q=often+(lang:python+OR+file:m17)`);

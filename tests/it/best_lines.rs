@@ -6,10 +6,13 @@ use crate::harness::{Git, Server, escape};
 fn a_name_leads_to_its_definitions() {
     let latch =
         "/// Remark about a [Latch].\n".repeat(150) + "pub struct Latch;\n\nimpl Latch {}\n";
+    let generated = (0..100).map(|number| format!("fn bolt_{number}() {{}}\n"));
+    let generated = generated.collect::<String>() + "fn bolt() {}\n";
     let git = Git::with_files(
         "doors",
         &[
             ("src/latch.rs", latch.as_bytes()),
+            ("src/generated.rs", generated.as_bytes()),
             ("src/lib.rs", b"pub use latch::Latch;\n"),
             ("src/stub.rs", b"pub(crate) struct Ticket;\n"),
             ("src/office/queue.rs", b"pub struct Ticket;\n"),
@@ -32,6 +35,9 @@ fn a_name_leads_to_its_definitions() {
         suggestions[0]["target"]["link"].as_str().unwrap().to_owned()
     };
     assert_eq!(link("Latch"), "/r/owner/doors/-/file/src/latch.rs?rev=main#L151");
+    // Only some definitions of a file are read, but that of the typed name is among them.
+    assert_eq!(link("bolt"), "/r/owner/doors/-/file/src/generated.rs?rev=main#L101");
+    assert_eq!(link("bolt_"), "/search?q=sym%3Abolt_0");
     assert_eq!(link("Ticket"), "/search?q=sym%3ATicket");
     let all = server.get(&link("Tick")).text();
     assert!(all.contains("queue.rs") && all.contains("stub.rs"), "{all}");

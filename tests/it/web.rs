@@ -2,6 +2,7 @@
 
 mod base_path;
 mod commits;
+mod estimates;
 mod forms;
 mod journeys;
 mod previews;

@@ -9,18 +9,19 @@ const say = (text) => { $('#said').textContent = text; };
 
 const fetchFacets = latest();
 
-/** Replaces the lower bound in the heading with the total that the facets have counted. */
+/** Replaces the lower bound or the estimate in the heading with the total that the facets have counted. */
 function showTotal() {
   const [total, all] = [$('#total'), $('#facets [data-documents]')];
-  if (total && all) total.textContent = total.textContent.replace(/^.*\+ .*(?= in )/, all.dataset.documents);
+  if (total && all) total.textContent = total.textContent.replace(/^(about|.*\+) .*(?= in )/, all.dataset.documents);
 }
 
 /** Replaces the facets. Unfolded lists stay unfolded, and the focus stays on its value. */
-async function loadFacets() {
+async function loadFacets(isExact = false) {
   const facets = $('#facets');
   const query = facets?.dataset.query;
   if (!query) return;
-  const html = await fetchFacets(`${home}search?part=facets&q=${encodeURIComponent(query)}`).catch((error) => {
+  const counts = isExact ? '&counts=exact' : '';
+  const html = await fetchFacets(`${home}search?part=facets&q=${encodeURIComponent(query)}${counts}`).catch((error) => {
     if (error.name === 'AbortError') throw error;
     console.warn(error);
     return '';
@@ -36,6 +37,14 @@ async function loadFacets() {
   if (focused) ($$('li a', facets).find((link) => nameOf(link) === focused) ?? facets).focus({ preventScroll: true });
   showTotal();
 }
+
+addEventListener('click', (event) => {
+  const link = around(event, '#facets .exact');
+  if (!link || !isPlain(event)) return;
+  event.preventDefault();
+  link.textContent = 'Counting…';
+  quietly(loadFacets(true).then(() => say($('#facets .total')?.textContent ?? '')));
+});
 
 // Results while typing. The URL always names the results that the page shows.
 

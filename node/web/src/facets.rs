@@ -1,16 +1,16 @@
 //! Result counts by repository, language, folder, author and month, as links that choose or exclude values.
 
-use std::collections::BTreeSet;
-
 use aeterna_index::languages::Language;
 use aeterna_index::search::FACET_VALUES;
-use aeterna_node_api::change_lines::name_of;
+use aeterna_node_api::facets::FacetCounts;
 use aeterna_node_api::query::Counting;
-use aeterna_node_api::search::{Count, FacetValue, Relation, SearchAnswer};
+use aeterna_node_api::search::{Count, FacetValue, Relation};
 use aeterna_query::{About, Choice, HistoryKind, Qualifier, Query, TicketKind};
 use askama::Template;
 
+use super::amount::Amount;
 use super::chosen::{qualified, selections};
+use super::people::by_name;
 use super::{filters, folders, links, text};
 
 /// Number of values that are visible before the list is unfolded.
@@ -34,19 +34,19 @@ pub struct List<'q> {
     qualifier: Qualifier,
     about: About,
     narrowed: &'q Query,
-    values: Vec<(String, Count)>,
+    values: Vec<(String, Amount)>,
     /// The query's filter on this qualifier, if it has one.
     choice: Option<Choice<'q>>,
 }
 
 impl<'q> List<'q> {
-    pub fn all(narrowed: &'q Query, about: About, answer: &SearchAnswer) -> Vec<Self> {
+    pub fn all(narrowed: &'q Query, about: About, counts: &FacetCounts) -> Vec<Self> {
         // No filter can narrow a search for accounts.
         if about.is_of_accounts() {
             return Vec::new();
         }
         let list = |qualifier| {
-            let values = values_of(qualifier, about, answer);
+            let values = values_of(qualifier, about, counts);
             let chooses = |choice: &Choice| {
                 let is_of_list =
                     |term: &&str| qualified(term).is_some_and(|(own, _)| own == qualifier);
@@ -66,11 +66,11 @@ impl<'q> List<'q> {
 
     /// Merges in the answer to [`Self::wider_query`]. Values take the order of that answer, so that they keep their
     /// positions when the visitor selects one.
-    pub fn widen(&mut self, wider: &SearchAnswer) {
+    pub fn widen(&mut self, wider: &FacetCounts) {
         let mut values = values_of(self.qualifier, self.about, wider);
         for (value, count) in self.values.drain(..) {
             match values.iter_mut().find(|(known, _)| *known == value) {
-                Some((_, known)) if known.relation == Relation::Gte => *known = count,
+                Some((_, known)) if !known.is_exact() => *known = count,
                 Some(_) => {}
                 None => values.push((value, count)),
             }
@@ -99,7 +99,7 @@ impl<'q> List<'q> {
         self.choice.as_ref().is_some_and(|choice| term_of(choice, name).is_some())
     }
 
-    fn value(&self, name: &str, count: Count) -> Value {
+    fn value(&self, name: &str, count: Amount) -> Value {
         let term = self.qualifier.with(name);
         let chosen = self.choice.as_ref().map(|choice| (choice, term_of(choice, name)));
         let toggled = match chosen {
@@ -154,9 +154,9 @@ fn term_of<'q>(choice: &Choice<'q>, value: &str) -> Option<&'q str> {
 pub fn values_of(
     qualifier: Qualifier,
     about: About,
-    answer: &SearchAnswer,
-) -> Vec<(String, Count)> {
-    let Some(facets) = &answer.facets else { return Vec::new() };
+    counts: &FacetCounts,
+) -> Vec<(String, Amount)> {
+    let facets = &counts.facets;
     let values = match qualifier {
         Qualifier::Repository => &facets.repository,
         Qualifier::Language => &facets.language,
@@ -166,31 +166,14 @@ pub fn values_of(
     };
     // Authors of issues and pull requests are filtered by login name, without an e-mail address.
     let is_login = qualifier == Qualifier::Author && matches!(about, About::Tickets(_));
-    let counted = |FacetValue { value, count }: &FacetValue| {
+    let values = values.iter().map(|FacetValue { value, count }| {
         let name = value.split_once(" <").filter(|_| is_login).map_or(&**value, |(name, _)| name);
-        (name.to_owned(), Count { value: *count, relation: facets.relation })
-    };
-    let values = values.iter().map(counted).collect();
-    if qualifier == Qualifier::Author { by_name(values) } else { values }
-}
-
-/// Merges the addresses of each person. A name that is part of another author keeps its address, since `author:` would
-/// select both.
-fn by_name(authors: Vec<(String, Count)>) -> Vec<(String, Count)> {
-    let lower =
-        Vec::from_iter(authors.iter().map(|(author, _)| (name_of(author), author.to_lowercase())));
-    let mut merged: Vec<(String, Count)> = Vec::new();
-    for (author, count) in &authors {
-        let (name, part) = (name_of(author), name_of(author).to_lowercase());
-        let is_shared = lower.iter().any(|(other, whole)| *other != name && whole.contains(&part));
-        let name = if is_shared { author } else { name };
-        match merged.iter_mut().find(|(known, _)| known == name) {
-            Some((_, total)) => total.value += count.value,
-            None => merged.push((name.to_owned(), *count)),
-        }
-    }
-    merged.sort_by_key(|(_, count)| std::cmp::Reverse(count.value));
-    merged
+        (name, *count)
+    });
+    let values: Vec<(&str, u64)> = values.collect();
+    let values = if qualifier == Qualifier::Author { by_name(&values) } else { values };
+    let values = values.into_iter();
+    values.map(|(name, count)| (name.to_owned(), Amount::within(counts, count))).collect()
 }
 
 struct Facet {
@@ -223,10 +206,10 @@ struct Value {
 }
 
 impl Value {
-    fn new(name: &str, count: Count, query: &Query) -> Self {
+    fn new(name: &str, count: Amount, query: &Query) -> Self {
         Self {
             name: name.to_owned(),
-            count: text::counted(count, "", "").trim_end().to_owned(),
+            count: count.short(),
             link: links::search(query.text()),
             is_chosen: false,
             exclude: None,
@@ -246,35 +229,43 @@ pub struct Facets {
     matches: Option<String>,
     /// The formatted number of results, such as `3 files`.
     documents: String,
+    /// A link to exact counts, if some are estimated or missing.
+    exact: Option<String>,
+    has_estimates: bool,
     facets: Vec<Facet>,
 }
 
 impl Facets {
-    /// `answer` must count all results. `states` has the counts by state, and `others` the counts
-    /// and queries for other kinds of documents.
+    /// `states` has the counts by state, and `others` the counts and queries for other kinds of documents.
     pub fn new(
         query: &Query,
-        answer: &SearchAnswer,
+        counts: &FacetCounts,
         lists: Vec<List<'_>>,
-        states: Vec<(&'static str, Count)>,
-        others: Vec<(About, Query, Count)>,
+        states: Vec<(&'static str, Amount)>,
+        others: Vec<(About, Query, Amount)>,
     ) -> Self {
+        let listed = lists.iter().flat_map(|list| &list.values).map(|(_, amount)| amount);
+        let listed = listed.chain(states.iter().map(|(_, amount)| amount));
+        let mut listed = listed.chain(others.iter().map(|(.., amount)| amount));
+        let has_estimates = counts.estimated || listed.any(|amount| amount.is_estimate);
+        let exact = (has_estimates || counts.matches.is_none())
+            .then(|| format!("{}&counts=exact", links::search(query.text())));
         let mut facets = Vec::new();
         if !others.is_empty() {
             let name = if query.about() == About::Any { "Kind" } else { "Also found" };
-            let other = |(kind, query, count): (About, Query, Count)| {
+            let other = |(kind, query, count): (About, Query, Amount)| {
                 Value::new(documents_of(kind).1, count, &query)
             };
             facets.push(Facet::new(name, others.into_iter().map(other).collect()));
         }
         if states.len() > 1 {
             let narrowed = query.grouped();
-            let state = |(state, count): (&str, Count)| {
+            let state = |(state, count): (&str, Amount)| {
                 Value::new(state, count, &narrowed.with_filter(&Qualifier::State.with(state)))
             };
             facets.push(Facet::new("State", states.into_iter().map(state).collect()));
         }
-        let mut by_folder = by_folder(query, answer);
+        let mut by_folder = by_folder(query, counts);
         let mut left = PAGE_BYTES.saturating_sub(by_folder.as_ref().map_or(0, |facet| facet.bytes));
         for (lists_left, list) in (1..=lists.len()).rev().zip(lists) {
             if !matches!(list.qualifier, Qualifier::Repository | Qualifier::Language) {
@@ -285,28 +276,15 @@ impl Facets {
             facets.push(facet);
         }
         facets.extend(by_folder);
-        let matches = answer.stats.match_count;
-        let matches = (matches.value > 0).then(|| text::counted(matches, "match", "matches"));
-        Self { matches, documents: results_of(query, answer), facets }
+        let matches = counts.matches.filter(|matches| matches.value > 0);
+        let matches = matches.map(|matches| text::counted(matches, "match", "matches"));
+        Self { matches, documents: results_of(query, counts), exact, has_estimates, facets }
     }
 }
 
-/// Lists the folders of an answer's results. The counts are lower bounds unless it lists all results.
-fn by_folder(query: &Query, answer: &SearchAnswer) -> Option<Facet> {
-    let is_of_code = query.about() == About::Code && query.history_kind().is_none();
-    if !is_of_code || Counting::for_query(query) != Counting::Documents {
-        return None;
-    }
-    // A symbol search lists a file once per symbol, so remove duplicates.
-    let files: BTreeSet<_> = (answer.results.iter())
-        .filter(|result| result.path_base64.is_none())
-        .map(|result| (&*result.path, &result.repository, &result.object))
-        .collect();
-    let paths: Vec<&str> = files.iter().map(|(path, ..)| *path).collect();
-    let all = answer.stats.document_count;
-    let relation = if paths.len() as u64 == all.value { all.relation } else { Relation::Gte };
+fn by_folder(query: &Query, counts: &FacetCounts) -> Option<Facet> {
     let (narrowed, mut facet) = (query.grouped(), Facet::new("Folder", Vec::new()));
-    for (folder, value) in folders::count(&paths) {
+    for FacetValue { value: folder, count } in &counts.folders {
         if facet.bytes >= FOLDER_BYTES {
             facet.unlisted += 1;
             continue;
@@ -314,7 +292,7 @@ fn by_folder(query: &Query, answer: &SearchAnswer) -> Option<Facet> {
         let term = folders::filter(folder);
         let value = Value {
             exclude: Some(links::search(narrowed.excluding(&term).text())),
-            ..Value::new(folder, Count { value, relation }, &folders::within(&narrowed, &term))
+            ..Value::new(folder, Amount::within(counts, *count), &folders::within(&narrowed, &term))
         };
         facet.bytes += value.bytes();
         match facet.values.len() < SHOWN {
@@ -334,16 +312,16 @@ pub fn nouns_of(query: &Query) -> (&'static str, &'static str) {
     }
 }
 
-fn results_of(query: &Query, answer: &SearchAnswer) -> String {
-    let documents = answer.stats.document_count;
+fn results_of(query: &Query, counts: &FacetCounts) -> String {
+    let documents = counts.documents;
     let repositories = match Counting::for_query(query) {
         Counting::Documents => {
             let (one, several) = nouns_of(query);
-            return text::counted(documents, one, several);
+            return Amount::documents(counts).with_unit(one, several);
         }
         Counting::Repositories => documents,
         Counting::DocumentsOfRepositories => {
-            let listed = answer.facets.as_ref().map_or(0, |facets| facets.repository.len());
+            let listed = counts.facets.repository.len();
             let relation = if listed < FACET_VALUES { documents.relation } else { Relation::Gte };
             Count { value: listed as u64, relation }
         }

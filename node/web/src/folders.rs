@@ -1,29 +1,8 @@
-//! Counts results by folder, for the folder facet, which descends one level at a time.
-
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
+//! The filters of the folder facet, which descends one level at a time.
 
 use aeterna_query::{Qualifier, Query};
 
 use super::chosen::{qualified, selections};
-
-/// Counts paths by the subfolders of their deepest common folder, most frequent first. Each returned folder ends with
-/// `/`.
-pub fn count<'a>(paths: &[&'a str]) -> Vec<(&'a str, u64)> {
-    let Some(first) = paths.first() else { return Vec::new() };
-    let ends = first.rmatch_indices('/').map(|(at, _)| at + 1);
-    let mut common = ends.filter(|end| paths.iter().all(|path| path.starts_with(&first[..*end])));
-    let common = common.next().unwrap_or(0);
-    let mut counts = BTreeMap::new();
-    for path in paths {
-        if let Some(slash) = path[common..].find('/') {
-            *counts.entry(&path[..=common + slash]).or_default() += 1;
-        }
-    }
-    let mut counts: Vec<_> = counts.into_iter().collect();
-    counts.sort_by_key(|(_, count)| Reverse(*count));
-    counts
-}
 
 /// Writes the filter for the files below a folder.
 pub fn filter(folder: &str) -> String {

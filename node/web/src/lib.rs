@@ -22,6 +22,7 @@
 //! ```
 
 mod alerts;
+mod amount;
 mod assets;
 mod audit;
 mod base_path;
@@ -60,6 +61,7 @@ mod notices;
 mod open_search;
 mod outline;
 mod overview;
+mod people;
 mod phrase;
 mod places;
 mod policies;

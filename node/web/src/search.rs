@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use aeterna_index::search::{Intent, new_query, reads_as_sentence};
+use aeterna_index::search::{CountMethod, Intent, new_query, reads_as_sentence};
 use aeterna_node_api::pasted::PastedKind;
 use aeterna_node_api::query::Counting;
 use aeterna_node_api::question::{SearchMode, remove_repeated};
@@ -64,6 +64,14 @@ pub struct Search {
     part: Option<Fragment>,
     /// An option of the box to turn on or off.
     toggle: Option<Toggle>,
+    counts: Option<Accuracy>,
+}
+
+/// Replaces the estimates in the facets.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Accuracy {
+    Exact,
 }
 
 /// A fragment of the page, which the browser's script can request separately.
@@ -162,11 +170,15 @@ pub async fn search(
             None => start::with_options(visitor, query.text().trim()).await,
         };
     }
+    let method = match search.counts {
+        Some(Accuracy::Exact) => CountMethod::Exact,
+        None => CountMethod::Estimate,
+    };
     if search.part == Some(Fragment::Facets) {
-        return Ok(html(facets(&visitor, &query).await));
+        return Ok(html(facets(&visitor, &query, method).await));
     }
     let (status, results) = match found(&visitor, &query, cursor).await {
-        Ok((answer, _)) if let Some(kind) = PastedKind::of(&answer) => {
+        Ok((answer, _)) if let Some(kind) = PastedKind::in_answer(&answer) => {
             (StatusCode::OK, pasted(&visitor, &query, answer, kind).await?)
         }
         Ok((answer, reading)) => {
@@ -187,7 +199,11 @@ pub async fn search(
     let Some(counted) = results.counted.clone() else {
         return page_with_status(status, &frame, &results);
     };
-    streamed(&frame, &results, stream::once(async move { facets(&visitor, &counted).await }))
+    streamed(
+        &frame,
+        &results,
+        stream::once(async move { facets(&visitor, &counted, method).await }),
+    )
 }
 
 /// The meaning that a page gives to the words of its query.
@@ -211,12 +227,11 @@ async fn found(
         cursor: cursor.map(str::to_owned),
         context: Some(CONTEXT.min(most)),
         page_size: Some(RESULTS.min(largest)),
+        ranges_per_file: Some(MATCHES as i64),
         ..SearchParameters::default()
     };
     let mut request = entry::request(&visitor.state, &visitor.caller, query.clone(), parameters)?;
-    let limits = &mut request.limits;
-    limits.documents = limits.documents.min(MAX_RESULTS);
-    limits.ranges_per_document = limits.ranges_per_document.min(MATCHES);
+    request.limits.documents = request.limits.documents.min(MAX_RESULTS);
     within_limits(visitor, request, |state, caller, request| {
         let (query, phrase) = (request.query(), phrase::find(state, caller, request));
         if phrase.is_none()
@@ -368,9 +383,10 @@ async fn shown(
 
 async fn nothing(visitor: &Visitor, query: &Query) -> Result<Nothing, Problem> {
     let kind = query.about();
-    let others = others(visitor, query).await.into_iter().map(|(kind, query, count)| {
+    let others = others(visitor, query, CountMethod::Estimate).await;
+    let others = others.into_iter().map(|(kind, query, amount)| {
         let (one, several) = documents_of(kind);
-        (text::counted(count, one, several), links::search(query.text()))
+        (amount.with_unit(one, several), links::search(query.text()))
     });
     // Without its `type:`, the query would search for a different kind of document.
     let is_like = |without: &Query| {
@@ -384,7 +400,7 @@ async fn nothing(visitor: &Visitor, query: &Query) -> Result<Nothing, Problem> {
         fewer: fewer.map(|query| (query.to_string(), links::search(query.text()))).collect(),
         document: nouns_of(query).0,
         history: history(visitor, query).await,
-        searched: Searched::of(visitor).await?,
+        searched: Searched::load(visitor).await?,
     })
 }
 

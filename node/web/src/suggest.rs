@@ -7,12 +7,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use aeterna_index::languages::Language;
-use aeterna_index::search::new_query;
+use aeterna_index::search::{CountMethod, new_query};
 use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::repos::{Repository, RepositoryList};
-use aeterna_node_api::search::{
-    Count, Relation, SearchAnswer, SearchParameters, SearchResult, Symbol,
-};
+use aeterna_node_api::search::{Relation, SearchAnswer, SearchParameters, SearchResult, Symbol};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::Collected;
@@ -23,13 +21,15 @@ use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use serde::{Deserialize, Serialize};
 
+use super::amount::Amount;
 use super::chosen::qualified;
 use super::code::plain;
+use super::counts::counted;
 use super::facets::values_of;
+use super::links;
 use super::saved::{Entry, repository_sets, saved_searches};
 use super::searches::{request, within_limits};
 use super::visitor::Visitor;
-use super::{links, text};
 
 const MAX_SUGGESTIONS: usize = 8;
 /// Maximum numbers of saved searches, definitions, files and repositories for a plain word.
@@ -38,6 +38,10 @@ const OF_PLAIN_WORD: [usize; 4] = [2, 3, 2, 2];
 const MIN_CHARACTERS: usize = 3;
 /// Number of results from which suggestions are chosen.
 const CANDIDATES: usize = 20;
+/// Number of definitions that are taken from one file. A generated file can have a hundred thousand that match.
+const DEFINITIONS: i64 = 32;
+/// A file with too many matching definitions is known to return those of the typed name if it returns fewer than this.
+const BEST_DEFINITIONS: usize = 4;
 /// Time limit for each search. After it, the results found so far are used.
 const DEADLINE: Duration = Duration::from_secs(2);
 
@@ -196,16 +200,16 @@ fn begins(qualifier: Qualifier, name: &str, typed: &str) -> bool {
 /// Suggests the values that start with the typed text, then the values that contain it. Both groups keep their order.
 fn counted_values(
     qualifier: Qualifier,
-    values: Vec<(String, Count)>,
+    values: Vec<(String, Amount)>,
     typed: &str,
 ) -> Vec<Suggestion> {
     let typed = typed.to_lowercase();
     let (first, others): (Vec<_>, Vec<_>) =
         values.into_iter().partition(|(name, _)| begins(qualifier, name, &typed));
     let others = others.into_iter().filter(|(name, _)| name.to_lowercase().contains(&typed));
-    let suggestion = |(name, count): (String, Count)| match count.value {
+    let suggestion = |(name, amount): (String, Amount)| match amount.count.value {
         0 => Suggestion::of_value(qualifier, &name, ""),
-        _ => Suggestion::of_value(qualifier, &name, &text::counted(count, "file", "files")),
+        _ => Suggestion::of_value(qualifier, &name, &amount.with_unit("file", "files")),
     };
     first.into_iter().chain(others).take(MAX_SUGGESTIONS).map(suggestion).collect()
 }
@@ -300,16 +304,14 @@ impl Names<'_> {
     }
 
     /// Searches within the scope. Returns `None` if the resulting query is invalid, which is common while typing.
-    async fn search(&self, query: &Query, facets: bool) -> Result<Option<SearchAnswer>, Problem> {
+    async fn search(&self, query: &Query, chunks: bool) -> Result<Option<SearchAnswer>, Problem> {
         let parameters = SearchParameters {
-            chunks: Some(false),
-            facets: Some(facets),
+            chunks: Some(chunks),
+            ranges_per_file: Some(DEFINITIONS),
             ..SearchParameters::default()
         };
-        let page_size = if facets { 1 } else { CANDIDATES };
         let mut request = request(self.visitor, &query.with_filter(&self.scope), parameters)?;
-        request.page_size = page_size;
-        request.limits.documents = page_size;
+        (request.page_size, request.limits.documents) = (CANDIDATES, CANDIDATES);
         request.limits.deadline = request.limits.deadline.min(DEADLINE);
         within_limits(self.visitor, request, |state, caller, request| {
             let mut results = Collected::default();
@@ -337,15 +339,17 @@ impl Names<'_> {
         qualifier: Qualifier,
         typed: &str,
     ) -> Result<Vec<Suggestion>, Problem> {
-        let files = new_query(Qualifier::Type.with("path"));
-        let Some(answer) = self.search(&files, true).await? else { return Ok(Vec::new()) };
-        let mut values = values_of(qualifier, About::Code, &answer);
+        let files = new_query(Qualifier::Type.with("path")).with_filter(&self.scope);
+        let counts = match counted(self.visitor, &files, CountMethod::Attributes).await {
+            Err(problem) if problem.status() == StatusCode::BAD_REQUEST => return Ok(Vec::new()),
+            counts => counts?,
+        };
+        let mut values = values_of(qualifier, About::Code, &counts);
         // A search that timed out may have missed rare languages.
-        if qualifier == Qualifier::Language && answer.stats.document_count.relation == Relation::Gte
-        {
+        if qualifier == Qualifier::Language && counts.documents.relation == Relation::Gte {
             let seen: BTreeSet<String> = values.iter().map(|(name, _)| name.clone()).collect();
             let unseen = Language::all().map(Language::name).filter(|name| !seen.contains(*name));
-            let unknown = Count { value: 0, relation: Relation::Gte };
+            let unknown = Amount::within(&counts, 0);
             values.extend(unseen.map(|name| (name.to_owned(), unknown)));
         }
         Ok(counted_values(qualifier, values, typed))
@@ -355,22 +359,21 @@ impl Names<'_> {
         if name.chars().count() < MIN_CHARACTERS {
             return Ok(Vec::new());
         }
-        let query = new_query(Qualifier::Symbol.with(name)).with_type("symbol");
-        let Some(answer) = self.search(&query, false).await? else { return Ok(Vec::new()) };
+        let query = new_query(Qualifier::Symbol.with(name));
+        let Some(answer) = self.search(&query, true).await? else { return Ok(Vec::new()) };
         let (typed, files) = (name.to_lowercase(), answer.stats.document_count);
-        let mut found: Vec<Definition> = answer
-            .results
-            .iter()
-            .filter_map(|result| Some((result, result.symbol.as_ref()?)))
-            .collect();
+        let mut found: Vec<Definition> = answer.results.iter().flat_map(definitions_in).collect();
         let is_typed = |symbol: &Symbol| symbol.name.to_lowercase() == typed;
-        let has_all = files.relation == Relation::Eq
+        let typed_in =
+            |file: &SearchResult| definitions_in(file).filter(|(_, one)| is_typed(one)).count();
+        let has_all_files = files.relation == Relation::Eq
             && answer.next_cursor.is_none()
             && files.value <= CANDIDATES as u64;
+        let mut cut = answer.results.iter().filter(|file| file.ranges_cut).peekable();
+        let has_all = has_all_files && cut.peek().is_none();
         // Files that define the typed name rank first, so all of them are there if another file follows.
-        let has_all_typed = found.last().is_some_and(|(last, _)| {
-            !found.iter().any(|(result, symbol)| is_same_file(result, last) && is_typed(symbol))
-        });
+        let has_all_typed = cut.all(|file| typed_in(file) < BEST_DEFINITIONS)
+            && (has_all_files || answer.results.last().is_some_and(|last| typed_in(last) == 0));
         // An exact match comes first, then names that start with the typed text.
         found.sort_by_cached_key(|(_, symbol)| {
             let starts = symbol.name.to_lowercase().starts_with(&typed);
@@ -453,6 +456,10 @@ impl Names<'_> {
 
 type Definition<'a> = (&'a SearchResult, &'a Symbol);
 
+fn definitions_in(file: &SearchResult) -> impl Iterator<Item = Definition<'_>> {
+    file.chunks.iter().flat_map(|chunk| &chunk.symbols).map(move |symbol| (file, symbol))
+}
+
 /// Returns the definitions of a name, without those that only belong to another one, as a constructor does to its class.
 fn places<'a>(found: &[Definition<'a>], name: &str) -> Vec<Definition<'a>> {
     let is_part = |(_, symbol): &Definition| {
@@ -475,6 +482,8 @@ fn page_of(result: &SearchResult) -> String {
 
 #[cfg(test)]
 mod tests {
+    use aeterna_node_api::search::Count;
+
     use super::*;
 
     #[test]
@@ -487,6 +496,7 @@ mod tests {
         assert_eq!(fixed(Qualifier::Label, "y"), []);
         let languages = |typed| {
             let count = Count { value: 1, relation: Relation::Eq };
+            let count = Amount { count, is_estimate: false };
             let indexed = ["Perl", "Rust", "C++", "Ruby"].map(|name| (name.to_owned(), count));
             texts(counted_values(Qualifier::Language, indexed.into(), typed))
         };

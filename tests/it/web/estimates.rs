@@ -1,0 +1,76 @@
+//! Tests of the filters beside many results, which are estimated until exact counts are asked for.
+
+use serde_json::{Value, json};
+
+use super::journeys::run_script;
+use super::{assert_has, page};
+use crate::harness::{Cluster, Git, Server};
+
+/// A sample has room for fewer files.
+const FILES: u64 = 2_400;
+
+fn haystack() -> Git {
+    let git = Git::new("haystack");
+    for number in 1..FILES {
+        git.write(
+            &format!("{}/{number}.txt", ["barn", "field"][number as usize % 2]),
+            b"needle needle\n",
+        );
+    }
+    git.write("rare.py", b"needle = 1\n");
+    git.commit("hay");
+    git
+}
+
+#[track_caller]
+fn assert_estimated(answer: &Value) {
+    assert_eq!(
+        (&answer["estimated"], &answer["matches"]),
+        (&json!(true), &Value::Null),
+        "{answer}"
+    );
+    assert!(answer["documents"]["value"].as_u64().unwrap().abs_diff(FILES) < 240, "{answer}");
+    assert_eq!(answer["facets"]["language"][1], json!({"value": "Python", "count": 1}));
+    assert_eq!(answer["folders"].as_array().unwrap().len(), 2, "{answer}");
+}
+
+#[track_caller]
+fn assert_exact(answer: &Value) {
+    assert_eq!(answer["estimated"], false, "{answer}");
+    assert_eq!(answer["documents"], json!({"value": FILES, "relation": "eq"}));
+    assert_eq!(answer["matches"], json!({"value": 2 * FILES - 1, "relation": "eq"}));
+    let folders = json!([{"value": "field/", "count": 1_200}, {"value": "barn/", "count": 1_199}]);
+    assert_eq!(answer["folders"], folders);
+}
+
+#[test]
+fn many_results_are_estimated_and_counted_on_request() {
+    let (git, server) = (haystack(), Server::start());
+    server.add_whole(&git.url());
+    assert_estimated(&server.get("/api/v1/search/facets?q=needle&estimate=true").json());
+    assert_exact(&server.get("/api/v1/search/facets?q=needle").json());
+    let ranked = server.search("needle", "&facets=true").json();
+    assert_eq!(ranked["stats"]["documentCount"], json!({"value": FILES, "relation": "eq"}));
+    let suggested = server.get("/suggest?word=lang:te").json();
+    assert_eq!(suggested, json!([{"text": "lang:Text", "about": "2,399 files"}]));
+
+    let link = "href=\"/search?q=needle&#38;counts=exact\">Count exactly";
+    assert_has(
+        &page(server.address, "/search?q=needle"),
+        &[">about 2,400 files", "<b>~1,200</b>", link],
+    );
+    let exact = page(server.address, "/search?q=needle&counts=exact");
+    assert_has(&exact, &["4,799 matches in 2,400 files</p>", "<b>1,199</b>"]);
+    run_script("journeys.mjs", &["estimates", &server.url()]);
+}
+
+#[test]
+fn every_node_of_a_cluster_estimates() {
+    let (git, cluster) = (haystack(), Cluster::start(2, &[]));
+    cluster.settled(0, 2);
+    cluster.add(0, &git.url());
+    for node in 0..2 {
+        assert_estimated(&cluster.get(node, "/api/v1/search/facets?q=needle&estimate=true").json());
+        assert_exact(&cluster.get(node, "/api/v1/search/facets?q=needle").json());
+    }
+}
