@@ -24,6 +24,7 @@ use self::footer::Footer;
 pub(crate) use self::footer::tail_of;
 use self::map::Map;
 pub(crate) use self::map::Sequential;
+pub(crate) use self::residency::is_faulting;
 pub(crate) use self::writer::{SectionWriter, discard};
 use crate::IndexError;
 use crate::remote::RemoteFiles;
@@ -108,7 +109,7 @@ impl SectionFile {
     #[inline]
     pub(crate) fn bytes(&self, range: Range<usize>) -> Result<&[u8], IndexError> {
         match self.checked(range.clone()) {
-            Some(bytes) if bytes.len() <= LONG_READ || !residency::is_faulting() => Ok(bytes),
+            Some(bytes) if bytes.len() <= LONG_READ || !is_faulting() => Ok(bytes),
             _ => self.load(range),
         }
     }
@@ -130,7 +131,7 @@ impl SectionFile {
 
     /// Whether a read may have to wait. The answer is a guess, which can change with the next read.
     pub(crate) fn may_be_cold(&self) -> bool {
-        self.is_remote() || residency::is_faulting()
+        self.is_remote() || is_faulting()
     }
 
     /// Asks for ranges and their checksums together, without waiting, and returns whether any of them may be absent
@@ -140,7 +141,7 @@ impl SectionFile {
     }
 
     fn ask(&self, ranges: impl IntoIterator<Item = Range<usize>>) -> bool {
-        let (table, is_faulting) = (self.footer.finest, residency::is_faulting());
+        let (table, is_faulting) = (self.footer.finest, is_faulting());
         let (mut new, mut known) = (Vec::new(), Vec::new());
         for range in ranges {
             let pages = table.pages_of(&(range.start..range.end.min(table.start)));

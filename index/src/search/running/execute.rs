@@ -6,9 +6,9 @@ use std::time::Instant;
 use std::{fmt, mem};
 
 use aeterna_query::Query;
-use rayon::{ThreadPool, ThreadPoolBuilder};
 
 use super::fetches::{Fetches, cut_short, not_fetched};
+use super::helpers::Helpers;
 use super::turns::Turns;
 use super::workers::Workers;
 use crate::IndexError;
@@ -16,6 +16,7 @@ use crate::document::RepositoryInfo;
 use crate::remote::wait::{self, Entered};
 use crate::search::candidates::context::{Context, Planned, Task};
 use crate::search::compile::query::new_query;
+use crate::search::counting::CountMethod;
 use crate::search::paging::cursor::Cursor;
 use crate::search::paging::pager::Pager;
 use crate::search::paging::position::FilePosition;
@@ -31,20 +32,15 @@ const DAMAGE_TRIES: u32 = 8;
 
 /// Runs searches on the threads that request them, assisted by a thread pool.
 pub(crate) struct Searcher {
-    pool: ThreadPool,
+    pool: Helpers,
     turns: Arc<Turns>,
     pub(crate) past: PastRevisions,
 }
 
 impl Searcher {
     pub(crate) fn new(threads: usize, past: PastRevisions) -> Result<Self, IndexError> {
-        let pool = ThreadPoolBuilder::new()
-            .num_threads(threads.max(1))
-            .thread_name(|number| format!("search-{number}"))
-            .build()
-            .map_err(|error| {
-                IndexError::io("cannot start threads for", "searches")(std::io::Error::other(error))
-            })?;
+        let pool = Helpers::start(threads.max(1))
+            .map_err(IndexError::io("cannot start threads for", "searches"))?;
         Ok(Self { pool, turns: Arc::new(Turns::new(threads)), past })
     }
 
@@ -65,6 +61,7 @@ impl Searcher {
             parts_elsewhere: false,
             is_merged: false,
             after: None,
+            count: None,
             fetches: Arc::new(Fetches::new(Arc::clone(&self.turns))),
             unfetched: Vec::new(),
         };
@@ -155,6 +152,13 @@ impl<'a> SearchRun<'a> {
     /// result, to any copy of the index.
     pub fn in_file_order(mut self, after: FilePosition) -> Self {
         self.task.after = Some(after);
+        self
+    }
+
+    /// Counts the matching documents without ranking or returning them, and also counts them by folder. This has no
+    /// effect without [`SearchRequest::facets`], on a question, or if the results are repositories.
+    pub fn counting(mut self, method: CountMethod) -> Self {
+        self.task.count = Some(method);
         self
     }
 

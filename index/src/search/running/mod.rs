@@ -3,6 +3,7 @@
 pub(super) mod budget;
 pub(super) mod execute;
 pub(super) mod fetches;
+mod helpers;
 pub(super) mod pace;
 pub(super) mod shared;
 pub(super) mod steps;

@@ -3,20 +3,25 @@
 use std::cell::Cell;
 use std::mem;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use rayon::ThreadPool;
 
+use super::helpers::Helpers;
 use super::turns::{Turn, Turns};
 use crate::remote::wait;
 use crate::rounds;
+use crate::segment::file::is_faulting;
 
-/// Time that a search works alone on a step before it wakes other threads. Waking them takes longer than most steps.
+/// A search with less work than this wakes no other thread.
+const LONG_WORK: Duration = Duration::from_millis(1);
+/// Time that a search works alone on a step, to estimate the rest. Waking another thread takes about as long.
 const ALONE: Duration = Duration::from_micros(100);
 /// Upper bound of that time for a search that shares its query with others.
 const MAX_ALONE: Duration = Duration::from_millis(1);
+/// Minimum rest of a step for which other threads are woken, as a multiple of the time alone.
+const MIN_REST: u32 = 3;
 /// Time that a search works before it gives way to others, or [extends](Turns::extend) its turn.
 const TURN: Duration = Duration::from_millis(10);
 /// Maximum number of items that a thread takes at once while many are left, as a multiple of the minimum.
@@ -28,11 +33,12 @@ thread_local! {
 }
 
 pub(crate) struct Workers<'a> {
-    pool: &'a ThreadPool,
+    pool: &'a Helpers,
     turns: &'a Turns,
     /// Number of the caller ([`SearchRequest::caller`](crate::search::SearchRequest::caller)).
     caller: u64,
     alone: Duration,
+    started: Instant,
     /// Whether the search's own thread holds a processor while it only waits for the other threads.
     is_idle: AtomicBool,
 }
@@ -49,8 +55,9 @@ struct Work<T, R> {
 }
 
 impl<'a> Workers<'a> {
-    pub(crate) fn new(pool: &'a ThreadPool, turns: &'a Turns, caller: u64) -> Self {
-        Self { pool, turns, caller, alone: ALONE, is_idle: AtomicBool::new(false) }
+    pub(crate) fn new(pool: &'a Helpers, turns: &'a Turns, caller: u64) -> Self {
+        let (started, is_idle) = (Instant::now(), AtomicBool::new(false));
+        Self { pool, turns, caller, alone: ALONE, started, is_idle }
     }
 
     /// Sets the number of searches that share the work on the query. Each has a smaller part of the work, and works
@@ -75,8 +82,46 @@ impl<'a> Workers<'a> {
         state: impl Fn() -> S + Sync,
         make: impl Fn(&mut S, T) -> R + Sync,
     ) -> Vec<R> {
-        let threads = self.pool.current_num_threads();
-        let work = Mutex::new(Work { left: items.into_iter(), taken: 0, made: Vec::new() });
+        let (began, mut mine) = (Instant::now(), state());
+        let (mut made, mut left) = (Vec::with_capacity(items.len()), items.into_iter());
+        loop {
+            made.extend(left.by_ref().take(at_once).map(|item| make(&mut mine, item)));
+            if left.len() == 0 {
+                return made;
+            }
+            let spent = began.elapsed();
+            // Other threads hide the waits for a disk, which no estimate foresees.
+            if spent >= self.alone
+                && (self.is_long(began, spent, made.len(), left.len()) || is_faulting())
+            {
+                break;
+            }
+        }
+        made.extend(self.map_with_help(left, at_once, mine, state, make).into_iter().flatten());
+        made
+    }
+
+    /// Returns whether the rest of a step is worth waking other threads for. Its `done` items have taken `spent`.
+    fn is_long(&self, began: Instant, spent: Duration, done: usize, left: usize) -> bool {
+        if spent >= LONG_WORK {
+            return true;
+        }
+        let rest = spent.mul_f64(left as f64 / done.max(1) as f64);
+        let whole_search = began.saturating_duration_since(self.started) + spent + rest;
+        rest >= self.alone * MIN_REST && whole_search >= LONG_WORK
+    }
+
+    /// Continues [`Self::map`] on all processors that are or become free. Returns the values of each batch, in order.
+    fn map_with_help<T: Send, S, R: Send>(
+        &self,
+        left: std::vec::IntoIter<T>,
+        at_once: usize,
+        mut mine: S,
+        state: impl Fn() -> S + Sync,
+        make: impl Fn(&mut S, T) -> R + Sync,
+    ) -> Vec<Vec<R>> {
+        let threads = self.pool.count();
+        let work = Mutex::new(Work { left, taken: 0, made: Vec::new() });
         let lock = || work.lock();
         // Processes the next batch of items. Returns `false` if none was left.
         let step = |state: &mut S| {
@@ -94,43 +139,35 @@ impl<'a> Workers<'a> {
             lock().made.push((first, made));
             true
         };
-        let helpers = AtomicUsize::new(0);
         let waiter = wait::current();
         let help = |turn: Turn<'_>| {
             let _waiter = wait::enter(waiter.clone());
             self.begin_turn();
             let mut state = state();
             while !self.turns.is_wanted() && step(&mut state) {}
-            helpers.fetch_sub(1, Ordering::Relaxed);
             drop(turn);
         };
-        let (started, mut mine) = (Instant::now(), state());
-        let mut is_left = true;
-        while is_left && started.elapsed() < self.alone {
-            is_left = step(&mut mine);
-        }
-        if is_left {
-            let help = &help;
-            let mut idle = None;
-            self.pool.in_place_scope(|scope| {
-                while is_left {
-                    if self.turns.is_wanted() {
-                        self.end_turn();
-                    } else if lock().left.len() > at_once
-                        && let Some(turn) = self.turns.spare()
-                    {
-                        helpers.fetch_add(1, Ordering::Relaxed);
-                        scope.spawn(move |_| help(turn));
-                    }
-                    is_left = step(&mut mine);
+        let (help, mut idle) = (&help, None);
+        self.pool.scope(|scope| {
+            loop {
+                if self.turns.is_wanted() {
+                    self.end_turn();
+                } else if lock().left.len() > at_once
+                    && let Some(turn) = self.turns.spare()
+                {
+                    scope.spawn(move || help(turn));
                 }
-                idle = (helpers.load(Ordering::Relaxed) > 0).then(|| self.idle());
-            });
-            drop(idle);
-        }
+                if !step(&mut mine) {
+                    break;
+                }
+            }
+            scope.withdraw_jobs();
+            idle = scope.has_running_jobs().then(|| self.idle());
+        });
+        drop(idle);
         let mut made = mem::take(&mut lock().made);
         made.sort_unstable_by_key(|(first, _)| *first);
-        made.into_iter().flat_map(|(_, made)| made).collect()
+        made.into_iter().map(|(_, made)| made).collect()
     }
 
     /// Runs works in the same [rounds](crate::rounds), and returns their values in order. Call it during the search's
@@ -217,9 +254,8 @@ impl Drop for Idle<'_> {
 #[cfg(test)]
 mod tests {
     use std::collections::HashSet;
+    use std::sync::atomic::AtomicUsize;
     use std::thread::{self, ThreadId};
-
-    use rayon::ThreadPoolBuilder;
 
     use super::*;
 
@@ -255,7 +291,7 @@ mod tests {
 
     #[test]
     fn results_of_several_threads_keep_their_order() {
-        let pool = ThreadPoolBuilder::new().num_threads(2).build().unwrap();
+        let pool = Helpers::start(2).unwrap();
         let turns = Turns::new(2);
         let workers = Workers::new(&pool, &turns, 0);
         for (count, each) in [(0, 0), (1, 0), (5_000, 0), (100, 200)] {
@@ -270,8 +306,26 @@ mod tests {
     }
 
     #[test]
+    fn other_threads_are_woken_only_for_a_long_rest_of_a_long_search() {
+        let (pool, turns) = (Helpers::start(1).unwrap(), Turns::new(1));
+        let workers = Workers::new(&pool, &turns, 0);
+        // Each case has the microseconds before the step and in it, and the items that are left after ten.
+        for (before, spent, left, expected) in [
+            (0, 100, 80, false),
+            (0, 100, 100, true),
+            (600, 100, 40, true),
+            (5_000, 100, 20, false),
+            (0, 1_000, 1, true),
+        ] {
+            let began = workers.started + Duration::from_micros(before);
+            let is_long = workers.is_long(began, Duration::from_micros(spent), 10, left);
+            assert_eq!(is_long, expected, "{before} {spent} {left}");
+        }
+    }
+
+    #[test]
     fn a_search_that_shares_its_query_still_gets_help_with_long_steps() {
-        let pool = ThreadPoolBuilder::new().num_threads(2).build().unwrap();
+        let pool = Helpers::start(2).unwrap();
         let turns = Turns::new(2);
         let workers = Workers::new(&pool, &turns, 0).shared_by(u32::MAX);
         let made = made(&workers, 100, Duration::from_millis(1));
@@ -281,7 +335,7 @@ mod tests {
 
     #[test]
     fn a_short_search_does_not_wait_for_the_end_of_a_long_one() {
-        let pool = ThreadPoolBuilder::new().num_threads(1).build().unwrap();
+        let pool = Helpers::start(1).unwrap();
         let turns = Turns::new(1);
         let (has_begun, has_ended) = (AtomicBool::new(false), AtomicBool::new(false));
         let is_over = AtomicBool::new(false);
@@ -313,7 +367,7 @@ mod tests {
     #[test]
     fn a_short_search_does_not_wait_for_the_end_of_long_items() {
         for processors in [1, 2, 3] {
-            let pool = ThreadPoolBuilder::new().num_threads(processors).build().unwrap();
+            let pool = Helpers::start(processors).unwrap();
             let turns = Turns::new(processors);
             let (begun, is_over) = (AtomicUsize::new(0), AtomicBool::new(false));
             thread::scope(|scope| {

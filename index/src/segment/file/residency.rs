@@ -29,7 +29,7 @@ fn microseconds(time: Instant) -> u64 {
 }
 
 /// Returns whether a mapped page had to be read from the disk lately, so that others may be absent too.
-pub(super) fn is_faulting() -> bool {
+pub(crate) fn is_faulting() -> bool {
     let now = microseconds(Instant::now());
     let since = wait::started().map_or(now.saturating_sub(COLD_TIME), microseconds);
     if LAST_FAULT.load(Ordering::Relaxed) > since {
