@@ -13,6 +13,7 @@ use super::units::{is_visible, rarest_first, request_tables};
 use crate::IndexError;
 use crate::search::compile::mode::Mode;
 use crate::search::compile::query::{Compiled, Expr, compile};
+use crate::search::counting::CountMethod;
 use crate::search::gaps::definitions;
 use crate::search::gaps::files_left_out;
 use crate::search::gaps::gap::{Gap, GapReason};
@@ -53,6 +54,8 @@ pub(crate) struct Task<'a> {
     pub(crate) is_merged: bool,
     /// Set for a search in file order.
     pub(crate) after: Option<FilePosition>,
+    /// Set if the caller wants only counts.
+    pub(crate) count: Option<CountMethod>,
     pub(crate) fetches: Arc<Fetches>,
     /// Shards that are left out because their pages did not arrive.
     pub(crate) unfetched: Vec<u32>,
@@ -127,7 +130,7 @@ impl Planned {
         let unfetched = (!task.unfetched.is_empty()).then(|| not_fetched(&task.unfetched));
         let has_failed_lookups = !without_commits.is_empty() || unfetched.is_some();
         let file_order = after.cloned().map(FileOrder::new);
-        let mode = Mode { file_order, ..Mode::new(&query, request, &pinned) };
+        let mode = Mode { file_order, ..Mode::new(&query, request, task.count, &pinned) };
         steps.end("plan");
 
         let is_searched = |id| {
@@ -162,8 +165,7 @@ impl Planned {
         request_tables(&snapshots, &request.visible);
         rarest_first(&mut query, &snapshots, &request.visible)?;
         let segments = Segments::try_new(snapshots, |snapshots| {
-            let (states, limits) = ((&shards[..], &snapshots[..]), (workers, &*budget));
-            all_candidates(&query, &mode, states, request, limits, &mut report.skipped)
+            all_candidates(&query, &mode, &shards, snapshots, task, &budget, &mut report.skipped)
         })?;
         let found = segments.borrow_dependent();
         query.alerts.extend(definitions::alert(&query, found));
@@ -219,11 +221,13 @@ impl Context {
 fn all_candidates<'a>(
     query: &Compiled,
     mode: &Mode,
-    (shards, snapshots): (&[Arc<Shard>], &'a [Arc<Snapshot>]),
-    request: &SearchRequest,
-    (workers, budget): (&Workers, &Budget),
+    shards: &[Arc<Shard>],
+    snapshots: &'a [Arc<Snapshot>],
+    task: &Task,
+    budget: &Budget,
     skipped: &mut Vec<Gap>,
 ) -> Result<Vec<SegmentCandidates<'a>>, SearchFailure> {
+    let Task { request, workers, .. } = task;
     let parts: Vec<(usize, &Snapshot, &Loaded)> = snapshots
         .iter()
         .enumerate()
@@ -235,11 +239,16 @@ fn all_candidates<'a>(
         || query.about != About::Code
         || query.history.is_some()
         || query.atoms.iter().any(|atom| atom.symbol.is_some());
+    // An explanation has the number of all candidates.
+    let may_defer = !wants_all && mode.file_order.is_none() && !request.explain;
     let parts = parts.into_iter().enumerate();
     let parts = parts.filter(|(_, (.., loaded))| is_visible(loaded, &request.visible));
     let works = parts.map(|(number, (shard, snapshot, loaded))| async move {
         let pace = Pace::new(budget, workers);
         let mut found = candidates(query, snapshot, loaded, &request.visible, pace).await;
+        if let Ok(segment) = &mut found {
+            segment.may_defer = may_defer;
+        }
         if let Ok(segment) = &found
             && (wants_all || number < SAMPLE)
             && let Err(error) = segment.read_lists(query).await

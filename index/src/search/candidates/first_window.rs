@@ -4,7 +4,7 @@
 //! the shards of one search, or be more than any window holds. The first results would then depend on where and in
 //! which order the documents are stored.
 
-use super::order::{Candidate, Order};
+use super::order::{Candidate, Order, unordered};
 use super::segment::{SegmentCandidates, read_all_lists};
 use crate::IndexError;
 use crate::search::compile::mode::Mode;
@@ -49,7 +49,7 @@ pub(crate) fn order_and_widen(
         && cursor.share > 1
         && !mode.exhaustive
         && query.history.is_none();
-    if is_divided && fit(query, segments, Order::plain(segments).from(0), undivided.first_bytes) {
+    if is_divided && fit(query, segments, unordered(segments), undivided.first_bytes) {
         (mode.window_size, cursor.share) = (undivided, 1);
     }
     let mut order = order_of(query, mode, segments, workers)?;
@@ -80,13 +80,14 @@ fn order_of(
     workers: &Workers,
 ) -> Result<Order, IndexError> {
     loop {
-        let plain = Order::plain(segments);
-        if !mode.exhaustive && !fit(query, segments, plain.from(0), mode.window_size.first_bytes) {
+        if !mode.exhaustive
+            && !fit(query, segments, unordered(segments), mode.window_size.first_bytes)
+        {
             return Order::by_prior(query, segments, workers);
         }
         let unread: Vec<_> = segments.iter().filter(|segment| segment.read().is_none()).collect();
         if unread.is_empty() {
-            return Ok(plain);
+            return Ok(Order::plain(segments));
         }
         read_all_lists(query, unread, workers)?;
     }

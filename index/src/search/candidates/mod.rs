@@ -1,6 +1,7 @@
 //! Step 3: finds the documents that may match, by filters and trigrams, and puts them in the order of their verification.
 
 pub(super) mod context;
+mod deferred;
 pub(super) mod file_order;
 pub(super) mod filters;
 pub(super) mod first_window;

@@ -7,6 +7,7 @@
 //! lists are never read.
 
 use std::cmp::Reverse;
+use std::collections::VecDeque;
 
 use aeterna_query::About;
 
@@ -57,9 +58,15 @@ struct UnreadSegment {
     documents: Vec<(usize, Bits)>,
 }
 
-/// Candidates that cannot be placed yet, since an unread segment may have better ones: their prior, the highest prior
-/// of their segment, and the documents.
-type Later = (usize, usize, Class);
+/// Documents of one segment with the same prior that are not in the order yet. If the segment has
+/// [deferred](super::deferred) atoms, only some of them are candidates.
+struct Unplaced {
+    prior: usize,
+    /// Highest prior of the segment.
+    highest: usize,
+    segment: u32,
+    documents: Bits,
+}
 
 /// The candidates known so far, by descending prior. Ties are ordered by the highest prior of their segment, then by
 /// segment and document.
@@ -69,7 +76,10 @@ pub(crate) struct Order {
     len: usize,
     /// Number of candidates, from the first, whose prior is higher than that of an ordinary file.
     promising: usize,
-    later: Vec<Later>,
+    /// Documents that follow `classes`, in order.
+    next: VecDeque<Unplaced>,
+    /// Documents whose place is not known, since an unread segment may have better ones.
+    later: Vec<Unplaced>,
     /// Unread segments, by ascending highest prior.
     waiting: Vec<UnreadSegment>,
     taken: usize,
@@ -84,7 +94,7 @@ impl Order {
     pub(crate) fn plain(segments: &[SegmentCandidates]) -> Self {
         let mut order = Self::default();
         for (segment, number) in segments.iter().zip(0..) {
-            let documents = segment.read().map(|read| read.may.clone());
+            let documents = segment.all_candidates().cloned();
             documents.into_iter().for_each(|documents| order.push(Class::new(number, documents)));
         }
         order
@@ -130,7 +140,8 @@ impl Order {
         Ok(Self { waiting, ..Self::default() })
     }
 
-    /// Reads the lists of the segments with the highest priors. Returns whether any segment was left.
+    /// Extends the order, and reads the lists of the segments with the highest priors if necessary. Returns whether
+    /// anything was left, which need not have been a candidate.
     pub(crate) fn read_more(
         &mut self,
         query: &Compiled,
@@ -147,6 +158,10 @@ impl Order {
             self.len = by_file.listed.len();
             return Ok(has_more);
         }
+        if !self.next.is_empty() {
+            self.place_next(segments);
+            return Ok(true);
+        }
         let most = FIRST_SEGMENTS.max(self.taken);
         let next = self.waiting.split_off(self.waiting.len().saturating_sub(most));
         if next.is_empty() {
@@ -157,21 +172,31 @@ impl Order {
         for classes in workers.in_rounds(works.collect()) {
             self.later.extend(classes?);
         }
-        self.later.sort_by_key(|(prior, highest, class)| {
-            (Reverse(*prior), Reverse(*highest), class.segment)
-        });
+        self.later.sort_by_key(|one| (Reverse(one.prior), Reverse(one.highest), one.segment));
         // These candidates come before all those of unread segments.
         let known = match self.waiting.last() {
-            Some(next) => self.later.partition_point(|(prior, ..)| *prior >= next.highest),
+            Some(next) => self.later.partition_point(|one| one.prior >= next.highest),
             None => self.later.len(),
         };
-        let rest = self.later.split_off(known);
-        let known = std::mem::replace(&mut self.later, rest);
-        for (prior, _, class) in known {
-            self.promising += if prior > ORDINARY { class.count } else { 0 };
-            self.push(class);
-        }
+        self.next.extend(self.later.drain(..known));
+        self.place_next(segments);
         Ok(true)
+    }
+
+    /// Moves the candidates in `next` to the order, and stops after one step of lookups.
+    fn place_next(&mut self, segments: &[SegmentCandidates]) {
+        while let Some(mut next) = self.next.pop_front() {
+            let segment = &segments[next.segment as usize];
+            let class = Class::new(next.segment, segment.take_candidates(&mut next.documents));
+            self.promising += if next.prior > ORDINARY { class.count } else { 0 };
+            self.push(class);
+            if !next.documents.is_empty() {
+                self.next.push_front(next);
+            }
+            if segment.is_deferred() {
+                break;
+            }
+        }
     }
 
     fn push(&mut self, class: Class) {
@@ -186,9 +211,10 @@ impl Order {
         self.from(0).take(self.promising)
     }
 
-    /// Returns whether unread segments may have promising candidates.
+    /// Returns whether promising candidates may follow the known ones.
     pub(crate) fn may_promise_more(&self) -> bool {
-        self.waiting.last().is_some_and(|next| next.highest > ORDINARY)
+        self.next.front().is_some_and(|next| next.prior > ORDINARY)
+            || self.waiting.last().is_some_and(|next| next.highest > ORDINARY)
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -214,12 +240,12 @@ impl UnreadSegment {
         self,
         query: &Compiled,
         segments: &[SegmentCandidates<'_>],
-    ) -> Result<Vec<Later>, IndexError> {
+    ) -> Result<Vec<Unplaced>, IndexError> {
         let Self { segment, highest, documents } = self;
         let may = &segments[segment as usize].read_lists(query).await?.may;
-        let classes = documents.into_iter().map(|(prior, mut documents)| {
+        let classes = documents.into_iter().filter_map(|(prior, mut documents)| {
             documents.and(may);
-            (prior, highest, Class::new(segment, documents))
+            (!documents.is_empty()).then_some(Unplaced { prior, highest, segment, documents })
         });
         Ok(classes.collect())
     }
@@ -230,6 +256,17 @@ impl Class {
         let count = documents.count() as usize;
         Self { segment, documents, count }
     }
+}
+
+/// Returns the same candidates as [`Order::plain`], for a caller that may need only the first ones.
+pub(crate) fn unordered<'a>(
+    segments: &'a [SegmentCandidates<'a>],
+) -> impl Iterator<Item = Candidate> + 'a {
+    segments.iter().zip(0..).flat_map(|(segment, number)| {
+        let documents = segment.read().into_iter().flat_map(|read| read.may.iter());
+        let candidates = documents.filter(move |document| segment.is_candidate(*document));
+        candidates.map(move |document| Candidate { segment: number, document })
+    })
 }
 
 /// Returns the documents of a segment that may be candidates, by ascending prior.
@@ -272,7 +309,14 @@ async fn priors(
     }
     let by_prior = by_prior.into_iter().enumerate();
     let by_prior = by_prior.filter_map(|(prior, set)| Some((prior, set?)));
-    Ok(by_prior.filter(|(_, documents)| !documents.is_empty()).collect())
+    let mut by_prior: Vec<_> = by_prior.filter(|(_, documents)| !documents.is_empty()).collect();
+    // The highest prior breaks ties between segments, so it must not depend on whether atoms are deferred.
+    while let Some((_, documents)) = by_prior.last()
+        && !documents.iter().any(|document| candidates.is_candidate(document))
+    {
+        by_prior.pop();
+    }
+    Ok(by_prior)
 }
 
 /// Returns sets of documents, each with the gain in prior of its members.

@@ -12,6 +12,7 @@ use aeterna_query::tree::{Filter, Scope};
 use aeterna_syntax::structure::Unparsed;
 use parking_lot::Mutex;
 
+use super::deferred::{Deferred, can_defer, is_common};
 use super::units::{AtomUnits, blocks_of_paths, units_of, units_of_text, visible_units};
 use crate::IndexError;
 use crate::bits::Bits;
@@ -68,16 +69,19 @@ pub(crate) struct SegmentCandidates<'a> {
     pub(crate) languages: Vec<Language>,
     /// Bytes read from the lists of paths.
     path_bytes: u64,
+    /// Whether the search reads candidates only in the order of their priors, and may [defer](super::deferred) atoms.
+    pub(super) may_defer: bool,
     /// Set by `read_lists`.
     read: OnceLock<Read>,
 }
 
 /// The documents and units that remain after a segment's trigram lists were read.
 pub(crate) struct Read {
-    /// Documents to verify.
+    /// Documents to verify, and further ones if atoms are `deferred`.
     pub(crate) may: Bits,
     /// Units to search, by atom.
-    units: Vec<AtomUnits>,
+    pub(super) units: Vec<AtomUnits>,
+    pub(super) deferred: Option<Deferred>,
     /// Number of documents to verify that lack definitions, by reason, if the query asks for definitions.
     pub(crate) undefined: Vec<(OmitReason, u64)>,
     bytes: u64,
@@ -115,20 +119,30 @@ impl SegmentCandidates<'_> {
         }
         let Self { snapshot, loaded, view, left, paths, filters, .. } = self;
         let finder = Finder { query, snapshot, loaded, view: view.clone() };
-        let mut read =
-            Read { may: left.clone(), units: Vec::new(), undefined: Vec::new(), bytes: 0 };
+        let mut read = Read {
+            may: left.clone(),
+            units: Vec::new(),
+            deferred: None,
+            undefined: Vec::new(),
+            bytes: 0,
+        };
         if left.is_empty() {
             read.units.resize_with(query.atoms.len(), || AtomUnits::none(view.units.len()));
             return Ok(self.read.get_or_init(|| read));
         }
         let mut lookups = Vec::with_capacity(query.atoms.len());
-        for atom in &query.atoms {
-            lookups
-                .push(rounds::both(finder.texts(atom, self.seen.as_ref()), finder.defining(atom)));
+        for (number, atom) in query.atoms.iter().enumerate() {
+            let may_defer = self.may_defer && can_defer(query, number);
+            let texts = finder.texts(atom, self.seen.as_ref(), may_defer);
+            lookups.push(rounds::both(texts, finder.defining(atom)));
         }
-        let mut texts = Vec::with_capacity(query.atoms.len());
+        let (mut texts, mut deferred) = (Vec::with_capacity(query.atoms.len()), Vec::new());
         for (found, defining) in rounds::all(lookups).await {
-            let (units, mut documents, bytes) = found?;
+            let (units, documents, bytes) = found?;
+            let mut documents = documents.unwrap_or_else(|| {
+                deferred.push(texts.len());
+                Bits::all(left.len())
+            });
             if let Some(defining) = defining? {
                 documents.and(&defining);
             }
@@ -136,6 +150,7 @@ impl SegmentCandidates<'_> {
             read.bytes += bytes;
             texts.push(documents);
         }
+        read.deferred = Deferred::new(deferred);
         read.may.and(&finder.evaluate(&query.expr, filters, &texts, paths).may);
         read.undefined = finder.undefined(&read.may).await;
         finder.view.check()?;
@@ -263,6 +278,7 @@ pub(crate) async fn candidates<'a>(
         unparsed: Mutex::default(),
         languages,
         path_bytes,
+        may_defer: false,
         read,
     })
 }
@@ -387,16 +403,21 @@ impl Finder<'_, '_> {
         counts.filter(|(_, count)| *count > 0).collect()
     }
 
-    /// Returns the units to search for an atom, the documents whose text may match, and the bytes read from lists.
+    /// Returns the units to search for an atom, the documents whose text may match, and the bytes read from lists. The
+    /// documents are `None` if the atom is deferred.
     async fn texts(
         &self,
         atom: &Atom,
         seen: Option<&Bits>,
-    ) -> Result<(AtomUnits, Bits, u64), IndexError> {
+        may_defer: bool,
+    ) -> Result<(AtomUnits, Option<Bits>, u64), IndexError> {
         let (units, bytes) = match atom.in_content || atom.symbol.is_some() {
             true => units_of(self.loaded, &self.view, atom.into(), seen).await?,
             false => (AtomUnits::none(self.view.units.len()), 0),
         };
+        if may_defer && is_common(&units.units) && !self.view.may_be_cold() {
+            return Ok((units, None, bytes));
+        }
         self.view.fetch_unit_documents(&units.units).await;
         let mut documents = self.view.documents_of_units(&units.units);
         if atom.plan.min_len == 0 {
@@ -407,7 +428,7 @@ impl Finder<'_, '_> {
             documents.and(&commits.messages);
             documents = commits.widened(&documents);
         }
-        Ok((units, documents, bytes))
+        Ok((units, Some(documents), bytes))
     }
 
     /// Returns the blocks with visible documents whose paths the atom may match, and the bytes read from lists. It
