@@ -18,7 +18,8 @@ use crate::document::RepositoryId;
 use crate::options::ShardOptions;
 use crate::remote::RemoteFiles;
 use crate::search::{
-    SearchFailure, SearchOutcome, SearchRequest, SearchRun, Searcher, WriteFinding, Writer,
+    SearchFailure, SearchOutcome, SearchRequest, SearchRun, Searcher, WriteBorrowed, WriteFinding,
+    Writer,
 };
 
 const LOCK_FILE: &str = "lock";
@@ -280,6 +281,15 @@ impl ShardSet {
     /// [`Limits::held_bytes`]: crate::search::Limits::held_bytes
     pub fn run<'a>(&'a self, request: &SearchRequest, write: WriteFinding<'a>) -> SearchRun<'a> {
         self.run_with(request, Some(Writer::Findings(write)))
+    }
+
+    /// Like [`Self::run`], for a `write` that only reads the results. The search then allocates much less.
+    pub fn run_borrowing<'a>(
+        &'a self,
+        request: &SearchRequest,
+        write: WriteBorrowed<'a>,
+    ) -> SearchRun<'a> {
+        self.run_with(request, Some(Writer::Borrowed(write)))
     }
 
     pub(crate) fn run_with<'a>(

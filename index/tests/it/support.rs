@@ -198,8 +198,8 @@ pub fn search(set: &ShardSet, request: &SearchRequest) -> Result<SearchOutcome, 
 pub fn sent(set: &ShardSet, request: &SearchRequest, held_bytes: usize) -> Vec<String> {
     let limits = Limits { held_bytes, ..request.limits.clone() };
     let request = SearchRequest { limits, ..request.clone() };
-    let write = |found: Finding, into: &mut Vec<u8>| write!(into, "{found:?}").unwrap();
-    let (mut search, mut sent) = (set.run(&request, &write), Vec::new());
+    let write = |found: &Finding, into: &mut Vec<u8>| write!(into, "{found:?}").unwrap();
+    let (mut search, mut sent) = (set.run_borrowing(&request, &write), Vec::new());
     for event in &mut search {
         if let SearchEvent::Results(ranked) = event.unwrap() {
             sent.extend(ranked.into_iter().flat_map(|ranked| ranked.results));

@@ -1,5 +1,6 @@
 //! Extracts the lines around matches into the chunks of a result.
 
+use std::mem;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -25,6 +26,8 @@ pub(crate) struct ChunkOptions {
 
 /// Maximum size of a chunk, in lines of the maximum length.
 const CHUNK_LINES: usize = 64;
+/// Maximum number of chunks of a document for which memory is reserved at once.
+const RESERVED_CHUNKS: usize = 16;
 
 /// Adjacent pieces of a content that contain matches.
 #[derive(Default)]
@@ -43,6 +46,11 @@ struct Stretch {
 impl Stretch {
     fn text(&self) -> &[u8] {
         &self.bytes[self.range.clone()]
+    }
+
+    /// Returns a range of the content if all of it is in this text.
+    fn get(&self, range: &Range<u32>) -> Option<&[u8]> {
+        self.text().get(range.start.checked_sub(self.offset)? as usize..)?.get(..range.len())
     }
 }
 
@@ -73,13 +81,14 @@ impl Verifier<'_> {
         let candidates = &self.segments[verified.segment as usize];
         let number = candidates.view.documents.get(verified.document).blob;
         let blob = candidates.view.blobs.get(number);
-        let mut chunks = Vec::new();
         let symbols = match verified.hits.last() {
             Some(last) => self.stored_symbols(verified.segment, number, last.start)?,
             None => Vec::new(),
         };
         let chosen = best_hits(self.query, &verified.hits, &symbols, options.hits);
         let mut hits = &chosen[..];
+        let mut chunks = Vec::with_capacity(hits.len().min(RESERVED_CHUNKS));
+        let mut spare = mem::take(&mut self.spare_chunks);
         let mut column = Column::default();
         let reach = Reach::new(self.query, &blob, options);
         while !hits.is_empty() {
@@ -95,10 +104,14 @@ impl Verifier<'_> {
                 &stretch,
                 these,
                 options,
-                |hit, range| self.symbol_hit(verified.segment, &blob, &symbols, hit, range),
+                |hit, range| {
+                    self.symbol_hit(verified.segment, &blob, &stretch, &symbols, hit, range)
+                },
                 &mut chunks,
+                &mut spare,
             )?;
         }
+        self.spare_chunks = spare;
         if let Some(encoding) = candidates.view.encoded(number).and_then(|one| one.encoding()) {
             self.place_in_file(verified.segment, number, encoding, &mut chunks)?;
         }
@@ -163,6 +176,7 @@ impl Verifier<'_> {
         &mut self,
         segment: u32,
         blob: &Blob,
+        stretch: &Stretch,
         symbols: &[StoredSymbol],
         hit: &Hit,
         range: MatchRange,
@@ -170,8 +184,12 @@ impl Verifier<'_> {
         self.pace.take(SYMBOL_STEPS)?;
         let Some(symbol) = symbol_at(symbols, hit.start, hit.end) else { return Ok(None) };
         let mut name = |symbol: &StoredSymbol| {
-            self.text(segment, blob, symbol.start..symbol.start + symbol.length)
-                .map(|name| String::from_utf8_lossy(&name).into_owned())
+            let bytes = symbol.start..symbol.start + symbol.length;
+            let lossy = |name: &[u8]| String::from_utf8_lossy(name).into_owned();
+            match stretch.get(&bytes) {
+                Some(name) => Ok(lossy(name)),
+                None => self.text(segment, blob, bytes).map(|name| lossy(&name)),
+            }
         };
         let container = match symbol.container.and_then(|at| symbols.get(at as usize)) {
             Some(outer) => Some(name(outer)?),
@@ -183,13 +201,14 @@ impl Verifier<'_> {
 }
 
 /// Groups hits whose lines, with context, touch, and appends a chunk for each group. A line can be as long as the file
-/// and contain any number of hits, so no line may be scanned again for each hit.
+/// and contain any number of hits, so no line may be scanned again for each hit. The `spare` chunks supply memory.
 fn cut(
     stretch: &Stretch,
     hits: &[Hit],
     options: ChunkOptions,
     mut symbol: impl FnMut(&Hit, MatchRange) -> Result<Option<SymbolHit>, Interrupted>,
     chunks: &mut Vec<Chunk>,
+    spare: &mut Vec<Chunk>,
 ) -> Result<(), Interrupted> {
     let text = stretch.text();
     let mut cursor = Cursor::new(stretch);
@@ -227,14 +246,14 @@ fn cut(
         }
         floor = kept.end;
         let start = cursor.position(kept.start);
-        let mut chunk = Chunk {
-            content: text[kept.clone()].to_vec(),
-            decoded: None,
-            start,
-            ranges: Vec::new(),
-            symbols: Vec::new(),
-            cut: kept != wanted,
-        };
+        let (mut content, mut ranges, mut symbols) =
+            spare.pop().map(|old| (old.content, old.ranges, old.symbols)).unwrap_or_default();
+        content.clear();
+        ranges.clear();
+        symbols.clear();
+        content.extend_from_slice(&text[kept.clone()]);
+        let mut chunk =
+            Chunk { content, decoded: None, start, ranges, symbols, cut: kept != wanted };
         for hit in &these[..shown] {
             let place = local(stretch, hit);
             let range =
@@ -488,7 +507,9 @@ mod tests {
             passage: None,
         };
         let mut chunks = Vec::new();
-        assert!(cut(&stretch, &hits, options, |_, _| Ok(None), &mut chunks).is_ok());
+        assert!(
+            cut(&stretch, &hits, options, |_, _| Ok(None), &mut chunks, &mut Vec::new()).is_ok()
+        );
         let ranges: Vec<MatchRange> =
             chunks.iter().flat_map(|chunk| chunk.ranges.clone()).collect();
         assert_eq!(ranges.len(), hits.len());

@@ -88,7 +88,8 @@ fn write_document(
         };
         let Some(written) = written else {
             let results = running.results_of(verifier, &verified)?.into_iter();
-            return Ok(results.map(|result| serializer.bytes_of(result)).collect());
+            let spare = &mut verifier.spare_chunks;
+            return Ok(results.map(|result| serializer.bytes_of(result, spare)).collect());
         };
         if let Some(info) = running.info(running.repository_of(&verified)) {
             serializer.add_repository(info);
@@ -110,7 +111,7 @@ pub(crate) fn written_repositories(
     let ranked = found.into_iter().zip(first as u64 + 1..);
     let ranked = ranked.map(|((key, result), within)| Ranked {
         key,
-        results: vec![serializer.bytes_of(result)],
+        results: vec![serializer.bytes_of(result, &mut Vec::new())],
         window: 0,
         within,
     });

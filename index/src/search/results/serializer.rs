@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 
 use super::finding::Finding;
 use super::lines::WriteLines;
+use super::response::Chunk;
 use crate::document::{RepositoryId, RepositoryInfo};
 use crate::search::compat::run::MatchWriter;
 
@@ -14,8 +15,12 @@ use crate::search::compat::run::MatchWriter;
 /// concurrently and in any order.
 pub type WriteFinding<'a> = &'a (dyn Fn(Finding, &mut Vec<u8>) + Sync);
 
+/// Like [`WriteFinding`], but the search keeps the result and reuses its memory for the next one.
+pub type WriteBorrowed<'a> = &'a (dyn Fn(&Finding, &mut Vec<u8>) + Sync);
+
 pub(crate) enum Writer<'a> {
     Findings(WriteFinding<'a>),
+    Borrowed(WriteBorrowed<'a>),
     Matches(MatchWriter<'a>),
 }
 
@@ -31,11 +36,16 @@ impl<'a> Serializer<'a> {
         Self { write, write_lines: None, repositories: Mutex::default() }
     }
 
-    pub(crate) fn bytes_of(&self, result: Finding) -> Vec<u8> {
+    /// Serializes a result. Its chunks are added to `spare` unless the writer takes them.
+    pub(crate) fn bytes_of(&self, mut result: Finding, spare: &mut Vec<Chunk>) -> Vec<u8> {
         self.add_repository(&result.repository);
         let mut bytes = Vec::new();
         match &self.write {
             Writer::Findings(write) => write(result, &mut bytes),
+            Writer::Borrowed(write) => {
+                write(&result, &mut bytes);
+                spare.append(&mut result.chunks);
+            }
             Writer::Matches(writer) => writer.write(result, &mut bytes),
         }
         bytes

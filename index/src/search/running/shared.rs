@@ -238,10 +238,10 @@ impl<'a> Running<'a> {
             .filter(|(_, documents)| documents.contains(verified.document))
             .map(|(name, _)| name.clone())
             .collect();
-        let default = repository.default_branch.clone();
+        let default = repository.default_branch.as_ref();
         let is_past = |name: &str| segment.snapshot.is_past(id, name);
         branches.sort_by(|a, b| {
-            let other = |name: &String| (!is_past(name), Some(name) != default.as_ref());
+            let other = |name: &String| (!is_past(name), Some(name) != default);
             (other(a), a).cmp(&(other(b), b))
         });
         let revision = branches.first().and_then(|name| state.revisions.get(name));

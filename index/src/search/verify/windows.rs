@@ -8,6 +8,7 @@ use super::window_size::WindowSize;
 use crate::IndexError;
 use crate::search::candidates::first_window::with_costs;
 use crate::search::candidates::order::{Candidate, Order};
+use crate::search::counting::{self, Depth};
 use crate::search::paging::cursor::Cursor;
 use crate::search::rank::collect::Collector;
 use crate::search::results::held::Held;
@@ -67,6 +68,8 @@ pub(crate) struct Windows {
     order: Order,
     /// Whether results are serialized during verification, while their text is in memory.
     writes_at_once: bool,
+    /// Set while documents are verified only to be counted.
+    depth: Option<Depth>,
     held: Held,
     /// Start of the window from which results are taken.
     start: usize,
@@ -101,6 +104,7 @@ impl Windows {
         Ok(Self {
             order,
             writes_at_once,
+            depth: None,
             held: Held::default(),
             start,
             within,
@@ -170,6 +174,14 @@ impl Windows {
             }
             // The shortlist is the only window.
             Some(_) => Vec::new(),
+            None if let Some(method) = running.mode.count => {
+                let mut verify = |candidates: &[Candidate], depth: Depth| {
+                    self.depth = Some(depth);
+                    self.verify(running, candidates)
+                };
+                counting::count(running, method, &window, &mut verify, collector)?;
+                Vec::new()
+            }
             None => self.verify(running, &window)?,
         };
         self.verified = self.start + window.len();
@@ -264,7 +276,7 @@ impl Windows {
     ) -> Result<Vec<Candidate>, IndexError> {
         // The matches of several patterns may overlap, and are merged to be counted.
         let is_single = running.query.atoms.iter().filter(|atom| atom.positive).count() <= 1;
-        let keep = if running.mode.repositories && is_single { 0 } else { RANKED_HITS };
+        let keep = if running.mode.only_counts() && is_single { 0 } else { RANKED_HITS };
         let parts: Vec<Result<Option<Vec<Verified>>, IndexError>> = running.workers.map(
             by_place.chunks(BATCH).collect(),
             1,
@@ -301,7 +313,10 @@ impl Windows {
         segment: u32,
         document: u32,
     ) -> Result<Option<Verified>, Interrupted> {
-        if running.mode.repositories {
+        if self.depth == Some(Depth::FirstMatch) {
+            return verifier.first_match(segment, document);
+        }
+        if running.mode.only_counts() {
             let counted = verifier.count(segment, document)?;
             return Ok(counted.map(|counted| Verified { hits: Vec::new(), ..counted }));
         }
@@ -317,7 +332,7 @@ impl Windows {
         match running.serializer {
             Some(serializer) if self.writes_at_once && has_room && has_all_hits => {
                 if let Some(result) = running.results_of(verifier, &verified)?.pop() {
-                    let written = serializer.bytes_of(result);
+                    let written = serializer.bytes_of(result, &mut verifier.spare_chunks);
                     self.held.add(written.len());
                     verified.written = Some(written);
                 }
