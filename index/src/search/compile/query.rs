@@ -1,6 +1,6 @@
 //! Compiles a parsed query: plans and compiles its patterns, and prepares its filters.
 
-use aeterna_query::regex::syntax;
+use aeterna_query::regex::{needle, syntax};
 use aeterna_query::tree::{
     Case, Filter, Matcher, Node, Pattern, QueryOptions, ResultType, Scope, Select,
 };
@@ -10,6 +10,7 @@ use aeterna_query::{
 };
 use aeterna_syntax::structure::Shape;
 use memchr::memmem::Finder;
+use regex_syntax::hir::Hir;
 
 use crate::languages::Language;
 use crate::plan::{GramExpr, Plan, RowExpr, Runs, plan_with_rows};
@@ -76,7 +77,8 @@ impl Finds {
 
     pub(crate) fn find_at(
         &self,
-        (text, is_ascii): (&[u8], bool),
+        text: &[u8],
+        is_ascii: bool,
         from: usize,
         pace: &Pace,
     ) -> Result<Option<(usize, usize)>, Stopped> {
@@ -85,7 +87,7 @@ impl Finds {
                 let found = finder.find(&text[from..]);
                 Ok(found.map(|at| (from + at, from + at + finder.needle().len())))
             }
-            Self::Regex(regex) => regex.find_at((text, is_ascii), from, pace),
+            Self::Regex(regex) => regex.find_at(text, is_ascii, from, pace),
         }
     }
 
@@ -384,7 +386,10 @@ impl Compiled {
     }
 
     fn atom(&self, pattern: Pattern, positive: bool) -> Result<Atom, SearchFailure> {
-        let syntax = syntax(&pattern)?;
+        let syntax = match needle(&pattern) {
+            Some(text) => Hir::literal(text.as_bytes()),
+            None => syntax(&pattern)?,
+        };
         let (plan, rows) = plan_with_rows(&pattern, &syntax);
         let runs = if plan.crosses_lines { Runs::new(&syntax) } else { None };
         let finds = match &plan.literal {

@@ -9,6 +9,7 @@ use regex_automata::Input;
 use regex_automata::meta::Regex;
 use regex_syntax::hir::{Hir, HirKind};
 
+use super::caseless::Caseless;
 use super::interruptible::Interruptible;
 use crate::search::compile::ascii::for_ascii_texts;
 use crate::search::running::pace::{Pace, Stopped};
@@ -22,8 +23,9 @@ const SHORTEST_STEP: usize = 4 << 10;
 const USUAL_SPEED: usize = 64;
 
 pub(crate) struct Expression {
-    /// A smaller automaton for ASCII texts. If there is one, `regex` is compiled only for the first other text.
+    /// Searches for ASCII texts, of which at most one is set. `regex` is then compiled only for the first other text.
     ascii: Option<Regex>,
+    caseless: Option<Caseless>,
     regex: OnceLock<Option<Regex>>,
     syntax: Hir,
     weight: usize,
@@ -34,19 +36,31 @@ pub(crate) struct Expression {
 impl Expression {
     pub(crate) fn new(pattern: &Pattern, syntax: Hir) -> Result<Self, QueryError> {
         let compile = |syntax: &Hir| compile_syntax(syntax, pattern.position.clone());
+        let caseless = Caseless::new(pattern);
         let (ascii, regex) = match for_ascii_texts(&syntax) {
+            _ if caseless.is_some() => (None, OnceLock::new()),
             Some(narrowed) => (Some(compile(&narrowed)?), OnceLock::new()),
             None => (None, OnceLock::from(Some(compile(&syntax)?))),
         };
-        Ok(Self { ascii, regex, weight: weight(&syntax), syntax, interruptible: OnceLock::new() })
+        Ok(Self {
+            ascii,
+            caseless,
+            regex,
+            weight: weight(&syntax),
+            syntax,
+            interruptible: OnceLock::new(),
+        })
     }
 
-    /// Returns whether the automaton for ASCII applies to a text.
+    /// Returns whether a search for ASCII applies to a text.
     pub(crate) fn takes_as_ascii(&self, text: &[u8]) -> bool {
-        self.ascii.is_some() && text.is_ascii()
+        match &self.caseless {
+            Some(caseless) => caseless.suits(text),
+            None => self.ascii.is_some() && text.is_ascii(),
+        }
     }
 
-    /// The error cannot occur: [`for_ascii_texts`] accepts only patterns far below the size limit.
+    /// The error cannot occur: [`for_ascii_texts`] and [`Caseless`] accept only patterns far below the size limit.
     fn regex(&self, is_ascii: bool) -> Result<&Regex, Stopped> {
         let whole = || self.regex.get_or_init(|| compile_syntax(&self.syntax, 0..0).ok()).as_ref();
         self.ascii.as_ref().filter(|_| is_ascii).or_else(whole).ok_or(Stopped)
@@ -62,7 +76,8 @@ impl Expression {
     #[inline]
     pub(crate) fn find_at(
         &self,
-        (text, is_ascii): (&[u8], bool),
+        text: &[u8],
+        is_ascii: bool,
         from: usize,
         pace: &Pace,
     ) -> Result<Option<(usize, usize)>, Stopped> {
@@ -73,6 +88,9 @@ impl Expression {
             return interruptible.find_at(text, from, pace);
         }
         pace.take(work / USUAL_SPEED)?;
+        if let Some(caseless) = self.caseless.as_ref().filter(|_| is_ascii) {
+            return Ok(caseless.find(text, from));
+        }
         let found = self.regex(is_ascii)?.find(Input::new(text).range(from..));
         Ok(found.map(|found| (found.start(), found.end())))
     }
@@ -80,10 +98,14 @@ impl Expression {
     pub(crate) fn is_match(&self, text: &[u8], pace: &Pace) -> Result<bool, Stopped> {
         let work = text.len().saturating_mul(self.weight);
         if work > UNCHECKED_WORK {
-            return Ok(self.find_at((text, false), 0, pace)?.is_some());
+            return Ok(self.find_at(text, false, 0, pace)?.is_some());
         }
         pace.take(work / USUAL_SPEED)?;
-        Ok(self.regex(self.takes_as_ascii(text))?.is_match(text))
+        let is_ascii = self.takes_as_ascii(text);
+        match &self.caseless {
+            Some(caseless) if is_ascii => Ok(caseless.find(text, 0).is_some()),
+            _ => Ok(self.regex(is_ascii)?.is_match(text)),
+        }
     }
 
     /// Returns the slower, interruptible search for texts in which an ordinary one could take long.

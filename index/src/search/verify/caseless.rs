@@ -1,0 +1,92 @@
+//! Finds an ASCII word in either case, as most queries ask. A regular expression for it takes longer to compile than a
+//! rare word takes to find, and scans more slowly.
+
+use aeterna_query::tree::{Case, Matcher, Pattern};
+use memchr::arch::all::packedpair::Pair;
+
+/// Limits the work for each place of a text, as every place may have to be compared with the whole word.
+const MAX_BYTES: usize = 64;
+/// The bit in which the cases of an ASCII letter differ.
+const CASE_BIT: u8 = 0x20;
+
+pub(crate) struct Caseless {
+    /// The word in lower case.
+    word: Vec<u8>,
+    /// Offsets of two rare bytes of the word.
+    rare: [usize; 2],
+    /// Whether the word has a `k` or an `s`, the only ASCII letters with a form outside of ASCII.
+    has_other_forms: bool,
+}
+
+impl Caseless {
+    /// Returns `None` for all other patterns.
+    pub(crate) fn new(pattern: &Pattern) -> Option<Self> {
+        let Matcher::Literal(text) = &pattern.matcher else { return None };
+        let is_word =
+            (1..=MAX_BYTES).contains(&text.len()) && text.is_ascii() && !text.contains('\n');
+        (is_word && pattern.case == Case::Insensitive).then(|| {
+            let word = text.as_bytes().to_ascii_lowercase();
+            let rare = Pair::new(&word).map_or([0, 0], |pair| [pair.index1(), pair.index2()]);
+            let has_other_forms = word.iter().any(|byte| matches!(byte, b'k' | b's'));
+            Self { word, rare: rare.map(usize::from), has_other_forms }
+        })
+    }
+
+    /// Returns whether [`Self::find`] finds all matches in a text. It would miss those with the Kelvin sign or a long s,
+    /// whose last bytes are looked for.
+    pub(crate) fn suits(&self, text: &[u8]) -> bool {
+        !self.has_other_forms || memchr::memchr2(0xaa, 0xbf, text).is_none()
+    }
+
+    /// Returns the start and the end of the first match at or after `from`. It tests eight places at a time.
+    pub(crate) fn find(&self, text: &[u8], from: usize) -> Option<(usize, usize)> {
+        let length = self.word.len();
+        let last = text.len().checked_sub(length).filter(|last| from <= *last)?;
+        let is_at = |at: usize| text[at..at + length].eq_ignore_ascii_case(&self.word);
+        let [(firsts, first), (seconds, second)] = self.rare.map(|offset| {
+            let words = text[from + offset..=last + offset].as_chunks::<8>().0;
+            (words, u64::from_le_bytes([self.word[offset] | CASE_BIT; 8]))
+        });
+        let [case, low, high] = [CASE_BIT, 1, 0x80].map(|byte| u64::from_le_bytes([byte; 8]));
+        for (number, (one, other)) in firsts.iter().zip(seconds).enumerate() {
+            let differences = ((u64::from_le_bytes(*one) | case) ^ first)
+                | ((u64::from_le_bytes(*other) | case) ^ second);
+            // Marks all bytes that are zero, and maybe some after them.
+            let mut places = differences.wrapping_sub(low) & !differences & high;
+            while places != 0 {
+                let at = from + 8 * number + places.trailing_zeros() as usize / 8;
+                if is_at(at) {
+                    return Some((at, at + length));
+                }
+                places &= places - 1;
+            }
+        }
+        (from + 8 * firsts.len()..=last).find(|at| is_at(*at)).map(|at| (at, at + length))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_query::regex::compile;
+    use aeterna_query::tree::Scope;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn matches_equal_those_of_the_regular_expression(
+            word in "[aAkS@`]{1,3}",
+            text in prop_oneof!["[aAkKsS@`\né]{0,60}", "[aks\u{212a}\u{17f}]{0,20}"],
+        ) {
+            let pattern = Pattern::new(Matcher::Literal(word), Case::Insensitive, Scope::Content, 0..0);
+            let (caseless, regex) = (Caseless::new(&pattern).unwrap(), compile(&pattern).unwrap());
+            let text = text.as_bytes();
+            prop_assert!(caseless.suits(text) || !text.is_ascii());
+            for from in (0..=text.len()).filter(|_| caseless.suits(text)) {
+                let expected = regex.find(&text[from..]).map(|one| (from + one.start(), from + one.end()));
+                prop_assert_eq!(caseless.find(text, from), expected);
+            }
+        }
+    }
+}
