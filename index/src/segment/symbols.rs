@@ -9,6 +9,7 @@
 //! versions lack them, and earlier versions ignore them.
 
 mod name_grams;
+mod name_list;
 mod names;
 mod tantivy_index;
 
@@ -19,18 +20,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use self::name_grams::GramLists;
-pub(crate) use self::name_grams::grams_of_names;
-use self::names::Named;
-use self::tantivy_index::{NameBatch, TantivyNames};
+use self::name_list::{BlobNames, NameList};
+use self::names::{Named, TableWriter};
+use self::tantivy_index::TantivyNames;
 use super::file::{SectionFile, SectionWriter};
-use super::grams::{read_varint, write_varint};
+use super::grams::{Collector, read_varint, write_varint};
 use super::tables::{Record, encode};
 use crate::IndexError;
 use crate::document::OmitReason;
 use crate::plan::GramExpr;
 use crate::rounds::{self, fetch};
 use crate::symbols::{Extractor, SymbolKind};
-use crate::trigram::{Gram, fold_text};
+use crate::trigram::fold_text;
 
 const STARTS: u32 = 1;
 const SYMBOLS: u32 = 2;
@@ -61,7 +62,7 @@ pub(crate) struct StoredSymbol {
 /// appended, so that memory does not grow with the segment.
 pub(crate) struct SymbolWriter {
     writer: SectionWriter,
-    part: NameBatch,
+    names: NameList,
     grams: GramLists,
     /// For each file of the name index: the first blob of its part, its name and its length.
     files: Vec<(u32, PathBuf, usize)>,
@@ -76,11 +77,34 @@ pub(crate) struct SymbolWriter {
 pub(crate) struct BlobSymbols {
     /// Encoded symbols, sorted by position.
     pub(crate) encoded: Vec<u8>,
-    /// Distinct folded names.
-    pub(crate) names: Vec<String>,
-    /// Distinct grams of all names, also of those that are too long for `names`.
-    pub(crate) grams: Vec<Gram>,
+    pub(crate) names: BlobNames,
+    /// Numbers of the distinct grams of all names, also of those that are too long for `names`.
+    pub(crate) grams: Vec<u32>,
     pub(crate) gap: Option<OmitReason>,
+}
+
+impl BlobSymbols {
+    /// Returns a blob with these names and no positions. `collector` is a scratch buffer.
+    pub(crate) fn with_names<'a>(
+        written: impl Iterator<Item = &'a [u8]>,
+        collector: &mut Collector,
+    ) -> Self {
+        let mut names = BlobNames::default();
+        let mut before: &[u8] = &[];
+        for name in written {
+            names.add(name);
+            // Generated names share long prefixes, whose grams are known already.
+            let shared = before.iter().zip(name).take_while(|(a, b)| a == b).count();
+            match name.is_ascii() {
+                true => collector.add_form(&name[shared.saturating_sub(2)..]),
+                false => collector.add(name),
+            }
+            before = name;
+        }
+        let grams = collector.grams().to_vec();
+        collector.end_unit(false);
+        Self { names, grams, ..Self::default() }
+    }
 }
 
 fn failed(error: impl fmt::Display) -> IndexError {
@@ -93,7 +117,7 @@ impl SymbolWriter {
         writer.begin(FILES);
         Ok(Self {
             writer,
-            part: NameBatch::new(0)?,
+            names: NameList::default(),
             grams: GramLists::default(),
             files: Vec::new(),
             starts: vec![0],
@@ -108,10 +132,10 @@ impl SymbolWriter {
             self.gaps.extend_from_slice(&(self.starts.len() as u32 - 1).to_le_bytes());
             self.gaps.push(reason as u8);
         }
-        if self.part.is_full() || self.grams.is_full() {
+        if self.names.is_full() || self.grams.is_full() {
             self.end_part()?;
         }
-        self.part.add(&blob.names)?;
+        self.names.add(&blob.names);
         self.grams.add(&blob.grams);
         self.symbols.extend_from_slice(&blob.encoded);
         let end = u32::try_from(self.symbols.len())
@@ -120,14 +144,24 @@ impl SymbolWriter {
         Ok(())
     }
 
+    /// Appends the files of the open part.
     fn end_part(&mut self) -> Result<(), IndexError> {
-        let next = NameBatch::new(self.starts.len() as u32 - 1)?;
-        let grams = std::mem::take(&mut self.grams).into_table();
-        std::mem::replace(&mut self.part, next).write(grams, &mut self.writer, &mut self.files)
+        let names = std::mem::take(&mut self.names);
+        let first = self.starts.len() as u32 - 1 - names.blobs();
+        let mut table = TableWriter::default();
+        let index = tantivy_index::build(names, &mut table).map_err(failed)?;
+        let mut files = tantivy_index::read_files(&index).map_err(failed)?;
+        files.push((NAME_TABLE.into(), table.finish()));
+        files.push((GRAM_TABLE.into(), std::mem::take(&mut self.grams).into_table()));
+        for (name, bytes) in files {
+            self.files.push((first, name, bytes.len()));
+            self.writer.append(&bytes)?;
+        }
+        Ok(())
     }
 
     pub(crate) fn finish(mut self) -> Result<(), IndexError> {
-        self.part.write(self.grams.into_table(), &mut self.writer, &mut self.files)?;
+        self.end_part()?;
         let files = serde_json::to_vec(&self.files).map_err(failed)?;
         self.writer.section(STARTS, &encode(&self.starts))?;
         self.writer.section(SYMBOLS, &self.symbols)?;
@@ -161,13 +195,25 @@ fn take_byte(bytes: &mut &[u8]) -> Option<u8> {
     Some(*first)
 }
 
+/// Reads a varint. Distances between symbols have one byte as often as two, so a branch on that would be mispredicted.
+fn read_distance(bytes: &mut &[u8]) -> u32 {
+    match **bytes {
+        [low, high, ..] if low & high < 0x80 => {
+            let is_long = low >> 7;
+            *bytes = &bytes[1 + usize::from(is_long)..];
+            u32::from(low & 0x7f) | (u32::from(high * is_long) << 7)
+        }
+        _ => read_varint(bytes),
+    }
+}
+
 /// Decodes the symbols that start at or before `end` with their containers, and maybe some more.
 pub(crate) fn decode_symbols(mut bytes: &[u8], end: u32) -> Vec<StoredSymbol> {
     // Each symbol takes at least four bytes, and has a name.
     let mut symbols = Vec::with_capacity((bytes.len() / 4).min(end as usize) + 1);
     let (mut before, mut last_container) = (0u32, 0);
     while !bytes.is_empty() && (before <= end || symbols.len() <= last_container) {
-        let start = before.saturating_add(read_varint(&mut bytes));
+        let start = before.saturating_add(read_distance(&mut bytes));
         let length = read_varint(&mut bytes).min(u32::MAX - start);
         let kind = take_byte(&mut bytes).unwrap_or_default();
         let container = match read_varint(&mut bytes) {

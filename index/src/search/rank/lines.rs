@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
+use std::mem;
 use std::ops::Range;
 
 use super::score::{kind_factor, symbol_at};
@@ -77,6 +78,17 @@ impl LineWorth {
         self.definition = self.definition.max((worth * kind_factor(kind)).round() as u32);
     }
 
+    /// Starts another line, and keeps the memory.
+    fn clear(&mut self) {
+        self.terms.clear();
+        self.run.clear();
+        *self = Self {
+            terms: mem::take(&mut self.terms),
+            run: mem::take(&mut self.run),
+            ..Self::default()
+        };
+    }
+
     /// Returns a number that is higher for a better line. It is only meant for comparisons.
     pub fn value(&self) -> u32 {
         TERM * self.terms.len() as u32
@@ -96,10 +108,10 @@ pub(crate) fn best_hits<'a>(
     if hits.len() <= most {
         return Cow::Borrowed(hits);
     }
-    let mut end = 0;
+    let (mut end, mut scratch) = (0, LineWorth::default());
     let lines = hits.chunk_by(|a, b| a.line == b.line).map(|line| {
         end += line.len();
-        (Reverse(worth(query, line, symbols)), end - line.len(), line.len())
+        (Reverse(worth(query, line, symbols, &mut scratch)), end - line.len(), line.len())
     });
     let mut lines: Vec<(Reverse<u32>, usize, usize)> = lines.collect();
     lines.sort_unstable();
@@ -112,8 +124,8 @@ pub(crate) fn best_hits<'a>(
     chosen.into_iter().map(|index| hits[index]).collect()
 }
 
-fn worth(query: &Compiled, line: &[Hit], symbols: &[StoredSymbol]) -> u32 {
-    let mut worth = LineWorth::default();
+fn worth(query: &Compiled, line: &[Hit], symbols: &[StoredSymbol], worth: &mut LineWorth) -> u32 {
+    worth.clear();
     for hit in line {
         let bytes = u64::from(hit.start)..u64::from(hit.end);
         worth.add_match(bytes, u64::from(hit.atom), hit.word_start && hit.word_end);

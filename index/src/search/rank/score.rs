@@ -81,7 +81,10 @@ impl Verifier<'_> {
         let (query, segments) = (self.query, self.segments);
         let candidates = &segments[verified.segment as usize];
         let document = candidates.view.documents.get(verified.document);
-        let last_hits = self.found.iter().flatten().filter_map(|found| found.hits.last());
+        // A generated file has thousands of symbols. Only joined names look beyond the weighed hits.
+        let most = if query.wording.joined.is_empty() { WEIGHED_HITS } else { usize::MAX };
+        let found = self.found.iter().flatten();
+        let last_hits = found.filter_map(|found| found.hits[..found.hits.len().min(most)].last());
         let symbols = match last_hits.map(|hit| hit.end).max() {
             Some(end) if !verified.hits.is_empty() => {
                 self.stored_symbols(verified.segment, document.blob, end)?
@@ -121,7 +124,8 @@ impl Verifier<'_> {
         if (is_test || is_example) && !query.atoms.iter().any(asks_for_tests) {
             score *= TEST_OR_EXAMPLE;
         }
-        score += weights.depth * path.folded.matches('/').count().min(10) as f32;
+        score +=
+            weights.depth * path.folded.bytes().filter(|byte| *byte == b'/').count().min(10) as f32;
         for (bit, weight) in [
             (flag::VENDORED, weights.vendored),
             (flag::GENERATED, weights.generated),
@@ -328,7 +332,7 @@ impl Verifier<'_> {
     }
 
     pub(crate) fn proximity(&self) -> f32 {
-        let lists: Vec<&[Hit]> = self
+        let mut lists = self
             .query
             .atoms
             .iter()
@@ -336,13 +340,20 @@ impl Verifier<'_> {
             .filter(|(_, atom)| is_term(atom))
             .filter_map(|(number, _)| self.found(number))
             .map(|found| &found.hits[..found.hits.len().min(WEIGHED_HITS)])
-            .filter(|hits| !hits.is_empty())
-            .collect();
-        let mut total = 0.0;
-        for pair in lists.windows(2) {
-            total += closeness(pair[0], pair[1], &self.query.weights);
+            .filter(|hits| !hits.is_empty());
+        let (mut before, mut total, mut pairs) = (lists.next().unwrap_or_default(), 0.0, 0_usize);
+        for hits in lists {
+            total += closeness(before, hits, &self.query.weights);
+            (before, pairs) = (hits, pairs + 1);
         }
-        total / (lists.len().saturating_sub(1)).max(1) as f32
+        total / pairs.max(1) as f32
+    }
+}
+
+fn folded(text: &[u8]) -> String {
+    match str::from_utf8(text) {
+        Ok(text) if text.is_ascii() => text.to_ascii_lowercase(),
+        _ => fold(&String::from_utf8_lossy(text)),
     }
 }
 
@@ -351,7 +362,6 @@ fn longer_name(declaration: &Declaration, term: &str, weights: &Weights) -> Opti
     if declaration.name.len() <= term.len() {
         return None;
     }
-    let folded = |name: &[u8]| fold(&String::from_utf8_lossy(name));
     let (name, last) = (folded(declaration.name), folded(declaration.last_name()));
     let weight = match last.starts_with(term) {
         true => weights.definition_prefix,
@@ -425,7 +435,7 @@ struct ScoredPath<'a> {
 
 impl<'a> ScoredPath<'a> {
     fn new(written: &'a [u8]) -> Self {
-        let folded = fold(&String::from_utf8_lossy(written));
+        let folded = folded(written);
         let base = folded.rfind('/').map_or(0, |slash| slash + 1);
         Self { written, folded, base }
     }

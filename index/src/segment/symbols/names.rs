@@ -188,12 +188,24 @@ impl<'a> Entries<'a> {
         self.rest.split_off(..length)
     }
 
-    /// Returns the value of the first entry whose name is not before `name`.
+    /// Returns the value of the first entry whose name is not before `name`. The names before it are not put together.
     fn seek(&mut self, name: &[u8]) -> Option<&'a [u8]> {
+        // Number of bytes that the previous entry shares with `name`.
+        let mut equal = 0;
         loop {
-            let value = self.advance()?;
-            if self.name.as_slice() >= name {
-                return Some(value);
+            let shared = read_varint(&mut self.rest) as usize;
+            let rest = self.take()?;
+            let value = self.take().filter(|value| !value.is_empty())?;
+            // An entry that shares more with the previous one differs from `name` in the same byte.
+            if shared <= equal {
+                let wanted = &name[shared..];
+                let more = rest.iter().zip(wanted).take_while(|(a, b)| a == b).count();
+                if rest.get(more) >= wanted.get(more) {
+                    self.name.clear();
+                    self.name.extend(name[..shared].iter().chain(rest));
+                    return Some(value);
+                }
+                equal = shared + more;
             }
         }
     }
