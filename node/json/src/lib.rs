@@ -18,12 +18,14 @@
 //! assert_eq!(json, br#"{"content":"fn main() {\n","line":7}"#);
 //! ```
 
+mod number;
 mod string;
 
 use aeterna_index::search::{Chunk, MatchRange, Position, SymbolHit};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
+pub use self::number::write_number;
 pub use self::string::write_string;
 
 pub fn write_chunks(into: &mut Vec<u8>, name: &str, chunks: &[Chunk]) {
@@ -73,12 +75,6 @@ fn write_position(into: &mut Vec<u8>, at: Position) {
     write_number(into, ",\"line\":", u64::from(at.line));
     write_number(into, ",\"column\":", u64::from(at.column));
     into.push(b'}');
-}
-
-#[inline]
-pub fn write_number(into: &mut Vec<u8>, name: &str, value: u64) {
-    into.extend_from_slice(name.as_bytes());
-    into.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
 }
 
 /// Writes bytes as a string, and also in base64 as the field `exact` if they are not UTF-8.

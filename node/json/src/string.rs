@@ -32,22 +32,33 @@ fn plain_bytes(word: [u8; 8]) -> usize {
     escaped.trailing_zeros() as usize / 8
 }
 
-#[inline]
+/// The letter that follows the backslash, for each byte that has a short escape; otherwise 0.
+const LETTERS: [u8; 256] = {
+    let mut letters = [0; 256];
+    letters[b'"' as usize] = b'"';
+    letters[b'\\' as usize] = b'\\';
+    letters[b'\n' as usize] = b'n';
+    letters[b'\t' as usize] = b't';
+    letters[b'\r' as usize] = b'r';
+    letters[0x08] = b'b';
+    letters[0x0c] = b'f';
+    letters
+};
+
+/// Source code has a tab, a quote or a line feed every few bytes, so this is neither a call nor a jump table.
+#[inline(always)]
 fn write_byte(into: &mut Vec<u8>, byte: u8) {
-    let letter = match byte {
-        b'"' | b'\\' => byte,
-        b' '.. => return into.push(byte),
-        b'\n' => b'n',
-        b'\t' => b't',
-        b'\r' => b'r',
-        0x08 => b'b',
-        0x0c => b'f',
-        _ => {
-            let [high, low] = [byte >> 4, byte & 15].map(|digit| HEX[usize::from(digit)]);
-            return into.extend_from_slice(&[b'\\', b'u', b'0', b'0', high, low]);
-        }
-    };
-    into.extend_from_slice(&[b'\\', letter]);
+    match LETTERS[usize::from(byte)] {
+        0 if byte >= b' ' => into.push(byte),
+        0 => write_control(into, byte),
+        letter => into.extend_from_slice(&[b'\\', letter]),
+    }
+}
+
+#[cold]
+fn write_control(into: &mut Vec<u8>, byte: u8) {
+    let [high, low] = [byte >> 4, byte & 15].map(|digit| HEX[usize::from(digit)]);
+    into.extend_from_slice(&[b'\\', b'u', b'0', b'0', high, low]);
 }
 
 #[cfg(test)]
