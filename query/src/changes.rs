@@ -13,6 +13,7 @@ use super::restate::with_whole_words;
 use super::sets::{GLOBAL_SET, restricted_to, with_groups};
 use super::simplify::simplify;
 use super::structure::terms;
+use super::terms::negated;
 
 /// The replacement of one part of a text.
 #[derive(Clone)]
@@ -71,7 +72,7 @@ impl Query {
     /// Appends the negation of a printed filter, like [`Self::with_filter`].
     #[must_use]
     pub fn excluding(&self, filter: &str) -> Self {
-        self.with_filter(&format!("-{filter}"))
+        self.with_filter(&negated(filter))
     }
 
     /// Puts a printed filter before the query, so that it applies to all alternatives.
@@ -106,6 +107,13 @@ impl Query {
     #[must_use]
     pub fn with_option(&self, qualifier: Qualifier, value: &str) -> Self {
         self.with_value(qualifier, value).unwrap_or_else(|| self.appended(&qualifier.with(value)))
+    }
+
+    /// Removes every term with an option such as `count:`.
+    #[must_use]
+    pub fn without_option(&self, qualifier: Qualifier) -> Self {
+        let tokens = self.tokens().into_iter().filter(|token| token.qualifier == Some(qualifier));
+        self.replaced(tokens.map(|token| (token.position, "")).collect())
     }
 
     /// Replaces the value of `type:`, or puts `type:` before the query.

@@ -195,7 +195,7 @@ fn digits(text: &str, length: std::ops::RangeInclusive<usize>) -> Option<i64> {
         .flatten()
 }
 
-/// In seconds.
+/// Number of seconds in a day.
 pub const DAY: i64 = 86_400;
 
 /// Returns the number of days from 1970-01-01 to a day of the Gregorian calendar, or `None` if that day does not exist.

@@ -59,6 +59,7 @@ mod settings;
 mod simplify;
 mod structure;
 mod symbol_kind;
+mod terms;
 mod ticket;
 mod together;
 mod tokens;
@@ -87,6 +88,7 @@ pub use sets::{GLOBAL_SET, named_sets, names_repositories, restricted_to, with_g
 pub use simplify::simplify;
 pub use structure::{Region, RegionSet, ValueOf, ValueTerm};
 pub use symbol_kind::SymbolKind;
+pub use terms::{all_of, any_of, negated};
 pub use ticket::{LATEST_TICKET_TIME, TicketAttribute, TicketFilter, TicketKind};
 pub use together::{Together, together, typed_phrase};
 pub use tokens::{Token, TokenKind, tokens};

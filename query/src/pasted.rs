@@ -3,10 +3,12 @@
 
 use std::ops::Range;
 
+use super::lex::split_name;
 use super::parse::{parse_once, words};
 use super::qualifiers::Qualifier;
 use super::query::Query;
 use super::question::split;
+use super::tokens::tokens;
 
 /// Qualifiers that are filters even in the middle of a log's line.
 const ALWAYS_FILTERS: [&str; 6] = ["repo", "org", "set", "context", "lang", "language"];
@@ -21,6 +23,21 @@ impl Query {
     /// Returns the text with its line breaks, and a query of the filters alone. In the middle of text that `is_log`,
     /// only repositories and languages are filters. Returns `None` if such a filter is mistyped.
     pub fn text_and_filters(&self, is_log: bool) -> Option<(String, Self)> {
+        self.split_off_filters(is_log, false)
+    }
+
+    /// Like [`Self::text_and_filters`], but a term such as `context:deadline` between other words is text, not a set.
+    pub fn text_with_inner_sets(&self, is_log: bool) -> Option<(String, Self)> {
+        self.split_off_filters(is_log, true)
+    }
+
+    /// Returns whether any word is a `patterntype:`, even if the text lacks the structure of a query.
+    pub fn names_pattern_type(&self) -> bool {
+        let mut names = words(self.text()).filter_map(|(_, word)| split_name(word));
+        names.any(|(name, _)| Qualifier::named(name) == Some(Qualifier::PatternType))
+    }
+
+    fn split_off_filters(&self, is_log: bool, inner_sets_are_text: bool) -> Option<(String, Self)> {
         let input = self.text();
         let mut places = Vec::new();
         for run in runs_of_qualifiers(input) {
@@ -28,15 +45,22 @@ impl Query {
             if before.matches('"').count() % 2 == 1 && after.contains('"') {
                 continue;
             }
-            let is_typed = !is_log || before.trim().is_empty() || after.trim().is_empty();
-            if matches!(self.role_of(&input[run.clone()], is_typed), Role::Filter) {
+            let is_at_edge = before.trim().is_empty() || after.trim().is_empty();
+            let role_of = |terms: &str| {
+                let is_set_as_text = inner_sets_are_text && !is_at_edge && has_set(terms);
+                match is_set_as_text || terms.split_whitespace().any(is_windows_path) {
+                    true => Role::Text,
+                    false => self.role_of(terms, is_at_edge || !is_log),
+                }
+            };
+            if matches!(role_of(&input[run.clone()]), Role::Filter) {
                 places.push(run);
                 continue;
             }
             for (start, word) in words(&input[run.clone()]) {
-                match self.role_of(word, is_typed) {
+                match role_of(word) {
                     Role::Filter => places.push(run.start + start..run.start + start + word.len()),
-                    Role::InvalidFilter if is_typed => return None,
+                    Role::InvalidFilter if is_at_edge || !is_log => return None,
                     Role::InvalidFilter | Role::Text => {}
                 }
             }
@@ -55,7 +79,7 @@ impl Query {
         let first = terms.trim_start_matches("NOT ").trim_start_matches(['(', '-']);
         let name = first.split_once(':').map_or("", |(name, _)| name);
         let is_always = ALWAYS_FILTERS.iter().any(|known| known.eq_ignore_ascii_case(name));
-        // `C:\src` and `File:x` are not typed.
+        // Nobody types a qualifier as in `File:x`.
         let is_qualifier = name.starts_with(char::is_lowercase) && Qualifier::named(name).is_some();
         if !(is_always || is_typed && is_qualifier) {
             return Role::Text;
@@ -66,6 +90,21 @@ impl Query {
             _ => Role::Text,
         }
     }
+}
+
+fn has_set(terms: &str) -> bool {
+    tokens(terms).iter().any(|token| token.qualifier == Some(Qualifier::Set))
+}
+
+/// Returns whether a word begins with the letter of a drive, which may also be the short name of a qualifier.
+fn is_windows_path(word: &str) -> bool {
+    let Some((drive, path)) = word.split_once(":\\") else { return false };
+    // The value of `f:` and `r:` may be a regular expression, as in `f:\.go$`.
+    let is_like_path = !path.contains(['$', '*', '+', '^', '|', '[', '?'])
+        && !path.starts_with('.')
+        && path.rsplit('\\').next().is_some_and(|name| name.find('.').is_some_and(|at| at > 0))
+        && path.contains(['\\', ':']);
+    drive.len() == 1 && (is_like_path || !matches!(drive, "f" | "r"))
 }
 
 /// Returns the places of the qualifiers that a question would have. Neighbours and their operators share a place.
@@ -106,9 +145,26 @@ mod tests {
             ("bad type:mismatch lang:go", true, "bad type:mismatch|lang:go"),
             ("msg=\"no repo:a here\"", true, "msg=\"no repo:a here\"|"),
             (r"at Run() in C:\a.cs", true, r"at Run() in C:\a.cs|"),
+            (r"lang:go c:\src\a.go:3", true, r"c:\src\a.go:3|lang:go"),
+            (r"cannot open c:\data", false, r"cannot open c:\data|"),
+            (r"f:\src\a.go:3", true, r"f:\src\a.go:3|"),
+            (r"no space f:\.go$ f:\w\.go", true, r"no space|f:\.go$ f:\w\.go"),
             ("no space lang:goo", true, ""),
         ] {
             assert_eq!(of(input, is_log), expected, "{input}");
+        }
+    }
+
+    #[test]
+    fn only_a_set_between_words_can_be_text() {
+        let query = Query::new("set:a rpc lang:go context:deadline exceeded", &RustAndGo);
+        for is_log in [false, true] {
+            let (text, filters) = query.text_with_inner_sets(is_log).unwrap();
+            assert_eq!(
+                (&*text, filters.text()),
+                ("rpc context:deadline exceeded", "set:a lang:go")
+            );
+            assert_eq!(query.text_and_filters(is_log).unwrap().0, "rpc exceeded");
         }
     }
 }

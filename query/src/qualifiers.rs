@@ -76,11 +76,6 @@ impl Qualifier {
         format!("{}:{}", self.name(), in_slashes(regex))
     }
 
-    /// Prints the filter for the files of an owner, as `CODEOWNERS` names them.
-    pub fn owned_by(owner: &str) -> String {
-        format!("{}:has.owner({owner})", Self::File.name())
-    }
-
     /// Returns whether a term with this qualifier can be offered for removal, as it only narrows or shapes a search.
     pub fn is_removable(self) -> bool {
         self.is_of_repositories()

@@ -7,9 +7,15 @@ use super::lex::{Form, Name, PatternType, Token};
 use super::options::ParseOptions;
 use super::parse::{find_pattern_type, parse_once, read};
 use super::qualifiers::Qualifier;
+use super::query::Query;
+use super::tokens::TokenKind;
 
 /// Among this many words, `or` and `-v` are more likely a part of a message than the syntax of another tool.
 const MESSAGE_WORDS: usize = 4;
+/// Maximum number of words that may be the parts of one name.
+const NAME_WORDS: usize = 4;
+/// The index finds names quickly only by a part of this many bytes.
+const MIN_PART_BYTES: usize = 3;
 
 /// A query of consecutive words, rewritten in two unambiguous ways.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,6 +76,23 @@ pub fn together(input: &str, options: &ParseOptions<'_>) -> Option<Together> {
     })
 }
 
+impl Query {
+    /// Returns the search for definitions that are named by consecutive words, as `WriteBatch` and `write_batch` are by
+    /// `write batch`. Returns `None` if the words cannot form a name.
+    pub fn as_joined_name(&self) -> Option<Self> {
+        let phrase = self.for_text(&self.together()?.phrase);
+        let quoted = phrase.tokens().into_iter().find(|token| token.kind == TokenKind::Quoted)?;
+        let words: Vec<&str> = quoted.value.split_whitespace().collect();
+        let is_name = words.len() <= NAME_WORDS
+            && words.iter().all(|word| word.chars().all(char::is_alphanumeric))
+            && words.iter().any(|word| word.len() >= MIN_PART_BYTES);
+        let mut text = phrase.text().to_owned();
+        let name = Qualifier::Symbol.matching(&format!("^{}$", words.join("_?")));
+        text.replace_range(quoted.position.clone(), &name);
+        is_name.then(|| self.for_text(&text))
+    }
+}
+
 /// Returns the words of a query as they were typed, if it consists only of several words and of qualifiers.
 #[must_use]
 pub fn typed_phrase(query: &str) -> Option<String> {
@@ -102,6 +125,15 @@ mod tests {
         assert_eq!(found("db: pool: limit reached"), "db: pool: limit reached");
         for query in ["one", "lang:go one", "a OR b", "a -b", "\"a b\" c", "(a b)", "a /b/"] {
             assert_eq!(found(query), "", "{query}");
+        }
+    }
+
+    #[test]
+    fn a_few_words_may_be_a_name() {
+        let name = |text| Query::new(text, &RustAndGo).as_joined_name().map(|one| one.to_string());
+        assert_eq!(name("lang:go write batch").unwrap(), "lang:go sym:/^write_?batch$/");
+        for text in ["write", "a b", "return nil, ErrGone", "one two three four five"] {
+            assert_eq!(name(text), None, "{text}");
         }
     }
 
