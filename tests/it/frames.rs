@@ -42,6 +42,10 @@ fn shop() -> Git {
             ("api/shop/decoder.py", b"def decode():\n    pass\n"),
             ("cmd/main.go", b"package main\nfunc main() {\n\ttill.Open()\n}\n"),
             ("Shop/Cart.cs", b"namespace Shop;\nclass Cart {\n  int Sum() { return 1; }\n}\n"),
+            (
+                "src/hook.rs",
+                b"fn report() {\n    log(\"thread '{name}' panicked at {place}\");\n}\n",
+            ),
             ("src/pool.rs", b"pub struct Turnstile;\npub fn drain_workers() {}\n"),
         ],
     )
@@ -100,6 +104,7 @@ main.main()\n\t/build/cmd/main.go:3 +0x2b";
     let of_other_program: &str = &go.replace("main.main", "main.serve");
     let renamed = r#"File "/app/shop/orders.py", line 1, in renamed"#;
     let (flat, only_till) = (JAVA.replace('\n', ""), "repo:owner/till cmd/main.go:3:2");
+    let drain = ["owner/shop:src/pool.rs:2 pub fn drain_workers() {}"];
     let mut wrong = Vec::new();
     for (pasted, expected) in [
         (JAVA, &JAVA_LINES[..]),
@@ -112,7 +117,9 @@ main.main()\n\t/build/cmd/main.go:3 +0x2b";
         ("at shop.till.TillKt.open(Till.kt:3)", &["owner/shop:flat/Till.kt:3 fail()"]),
         ("at shop.Cart.pay(Cart.java:4)", &["owner/shop:src/shop/Cart.java:7 void pay() {"]),
         ("at Shop.Cart.Sum()", &["owner/shop:Shop/Cart.cs:3 int Sum() { return 1; }"]),
-        (r"C:\b\src\pool.rs:2:8", &["owner/shop:src/pool.rs:2 pub fn drain_workers() {}"]),
+        (r"C:\b\src\pool.rs:2:8", &drain),
+        (r"c:\b\src\pool.rs:2:8", &drain),
+        ("thread 'main' panicked at src/pool.rs:2:8:\nboom", &drain),
     ] {
         let found = answer(&server.search(pasted, "&context=1"));
         if lines(&found) != expected || found["stats"]["documentCount"]["value"] != 0 {

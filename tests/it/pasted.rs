@@ -68,6 +68,8 @@ fn a_message_leads_to_the_line_that_prints_it() {
         (r#"{"level":"error","msg":"cannot lease volume \"a b\" to node 3"}"#, "lease.go:8"),
         ("level=warn msg=\"cannot lease volume a to node 3\" type:retry", "lease.go:8"),
         ("sync (again): cannot lease volume status:late to node 3", "lease.go:8"),
+        ("sync: cannot lease volume context:deadline to node 3", "lease.go:8"),
+        ("10:22:31 ERROR cannot lease volume set:none to node 3", "lease.go:8"),
         (trace.as_str(), "lease.go:8"),
         ("ERROR 404 Client Error: Not Found for url: /a", "web/client/status.py:1"),
         ("store: disk quota reached", "lease.go:4"),
@@ -102,6 +104,7 @@ fn a_message_leads_to_the_line_that_prints_it() {
         ("cannot lease the volume lnag:go", "unknown-qualifier"),
         ("error: bad status:late here patterntype:exact", "unknown-qualifier"),
         ("error: cannot lease lang:goo", "unknown-language"),
+        ("error: cannot lease set:none", "set-not-found"),
     ] {
         server.search(query, "").assert_problem(400, code);
     }
@@ -127,6 +130,9 @@ fn pages_and_terminals_show_the_line_first() {
     }
     let piped = server.cli(&["search", "error: bad status:late here"]);
     assert_eq!((piped.code, piped.stdout.as_str()), (1, ""));
+    assert!(piped.stderr.contains("text from a log"), "{piped:?}");
+    let exact = server.cli(&["search", "--exact", LOG]);
+    assert!(!exact.stderr.contains("text from a log"), "{exact:?}");
 }
 
 #[test]

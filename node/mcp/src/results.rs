@@ -117,7 +117,7 @@ pub async fn pasted(api: &impl Api, query: &Query, content: Content) -> Option<(
     // The exact search that follows reports errors.
     let found =
         search(api, query, SearchParameters { mode, ..parameters(query, content) }).await.ok()?;
-    let kind = PastedKind::of(&found)?;
+    let kind = PastedKind::in_answer(&found)?;
     Some((Page { query: query.clone(), content, found }, kind))
 }
 

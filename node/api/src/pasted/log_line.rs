@@ -13,6 +13,12 @@ const CAUSE_FIELDS: [&str; 4] = ["error", "err", "exception", "reason"];
 const HEADER_WORDS: usize = 8;
 /// Maximum number of lines whose messages are looked for.
 const MAX_LINES: usize = 4;
+/// Rust prints these behind the message of a panic.
+const PANIC_NOTES: [&str; 3] =
+    ["note: run with `RUST_BACKTRACE", "note: Some details are omitted", "stack backtrace:"];
+/// Rust's library prints these before the error that was unwrapped.
+const UNWRAPS: [&str; 2] =
+    ["called `Result::unwrap()` on an `Err` value:", "called `Option::unwrap()` on a `None` value"];
 
 /// The parts of pasted text that code may have printed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,7 +41,8 @@ impl LogMessage {
         if text.starts_with("{\n") && message.add_fields(text) {
             return message;
         }
-        let is_trace = text.contains('\n') && has_frame(text);
+        let has_frame = has_frame(text);
+        let is_trace = has_frame && text.contains('\n');
         let is_of_trace = |line: &&str| {
             is_trace && (line.starts_with([' ', '\t']) || line.starts_with("Traceback ("))
         };
@@ -44,7 +51,7 @@ impl LogMessage {
             if !message.add_fields(line) {
                 let rest = message.without_header(line);
                 if !message.add_fields(rest) {
-                    message.add_text(rest);
+                    message.add_text(if has_frame { without_runtime_text(rest) } else { rest });
                 }
             }
         }
@@ -73,7 +80,7 @@ impl LogMessage {
     }
 
     fn add_text(&mut self, text: &str) {
-        if !self.text.is_empty() {
+        if !self.text.is_empty() && !text.is_empty() {
             self.text.push('\n');
         }
         self.text.push_str(text);
@@ -87,6 +94,31 @@ impl LogMessage {
         }
         rest.trim()
     }
+}
+
+/// Removes the words that a language's runtime prints around the message of a crash. The program does not have them, so
+/// they would lead to unrelated lines.
+fn without_runtime_text(line: &str) -> &str {
+    if line.starts_with("goroutine ") && line.ends_with("]:") {
+        return "";
+    }
+    let line = PANIC_NOTES.iter().fold(line, |line, note| line.split(*note).next().unwrap_or(line));
+    let of_jvm = || Some(line.strip_prefix("Exception in thread \"")?.split_once("\" ")?.1);
+    let message = panic_message(line).or_else(of_jvm).unwrap_or(line).trim();
+    UNWRAPS.iter().find_map(|start| message.strip_prefix(*start)).unwrap_or(message).trim()
+}
+
+/// Returns the text behind the header of a Rust panic, or `None` if the line has no such header.
+fn panic_message(line: &str) -> Option<&str> {
+    let (_, rest) = line.split_once("thread '")?.1.split_once(" panicked at ")?;
+    // Before Rust 1.73, the message was in quotes, and the place followed it.
+    if let Some(quoted) = rest.strip_prefix('\'') {
+        return Some(quoted.rsplit_once("', ").map_or(quoted, |(message, _)| message));
+    }
+    let is_digit = |c: char| c.is_ascii_digit();
+    let (colon, _) =
+        rest.match_indices(':').find(|(at, _)| rest[at + 1..].starts_with(is_digit))?;
+    Some(rest[colon..].trim_start_matches(|c: char| c == ':' || is_digit(c)))
 }
 
 /// Returns the quoted value of `"name": "…"` or `name="…"`.
@@ -168,6 +200,23 @@ fn is_source(word: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_words_of_a_runtime_are_no_part_of_the_message() {
+        let note = "note: run with `RUST_BACKTRACE=1` environment variable to display a backtrace";
+        let panic = format!("thread 'main' (7) panicked at src/a.rs:2:5:\ndisk 7 is full\n{note}");
+        for text in [
+            panic.as_str(),
+            panic.replace('\n', " ").as_str(),
+            "thread 'main' panicked at 'disk 7 is full', src/a.rs:2:5\nstack backtrace:",
+            "thread 'a' panicked at a.rs:2:5:\ncalled `Result::unwrap()` on an `Err` value: disk 7 is full",
+            "Exception in thread \"main\" disk 7 is full\n\tat a.B.c(B.java:3)",
+            "disk 7 is full\n\ngoroutine 1 [running]:\n\t/app/main.go:3 +0x2b",
+        ] {
+            assert_eq!(LogMessage::read(text).text, "disk 7 is full", "{text}");
+        }
+        assert_eq!(LogMessage::read("thread 'main' panicked at src/a.rs:2:5:").text, "");
+    }
 
     #[test]
     fn the_message_is_found_in_every_format() {

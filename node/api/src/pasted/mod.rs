@@ -2,7 +2,9 @@
 
 mod log_line;
 
-use aeterna_query::{About, Qualifier, Query, TokenKind, quoted, tokens};
+use std::ops::Range;
+
+use aeterna_query::{About, Qualifier, Query, TokenKind, all_of, quoted, tokens};
 
 pub use self::log_line::LogMessage;
 use crate::frames::has_frame;
@@ -22,7 +24,7 @@ const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who
 const OTHER_SEARCHES: [Qualifier; 5] =
     [Qualifier::Symbol, Qualifier::Content, Qualifier::In, Qualifier::Select, Qualifier::Type];
 
-/// What the related results of pasted text are. They answer it better than its matches.
+/// The kind of the related results for pasted text. They answer it better than its matches do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PastedKind {
@@ -31,7 +33,8 @@ pub enum PastedKind {
 }
 
 impl PastedKind {
-    pub fn of(answer: &SearchAnswer) -> Option<Self> {
+    /// Returns the kind that the alerts of an answer name.
+    pub fn in_answer(answer: &SearchAnswer) -> Option<Self> {
         answer.alerts.iter().find_map(Self::of_notice)
     }
 
@@ -64,7 +67,7 @@ impl PastedKind {
     }
 }
 
-/// How certain it is that a text was not typed. The less certain, the better a line must fit it.
+/// The evidence that a text was pasted, not typed. With weaker evidence, a line must fit the text better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Certainty {
@@ -78,7 +81,7 @@ pub enum Certainty {
 
 /// Returns whether a server looks for the message or the frames in a query. This is decided by syntax alone.
 pub fn may_be_pasted(query: &Query) -> bool {
-    PastedText::of(query).is_some()
+    PastedText::recognise(query).is_some()
 }
 
 /// A query that may have been pasted from a log.
@@ -91,21 +94,40 @@ pub struct PastedText {
 }
 
 impl PastedText {
-    pub fn of(query: &Query) -> Option<Self> {
+    /// Returns `None` if the query reads as if it was typed.
+    pub fn recognise(query: &Query) -> Option<Self> {
+        Self::read(query, Query::text_and_filters)
+    }
+
+    /// Like [`Self::recognise`], but takes a term such as `context:deadline` between other words for text. Returns `None`
+    /// if there is no such term. Use this when the set that it names does not exist.
+    pub fn with_inner_sets(query: &Query) -> Option<Self> {
+        let sets = query.named_sets();
+        let is_inside = |(_, place): &(String, Range<usize>)| is_among_words(query, place);
+        let pasted =
+            (!sets.is_empty()).then(|| Self::read(query, Query::text_with_inner_sets))??;
+        let is_pasted = pasted.certainty != Certainty::Plain || sets.iter().any(is_inside);
+        (is_pasted && pasted.filters.named_sets().len() < sets.len()).then_some(pasted)
+    }
+
+    fn read(
+        query: &Query,
+        split: impl Fn(&Query, bool) -> Option<(String, Query)>,
+    ) -> Option<Self> {
         let input = query.text().trim();
         let is_trace = has_frame(input);
         if !is_trace && !input.contains(char::is_whitespace)
-            || input.to_ascii_lowercase().contains("patterntype:")
+            || query.names_pattern_type()
             || query.about() != About::Code
             || query.history_kind().is_some()
         {
             return None;
         }
-        let (mut text, mut filters) = query.text_and_filters(true)?;
+        let (mut text, mut filters) = split(query, true)?;
         let mut message = LogMessage::read(&text);
         let is_trace = is_trace && has_frame(&text);
         if !is_trace && !message.is_log {
-            (text, filters) = query.text_and_filters(false)?;
+            (text, filters) = split(query, false)?;
             message = LogMessage::read(&text);
         }
         let certainty = match is_trace || message.is_log {
@@ -140,32 +162,35 @@ impl PastedText {
 
     /// Returns `query` with the typed filters. It must have no `OR` outside of parentheses.
     pub fn with_filters(&self, query: &str) -> Query {
-        self.filters.for_text(format!("{query} {}", self.filters).trim())
+        self.filters.for_text(all_of([query, self.filters.text()]).trim())
     }
 
     /// Like [`Self::with_filters`], without `count:`.
     pub fn narrowed(&self, query: &str) -> Query {
-        let mut filters = self.filters.text().to_owned();
-        for token in self.filters.tokens().into_iter().rev() {
-            if token.qualifier == Some(Qualifier::Count) {
-                filters.replace_range(token.position, "");
-            }
-        }
-        self.filters.for_text(format!("{query} {filters}").trim())
+        let filters = self.filters.without_option(Qualifier::Count);
+        filters.for_text(all_of([query, filters.text()]).trim())
+    }
+
+    /// Returns the query for the whole text as one phrase.
+    pub fn literal(&self) -> Query {
+        self.with_filters(&quoted(&self.text))
     }
 
     /// Returns the query for the whole text, if `typed` is invalid only because text was pasted into it.
     pub fn literal_for(&self, typed: &Query) -> Option<Query> {
         let place = typed.tree().err()?.position;
-        let (before, rest) = typed.text().split_at_checked(place.start)?;
-        let (term, after) = rest.split_at_checked(place.len())?;
-        // A mistyped qualifier stands before or behind the words.
-        let is_inside =
-            [before, after].iter().all(|side| side.trim().contains(char::is_whitespace));
+        let term = typed.text().get(place.clone())?;
+        let is_inside = is_among_words(typed, &place);
         let has_value = term.contains(':') && term.contains(|c: char| c.is_ascii_digit());
         let is_pasted = self.certainty != Certainty::Plain || is_inside || has_value;
-        is_pasted.then(|| self.with_filters(&quoted(&self.text)))
+        is_pasted.then(|| self.literal())
     }
+}
+
+/// Returns whether a term has several words on each side. A mistyped qualifier stands before or behind the words.
+fn is_among_words(query: &Query, place: &Range<usize>) -> bool {
+    let sides = [query.text().get(..place.start), query.text().get(place.end..)];
+    sides.iter().all(|side| side.is_some_and(|side| side.trim().contains(char::is_whitespace)))
 }
 
 fn is_marked(text: &str, message: &LogMessage) -> bool {
@@ -193,7 +218,7 @@ fn has_query_syntax(query: &Query, text: &str, bare_words: usize, is_marked: boo
             token.is_negated && !is_marked && !is_number
         }
     });
-    // The filters have been removed, so what looks like a qualifier is text, such as `C:\src`.
+    // The filters have been removed, so any remaining qualifier is text, such as `C:\src`.
     let is_word = |kind| matches!(kind, TokenKind::Word | TokenKind::Qualified);
     let words = all.iter().filter(|token| is_word(token.kind)).count();
     (is_syntax || words < bare_words) && !query.is_literal()
@@ -212,6 +237,7 @@ mod tests {
             ("lang:go 10:22:31 ERROR lease 7 OR 8 is lost", Some(Log)),
             ("at shop.Cart.total(Cart.java:17)", Some(Log)),
             (r"C:\src\pool.rs:2:8", Some(Log)),
+            (r"c:\src\pool.rs:2:8", Some(Log)),
             ("db: pool: limit reached", Some(Marked)),
             ("error: cannot create /tmp/ again", Some(Marked)),
             ("cannot seek to -12", Some(Plain)),
@@ -228,8 +254,22 @@ mod tests {
             ("db: limit reached sym:pool", None),
             ("db: limit reached lang:rustt", None),
         ] {
-            let found = PastedText::of(&new_query(text)).map(|pasted| pasted.certainty());
+            let found = PastedText::recognise(&new_query(text)).map(|pasted| pasted.certainty());
             assert_eq!(found, expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_set_is_text_only_inside_a_message() {
+        let literal = |text: &str| {
+            PastedText::with_inner_sets(&new_query(text)).map(|pasted| pasted.literal().to_string())
+        };
+        let expected = "\"rpc: context:deadline exceeded\" set:a";
+        assert_eq!(literal("set:a rpc: context:deadline exceeded").as_deref(), Some(expected));
+        assert!(literal("the call context:deadline was exceeded").is_some());
+        for text in ["error: no space left set:a", "retry set:a failed upload", "db: limit reached"]
+        {
+            assert_eq!(literal(text), None, "{text}");
         }
     }
 
@@ -237,7 +277,9 @@ mod tests {
     fn a_mistyped_qualifier_stays_an_error() {
         let literal = |text: &str| {
             let query = new_query(text);
-            PastedText::of(&query)?.literal_for(&query).map(|literal| literal.text().to_owned())
+            PastedText::recognise(&query)?
+                .literal_for(&query)
+                .map(|literal| literal.text().to_owned())
         };
         let expected = "\"error: bad status:late\" lang:go";
         assert_eq!(literal("error: bad status:late lang:go").as_deref(), Some(expected));

@@ -1,10 +1,10 @@
 //! Prints related results: the lines for pasted text, the answer to a question, or the best partial matches if a search
 //! has few exact matches.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 
 use aeterna_index::search::reads_as_sentence;
-use aeterna_node_api::pasted::{PastedKind, may_be_pasted};
+use aeterna_node_api::pasted::{Certainty, PastedKind, PastedText, may_be_pasted};
 use aeterna_node_api::search::SearchResult;
 use aeterna_query::Query;
 use anstyle::Style;
@@ -76,7 +76,7 @@ impl Search<'_> {
     async fn pasted(&self, typed: &Query) -> Result<Option<Exit>, CommandError> {
         let found = self.ask(typed, self.limit.map(|limit| limit.min(PAGE)), None).await;
         let Ok(mut answer) = found.map(|found| found.rest) else { return Ok(None) };
-        let Some(kind) = PastedKind::of(&answer) else { return Ok(None) };
+        let Some(kind) = PastedKind::in_answer(&answer) else { return Ok(None) };
         answer.alerts.retain(|alert| PastedKind::of_notice(alert).is_none());
         print_notices(&answer);
         let heading = format!("{}:", kind.heading());
@@ -111,6 +111,12 @@ impl Search<'_> {
         Ok(Some(exit_status(true, is_cut_short(&answer))))
     }
 
+    /// Returns whether a pipe gets the matches of a log's text, although `--exact` did not ask for matches alone.
+    fn pipes_pasted_text(&self, typed: &Query) -> bool {
+        !(self.args.exact || self.args.json || io::stdout().is_terminal())
+            && PastedText::recognise(typed).is_some_and(|text| text.certainty() != Certainty::Plain)
+    }
+
     /// Prints the best partial matches under a heading, if a person reads the output.
     pub(super) fn related(
         &self,
@@ -118,6 +124,11 @@ impl Search<'_> {
         related: &[SearchResult],
         after_matches: bool,
     ) -> Result<(), CommandError> {
+        if !after_matches && self.pipes_pasted_text(typed) {
+            eprintln!(
+                "note: this looks like text from a log; a pipe gets only matches, and a terminal or `--json` also the lines that it leads to"
+            );
+        }
         if related.is_empty() || !self.shows_related() {
             return Ok(());
         }

@@ -7,7 +7,7 @@ use aeterna_index::search::SearchRequest;
 use aeterna_node_api::frames::Frame;
 use aeterna_node_api::pasted::PastedText;
 use aeterna_node_api::search::{SearchResult, Skipped, Symbol};
-use aeterna_query::Qualifier;
+use aeterna_query::{Qualifier, all_of, any_of};
 
 use super::MAX_CANDIDATES;
 use super::paths::{PrintedPath, pattern};
@@ -87,7 +87,7 @@ impl<'a> Lookup<'a> {
         if names.is_empty() {
             return Ok(Vec::new());
         }
-        let named = self.find(&format!("({})", names.join(" OR ")), MAX_FILES, false)?;
+        let named = self.find(&any_of(&names), MAX_FILES, false)?;
         let mut files = self.likely_files(&wanted, &named)?;
         files.extend(named);
         let mut seen = HashSet::new();
@@ -126,7 +126,8 @@ impl<'a> Lookup<'a> {
             let Some(function) = &frame.function else { continue };
             let word = pattern(function.trim_end_matches(['?', '!']));
             for condition in crowded {
-                let query = format!(r"{condition} content:/\b{word}\b/");
+                let query =
+                    all_of([condition, Qualifier::Content.matching(&format!(r"\b{word}\b"))]);
                 mentioning.extend(self.find(&query, MAX_NARROWED_FILES, false)?);
             }
         }
@@ -143,7 +144,7 @@ impl<'a> Lookup<'a> {
         if self.held_lines > MAX_HELD_LINES {
             return Err(format!("their files have more than {MAX_HELD_LINES} lines"));
         }
-        let versions = self.find_in(file, EVERY_LINE)?;
+        let versions = self.find_in(file, Qualifier::Content.matching(EVERY_LINE))?;
         let sources: Rc<[Source]> = versions.into_iter().map(Source::new).collect();
         self.held_lines += sources.iter().map(Source::line_count).sum::<usize>();
         self.sources.insert(key, Rc::clone(&sources));
@@ -156,7 +157,7 @@ impl<'a> Lookup<'a> {
             (file.repository_id.clone(), file.object.clone().unwrap_or_default())
         };
         if !self.definitions.contains_key(&key(file)) {
-            for version in self.find_in(file, "sym:/./")? {
+            for version in self.find_in(file, Qualifier::Symbol.matching("."))? {
                 let symbols = version.chunks.iter().flat_map(|chunk| chunk.symbols.iter().cloned());
                 self.definitions.insert(key(&version), symbols.collect());
             }
@@ -164,9 +165,10 @@ impl<'a> Lookup<'a> {
         Ok(self.definitions.entry(key(file)).or_default().clone())
     }
 
-    fn find_in(&mut self, file: &SearchResult, term: &str) -> Result<Vec<SearchResult>, String> {
+    fn find_in(&mut self, file: &SearchResult, term: String) -> Result<Vec<SearchResult>, String> {
         let repository = Qualifier::Repository.with(&file.repository);
-        let query = format!("{repository} path:/^{}$/ {term}", pattern(&file.path));
+        let path = Qualifier::Path.matching(&format!("^{}$", pattern(&file.path)));
+        let query = all_of([repository, path, term]);
         let mut versions = self.find(&query, MAX_VERSIONS, true)?;
         versions.retain(|one| one.repository_id == file.repository_id && one.path == file.path);
         Ok(versions)
@@ -178,7 +180,9 @@ impl<'a> Lookup<'a> {
         files: usize,
         chunks: bool,
     ) -> Result<Vec<SearchResult>, String> {
-        let query = self.pasted.narrowed(&format!("(case:no {query})"));
+        // In a group, `case:` does not apply to the typed filters.
+        let group = any_of([all_of([Qualifier::Case.with("no").as_str(), query])]);
+        let query = self.pasted.narrowed(&group);
         let mut request = self.search.side_request(query, files)?;
         (request.chunks, request.context_lines) = (chunks, 0);
         if chunks {

@@ -59,7 +59,7 @@ pub(crate) fn find(search: &Search<'_>, pasted: &PastedText) -> Result<Option<Fo
     let mut frames = frames(pasted.text());
     let mut seen = HashSet::new();
     frames.retain(|it| seen.insert((it.path.clone(), it.line.ok_or_else(|| it.function.clone()))));
-    let paths: Vec<PrintedPath> = frames.iter().map(PrintedPath::of).collect();
+    let paths: Vec<PrintedPath> = frames.iter().map(PrintedPath::new).collect();
     let mut lookup = Lookup::new(search, pasted);
     let files = lookup.files(&frames, &paths)?;
     let (mut found, mut missing) = (Found::default(), 0);

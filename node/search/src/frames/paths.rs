@@ -2,6 +2,7 @@
 
 use aeterna_node_api::frames::Frame;
 use aeterna_query::regex::escaped;
+use aeterna_query::{Qualifier, all_of, any_of};
 
 /// Maximum number of parts at the end of a path that are compared.
 const MAX_PARTS: usize = 16;
@@ -42,7 +43,7 @@ pub(super) struct PrintedPath {
 }
 
 impl PrintedPath {
-    pub(super) fn of(frame: &Frame) -> Self {
+    pub(super) fn new(frame: &Frame) -> Self {
         let path = frame.path.to_lowercase();
         let parts: Vec<&str> = path.split('/').collect();
         let last = parts.len() - 1;
@@ -100,20 +101,22 @@ impl PrintedPath {
     /// Returns a term for the files whose paths end with this many of the printed parts.
     pub(super) fn ending(&self, parts: usize) -> String {
         let parts = &self.parts[self.parts.len().saturating_sub(parts)..];
-        format!(r"path:/(^|\/){}$/", pattern(&parts.join("/")))
+        Qualifier::Path.matching(&format!("(^|/){}$", pattern(&parts.join("/"))))
     }
 
-    /// Returns conditions for a name that too many files have, each of which leaves likely ones.
+    /// Returns conditions that select the likely files, if too many files have the name.
     pub(super) fn narrower(&self, may_name_repositories: bool) -> Vec<String> {
         let folders: Vec<String> = self.folders().iter().map(|folder| pattern(folder)).collect();
         let mut conditions = vec![self.ending(SURE_PARTS)];
         if !folders.is_empty() {
-            let named = format!(r"repo:/(?i)(^|\/)({})$/ {}", folders.join("|"), self.ending(1));
+            let names = format!("(?i)(^|/)({})$", folders.join("|"));
+            let named = all_of([Qualifier::Repository.matching(&names), self.ending(1)]);
             conditions.extend(may_name_repositories.then_some(named));
             // The repository's root is one of the printed folders.
             let ends = folders.iter().fold(String::new(), |ends, it| format!(r"(?:{ends}{it}\/)?"));
             let name = pattern(&self.parts[folders.len()]);
-            conditions.push(format!("(path:/^{ends}{name}$/ OR {})", self.ending(2)));
+            let from_root = Qualifier::Path.matching(&format!("^{ends}{name}$"));
+            conditions.push(any_of([from_root, self.ending(2)]));
         }
         conditions
     }
@@ -194,7 +197,7 @@ mod tests {
             ("/usr/local/go/src/net/http/server.go", "a/shop", "server.go", None),
             ("vendor/a.php", "a/shop", "vendor/a.php", Some(Doubtful)),
         ] {
-            let path_of_frame = PrintedPath::of(&frames(&format!("{printed}:1"))[0]);
+            let path_of_frame = PrintedPath::new(&frames(&format!("{printed}:1"))[0]);
             let trust = path_of_frame.fit(repository, path).map(|fit| fit.trust);
             assert_eq!(trust, expected, "{printed} in {repository} as {path}");
             for condition in path_of_frame.narrower(true) {

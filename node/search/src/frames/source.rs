@@ -1,4 +1,4 @@
-//! The lines of a file, and what they say about a frame.
+//! Checks whether a frame agrees with the lines of a file, and finds its line if that has moved.
 
 use aeterna_index::search::SearchRequest;
 use aeterna_node_api::frames::Frame;
@@ -7,8 +7,8 @@ use aeterna_query::SymbolKind;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-/// A term with one match at the start of each line. An empty match would not bring its line with it.
-pub(super) const EVERY_LINE: &str = r"content:/^(?:(?s:.)|(?-u:.))/";
+/// This expression matches the first character of each line. A result would lack the line of an empty match.
+pub(super) const EVERY_LINE: &str = "^(?:(?s:.)|(?-u:.))";
 /// Shorter lines, such as `pass`, occur too often to identify a place.
 const MIN_SOURCE_BYTES: usize = 8;
 

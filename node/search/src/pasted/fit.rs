@@ -11,7 +11,7 @@ use super::template::{Template, is_word};
 
 /// Cost of a token that the message lacks, relative to its weight.
 const MISSING: f32 = 0.7;
-/// Maximum cost of what is missing at one end, since people paste parts of messages.
+/// Maximum cost of the missing tokens at one end, since people paste parts of messages.
 const MAX_MISSING_END: f32 = 14.0;
 /// Cost of text between two tokens that have no hole between them: once, and relative to its weight.
 const INSERTION: f32 = 4.0;

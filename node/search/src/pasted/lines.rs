@@ -9,6 +9,7 @@ use std::ops::Range;
 use aeterna_index::languages::{is_documentation, is_example, is_test, is_vendored};
 use aeterna_node_api::pasted::{Certainty, PastedText};
 use aeterna_node_api::search::{self as api, Chunk, Position, SearchResult};
+use aeterna_query::any_of;
 
 use super::Found;
 use super::fit::{Fit, fit};
@@ -20,7 +21,7 @@ use crate::entry::Search;
 const RUN_LENGTHS: [usize; 4] = [5, 3, 2, 1];
 /// A second search leaves out the runs whose files have filled the page of the first.
 const SEARCHES_PER_LENGTH: usize = 2;
-/// What one search returns: files, matches in each, and lines around them for strings that are continued.
+/// Limits of one search: files, matches in each, and lines of context, in which a string may continue.
 const FILES: usize = 20;
 const MATCHES: usize = 24;
 const CONTEXT_LINES: usize = 3;
@@ -79,8 +80,7 @@ pub(super) fn find(search: &Search<'_>, pasted: &PastedText) -> Result<Found, St
             if runs.is_empty() || !finder.is_worth_searching(length) {
                 break;
             }
-            let terms: Vec<&str> = runs.iter().map(|run| run.term.as_str()).collect();
-            let query = pasted.narrowed(&format!("({})", terms.join(" OR ")));
+            let query = pasted.narrowed(&any_of(runs.iter().map(|run| &run.term)));
             let mut request = search.side_request(query, FILES)?;
             request.chunks = true;
             request.context_lines = request.context_lines.max(CONTEXT_LINES);

@@ -1,7 +1,7 @@
 //! Splits a message into the tokens that are compared with code, and into runs of words that the index can find.
 
 use aeterna_node_api::pasted::LogMessage;
-use aeterna_query::quoted;
+use aeterna_query::Qualifier;
 use aeterna_query::regex::escaped;
 
 use super::template::{is_word, token_length};
@@ -32,7 +32,7 @@ const STOP_WORDS: [&str; 22] = [
 pub(super) struct Token<'m> {
     pub text: &'m str,
     pub weight: f32,
-    /// Index of its word; `None` in the header and in what is certainly a value.
+    /// Index of its word. Tokens of the header and of values have none.
     pub word: Option<usize>,
 }
 
@@ -50,9 +50,9 @@ struct Word<'m> {
 /// Neighbouring words, perhaps with values between them.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Run {
-    /// The term of a query that finds them.
+    /// The term of a query that finds the words.
     pub term: String,
-    /// Their longest text without a value, in lower case.
+    /// The longest stretch of words between values, in lower case.
     pub text: String,
 }
 
@@ -195,10 +195,10 @@ fn run_of(run: &[Word<'_>]) -> Option<Run> {
         return None;
     }
     let term = match parts.as_slice() {
-        [text] => format!("content:{}", quoted(text)),
+        [text] => Qualifier::Content.quoting(text),
         _ => {
             let parts: Vec<String> = parts.iter().map(|part| escaped(part)).collect();
-            format!("content:/{}/", parts.join(".+"))
+            Qualifier::Content.matching(&parts.join(".+"))
         }
     };
     Some(Run { term, text: longest.to_ascii_lowercase() })
@@ -209,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn runs_skip_values_and_what_is_explained() {
+    fn runs_skip_values_and_explained_words() {
         let mut log = LogMessage::default();
         log.text = "sync failed: cannot lease vol-7 to node=12".to_owned();
         let mut message = Message::new(&log);

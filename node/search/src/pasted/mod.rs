@@ -16,7 +16,7 @@ use aeterna_node_api::pasted::{Certainty, PASTED_TEXT, PastedKind, PastedText};
 use aeterna_node_api::search::{
     Count, LISTED_ITEMS, Relation, SearchAnswer, SearchNotice, SearchResult, Shards, Skipped, Stats,
 };
-use aeterna_query::{AlertCode, GLOBAL_SET, Qualifier, Query};
+use aeterna_query::{AlertCode, GLOBAL_SET, Qualifier, Query, all_of};
 
 use crate::answer::Collected;
 use crate::entry::Search;
@@ -44,7 +44,37 @@ pub(crate) struct Found {
     pub alerts: Vec<SearchNotice>,
 }
 
+/// The search for pasted text as one phrase, which replaces a query that would be refused.
+pub(crate) struct Literal {
+    pub query: Query,
+    pub notice: SearchNotice,
+}
+
+impl Literal {
+    fn new(query: Query, refusal: &str) -> Self {
+        let reason = refusal.split(';').next().unwrap_or_default();
+        let message = format!("searched as one text, since it is not a valid query: {reason}");
+        Self { query, notice: alert(PASTED_TEXT, message) }
+    }
+}
+
 impl Search<'_> {
+    /// Returns the text if the query may have been pasted, and its replacement if it needs one. Blocks.
+    pub(crate) fn pasted_text(&self) -> Option<(PastedText, Option<Literal>)> {
+        let query = self.request.query();
+        if let Some(pasted) = PastedText::with_inner_sets(&query)
+            && let Some(unknown) = saved::unknown_set(self.state, self.caller, &query)
+        {
+            let literal = Literal::new(pasted.literal(), unknown.detail());
+            return Some((pasted, Some(literal)));
+        }
+        let pasted = PastedText::recognise(&query)?;
+        let literal = pasted
+            .literal_for(&query)
+            .and_then(|literal| Some(Literal::new(literal, &query.tree().err()?.message)));
+        Some((pasted, literal))
+    }
+
     /// Returns an answer that has only the lines for pasted text, if there are any. It counts as one search.
     pub(crate) fn pasted_alone(&self, pasted: &PastedText) -> Option<SearchAnswer> {
         let Found { related, gaps: mut skipped, mut alerts } = self.lines_for(pasted).ok()?;
@@ -60,7 +90,7 @@ impl Search<'_> {
         skipped.iter_mut().for_each(|gap| gap.items.truncate(LISTED_ITEMS));
         if let Some(mut notice) = saved::default_alert(state, caller, &filtered) {
             let everywhere = Qualifier::Set.with(GLOBAL_SET);
-            notice.rewrite = Some(format!("{everywhere} {}", self.request.query));
+            notice.rewrite = Some(all_of([&everywhere, &self.request.query]));
             alerts.push(notice.into());
         }
         let complete = skipped.is_empty();
@@ -185,7 +215,7 @@ impl Search<'_> {
         }
     }
 
-    /// Returns the results of a search that metrics and usage do not count, and what it skipped.
+    /// Returns the results and the gaps of a search. Metrics and usage statistics do not count it.
     pub(crate) fn side_search(
         &self,
         request: &ParsedRequest,
@@ -197,8 +227,8 @@ impl Search<'_> {
     }
 }
 
-/// Adds the line that prints the message of a trace. It comes first if a logger has put the name of its file before
-/// it, since the text outlasts the number of its line.
+/// Adds the line that prints the message of a trace. If the only frame is the place that a logger put before the message,
+/// that line comes first: line numbers change between versions more often than messages.
 fn add_to_frames(frames: &mut Vec<SearchResult>, line: SearchResult, pasted: &PastedText) {
     fn name(result: &SearchResult) -> Option<&str> {
         result.path.rsplit('/').next()
@@ -239,16 +269,12 @@ pub(crate) fn shortened(query: &Query, max_bytes: u64) -> Option<Query> {
     let separator = if start.contains('\n') && end.contains('\n') { '\n' } else { ' ' };
     let (start, end) = (start.rsplit_once(separator)?.0, end.split_once(separator)?.1);
     let short = query.for_text(&format!("{start}\n{end}"));
-    PastedText::of(&short).filter(|pasted| pasted.certainty() == Certainty::Log).map(|_| short)
+    PastedText::recognise(&short)
+        .filter(|pasted| pasted.certainty() == Certainty::Log)
+        .map(|_| short)
 }
 
 pub(crate) fn shortened_alert() -> SearchNotice {
     let message = "the text is longer than `search.max_query_bytes`, so its middle was left out";
     alert(PASTED_TEXT, message.to_owned())
-}
-
-pub(crate) fn literal_alert(typed: &Query) -> SearchNotice {
-    let reason = typed.tree().err().map(|error| error.message).unwrap_or_default();
-    let reason = reason.split(';').next().unwrap_or_default();
-    alert(PASTED_TEXT, format!("searched as one text, since it is not a valid query: {reason}"))
 }

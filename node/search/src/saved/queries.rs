@@ -56,6 +56,19 @@ pub async fn resolve_sets(
     checked(query.with_sets(&filters))
 }
 
+/// Returns the error for the first set in a query that does not exist for the caller. If the catalog cannot be read, the
+/// search reports that. Blocks.
+pub fn unknown_set(state: &ServerState, caller: &Actor, query: &Query) -> Option<Problem> {
+    let written = query.named_sets();
+    let names: Vec<&str> =
+        written.iter().map(|(name, _)| &**name).filter(|name| !is_global(name)).collect();
+    let stored = candidates(state.manager.catalog(), SavedKind::Set, &names);
+    let stored = state.default_sets.runtime.block_on(stored).ok()?;
+    let mut problems =
+        names.iter().filter_map(|name| choose(SavedKind::Set, caller, name, &stored).err());
+    problems.find(|problem| problem.status() == StatusCode::NOT_FOUND)
+}
+
 fn is_global(name: &str) -> bool {
     name.eq_ignore_ascii_case(GLOBAL_SET)
 }
