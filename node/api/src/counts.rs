@@ -55,7 +55,8 @@ pub struct Counts {
 
 impl Counts {
     pub fn new(
-        (values, other_values): (Vec<CountedValue>, u64),
+        values: Vec<CountedValue>,
+        other_values: u64,
         total: u64,
         skipped: Vec<Skipped>,
         alerts: Vec<SearchNotice>,

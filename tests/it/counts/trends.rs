@@ -52,6 +52,25 @@ fn more_repositories_than_one_turn_has_are_added_up() {
 }
 
 #[test]
+fn a_repository_without_its_default_branch_makes_a_trend_incomplete() {
+    let (server, gits) = (Server::start(), [Git::new("whole"), Git::new("side")]);
+    for (git, branch) in gits.iter().zip(["main", "next"]) {
+        git.write("a.txt", b"oldcall\n");
+        commit_on(git, "2020-02-10");
+        git.git(&["branch", "next"]);
+        let added = server.cli(&["repo", "add", &git.url(), "--branch", branch, "--wait"]);
+        assert_eq!(added.code, 0, "{added:?}");
+    }
+    let answer = trend(&server, "oldcall", "");
+    assert_eq!(
+        (&answer["complete"], &answer["skipped"][0]["items"]),
+        (&json!(false), &json!(["owner/side"]))
+    );
+    assert_eq!(printed(&server, &["oldcall"]), ("1+".to_owned(), 0));
+    assert_eq!(printed(&server, &["oldcall -repo:owner/side"]), ("1".to_owned(), 0));
+}
+
+#[test]
 fn a_day_that_was_not_counted_has_no_number() {
     let (git, server) = (Git::new("full"), Server::start());
     for day in ["2019-01-10", "2020-01-10", "2021-01-10"] {

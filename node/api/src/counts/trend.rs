@@ -112,7 +112,8 @@ type Day = (CountedValue, bool);
 impl Trend {
     /// Each day comes with whether its numbers are exact. Those of `today` cover the repositories that are left too.
     pub fn new(
-        (days, today): (Vec<(CountedValue, bool)>, &str),
+        days: Vec<(CountedValue, bool)>,
+        today: &str,
         mut progress: TrendProgress,
         mut skipped: Vec<Skipped>,
         alerts: Vec<SearchNotice>,
@@ -162,7 +163,7 @@ impl Trend {
         gaps.into_iter().for_each(|gap| add_skipped(&mut skipped, gap));
         let today = days.keys().next_back().cloned().unwrap_or_default();
         let alerts = std::mem::take(&mut self.alerts);
-        *self = Self::new((days.into_values().collect(), &today), progress, skipped, alerts);
+        *self = Self::new(days.into_values().collect(), &today, progress, skipped, alerts);
     }
 
     /// Returns the days and gaps as if no repositories were left.
@@ -204,7 +205,7 @@ mod tests {
         };
         let progress = TrendProgress::new(1, 3, next.map(str::to_owned));
         let days = days.iter().map(day).collect();
-        let trend = Trend::new((days, "d"), progress, Vec::new(), Vec::new());
+        let trend = Trend::new(days, "d", progress, Vec::new(), Vec::new());
         from_value(to_value(trend).unwrap()).unwrap()
     }
 

@@ -6,7 +6,7 @@ use aeterna_node_api::counts::{CountParameters, CountedValue, Counts};
 use aeterna_node_api::search::{FacetValue, ResultType, SearchNotice, SearchResult};
 use aeterna_node_request::problem::Problem;
 use aeterna_query::regex::escaped;
-use aeterna_query::{About, Qualifier, in_slashes, quoted};
+use aeterna_query::{About, Qualifier, all_of, negated};
 
 use super::SEVERAL_BRANCHES;
 use super::tally::{
@@ -53,8 +53,8 @@ impl By {
     fn selection(&self) -> String {
         match self {
             Self::Repository | Self::Folder | Self::Language => String::new(),
-            Self::Owner => "select:value.owner".to_owned(),
-            Self::Capture(name) => format!("select:value.{name}"),
+            Self::Owner => Qualifier::listing_values("owner"),
+            Self::Capture(name) => Qualifier::listing_values(name),
         }
     }
 
@@ -65,24 +65,21 @@ impl By {
             Self::Folder => {
                 let (repository, folder) = value.split_once(':')?;
                 let files = format!("^{}[^/]*$", escaped(folder.trim_start_matches('/')));
-                format!(
-                    "{} path:{}",
-                    Qualifier::Repository.with(repository),
-                    in_slashes(&format!("(?-i){files}"))
-                )
+                let path = Qualifier::Path.matching(&format!("(?-i){files}"));
+                all_of([Qualifier::Repository.with(repository), path])
             }
             Self::Language => {
                 Qualifier::Language.with(Some(value).filter(|name| !name.is_empty())?)
             }
-            Self::Owner if value.is_empty() => "-file:has.owner()".to_owned(),
+            Self::Owner if value.is_empty() => negated(&Qualifier::owned_by("")),
             Self::Owner if value.contains(['(', ')', '"', '\\', '[']) => return None,
-            Self::Owner => format!("file:has.owner({value})"),
-            Self::Capture(name) => format!("select:{}", quoted(&format!("value.{name}={value}"))),
+            Self::Owner => Qualifier::owned_by(value),
+            Self::Capture(name) => Qualifier::having_value(name, value),
         })
     }
 }
 
-/// Reads the values of results, and what the rows cannot show.
+/// Reads the values of results, and notes the facts that the rows cannot show.
 #[derive(Default)]
 struct Reader {
     /// The spelling of each owner that is shown, by the form in which owners are compared.
@@ -178,10 +175,10 @@ pub(super) fn count(
     let is_of_code = query.about() == About::Code && query.history_kind().is_none();
     if reader.has_several_branches && is_of_code && !query.names_revision() {
         let message = "the counts cover several branches; `rev:HEAD` counts only the default branch, as a trend does";
-        let rewrite = Some(counter.text_with("rev:HEAD"));
+        let rewrite = Some(counter.text_with(&Qualifier::Revision.with("HEAD")));
         alerts.push(SearchNotice { rewrite, ..notice(SEVERAL_BRANCHES, message.to_owned()) });
     }
     let mut skipped = Vec::new();
     add_gaps(&mut skipped, gaps);
-    Ok(Counts::new((values, other_values), total.matches, skipped, alerts))
+    Ok(Counts::new(values, other_values, total.matches, skipped, alerts))
 }

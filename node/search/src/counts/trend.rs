@@ -8,7 +8,7 @@ use aeterna_node_api::counts::{
 };
 use aeterna_node_request::problem::Problem;
 use aeterna_query::tree::Filter;
-use aeterna_query::{About, Query};
+use aeterna_query::{About, Qualifier, Query};
 use time::{Date, Duration, Month, OffsetDateTime};
 
 use super::tally::{Counter, Sum, add_alerts, add_gaps, one_value, refused};
@@ -36,33 +36,39 @@ pub(super) fn count(counter: &Counter<'_>, request: &TrendRequest) -> Result<Tre
         None => format!("at.time({day})"),
     }));
     let tip = branch.unwrap_or("HEAD");
+    let at = |revision: &str| Qualifier::Revision.unquoted(revision);
     let now = is_first
-        .then(|| counter.count(&format!("rev:{tip}"), &mut |result| one_value(tip, &result)))
+        .then(|| counter.count(&at(tip), &mut |result| one_value(tip, &result)))
         .transpose()?;
 
     let turns = Turns::new(counter, &revisions, branch.is_some())?;
+    // The client adds later parts to the first, so only that must say which repositories all of them lack.
+    let left_out = if is_first { turns.left_out()? } else { Vec::new() };
     let (mut past, counted, next) = turns.count(position, cursor.is_some())?;
     let point = |day: Date, revision: &str, sum: Sum| CountedValue {
         value: day.to_string(),
         count: sum.matches,
         files: sum.files,
-        query: Some(counter.text_with(&format!("rev:{revision}"))),
+        query: Some(counter.text_with(&at(revision))),
     };
     let (mut last, mut alerts) = (None, Vec::new());
-    if let Some(now) = now {
+    if let Some(mut now) = now {
         // A branch that no repository has looks like one without old commits.
-        if now.gaps.iter().any(|gap| gap.reason.broad() == GapReason::RevisionNotIndexed) {
+        let lacks_branch =
+            now.gaps.iter().any(|gap| gap.reason.broad() == GapReason::RevisionNotIndexed);
+        if lacks_branch || !left_out.is_empty() {
             past.days.iter_mut().for_each(|(_, is_exact)| *is_exact = false);
         }
+        now.gaps.extend(left_out);
         let sum = now.sums.get(tip).copied().unwrap_or_default();
         last = Some((point(today, tip, sum), !now.gaps.iter().any(lowers_counts)));
         add_gaps(&mut past.skipped, now.gaps);
         alerts = now.alerts;
         if sum.matches == 0 && past.days.iter().all(|(sum, _)| sum.matches == 0) {
-            let terms = branch.map(|name| format!("rev:{name}")).unwrap_or_default();
+            let terms = branch.map(at).unwrap_or_default();
             add_alerts(&mut alerts, counter.advice(&terms));
         }
-        alerts.extend(turns.notes());
+        alerts.extend(turns.note_on_branches());
     }
     let earlier = days.iter().zip(&revisions).zip(past.days);
     let earlier =
@@ -70,7 +76,7 @@ pub(super) fn count(counter: &Counter<'_>, request: &TrendRequest) -> Result<Tre
     let next = next.map(|Position { size, after }| format!("{today}:{size}:{after}"));
     let progress = TrendProgress::new(counted as u64, turns.repositories() as u64, next);
     let points = earlier.chain(last).collect();
-    Ok(Trend::new((points, &today.to_string()), progress, past.skipped, alerts))
+    Ok(Trend::new(points, &today.to_string(), progress, past.skipped, alerts))
 }
 
 fn check_query(query: &Query) -> Result<(), Problem> {

@@ -14,7 +14,7 @@ use aeterna_node_api::counts::add_skipped;
 use aeterna_node_api::search::{FacetValue, LISTED_ITEMS, SearchNotice, SearchResult, Skipped};
 use aeterna_node_request::problem::Problem;
 use aeterna_query::tree::{Filter, Node};
-use aeterna_query::{Query, RepositoryNames, simplify};
+use aeterna_query::{Qualifier, Query, RepositoryNames, all_of, any_of, simplify};
 
 use super::SEVERAL_BRANCHES;
 use super::tally::{Counter, Sum, add_gaps, matches_of, notice, one_value};
@@ -40,7 +40,7 @@ pub(super) fn lowers_counts(gap: &Gap) -> bool {
 
 /// Where the next turn starts.
 pub(super) struct Position {
-    /// Its number of repositories.
+    /// Number of repositories that the turn takes.
     pub(super) size: usize,
     /// The last repository that was counted.
     pub(super) after: String,
@@ -127,7 +127,7 @@ impl<'a> Turns<'a> {
         let all = repositories_of(&query.tree()?.root);
         let (listing, wider) = match has_branch {
             true => (all, None),
-            false => (all.restricted_to("rev:HEAD"), Some(all)),
+            false => (all.restricted_to(&Qualifier::Revision.with("HEAD")), Some(all)),
         };
         let listed = Listed::read(counter, listing)?;
         let part_time = PART_TIME.max(started.elapsed() * PART_PER_LISTING);
@@ -139,26 +139,27 @@ impl<'a> Turns<'a> {
         self.listed.names.len()
     }
 
-    /// Says which matches of a search without `rev:` the trend leaves out.
-    pub(super) fn notes(&self) -> Vec<SearchNotice> {
-        let Some(wider) = self.wider.clone() else { return Vec::new() };
-        let mut notes = Vec::new();
-        if self.listed.has_several_branches {
-            let message = "the trend follows the default branch; a search or count without `rev:HEAD` covers all indexed branches";
-            notes.push(notice(SEVERAL_BRANCHES, message.to_owned()));
-        }
-        // Only a note is lost if this fails.
-        let all = Listed::read(self.counter, wider).map(|all| all.names).unwrap_or_default();
-        let others = all.into_iter().filter(|name| self.listed.names.binary_search(name).is_err());
-        let others = Vec::from_iter(others.take(LISTED_ITEMS));
-        if !others.is_empty() && self.listed.gaps.is_empty() {
-            let message = format!(
-                "the trend leaves out repositories whose default branch is not indexed; name a branch for {}",
-                others.join(", ")
-            );
-            notes.push(notice("default-branch-not-indexed", message));
-        }
-        notes
+    /// Says so if a search without `rev:` covers more branches than the trend.
+    pub(super) fn note_on_branches(&self) -> Option<SearchNotice> {
+        let message = "the trend follows the default branch; a search or count without `rev:HEAD` covers all indexed branches";
+        (self.wider.is_some() && self.listed.has_several_branches)
+            .then(|| notice(SEVERAL_BRANCHES, message.to_owned()))
+    }
+
+    /// Returns the gap for the selected repositories whose default branch is not indexed, if there are any.
+    pub(super) fn left_out(&self) -> Result<Vec<Gap>, Problem> {
+        // An incomplete listing lacks other repositories too, and its own gaps say so.
+        let Some(wider) = self.wider.clone().filter(|_| self.listed.gaps.is_empty()) else {
+            return Ok(Vec::new());
+        };
+        let Listed { names, mut gaps, .. } = Listed::read(self.counter, wider)?;
+        let others =
+            names.into_iter().filter(|name| self.listed.names.binary_search(name).is_err());
+        let message = "the default branch of these repositories is not indexed; name a branch, or exclude them";
+        let gap =
+            Gap::new(GapReason::RevisionNotIndexed, message).with_names(others.take(LISTED_ITEMS));
+        gaps.extend(Some(gap).filter(|gap| !gap.items.is_empty()));
+        Ok(gaps)
     }
 
     /// Counts from a position until the time is up. Returns the sums, the number of repositories up to the end, and the
@@ -222,9 +223,9 @@ impl<'a> Turns<'a> {
     }
 
     fn terms(&self, names: &[String], days: Range<usize>) -> String {
-        let days = Vec::from_iter(self.revisions[days].iter().map(|one| format!("rev:{one}")));
-        let selection = if self.lists_days { "select:value.rev " } else { "" };
-        format!("{selection}{} ({})", filter_of(names), days.join(" OR "))
+        let days = any_of(self.revisions[days].iter().map(|one| Qualifier::Revision.unquoted(one)));
+        let selection = self.lists_days.then(|| Qualifier::listing_values("rev"));
+        all_of(selection.into_iter().chain([filter_of(names), days]))
     }
 
     fn search(&self, names: &[String], days: Range<usize>, past: &mut Past) -> Result<(), Problem> {
@@ -287,7 +288,7 @@ fn split(names: &[String], days: Range<usize>, gaps: &[Gap]) -> Option<[Search; 
 
 /// Returns the search for the repositories in which a query may match on some day.
 fn repositories_of(root: &Node) -> Query {
-    let all = new_query("type:repo");
+    let all = new_query(Qualifier::Type.with("repo"));
     let narrowed = || {
         let mut tree = all.tree().ok()?.clone();
         tree.root = Some(simplify(without_files(root, true))).filter(|root| *root != Node::All)?;
