@@ -158,6 +158,23 @@ fn only_new_lines_and_files_are_reported() {
 }
 
 #[test]
+fn an_event_says_which_files_could_not_be_judged() {
+    let server = Server::start();
+    let client = Client(server.address, None);
+    client.create("owned", "needle file:has.owner(@web)");
+    client.create("parsed", "in:comment needle");
+    let rules = format!("* @web\n#{}\n", " ".repeat(3 << 20));
+    let git = Git::with_files("app", &[("CODEOWNERS", rules.as_bytes())]);
+    server.add(&git.url());
+    git.write("notes.unknown", b"needle\n");
+    client.push(&git, "add a file without a language");
+    for (alert, reason) in [("owned", "`CODEOWNERS`"), ("parsed", "could not be parsed")] {
+        let events = client.events(alert, 1);
+        assert!(events[0]["cut"].as_str().is_some_and(|cut| cut.contains(reason)), "{events:?}");
+    }
+}
+
+#[test]
 fn commits_diffs_and_branches_are_reported_once() {
     let server = Server::start();
     let client = Client(server.address, None);

@@ -10,11 +10,13 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
 use aeterna_index::search::{
-    Finding, GapReason, Limits, PreparedQuery, SearchFailure, SearchRequest, Visible, new_query,
+    Finding, Gap, GapItem, GapReason, Limits, PreparedQuery, SearchFailure, SearchRequest, Visible,
+    new_query,
 };
 use aeterna_index::{FileEntry, ForgeTexts, Maintenance, Scratch};
 use aeterna_node_search::saved::resolve_sets;
 use aeterna_node_search::state::ServerState;
+use aeterna_query::Qualifier;
 use aeterna_repo::catalog::Record;
 use aeterna_repo::catalog::alerts::{Alert, EventContent, MAX_MATCHES, MatchKind, NewAlertEvent};
 use aeterna_repo::catalog::pushes::Push;
@@ -37,6 +39,10 @@ const CLOCK_TOLERANCE: i64 = 300;
 
 const SEARCH_CUT: &str =
     "The search reached its limit on time or matches; a narrower query avoids that.";
+const OWNERS_UNKNOWN: &str =
+    "The owners of the changed files are not known, because `CODEOWNERS` is too large.";
+const NOT_PARSED: &str =
+    "Some changed files that may match could not be parsed; `lang:` or `-path:` leaves them out.";
 
 pub(super) async fn evaluate(
     state: &Arc<ServerState>,
@@ -71,7 +77,7 @@ pub(super) async fn evaluate(
     let mut permitted = Vec::new();
     if let Some(repository) = state.access.with_current_permissions(push.repository).await? {
         for watch in candidates {
-            if let Some(owner) = owners.of(&watch.alert).await?
+            if let Some(owner) = owners.actor_for(&watch.alert).await?
                 && state.access.owner_finds(&owner, &repository)?
             {
                 permitted.push(watch);
@@ -90,7 +96,7 @@ struct Owners<'a> {
 
 impl Owners<'_> {
     /// Pauses the alert and returns `None` if its owner is gone.
-    async fn of(&mut self, alert: &Alert) -> Result<Option<Actor>, EvaluationError> {
+    async fn actor_for(&mut self, alert: &Alert) -> Result<Option<Actor>, EvaluationError> {
         let owner = match self.known.entry(alert.credential.clone()) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => {
@@ -110,7 +116,7 @@ impl Owners<'_> {
         for mut alert in alerts {
             let query = new_query(alert.query.as_str());
             if !query.named_sets().is_empty() {
-                let Some(owner) = self.of(&alert).await? else { continue };
+                let Some(owner) = self.actor_for(&alert).await? else { continue };
                 match resolve_sets(self.state, &owner, &query).await {
                     Ok(query) => query.text().clone_into(&mut alert.query),
                     Err(problem) if problem.status().is_client_error() => {
@@ -206,22 +212,32 @@ impl Changes {
     }
 
     /// Keeps the alerts that may match. If a limit has left files or commits out of the index,
-    /// every alert that covers the pushed revision may match.
+    /// every alert that covers the pushed revision may match. So may one that asks for owners, if they are unknown.
     fn candidates(&self, watches: Vec<Watch>) -> Result<Vec<Watch>, SearchFailure> {
         let revision = self.push.revision.as_str();
         let default_branch = self.record.repository.default_branch.as_deref();
+        let asks_for_owners = watches.iter().any(|watch| watch.query.asks_for_owners());
+        let lacks_owners = asks_for_owners && self.lacks_owners()?;
         let mut candidates = Vec::new();
         for watch in watches {
             let Some(added) = self.added(&watch) else { continue };
-            let may_match = match added.cut {
-                Some(_) => covers_revision(watch.query.query(), revision, default_branch),
-                None => added.index.has_candidates(&watch.query)?,
-            };
+            let may_match =
+                match added.cut.is_some() || lacks_owners && watch.query.asks_for_owners() {
+                    true => covers_revision(watch.query.query(), revision, default_branch),
+                    false => added.index.has_candidates(&watch.query)?,
+                };
             if may_match {
                 candidates.push(watch);
             }
         }
         Ok(candidates)
+    }
+
+    fn lacks_owners(&self) -> Result<bool, SearchFailure> {
+        let Some(files) = &self.files else { return Ok(false) };
+        let request = SearchRequest::new(Qualifier::owned_by(""), Visible::All);
+        let answer = files.index.find(&SearchRequest { page_size: 1, ..request })?;
+        Ok(answer.skipped.iter().any(|gap| gap.reason == GapReason::OwnersUnknown))
     }
 
     fn events(&mut self, watches: &[Watch]) -> Result<Vec<NewAlertEvent>, EvaluationError> {
@@ -272,7 +288,7 @@ impl Changes {
         Ok(Some(NewAlertEvent { alert, repository, key: self.push.key(), content }))
     }
 
-    /// Returns the results, and sets `cut` if a limit has ended the search.
+    /// Returns the results, and sets `cut` if some may be missing.
     fn search(
         &self,
         index: &Scratch,
@@ -303,12 +319,20 @@ impl Changes {
         // No permission filter is needed: the index holds one repository, which the alert's owner may see.
         let request = SearchRequest::new(&watch.alert.query, Visible::All);
         let answer = index.find(&SearchRequest { page_size: MAX_RESULTS, limits, ..request })?;
-        let is_limit = |reason| matches!(reason, GapReason::ShardTimeout | GapReason::MatchLimit);
-        if answer.next.is_some()
-            || answer.skipped.iter().any(|skipped| is_limit(skipped.reason.broad()))
-        {
-            cut.get_or_insert_with(|| SEARCH_CUT.to_owned());
+        let has_more = answer.next.is_some().then_some(SEARCH_CUT);
+        if let Some(reason) = has_more.or_else(|| answer.skipped.iter().find_map(explain)) {
+            cut.get_or_insert_with(|| reason.to_owned());
         }
         Ok(answer.results)
+    }
+}
+
+/// Returns the sentence with which an event reports a gap. Files that no search covers, such as very large ones, get none.
+fn explain(gap: &Gap) -> Option<&'static str> {
+    let is_unparsed = |item: &GapItem| matches!(item, GapItem::Unparsed { .. });
+    match gap.reason {
+        GapReason::ShardTimeout | GapReason::MatchLimit => Some(SEARCH_CUT),
+        GapReason::OwnersUnknown => Some(OWNERS_UNKNOWN),
+        _ => gap.items.iter().any(is_unparsed).then_some(NOT_PARSED),
     }
 }
