@@ -55,7 +55,7 @@ pub struct Overview {
     pub message: Option<String>,
 }
 
-/// All that an overview depends on. The visitor is not part of it: whoever may find a repository finds all of it.
+/// The key of a cached overview. It lacks the visitor, because permissions apply to whole repositories.
 #[derive(PartialEq, Eq, Hash)]
 struct Key {
     id: RepositoryId,
@@ -83,8 +83,8 @@ impl Overviews {
     }
 }
 
-/// Returns an overview for each repository, all of which the visitor may find. What cannot be found now stays empty.
-pub async fn of(visitor: &Visitor, repositories: &[Repository]) -> Vec<Overview> {
+/// Returns an overview of each repository. The visitor must be allowed to find them all. Missing facts stay empty.
+pub async fn describe(visitor: &Visitor, repositories: &[Repository]) -> Vec<Overview> {
     let mut all = vec![Overview::default(); repositories.len()];
     let (mut missing, mut with_examples) = (Vec::new(), 0);
     for (at, repository) in repositories.iter().enumerate() {
@@ -153,7 +153,7 @@ struct Searches<'a> {
 #[derive(Default)]
 struct Found {
     results: Vec<SearchResult>,
-    /// The most frequent first.
+    /// The most frequent language comes first.
     languages: Vec<String>,
     newest_month: Option<String>,
 }

@@ -13,7 +13,7 @@ use aeterna_query::Query;
 
 /// Counting of the files that contain all the words stops at this number.
 const MAX_COUNTED: usize = 100;
-/// Time limit for each of the two searches. After it, a count is a lower bound.
+/// Time limit for each search. After it, a count is a lower bound.
 const TIME_LIMIT: Duration = Duration::from_secs(2);
 
 /// The words of a query, found as one phrase.
@@ -27,7 +27,8 @@ pub struct Phrase {
 }
 
 /// Returns the phrase if the request is for the first page of a plain-word query, and some file contains the words as a
-/// phrase. Blocks.
+/// phrase. Words that are also the name of a definition, as `write batch` is of `WriteBatch`, are no phrase: its results
+/// would lack that definition. Blocks.
 ///
 /// Errors give `None`: the search for the words then runs as typed, and reports its own errors.
 pub fn find(state: &Arc<ServerState>, caller: &Actor, request: &ParsedRequest) -> Option<Phrase> {
@@ -44,6 +45,10 @@ pub fn find(state: &Arc<ServerState>, caller: &Actor, request: &ParsedRequest) -
         Some(Count::from(response.counts.documents))
     };
     count(&together, 1).filter(|files| files.value > 0)?;
+    let definitions = query.as_joined_name().and_then(|name| count(&name, 1));
+    if definitions.is_some_and(|files| files.value > 0) {
+        return None;
+    }
     let files = count(&apart, MAX_COUNTED)?;
     Some(Phrase { together, apart, files })
 }

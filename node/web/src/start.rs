@@ -30,7 +30,7 @@ pub struct Searched {
 }
 
 impl Searched {
-    pub async fn of(visitor: &Visitor) -> Result<Self, Problem> {
+    pub async fn load(visitor: &Visitor) -> Result<Self, Problem> {
         let filter = ListFilter {
             tenant: visitor.caller.tenant.clone(),
             name: None,
@@ -126,7 +126,16 @@ fn question(name: &str) -> String {
         words.push(if letter == '_' { ' ' } else { letter.to_ascii_lowercase() });
         is_in_word = letter.is_lowercase();
     }
-    format!("how does the {} work", words.trim())
+    let words = words.trim();
+    let is_plural = words.rsplit(' ').next().is_some_and(is_plural);
+    format!("how {} the {words} work", if is_plural { "do" } else { "does" })
+}
+
+/// Guesses from the ending. An abbreviation such as `tls` has no vowel.
+fn is_plural(noun: &str) -> bool {
+    noun.ends_with('s')
+        && noun.contains(['a', 'e', 'i', 'o', 'u', 'y'])
+        && !["ss", "us", "is", "alias", "canvas"].iter().any(|end| noun.ends_with(end))
 }
 
 #[derive(Template)]
@@ -140,22 +149,22 @@ struct Home {
 }
 
 impl Home {
-    /// Reads what the catalog has.
-    async fn of(visitor: &Visitor) -> Result<Self, Problem> {
+    /// Reads the repositories and saved searches from the catalog.
+    async fn load(visitor: &Visitor) -> Result<Self, Problem> {
         let (mut saved, lacks_saved) = match saved_searches(visitor).await {
             Err(problem) if problem.body().code == "catalog-unavailable" => (Vec::new(), true),
             saved => (saved?, false),
         };
         saved.sort_by_key(|entry| entry.summary.owner != visitor.caller.principal);
         saved.truncate(LISTED_SEARCHES);
-        let searched = Searched::of(visitor).await?;
+        let searched = Searched::load(visitor).await?;
         Ok(Self { searched, saved, lacks_saved, invitations: Vec::new(), cards: Vec::new() })
     }
 
-    /// Adds what the index has.
+    /// Adds the cards and examples, which need searches.
     async fn completed(mut self, visitor: &Visitor) -> Self {
         let repositories = &self.searched.repositories;
-        let overviews = overview::of(visitor, repositories).await;
+        let overviews = overview::describe(visitor, repositories).await;
         let cards = repositories.iter().zip(&overviews);
         self.cards = cards.map(|(repository, overview)| Card::new(repository, overview)).collect();
         self.invitations = invitations(&overviews);
@@ -171,14 +180,14 @@ pub async fn page(visitor: Visitor) -> Result<Response, Problem> {
 pub async fn with_options(visitor: Visitor, options: &str) -> Result<Response, Problem> {
     let query = if options.is_empty() { String::new() } else { format!("{options} ") };
     let frame = Frame { query, is_search: true, is_start: true, ..visitor.frame("Search") };
-    let home = Home::of(&visitor).await?;
+    let home = Home::load(&visitor).await?;
     let later = async move { render_late(&home.completed(&visitor).await) };
     streamed(&frame, &Later, stream::once(later))
 }
 
 /// Sends the content alone, for a box that was emptied.
 pub async fn part(visitor: &Visitor) -> Result<Response, Problem> {
-    let home = Home::of(visitor).await?.completed(visitor).await;
+    let home = Home::load(visitor).await?.completed(visitor).await;
     Ok(html(render_part(&home)?))
 }
 
@@ -190,6 +199,10 @@ mod tests {
     fn names_become_questions() {
         for name in ["TimerWheel", "timer_wheel", "TIMER_WHEEL"] {
             assert_eq!(question(name), "how does the timer wheel work");
+        }
+        assert_eq!(question("DeviceCodes"), "how do the device codes work");
+        for name in ["JobStatus", "PeerAddress", "PeerTls", "TypeAlias"] {
+            assert!(question(name).starts_with("how does the "), "{name}");
         }
     }
 }

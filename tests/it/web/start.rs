@@ -30,6 +30,10 @@ fn the_start_page_describes_the_code_and_its_examples_find_it() {
         let repository = "<a class=\"repository\" href=\"/r/owner/clock\">";
         assert_has(&search(example), &["/file/src/wheel.rs", repository]);
     }
+    // The words are in a comment too, but as a phrase they would hide the definition.
+    let joined = search("timer wheel").text();
+    assert!(joined.contains("#L1\"") && !joined.contains("exact phrase matches"), "{joined}");
+    assert_has(&search("its slots"), &["exact phrase matches"]);
     assert_has(&search("case:yes"), &["value=\"case:yes \"", "Paste an error"]);
     assert_has(&search("TimerWhele"), &["Did you mean <a href=\"/search?q=TimerWheel\">"]);
 
