@@ -4,22 +4,21 @@ use std::fs;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
 use aeterna_testkit::cluster::NodeProcess;
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use nix::mount::{MsFlags, mount};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::http::{Reply, Request};
 use crate::network::Host;
 
 const START: Duration = Duration::from_secs(60);
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const DISK: &str = "size=256m";
 
@@ -29,10 +28,8 @@ pub(crate) struct Node {
     program: PathBuf,
     environment: Vec<(String, String)>,
     pub(crate) data: PathBuf,
-    log: PathBuf,
-    child: Mutex<Option<NodeProcess>>,
+    process: Arc<NodeProcess>,
     starts: AtomicU32,
-    is_wanted: AtomicBool,
 }
 
 impl Node {
@@ -54,30 +51,23 @@ impl Node {
             program: program.to_owned(),
             environment,
             data,
-            log: folder.join(format!("{name}.log")),
-            child: Mutex::new(None),
+            process: Arc::new(NodeProcess::new(folder.join(format!("{name}.log")))),
             starts: AtomicU32::new(0),
-            is_wanted: AtomicBool::new(false),
         })
     }
 
     /// Starts the node, without waiting until it answers.
     pub(crate) fn start(&self) -> Result<()> {
-        let mut child = self.child.lock();
-        if child.is_some() {
-            bail!("{} runs already", self.name);
-        }
         // The kernel kills the node when this program ends for any reason.
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "--"]).arg(&self.program).arg("serve");
         command.arg("--data").arg(&self.data);
         command.env_clear().envs(self.environment.iter().cloned());
         command.stdin(Stdio::null());
-        let log = self.log.clone();
-        let started = self.host.run(move || NodeProcess::start(&mut command, &log))?;
-        *child = Some(started.with_context(|| format!("cannot start {}", self.name))?);
+        let process = Arc::clone(&self.process);
+        let started = self.host.run(move || process.start(&mut command))?;
+        started.with_context(|| format!("cannot start {}", self.name))?;
         self.starts.fetch_add(1, Ordering::AcqRel);
-        self.is_wanted.store(true, Ordering::Release);
         Ok(())
     }
 
@@ -86,18 +76,8 @@ impl Node {
     }
 
     pub(crate) fn wait_until_it_answers(&self) -> Result<()> {
-        let until = Instant::now() + START;
-        while self.get("/livez").is_none_or(|reply| reply.status != 200) {
-            if Instant::now() >= until {
-                bail!(
-                    "{} does not answer after {START:?}; its log: {}",
-                    self.name,
-                    self.log.display()
-                );
-            }
-            std::thread::sleep(POLL_INTERVAL);
-        }
-        Ok(())
+        let answers = || self.get("/livez").is_some_and(|reply| reply.status == 200);
+        Ok(self.process.wait_until(START, answers)?)
     }
 
     /// Requests a path; `None` if the node does not answer.
@@ -112,53 +92,25 @@ impl Node {
 
     pub(crate) fn signal(&self, signal: Signal) -> Result<()> {
         if matches!(signal, Signal::SIGKILL | Signal::SIGTERM) {
-            self.is_wanted.store(false, Ordering::Release);
+            self.process.expect_end();
         }
-        let child = self.child.lock();
-        let child = child.as_ref().with_context(|| format!("{} does not run", self.name))?;
-        let pid = i32::try_from(child.id()).context("a process id over 2^31")?;
+        let pid = i32::try_from(self.process.id()?).context("a process id over 2^31")?;
         kill(Pid::from_raw(pid), signal).with_context(|| format!("{signal} to {}", self.name))
     }
 
     /// Kills the node, and waits until its process has exited.
     pub(crate) fn kill(&self) -> Result<()> {
-        self.signal(Signal::SIGKILL)?;
-        let mut child = self.child.lock();
-        if let Some(mut child) = child.take() {
-            child.wait()?;
-        }
-        Ok(())
+        Ok(self.process.kill()?)
     }
 
     /// Waits for the node to end; `None` if it does not end in time.
     pub(crate) fn wait(&self, within: Duration) -> Result<Option<ExitStatus>> {
-        let until = Instant::now() + within;
-        loop {
-            let mut child = self.child.lock();
-            let status = match child.as_mut() {
-                Some(child) => child.try_wait()?,
-                None => bail!("{} does not run", self.name),
-            };
-            if status.is_some() {
-                *child = None;
-                return Ok(status);
-            }
-            drop(child);
-            if Instant::now() >= until {
-                return Ok(None);
-            }
-            std::thread::sleep(POLL_INTERVAL);
-        }
+        Ok(self.process.wait(within)?)
     }
 
     /// Returns the exit status if the node has ended unexpectedly. It can then be started again.
     pub(crate) fn unexpected_end(&self) -> Option<String> {
-        let mut child = self.child.lock();
-        if !self.is_wanted.load(Ordering::Acquire) {
-            return None;
-        }
-        let status = child.as_mut()?.try_wait().ok()??;
-        *child = None;
+        let status = self.process.unexpected_end()?;
         Some(match status.signal() {
             Some(signal) => format!("signal {signal}"),
             None => format!("status {}", status.code().unwrap_or(-1)),
@@ -198,8 +150,7 @@ impl Node {
     }
 
     pub(crate) fn log(&self) -> String {
-        let bytes = fs::read(&self.log).unwrap_or_default();
-        String::from_utf8_lossy(&bytes).into_owned()
+        self.process.log()
     }
 }
 

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use aeterna_index::search::{Gap, GapReason};
+
 use crate::check::JUDGE;
 use crate::history::{Answer, Ending, Entry, Micros, Operation, Outage, Span};
 
 /// Gaps that the clients' own additions and pushes cause, also without a fault.
-const USUAL_GAPS: [&str; 2] =
-    ["repositoryNotIndexed:", "indexStale: these repositories are indexed in parts"];
+const USUAL_GAPS: [GapReason; 2] = [GapReason::RepositoryNotIndexed, GapReason::UnevenParts];
 
 /// The searches during and after an outage. No time includes a wait for the test to end the outage.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -86,7 +87,11 @@ pub(crate) fn recoveries(entries: &[Entry]) -> Vec<Recovery> {
 
 fn is_unharmed(answer: &Answer) -> bool {
     let Answer::Found { complete, skipped, .. } = answer else { return false };
-    let is_usual = |gap: &String| USUAL_GAPS.iter().any(|usual| gap.starts_with(usual));
+    let is_usual = |recorded: &String| {
+        let gap =
+            recorded.split_once(": ").and_then(|(code, message)| Gap::decode(code, message, &[]));
+        gap.is_some_and(|gap| USUAL_GAPS.contains(&gap.reason))
+    };
     *complete || (!skipped.is_empty() && skipped.iter().all(is_usual))
 }
 
@@ -263,8 +268,11 @@ mod tests {
             let unrecorded = search("node-2", 50 * SECOND, false);
             recoveries(&[entry, unrecorded, fault(&[(10, 12)])])[0].bad
         };
-        assert_eq!(with(&USUAL_GAPS), 0);
-        assert_eq!(with(&[USUAL_GAPS[0], "shardUnavailable: node-1 does not answer"]), 1);
+        let added = "repositoryNotIndexed: not indexed yet";
+        let pushed = "indexStale: these repositories are indexed in parts, of which some are missing or of another commit";
+        assert_eq!(with(&[added, pushed]), 0);
+        assert_eq!(with(&[added, "shardUnavailable: node-1 does not answer"]), 1);
+        assert_eq!(with(&["indexStale: copies that may be old"]), 1);
     }
 
     #[test]

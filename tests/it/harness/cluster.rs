@@ -17,7 +17,7 @@ use super::server::wait_until_whole;
 use super::{Ran, Reply, Request, aeterna, back_off, run, send_signal};
 
 const START: Duration = Duration::from_secs(120);
-const SETTLE: Duration = Duration::from_secs(120);
+pub(super) const SETTLE: Duration = Duration::from_secs(120);
 const NOT_UPLOADED: &str = "code_search_shards_not_uploaded";
 
 #[derive(Clone, Debug)]
@@ -132,9 +132,9 @@ impl Cluster {
         let mut command = self.command_of(node, &["serve", "--stop-with-stdin"]);
         command.arg("--set").arg(format!("listen={http}"));
         std::fs::create_dir_all(self.data(node)).unwrap();
-        let log = self.data(node).join("log");
-        let child = NodeProcess::start(command.stdin(Stdio::piped()), &log).unwrap();
-        self.nodes[node].pid = u64::from(child.id());
+        let child = NodeProcess::new(self.data(node).join("log"));
+        child.start(command.stdin(Stdio::piped())).unwrap();
+        self.nodes[node].pid = u64::from(child.id().unwrap());
         self.nodes[node].http = http.parse().unwrap();
         self.again.push(child);
     }
@@ -164,8 +164,10 @@ impl Cluster {
     #[track_caller]
     pub fn ended(&mut self, node: usize) -> String {
         let (name, pid) = (self.nodes[node].name.clone(), self.nodes[node].pid);
-        if let Some(child) = self.again.iter_mut().find(|child| u64::from(child.id()) == pid) {
-            return child.wait().unwrap().to_string();
+        let has_pid = |child: &&NodeProcess| child.id().is_ok_and(|id| u64::from(id) == pid);
+        if let Some(child) = self.again.iter().find(has_pid) {
+            let status = child.wait(SETTLE).unwrap();
+            return status.unwrap_or_else(|| panic!("{name} has not ended")).to_string();
         }
         let (deadline, ended) = (Instant::now() + SETTLE, format!("{name} ended: "));
         loop {

@@ -6,6 +6,7 @@ use aeterna_testkit::cluster::NodeProcess;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use super::cluster::SETTLE;
 use super::{Cluster, send_signal};
 
 pub struct ExtraNode {
@@ -37,21 +38,21 @@ impl ExtraNode {
         command.arg("--set").arg(format!("data={}", folder.path().display()));
         settings.iter().for_each(|setting| _ = command.args(["--set", setting]));
         command.env("AWS_ACCESS_KEY_ID", key).env("AWS_SECRET_ACCESS_KEY", secret);
-        let log = folder.path().join("log");
-        let child = NodeProcess::start(command.stdin(Stdio::piped()), &log).unwrap();
+        let child = NodeProcess::new(folder.path().join("log"));
+        child.start(command.stdin(Stdio::piped())).unwrap();
         Self { child, folder }
     }
 
     pub fn log(&self) -> String {
-        std::fs::read_to_string(self.folder.path().join("log")).unwrap()
+        self.child.log()
     }
 
     pub fn signal(&self, signal: &str) {
-        send_signal(self.child.id(), signal);
+        send_signal(self.child.id().unwrap(), signal);
     }
 
     pub fn ended(&mut self) -> Option<i32> {
-        self.child.wait().unwrap().code()
+        self.child.wait(SETTLE).unwrap().expect("the node ends").code()
     }
 
     /// Returns the content of `server.json`, or null until the node listens.

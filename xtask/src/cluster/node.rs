@@ -3,22 +3,23 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::time::{Duration, Instant};
+use std::process::{Command, Stdio};
+use std::time::Duration;
 
-use aeterna_testkit::cluster::{configure, log_to};
+use aeterna_testkit::cluster::{NodeProcess, configure};
 use anyhow::{Context, Result, bail};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
 
-use crate::children::{self, Running};
 use crate::http::Client;
-use crate::{metrics, processes, servers};
+use crate::{children, metrics, processes, servers};
 
 const START_DEADLINE: Duration = Duration::from_secs(60);
 /// Longer than the default of `http.shutdown_timeout_seconds`.
 const STOP_DEADLINE: Duration = Duration::from_secs(90);
+/// Time that a node gets to stop when it is dropped.
+const DROP_DEADLINE: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A node of a cluster, running or not. It keeps its addresses when its process ends.
@@ -28,7 +29,7 @@ pub struct Node {
     client: Client,
     gossip: SocketAddr,
     data: PathBuf,
-    process: Option<Running>,
+    process: NodeProcess,
 }
 
 pub struct Launch<'a> {
@@ -46,7 +47,8 @@ impl Node {
         let address = SocketAddr::from(([127, 0, 0, 1], http));
         let gossip = SocketAddr::from(([127, 0, 0, 1], gossip));
         let data = folder.join(&name);
-        Ok(Self { name, address, client: Client::new(address), gossip, data, process: None })
+        let process = NodeProcess::new(data.with_extension("log"));
+        Ok(Self { name, address, client: Client::new(address), gossip, data, process })
     }
 
     pub fn gossip(&self) -> SocketAddr {
@@ -58,11 +60,11 @@ impl Node {
     }
 
     pub fn pid(&self) -> Result<Pid> {
-        Ok(self.process.as_ref().context("the node does not run")?.pid())
+        Ok(Pid::from_raw(i32::try_from(self.process.id()?).context("a process id over 2^31")?))
     }
 
     pub(crate) fn is_running(&self) -> bool {
-        self.process.is_some()
+        self.process.id().is_ok()
     }
 
     pub fn client(&self) -> &Client {
@@ -72,19 +74,13 @@ impl Node {
     /// Starts the process, and waits until it listens.
     pub fn start(&mut self, launch: &Launch) -> Result<()> {
         fs::create_dir_all(&self.data)?;
-        let log = self.data.with_extension("log");
-        let mut command = self.command(launch, &["serve"]);
-        let mut process = Running::start(log_to(&mut command, &log)?)?;
-        let until = Instant::now() + START_DEADLINE;
-        while !self.is_ready() {
-            let ended = process.child().try_wait()?;
-            if ended.is_some() || Instant::now() > until {
-                bail!("{} does not start; its log is {}", self.name, log.display());
-            }
-            poll_pause()?;
+        self.process.start(self.command(launch, &["serve"]).stdin(Stdio::null()))?;
+        let is_over = || children::interrupted().is_some() || self.is_ready();
+        if let Err(error) = self.process.wait_until(START_DEADLINE, is_over) {
+            self.stop(DROP_DEADLINE)?;
+            return Err(error.into());
         }
-        self.process = Some(process);
-        Ok(())
+        check_interruption()
     }
 
     /// Returns a command with this node's configuration.
@@ -111,41 +107,47 @@ impl Node {
     }
 
     pub fn kill(&mut self) -> Result<()> {
-        let mut process = self.process.take().context("the node does not run")?;
-        process.stop(Signal::SIGKILL, STOP_DEADLINE)
+        Ok(self.process.kill()?)
     }
 
     /// Stops the node as an operator would, so that it first hands over its shards.
     pub fn shut_down(&mut self) -> Result<()> {
-        let mut process = self.process.take().context("the node does not run")?;
         let asked = self.client.post("/internal/shutdown", &json!({}))?;
         if asked.status != 204 {
             bail!("{}: status {} for a shutdown", self.name, asked.status);
         }
-        process.stop(Signal::SIGTERM, STOP_DEADLINE)
+        self.stop(STOP_DEADLINE)
     }
 
     /// Stops the node with SIGTERM. Use this to stop several nodes at once, which cannot hand over their shards.
     pub fn terminate(&mut self) -> Result<()> {
-        match self.process.take() {
-            Some(mut process) => process.stop(Signal::SIGTERM, STOP_DEADLINE),
-            None => Ok(()),
+        self.stop(STOP_DEADLINE)
+    }
+
+    /// Sends SIGTERM if the node runs, and kills it if it does not end in time.
+    fn stop(&self, within: Duration) -> Result<()> {
+        if self.is_running() && self.process.wait(Duration::ZERO)?.is_none() {
+            self.signal(Signal::SIGTERM)?;
+            if self.process.wait(within)?.is_none() {
+                self.process.kill()?;
+            }
         }
+        Ok(())
     }
 
     /// Sends a signal if the node runs, without waiting.
     pub fn signal(&self, signal: Signal) -> Result<()> {
-        if let Some(process) = &self.process {
-            kill(process.pid(), signal)?;
+        if self.is_running() {
+            kill(self.pid()?, signal)?;
         }
         Ok(())
     }
 
     /// Returns the processor time that the node has used, in seconds of user and system time.
     pub fn cpu(&self) -> Result<f64> {
-        match &self.process {
-            Some(process) => Ok(processes::process_state(process.pid())?.cpu),
-            None => Ok(0.0),
+        match self.is_running() {
+            true => Ok(processes::process_state(self.pid()?)?.cpu),
+            false => Ok(0.0),
         }
     }
 
@@ -160,11 +162,24 @@ impl Node {
     }
 }
 
+impl Drop for Node {
+    fn drop(&mut self) {
+        // If this fails, the process is killed.
+        let _ = self.stop(DROP_DEADLINE);
+    }
+}
+
+/// Returns an error if this program has received a signal.
+fn check_interruption() -> Result<()> {
+    match children::interrupted() {
+        Some(signal) => bail!("stopped by signal {signal}"),
+        None => Ok(()),
+    }
+}
+
 /// Sleeps between two polls. Returns an error if this program has received a signal.
 pub(crate) fn poll_pause() -> Result<()> {
-    if let Some(signal) = children::interrupted() {
-        bail!("stopped by signal {signal}");
-    }
+    check_interruption()?;
     std::thread::sleep(POLL_INTERVAL);
     Ok(())
 }
