@@ -43,7 +43,7 @@ pub struct Copies {
 impl Copies {
     /// Counts the copies of a shard, of which there should be `wanted`. A node without a report is of an earlier
     /// release, and has what the map says.
-    pub fn of(
+    pub fn for_shard(
         id: ShardId,
         wanted: usize,
         map: &ShardMap,

@@ -40,7 +40,7 @@ pub(crate) struct DiskUsage {
 }
 
 impl DiskUsage {
-    fn of(folder: &Path) -> io::Result<Self> {
+    fn measure(folder: &Path) -> io::Result<Self> {
         let stats = rustix::fs::statvfs(folder)?;
         let used = stats.f_files.saturating_sub(stats.f_ffree);
         let inodes = DiskSpace { total: used.saturating_add(stats.f_favail), free: stats.f_favail };
@@ -88,7 +88,7 @@ impl DiskProbe {
 
 impl Default for DiskProbe {
     fn default() -> Self {
-        Self(Arc::new(DiskUsage::of))
+        Self(Arc::new(DiskUsage::measure))
     }
 }
 

@@ -23,7 +23,7 @@ enum Kind {
 impl ForgeLayout {
     /// Takes the name of a kind of forge, and the percent-encoded path of its installation. Returns `None` for forges
     /// with one path for each repository.
-    pub fn of(kind: &str, base: &str) -> Option<Self> {
+    pub fn for_kind(kind: &str, base: &str) -> Option<Self> {
         let kind = match kind {
             "azure" => Kind::Azure,
             "bitbucket-dc" => Kind::BitbucketDc,
@@ -84,7 +84,7 @@ mod tests {
     fn names(prefix: &str, (kind, base): (&str, &str), path: &str) -> bool {
         let prefix: Prefix = format!("git.example/{prefix}").parse().unwrap();
         let remote = Remote { protocol: Protocol::Https, host: "git.example", port: None, path };
-        let layout = ForgeLayout::of(kind, base);
+        let layout = ForgeLayout::for_kind(kind, base);
         let other_host = Remote { host: "other.example", ..remote };
         assert!(!prefix.covers(other_host, layout.as_slice()));
         let is_covered = prefix.covers(remote, layout.as_slice());
@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn only_an_organisation_with_its_own_host_may_leave_the_collection_out() {
         let prefix = |host: &str| format!("{host}/Shop").parse::<Prefix>().unwrap();
-        let layout = ForgeLayout::of("azure", "/");
+        let layout = ForgeLayout::for_kind("azure", "/");
         for (host, expected) in [("corp.visualstudio.com", true), ("git.example", false)] {
             let path = "/DefaultCollection/Shop/_git/cart";
             let remote = Remote { protocol: Protocol::Https, host, port: None, path };

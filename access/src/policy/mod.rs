@@ -100,7 +100,7 @@ impl PolicyEvaluator {
             types,
             authorizer: Authorizer::new(),
             vocabulary: Vocabulary::of(&policies),
-            restricting: Restricting::of(&policies),
+            restricting: Restricting::find_in(&policies),
             known: VerdictCache::default(),
             sets_revision: None,
         })

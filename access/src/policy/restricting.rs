@@ -28,7 +28,7 @@ impl PolicyEvaluator {
 }
 
 impl Restricting {
-    pub(super) fn of(policies: &[Policy]) -> Self {
+    pub(super) fn find_in(policies: &[Policy]) -> Self {
         policies.iter().map(Self::of_policy).fold(Self::default(), Self::and)
     }
 

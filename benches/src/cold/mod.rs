@@ -155,7 +155,7 @@ struct Found {
 
 impl Page {
     /// Fails unless the answer is complete, because a short answer would be too cheap.
-    fn of(answer: &Answer) -> Result<Self> {
+    fn read(answer: &Answer) -> Result<Self> {
         let page: Self = answer.read()?;
         ensure!(page.complete, "an incomplete answer: {}", page.skipped);
         Ok(page)

@@ -120,7 +120,7 @@ impl Server<'_> {
                 return Ok(answer.elapsed);
             }
             let answer = first_page(connection, &query.text)?;
-            Page::of(&answer).map(|_| answer.elapsed)
+            Page::read(&answer).map(|_| answer.elapsed)
         };
         ask().with_context(|| format!("{}: {}", self.subject.name, query.text))
     }
@@ -329,7 +329,7 @@ fn warm_times(servers: &[&Server<'_>], query: &Query) -> Result<Vec<Duration>> {
 fn check_copies(bench: &Bench<'_>, once: &Server<'_>, many: &Server<'_>) -> Result<()> {
     let files = |server: &Server<'_>, pattern: &Pattern, want: Want| -> Result<usize> {
         let answer = aeterna::ask(&mut Connection::open(server.address())?, pattern, want)?;
-        Ok(Page::of(&answer)?.results.len())
+        Ok(Page::read(&answer)?.results.len())
     };
     let times = usize::try_from(bench.options.times)?;
     for pattern in &bench.patterns {

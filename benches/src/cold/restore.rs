@@ -240,7 +240,7 @@ fn take_over(
 /// Returns a complete first page, and its time.
 fn ask(node: &Node, query: &str) -> Result<(Page, Duration)> {
     let answer = first_page(&mut Connection::open(node.address)?, query)?;
-    Ok((Page::of(&answer)?, answer.elapsed))
+    Ok((Page::read(&answer)?, answer.elapsed))
 }
 
 fn is_whole(status: &Value) -> bool {

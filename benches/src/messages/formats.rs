@@ -52,7 +52,7 @@ impl Format {
     }
 }
 
-/// Returns the formats that are the first literal of a call, with what is concatenated to them.
+/// Returns the formats that are the first literal of a call. Each includes the text that is concatenated to it.
 pub(super) fn formats(source: &str) -> Vec<Format> {
     let (mut found, mut start, mut done, mut previous) = (Vec::new(), 0, 0, "");
     for (index, line) in source.split_inclusive('\n').enumerate() {

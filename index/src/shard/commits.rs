@@ -54,10 +54,10 @@ impl CommitIndex {
             fs::remove_dir_all(&folder).map_err(IndexError::io("cannot remove", &folder))?;
             shard = Shard::open_folder(&folder, number, options, None)?;
         }
-        Ok(Self::of(shard))
+        Ok(Self::from_shard(shard))
     }
 
-    pub(super) fn of(shard: Shard) -> Self {
+    pub(super) fn from_shard(shard: Shard) -> Self {
         Self { shard, views: CommitViews::default() }
     }
 

@@ -43,7 +43,7 @@ impl Shard {
             shard.gate.close();
             Self { is_restoring: true, ..shard }
         };
-        let commits = CommitIndex::of(shard(&commits_path, commits, None));
+        let commits = CommitIndex::from_shard(shard(&commits_path, commits, None));
         Ok(shard(path, code, Some(Box::new(commits))))
     }
 

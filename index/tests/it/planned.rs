@@ -1,4 +1,4 @@
-//! Tests that the planner accepts whatever the parser does.
+//! Tests that the planner accepts every query that the parser accepts.
 
 #[path = "../../../query/tests/it/any_query.rs"]
 mod any_query;

@@ -32,14 +32,14 @@ impl LineWorths {
     }
 
     /// Returns the worth of a line, or `None` if it has no match.
-    pub fn of(&self, line: u64) -> Option<u32> {
+    pub fn of_line(&self, line: u64) -> Option<u32> {
         self.0.get(&line).copied()
     }
 
     /// Returns the numbers of the matching lines, best first. Equal lines keep their order.
     pub fn ranked(&self) -> Vec<u64> {
         let mut lines: Vec<u64> = self.0.keys().copied().collect();
-        lines.sort_by_cached_key(|line| Reverse(self.of(*line)));
+        lines.sort_by_cached_key(|line| Reverse(self.of_line(*line)));
         lines
     }
 

@@ -1,7 +1,7 @@
 //! Options of `aeterna search` that have the same name and meaning as in ripgrep.
 
 use aeterna_query::regex::escaped;
-use aeterna_query::{Qualifier, Query, as_phrase, in_slashes, quoted};
+use aeterna_query::{Qualifier, Query, any_of, as_phrase, in_slashes, negated, quoted};
 use clap::Args;
 
 use super::query::typed_query;
@@ -76,7 +76,7 @@ impl GrepArgs {
             true => quoted(pattern),
             false => in_slashes(pattern),
         };
-        let patterns = any_of(self.regexp.iter().map(pattern).collect());
+        let patterns = alternatives(self.regexp.iter().map(pattern).collect());
         let mut query = typed.for_text([words.trim_end(), &patterns].join(" ").trim());
         if self.word_regexp {
             query = query.with_whole_words();
@@ -85,22 +85,26 @@ impl GrepArgs {
             self.glob.iter().map(String::as_str).partition(|glob| glob.starts_with('!'));
         let language = |name: &String| Qualifier::Language.with(name);
         let languages = self.types.iter().map(language).collect();
-        let filters = [any_of(globs.into_iter().map(path_filter).collect()), any_of(languages)];
-        let without = without.iter().map(|glob| format!("-{}", path_filter(&glob[1..])));
-        let without =
-            without.chain(self.type_not.iter().map(|name| format!("-{}", language(name))));
-        let case = [(self.case_sensitive, "case:yes"), (self.smart_case, "case:auto")];
-        let case = case.into_iter().filter(|(is_set, _)| *is_set).map(|(_, case)| case.to_owned());
+        let filters =
+            [alternatives(globs.into_iter().map(path_filter).collect()), alternatives(languages)];
+        let without = without.iter().map(|glob| negated(&path_filter(&glob[1..])));
+        let without = without.chain(self.type_not.iter().map(|name| negated(&language(name))));
+        let case = [(self.case_sensitive, "yes"), (self.smart_case, "auto")];
+        let case = case
+            .into_iter()
+            .filter(|(is_set, _)| *is_set)
+            .map(|(_, case)| Qualifier::Case.with(case));
         let filters =
             filters.into_iter().filter(|filter| !filter.is_empty()).chain(without).chain(case);
         filters.fold(query, |query, filter| query.with_filter(&filter))
     }
 }
 
-fn any_of(mut terms: Vec<String>) -> String {
+/// A single term needs no parentheses.
+fn alternatives(mut terms: Vec<String>) -> String {
     match terms.len() {
         0 | 1 => terms.pop().unwrap_or_default(),
-        _ => format!("({})", terms.join(" OR ")),
+        _ => any_of(terms),
     }
 }
 
@@ -112,12 +116,12 @@ fn path_filter(glob: &str) -> String {
     let name = glob.trim_end_matches('/');
     if name.starts_with("**") || name.starts_with('/') || !name.contains('/') {
         if name.contains(['*', '?', '{']) || name.starts_with('/') {
-            return format!("path:{glob}");
+            return Qualifier::Path.unquoted(&glob);
         }
         let name = escaped(name);
-        return format!(r"path:/(^|\/){name}(\/|$)/");
+        return Qualifier::Path.matching(&format!("(^|/){name}(/|$)"));
     }
-    format!("path:/{glob}")
+    Qualifier::Path.unquoted(&format!("/{glob}"))
 }
 
 #[cfg(test)]

@@ -101,7 +101,7 @@ impl Forges {
             port: address.server.port(),
             path: &path,
         };
-        let layout = ForgeLayout::of(address.kind.as_str(), address.server.path());
+        let layout = ForgeLayout::for_kind(address.kind.as_str(), address.server.path());
         let found = match (self.manager.identities(), credential_of) {
             (Some(identities), Some(tenant)) => {
                 identities.login_on(tenant, remote, layout.as_slice()).await

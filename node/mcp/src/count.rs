@@ -7,7 +7,7 @@ use super::api::{Api, Call, Failure, ask};
 use super::gaps::describe;
 use super::tools::Arguments;
 
-/// Maximum number of requests for one trend, each of which counts further repositories for about two seconds.
+/// Maximum number of requests for one trend. Each request counts further repositories for about two seconds.
 const MAX_REQUESTS: usize = 15;
 
 pub async fn count(

@@ -31,8 +31,7 @@ pub fn glob(location: &Location) -> Option<Query> {
     // `?` matches any character, including those that would end a word of the query.
     let path = location.path.trim_start_matches("./");
     let path: String = path.chars().map(|c| if is_plain(c) { c } else { '?' }).collect();
-    // In quotes, the glob would be plain text.
-    let query = tool_query(format!("{}:{path}", Qualifier::Path.name()));
+    let query = tool_query(Qualifier::Path.unquoted(&path));
     let query =
         query.with_filter(&Qualifier::Repository.with(&location.repository)).with_type("path");
     let revision = location.revision.iter().map(|name| Qualifier::Revision.with(name));

@@ -41,7 +41,7 @@ pub fn best_passage_first(worths: &LineWorths, rows: &mut [Row], cap: usize, con
 }
 
 fn worth(worths: &LineWorths, row: &Row) -> Option<u32> {
-    worths.of(row.line?.into())
+    worths.of_line(row.line?.into())
 }
 
 fn kept_rows(cap: usize, context: u64) -> usize {

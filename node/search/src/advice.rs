@@ -3,6 +3,7 @@
 
 mod offers;
 mod owners;
+mod unindexed;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -23,6 +24,8 @@ use crate::state::ServerState;
 /// Total time limit for the extra searches.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
 const MAX_CONDITIONS: usize = 8;
+/// Any file shows that a filter matches something. A search with this `share` ranks a hundred files instead of thousands.
+const SMALL_WINDOWS: u32 = 16;
 /// Maximum number of repository names that are compared with a mistyped name.
 const MAX_NAMES: usize = 10_000;
 
@@ -37,11 +40,12 @@ pub fn advise(
     if request.cursor.is_some() || request.query().about() == About::Any {
         return;
     }
+    answer.alerts.extend(unindexed::alert(state, request));
     let spent = Duration::from_secs_f64(stats.duration_ms.max(0.0) / 1e3);
     let left = request.limits.deadline.saturating_sub(spent).min(TIME_LIMIT);
     let advisor = Advisor { state, caller, request, until: Instant::now() + left };
     let has_id = || request.query.split(|c: char| !c.is_ascii_hexdigit()).any(is_commit_id);
-    let word = (is_empty || has_id()).then(|| Word::of(&request.query())).flatten();
+    let word = (is_empty || has_id()).then(|| Word::find_in(&request.query())).flatten();
     if let Some(word) = &word {
         advisor.offer_commit(word, is_empty, answer);
     }
@@ -123,7 +127,11 @@ impl Advisor<'_> {
     /// Adds an alert for each qualifier that matches nothing on its own.
     fn explain(&self, answer: &mut SearchAnswer) {
         let typed = self.request.query();
+        let is_path_explained = answer.alerts.iter().any(|alert| alert.code == unindexed::CODE);
         for condition in typed.conditions_and_predicates().into_iter().take(MAX_CONDITIONS) {
+            if is_path_explained && matches!(condition.on, ConditionOn::Path) {
+                continue;
+            }
             let alone = typed.for_text(&typed.text()[condition.position.clone()]);
             let query = match condition.on {
                 ConditionOn::Repository | ConditionOn::Organisation => {
@@ -135,9 +143,11 @@ impl Advisor<'_> {
                 }
                 ConditionOn::Revision | ConditionOn::Language | ConditionOn::Path => alone,
             };
-            let Some((results, response)) = self.search(self.everywhere(query), 1, false) else {
-                return;
-            };
+            let mut request = self.everywhere(query);
+            if matches!(condition.on, ConditionOn::Language | ConditionOn::Path) {
+                request.share = SMALL_WINDOWS;
+            }
+            let Some((results, response)) = self.search(request, 1, false) else { return };
             if !results.is_empty() || !is_certain(&response) {
                 continue;
             }

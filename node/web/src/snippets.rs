@@ -103,7 +103,7 @@ impl Snippets<'_> {
         }
         let mut order: Vec<&Chunk> = found.iter().collect();
         order.sort_by_cached_key(|chunk| {
-            Reverse(numbers(chunk).filter_map(|number| worths.of(number)).max())
+            Reverse(numbers(chunk).filter_map(|number| worths.of_line(number)).max())
         });
         if self.is_brief {
             room.lines = room.lines.min(BRIEF_PASSAGE_LINES);
@@ -214,7 +214,7 @@ impl Snippets<'_> {
                 is_match: first.is_some(),
                 defines: defined.map(described),
                 is_cut: chunk.cut || part.end < text.len(),
-                worth: worths.of(number).unwrap_or_default(),
+                worth: worths.of_line(number).unwrap_or_default(),
             });
             start += line.len();
         }

@@ -33,7 +33,7 @@ fn layouts_of(url: &RemoteUrl, connections: &[Connection]) -> Vec<ForgeLayout> {
     let RemoteUrl::Http(url) = url else { return Vec::new() };
     let host = authority(url.as_str());
     let on_host = connections.iter().filter(|one| authority(&one.url) == host);
-    on_host.filter_map(|one| ForgeLayout::of(&one.kind, &one.server_path)).collect()
+    on_host.filter_map(|one| ForgeLayout::for_kind(&one.kind, &one.server_path)).collect()
 }
 
 /// The connections of each tenant, read once for many calls.

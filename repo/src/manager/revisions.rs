@@ -126,7 +126,7 @@ impl Revisions<'_> {
         if missing.is_empty() {
             return missing;
         }
-        let mut known = ancestors::of(self.mirror.path(), &missing);
+        let mut known = ancestors::list_known(self.mirror.path(), &missing);
         known.retain(|commit| self.objects.has(commit));
         known
     }

@@ -53,7 +53,7 @@ pub(crate) struct Polled {
 
 impl Polled {
     /// Returns the result of a listing at `listed_at` in which `content` was the last manifest.
-    pub(super) fn of(content: &ColdManifest, listed_at: Instant) -> Self {
+    pub(super) fn from_listing(content: &ColdManifest, listed_at: Instant) -> Self {
         let (content, seen) = (Some(content.clone()), Some(content.position));
         Self { content, seen, listed_at, may_be_ahead: false }
     }

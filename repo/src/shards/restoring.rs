@@ -33,7 +33,7 @@ pub(super) async fn as_owner(
     progress: ColdProgress,
 ) -> Result<Option<PreparedFolder>, ManagerError> {
     let Some(content) = &fence.content else { return Ok(None) };
-    let polled = Polled::of(content, Instant::now());
+    let polled = Polled::from_listing(content, Instant::now());
     let Some(restore) = begin(backend, shards, held, polled, true).await? else { return Ok(None) };
     let lost = tokio::select! {
         biased;
@@ -49,7 +49,7 @@ pub(super) async fn as_owner(
     installed.inspect_err(|_| held.drop_copy())?;
     held.set_unsynced(Some(content.clone()));
     // Reconciling may write to the folder.
-    let polled = Polled { may_be_ahead: true, ..Polled::of(content, Instant::now()) };
+    let polled = Polled { may_be_ahead: true, ..Polled::from_listing(content, Instant::now()) };
     held.change_copy_state(|copy| *copy = CopyState::new(polled));
     let (source, bytes) = (ShardSource::ColdStorage, content.bytes());
     Ok(Some(PreparedFolder {

@@ -18,7 +18,7 @@ pub(super) struct Damage {
 }
 
 /// Returns the outermost syntax errors.
-pub(super) fn of(tree: &Tree) -> Vec<Damage> {
+pub(super) fn find_all(tree: &Tree) -> Vec<Damage> {
     let root = tree.root_node();
     if root.is_error() {
         return vec![Damage { error: root.byte_range(), around: root.byte_range() }];

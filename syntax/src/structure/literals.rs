@@ -16,7 +16,7 @@ pub(super) struct Parts<'p> {
 }
 
 impl<'p> Parts<'p> {
-    pub(super) fn of(grammar: &Grammar, pattern: &'p PatternNode) -> Self {
+    pub(super) fn collect_from(grammar: &Grammar, pattern: &'p PatternNode) -> Self {
         let mut parts = Self::default();
         parts.add(grammar, pattern, true);
         parts
@@ -49,8 +49,8 @@ impl<'p> Parts<'p> {
     }
 }
 
-/// Returns the texts that are a part of some text in each set, the longest first. What is one word in Shell may be
-/// several in Go.
+/// Returns the texts that are a part of some text in each set, the longest first. One word in Shell may be several
+/// words in Go.
 pub(super) fn shared(sets: &[BTreeSet<&str>]) -> Vec<String> {
     let mut all = BTreeSet::from_iter(sets.iter().flatten().copied());
     for set in sets {

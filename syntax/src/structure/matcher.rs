@@ -45,7 +45,7 @@ impl Matcher {
         let trees = Vec::from_iter(readings.iter().map(|one| &one.pattern.node));
         let (mut texts, mut variables, mut repeats_variable) = (Vec::new(), BTreeSet::new(), false);
         for tree in &trees {
-            let parts = Parts::of(grammar, tree);
+            let parts = Parts::collect_from(grammar, tree);
             repeats_variable |= parts.variables.len() > BTreeSet::from_iter(&parts.variables).len();
             variables.extend(parts.variables.into_iter().map(str::to_owned));
             texts.push(parts.texts);
@@ -142,7 +142,7 @@ impl Matcher {
         if self.repeats_variable && is_deeper(&tree, MAX_COMPARED_DEPTH) {
             return Err(Unparsed::TooComplex);
         }
-        let damages = damage::of(&tree);
+        let damages = damage::find_all(&tree);
         let parsed = AstGrep::doc(StrDoc { src, lang: Syntax(self.grammar), tree });
         let known = BTreeSet::from_iter(matches.iter().map(|one| one.range.start));
         let new = self.search(parsed.root(), text, variables, stop)?;

@@ -123,7 +123,7 @@ impl Regions {
         if text.len() > highlight::MAX_COLOURED {
             return Err(Unparsed::TooComplex);
         }
-        let Some(template) = Template::of(language.name()) else {
+        let Some(template) = Template::for_language(language.name()) else {
             return Ok(Self::of_lexer(language, text, false));
         };
         // The quotes within a tag do not end a string around it.

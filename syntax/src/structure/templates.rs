@@ -76,7 +76,7 @@ impl Template {
     pub(super) const HEREDOC: Self =
         Self { tags: &[SHELL], runs_in_comments: true, has_attributes: false };
 
-    pub(super) fn of(language: &str) -> Option<Self> {
+    pub(super) fn for_language(language: &str) -> Option<Self> {
         let page = |tags: &'static [&'static [Tag]], runs_in_comments| {
             Some(Self { tags, runs_in_comments, has_attributes: true })
         };

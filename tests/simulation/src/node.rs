@@ -110,7 +110,7 @@ impl RunningNode {
         let is_complete = |(id, shard): (ShardId, &Shard)| {
             let owner = shard.owner.as_ref().and_then(|owner| peers.get(owner));
             owner.is_some_and(|owner| owner.shard_bytes.contains_key(&id))
-                && Copies::of(id, size.copies, &map, &holdings, is_running).is_complete()
+                && Copies::for_shard(id, size.copies, &map, &holdings, is_running).is_complete()
         };
         map.members().iter().all(is_well) && (0..).map(ShardId).zip(map.shards()).all(is_complete)
     }

@@ -19,7 +19,8 @@ pub(super) fn name_start(path: &[u8]) -> usize {
 /// Sets the signals of a path, and returns the terms in it. The terms have one set of weights for paths and one for text.
 pub(super) fn add_signals(
     question: &Question,
-    (weights, text_weights): (&[f32], &[f32]),
+    weights: &[f32],
+    text_weights: &[f32],
     path: &[u8],
     signals: &mut Signals,
 ) -> Vec<Occurrence> {

@@ -71,7 +71,7 @@ impl Role {
         if self == Self::Other { PARAMETERS.other_definition } else { 1.0 }
     }
 
-    fn of(kind: SymbolKind) -> Self {
+    fn for_kind(kind: SymbolKind) -> Self {
         match kind {
             SymbolKind::Class
             | SymbolKind::Struct
@@ -105,7 +105,8 @@ impl Reading {
         question: &Question,
         verifier: &mut Verifier,
         candidate: Candidate,
-        (units, weights): (&[TermSet], &SetWeights),
+        units: &[TermSet],
+        weights: &SetWeights,
         buffer: &mut Vec<u8>,
     ) -> Result<Option<Self>, Interrupted> {
         let Candidate { segment, document } = candidate;
@@ -116,7 +117,7 @@ impl Reading {
         let blob = view.documents.get(document).blob;
         let symbols = verifier.stored_symbols(segment, blob, u32::MAX)?;
         view.check_pieces(document)?;
-        let pieces = best_pieces(question, (view, blob), &symbols, (units, weights));
+        let pieces = best_pieces(question, view, blob, &symbols, units, weights);
         let mut reading = Self {
             candidate,
             occurrences: Vec::new(),
@@ -170,7 +171,7 @@ impl Reading {
         symbols: &[StoredSymbol],
         mut next: usize,
     ) {
-        let starting = symbols.iter().filter(|symbol| Role::of(symbol.kind) != Role::Other);
+        let starting = symbols.iter().filter(|symbol| Role::for_kind(symbol.kind) != Role::Other);
         for range in passages::cut(text, starting.map(|symbol| (symbol.start - offset) as usize)) {
             let occurrences = next..self.skip_to(next, offset + range.end as u32);
             next = occurrences.end;
@@ -202,7 +203,7 @@ impl Reading {
             let covered =
                 self.occurrences[occurrences.clone()].iter().map(|one| one.end - one.start);
             let share = (covered.sum::<u32>() as f32 / letters.max(1) as f32).min(1.0);
-            let (role, named) = (Role::of(symbol.kind), named(question, name));
+            let (role, named) = (Role::for_kind(symbol.kind), named(question, name));
             self.definitions.push(Definition { role, occurrences, share, named });
         }
     }
@@ -211,9 +212,11 @@ impl Reading {
 /// Returns the most promising pieces of a blob in ascending order, with their offsets.
 pub(super) fn best_pieces(
     question: &Question,
-    (view, blob): (&View, u32),
+    view: &View,
+    blob: u32,
     symbols: &[StoredSymbol],
-    (units, weights): (&[TermSet], &SetWeights),
+    units: &[TermSet],
+    weights: &SetWeights,
 ) -> Vec<(u32, Piece)> {
     let mut offset = 0;
     let pieces = view.blobs.get(blob).piece_range().map(|number| {
@@ -226,7 +229,7 @@ pub(super) fn best_pieces(
         // Positive numbers are ordered like their bits.
         pieces.sort_by_cached_key(|(offset, piece)| {
             let names = may_define(question, within(symbols, *offset, piece));
-            let promise = weights.of(units[piece.unit as usize]) * (1.0 + f32::from(names));
+            let promise = weights.sum(units[piece.unit as usize]) * (1.0 + f32::from(names));
             std::cmp::Reverse(promise.abs().to_bits())
         });
         pieces.truncate(MAX_PIECES);

@@ -114,7 +114,7 @@ impl<'a> Scorer<'a> {
             weights[term] *= PARAMETERS.repository_word;
         }
         let in_path =
-            paths::add_signals(self.question, (&path_weights, &weights), path, &mut signals);
+            paths::add_signals(self.question, &path_weights, &weights, path, &mut signals);
         if in_path.is_empty() && reading.occurrences.is_empty() {
             return None;
         }

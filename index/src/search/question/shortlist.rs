@@ -66,12 +66,12 @@ impl SetWeights {
         }))
     }
 
-    pub(super) fn of(&self, set: TermSet) -> f32 {
+    pub(super) fn sum(&self, set: TermSet) -> f32 {
         self.0.iter().zip(set.to_le_bytes()).map(|(table, byte)| table[usize::from(byte)]).sum()
     }
 
     fn level(&self, set: TermSet) -> usize {
-        ((self.of(set) * LEVELS as f32) as usize).min(LEVELS - 1)
+        ((self.sum(set) * LEVELS as f32) as usize).min(LEVELS - 1)
     }
 }
 
@@ -136,7 +136,7 @@ impl Shortlist {
             || (running.verifier(0), Vec::new()),
             |(verifier, buffer), (place, candidate): (usize, Candidate)| {
                 let units = &self.units[candidate.segment as usize];
-                (place, Reading::new(question, verifier, candidate, (units, &self.weights), buffer))
+                (place, Reading::new(question, verifier, candidate, units, &self.weights, buffer))
             },
         );
         read.sort_by_cached_key(|(place, _)| *place);
@@ -172,9 +172,10 @@ impl Shortlist {
             let blob = segment.view.documents.get(candidate.document).blob;
             let file = segment.loaded.symbols.as_ref();
             let symbols = file.map(|file| file.symbols(blob)).transpose()?.unwrap_or_default();
-            let terms = (&self.units[candidate.segment as usize][..], &self.weights);
+            let terms = &self.units[candidate.segment as usize];
             segment.view.check_pieces(candidate.document)?;
-            for (_, piece) in best_pieces(question, (&segment.view, blob), &symbols, terms) {
+            let pieces = best_pieces(question, &segment.view, blob, &symbols, terms, &self.weights);
+            for (_, piece) in pieces {
                 units.add(candidate.segment, piece.unit);
             }
             units.add_searched(running, candidate);
@@ -272,7 +273,7 @@ impl Estimator<'_> {
             if known.0 != repository {
                 known = (
                     repository,
-                    self.weights.of(terms_of_repository(self.question, candidates, document)),
+                    self.weights.sum(terms_of_repository(self.question, candidates, document)),
                 );
             }
             self.entry(Candidate { segment, document }, known.1)
@@ -309,17 +310,17 @@ impl Estimator<'_> {
         let (mut best, mut counts, mut all) = (0f32, [0f32; MAX_TERMS], 0);
         for piece in blob.piece_range() {
             let terms = units[segment.view.pieces.get(piece).unit as usize];
-            best = best.max(self.weights.of(terms));
+            best = best.max(self.weights.sum(terms));
             members(terms).for_each(|term| counts[term] += 1.0);
             all |= terms;
         }
         let half = 0.5 + 0.25 * blob.pieces as f32;
         let spread =
-            members(all).map(|term| self.weights.of(1 << term) * saturated(counts[term], half));
+            members(all).map(|term| self.weights.sum(1 << term) * saturated(counts[term], half));
         let weight = |sets: &[Bits]| {
             let holding =
                 sets.iter().enumerate().filter(|(_, set)| set.contains(candidate.document));
-            self.weights.of(holding.fold(0, |terms, (term, _)| terms | 1 << term))
+            self.weights.sum(holding.fold(0, |terms, (term, _)| terms | 1 << term))
         };
         let names = self.question.names.iter().zip(named);
         let names = names.filter(|(_, set)| set.contains(candidate.document));

@@ -94,7 +94,7 @@ impl Question {
         let mut question = Self {
             terms: Vec::new(),
             names: Vec::new(),
-            vector: Vector::of(text.as_bytes()),
+            vector: Vector::embed(text.as_bytes()),
             wants_tests: false,
             wants_examples: false,
             wants_documentation: false,

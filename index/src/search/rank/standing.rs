@@ -46,7 +46,7 @@ impl Declaration<'_> {
         }
     }
 
-    /// Returns the factor for the visibility. A definition of which it is unknown counts as public.
+    /// Returns the factor for the visibility. An unknown visibility counts as public.
     pub(super) fn visibility(&self, language: &str, path: &[u8]) -> f32 {
         if self.is_private(language, path) { PRIVATE } else { 1.0 }
     }

@@ -45,10 +45,10 @@ impl<'a> Matches<'a> {
     fn find_from(&self, mut from: usize) -> Result<Option<(usize, usize)>, Stopped> {
         loop {
             let Some((step_end, text_end)) = self.step(from) else {
-                return self.finds.find_at((self.text, self.is_ascii), from, self.pace);
+                return self.finds.find_at(self.text, self.is_ascii, from, self.pace);
             };
             let found =
-                self.finds.find_at((&self.text[..text_end], self.is_ascii), from, self.pace)?;
+                self.finds.find_at(&self.text[..text_end], self.is_ascii, from, self.pace)?;
             if found.is_some_and(|(start, _)| start < step_end) {
                 return Ok(found);
             }

@@ -228,7 +228,7 @@ impl Verifier<'_> {
             && all.len() < MAX_MATCHES
         {
             match Regions::of(language, text, last.end, &stop) {
-                Ok(regions) => self.keep_in_regions(atom, (&regions, wanted), end, &mut all)?,
+                Ok(regions) => self.keep_in_regions(atom, &regions, wanted, end, &mut all)?,
                 Err(why) => return unparsed(why),
             }
         }
@@ -266,7 +266,8 @@ impl Verifier<'_> {
     fn keep_in_regions(
         &self,
         atom: &Atom,
-        (regions, wanted): (&Regions, RegionSet),
+        regions: &Regions,
+        wanted: RegionSet,
         end: usize,
         all: &mut Vec<Captured>,
     ) -> Result<(), Interrupted> {

@@ -35,7 +35,7 @@ pub(super) struct Word {
 }
 
 impl Word {
-    pub(super) fn of(query: &Query) -> Option<Self> {
+    pub(super) fn find_in(query: &Query) -> Option<Self> {
         let mode = query.mode();
         let is_plain = mode.about == About::Code
             && mode.history.is_none()
@@ -130,8 +130,8 @@ impl Advisor<'_> {
         let advisor = Advisor { until: self.until.min(Instant::now() + TIME_LIMIT), ..*self };
         let whole = name.pattern(0..name.letters.len());
         let same_words = match word.is_symbol {
-            true => format!("sym:/^_*{whole}$/"),
-            false => format!(r"content:/\b_*{whole}\b/"),
+            true => Qualifier::Symbol.matching(&format!("^_*{whole}$")),
+            false => Qualifier::Content.matching(&format!(r"\b_*{whole}\b")),
         };
         let same_words = name.has_several_words().then_some(same_words);
         for terms in same_words.into_iter().chain([name.typos()]) {
@@ -221,7 +221,7 @@ impl Name {
             let (before, after) = (self.pattern(0..gap.start), self.pattern(gap.end..count));
             // Without three letters in a row, every definition would be read.
             (gap.start.max(count - gap.end) >= 3 || inside.chars().all(char::is_alphanumeric))
-                .then(|| format!("sym:/^_*{before}{inside}{after}$/"))
+                .then(|| Qualifier::Symbol.matching(&format!("^_*{before}{inside}{after}$")))
         };
         let mut terms = Vec::new();
         for start in (0..count).step_by(width.max(2) - 1) {
@@ -279,7 +279,8 @@ mod tests {
 
     #[test]
     fn only_a_single_word_gets_offers() {
-        let word = |text: &str| Word::of(&new_query(text)).map(|word| word.replaced(text, "X"));
+        let word =
+            |text: &str| Word::find_in(&new_query(text)).map(|word| word.replaced(text, "X"));
         assert_eq!(word("lang:go retry -path:test").as_deref(), Some("lang:go X -path:test"));
         assert_eq!(word("sym:retry").as_deref(), Some("sym:X"));
         for text in ["a b", "\"retry\"", "/retry/", "-retry", "type:diff a", "lang:go"] {

@@ -1,6 +1,7 @@
 //! Advice for `file:has.owner(…)` with a name that owns no file.
 
 use aeterna_node_api::similar::nearest;
+use aeterna_query::{Qualifier, all_of};
 
 use super::{Advisor, MAX_NAMES};
 
@@ -8,20 +9,21 @@ impl Advisor<'_> {
     /// Returns the message for a value of `file:` that selects nothing, and a term to try instead. Returns `None` if the
     /// value is a path.
     pub(super) fn unknown_owner(&self, value: &str) -> Option<(String, Option<String>)> {
-        let name = value.strip_prefix("has.owner(")?.strip_suffix(')')?.trim();
+        let name = Qualifier::owner_in(value)?;
         if name.is_empty() {
             return Some(("no file has an owner in `CODEOWNERS`".to_owned(), None));
         }
         let owners = self.owners();
         let near = nearest(name, &owners);
         let hint = near.map(|near| format!("; did you mean `{near}`?")).unwrap_or_default();
-        let instead = near.map(|near| format!("file:has.owner({near})"));
+        let instead = near.map(Qualifier::owned_by);
         Some((format!("no file has the owner `{name}`{hint}"), instead))
     }
 
     /// Returns the owners of the first files that have any.
     fn owners(&self) -> Vec<String> {
-        let owned = self.request.query().for_text("file:has.owner() select:value.owner");
+        let terms = all_of([Qualifier::owned_by(""), Qualifier::listing_values("owner")]);
+        let owned = self.request.query().for_text(&terms);
         let found = self.search(self.everywhere(owned), MAX_NAMES, false);
         let results = found.map(|(results, _)| results).unwrap_or_default();
         let values = results.into_iter().filter_map(|result| result.values).flatten();

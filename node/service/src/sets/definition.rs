@@ -5,9 +5,7 @@ use aeterna_access::policy::RepositoryAttributes;
 use aeterna_index::search::Linguist;
 use aeterna_node_api::saved::SetDefinition;
 use aeterna_query::tree::{Filter, Inclusion, Node, Visibility};
-use aeterna_query::{
-    NameMatcher, ParseOptions, Qualifier, in_slashes, named_sets, parse, quoted, tokens,
-};
+use aeterna_query::{NameMatcher, ParseOptions, Qualifier, any_of, named_sets, parse, tokens};
 
 /// Limits of a set's filter. They leave room for the rest of a query, which has at most 8 KiB and
 /// 256 terms.
@@ -39,14 +37,14 @@ pub fn filter_of(definition: &SetDefinition) -> String {
     if !names.is_empty() {
         let escaped = |name: &&String| name.replace('.', r"\.").replace('+', r"\+");
         let names: Vec<String> = names.iter().map(escaped).collect();
-        terms.push(format!("repo:{}", in_slashes(&format!("^(?:{})$", names.join("|")))));
+        terms.push(Qualifier::Repository.matching(&format!("^(?:{})$", names.join("|"))));
     }
-    terms.extend(globs.iter().map(|glob| format!("repo:{}", quoted(glob))));
-    terms.extend(definition.topics.iter().map(|topic| format!("topic:{}", quoted(topic))));
+    terms.extend(globs.iter().map(|glob| Qualifier::Repository.quoting(glob)));
+    terms.extend(definition.topics.iter().map(|topic| Qualifier::Topic.quoting(topic)));
     if !definition.query.trim().is_empty() {
-        terms.push(format!("({})", definition.query.trim()));
+        terms.push(any_of([definition.query.trim()]));
     }
-    format!("({})", terms.join(" OR "))
+    any_of(terms)
 }
 
 /// The condition that the members of a set satisfy.

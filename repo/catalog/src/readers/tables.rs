@@ -73,7 +73,7 @@ enum RowKey {
 }
 
 impl RowKey {
-    fn of(change: ChangeRow) -> Option<Self> {
+    fn from_change(change: ChangeRow) -> Option<Self> {
         let ChangeRow { repository_id, connection_id, forge_id, tenant, place } = change;
         let repository = repository_id.map(Self::Repository);
         let connected = connection_id.zip(forge_id).map(|(of, id)| Self::Connected(of, id));
@@ -155,7 +155,7 @@ impl ReaderTables {
         self.position = rows.position;
         let (was_by_forge, mut touched) = (self.is_by_forge(), Touched::default());
         let has_other_forges = self.set_connections(&rows.connections, &mut touched);
-        for key in changes.into_iter().flatten().filter_map(RowKey::of) {
+        for key in changes.into_iter().flatten().filter_map(RowKey::from_change) {
             self.remove(key, &mut touched);
         }
         self.insert(rows, &mut touched);

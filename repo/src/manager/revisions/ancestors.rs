@@ -112,7 +112,7 @@ pub(crate) fn adopt(
 }
 
 /// Returns the known ancestors of some commits, each one's newest first.
-pub(super) fn of(home: &Path, commits: &[ObjectId]) -> Vec<ObjectId> {
+pub(super) fn list_known(home: &Path, commits: &[ObjectId]) -> Vec<ObjectId> {
     let all = read(home);
     let known = commits.iter().filter_map(|commit| all.get(&commit.to_string()));
     known.flat_map(|known| known.iter().rev()).filter_map(|hex| object_id(hex)).collect()

@@ -60,7 +60,7 @@ impl Lexer<'_> {
         self.string_with_code(self.lexicon.spans.len(), &span)
     }
 
-    /// Returns whether an interpolation of the language starts here, whatever string it is in.
+    /// Returns whether an interpolation of the language starts here. The kind of the string is not checked.
     pub(super) fn is_at_interpolation(&self) -> bool {
         self.lexicon.interpolations.iter().any(|rule| self.starts_code(self.at, rule))
     }

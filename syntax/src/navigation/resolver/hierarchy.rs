@@ -73,7 +73,7 @@ impl Resolver<'_> {
                         }
                         None => found.extend(self.declaration_of(subtype, base, confidence)),
                     }
-                    // Whatever implements a Rust trait implements its supertraits in blocks of their own.
+                    // A Rust type implements the supertraits of a trait in separate blocks.
                     if !self.loaded[subtype.0].parsed.scope(subtype.1).is_mixin {
                         next.push((subtype, confidence));
                     }

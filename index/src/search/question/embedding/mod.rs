@@ -12,7 +12,7 @@ use model::{DIMENSIONS, MODEL};
 pub(super) struct Vector([f32; DIMENSIONS]);
 
 impl Vector {
-    pub(super) fn of(text: &[u8]) -> Self {
+    pub(super) fn embed(text: &[u8]) -> Self {
         let mut counts = WordCounts::new();
         counts.add(text, 1);
         counts.take_vector()

@@ -60,7 +60,7 @@ impl StatusInputs {
 
     pub(super) fn copies_of(&self, shard: u32) -> Copies {
         let is_running = |node: &NodeName| self.is_running(node);
-        Copies::of(ShardId(shard), self.copies, &self.map, &self.holdings, is_running)
+        Copies::for_shard(ShardId(shard), self.copies, &self.map, &self.holdings, is_running)
     }
 
     pub(super) fn all_copies(&self) -> impl Iterator<Item = (u32, Copies)> {
