@@ -1,5 +1,6 @@
 //! Logs, metrics and traces.
 
+mod access_lines;
 mod deliveries;
 mod evaluation;
 mod metrics;
@@ -22,6 +23,7 @@ use tracing_subscriber::{EnvFilter, Layer};
 
 pub use metrics::{Metrics, RepositoryGauges};
 
+use self::access_lines::AccessLines;
 use self::statements::Statements;
 use self::stderr::LogWriter;
 use self::traces::Traces;
@@ -94,7 +96,8 @@ where
         let colour = std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none();
         lines.with_ansi(colour).with_target(false).boxed()
     } else {
-        lines.json().flatten_event(true).with_current_span(true).with_span_list(false).boxed()
+        let lines = lines.json().flatten_event(true).with_current_span(true).with_span_list(false);
+        lines.map_event_format(AccessLines).boxed()
     }
 }
 
@@ -105,5 +108,7 @@ fn log_panics() {
         let message = panic.payload_as_str().unwrap_or("no message");
         let backtrace = std::backtrace::Backtrace::capture();
         tracing::error!(place, message, %backtrace, "panic");
+        // The process may end now, and the filter may have dropped that line.
+        stderr::flush();
     }));
 }
