@@ -2,13 +2,14 @@
 //! converts errors to problem documents.
 
 use std::any::Any;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Instant;
 
 use aeterna_node_request::problem::{self, Problem};
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::telemetry::request::{ACCESS_LOG, Ids, with_ids};
-use aeterna_node_service::telemetry::traces;
+use aeterna_node_service::telemetry::{stderr, traces};
 use aeterna_repo::catalog::without_waiting;
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
@@ -16,6 +17,8 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use tracing::Instrument;
 use uuid::Uuid;
+
+use crate::admission;
 
 pub const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const TRACE_PARENT: HeaderName = HeaderName::from_static("traceparent");
@@ -30,12 +33,10 @@ pub async fn with_context(
     let id = request_id(request.headers());
     let method = request.method().clone();
     // Log the route instead of the path, which may contain a URL with a password.
-    let route = request
-        .extensions()
-        .get::<MatchedPath>()
-        .map_or("unmatched", |matched| matched.as_str())
-        .to_owned();
+    let matched = request.extensions().get::<MatchedPath>().cloned();
+    let route = matched.as_ref().map_or("unmatched", MatchedPath::as_str);
     let mut trace = trace_id(request.headers());
+    let is_named = trace.is_some() || request.headers().contains_key(REQUEST_ID);
     let span = tracing::info_span!("request", request_id = %id, trace_id = trace, %method, route, otel.kind = traces::server());
     let named = traces::HEADERS.map(|name| request.headers().get(name)?.to_str().ok());
     if let Some(continued) = traces::continue_trace(&span, named)
@@ -47,20 +48,21 @@ pub async fn with_context(
 
     let ids = Ids { request: id.clone(), trace: trace.unwrap_or_default() };
     let is_read = method.is_safe();
-    let answered = with_ids(ids, async move {
-        let answer = next.run(request);
-        if is_read { without_waiting(Box::pin(answer)).await } else { answer.await }
+    let answered = with_ids(ids, async {
+        let answer = pin!(admission::run(&state, request, next));
+        if is_read { without_waiting(answer).await } else { answer.await }
     });
     let response = answered.instrument(span.clone()).await;
-    let response = with_id(problem::finish(response, &id), &id);
+    let mut response = with_id(problem::finish(response, &id), &id);
+    add_safe_headers(response.headers_mut());
     let status = response.status().as_u16();
     let elapsed = started.elapsed();
-    state.metrics.request(method.as_str(), &route, status, elapsed);
-    traces::answered(&span, method.as_str(), &route, status);
+    state.metrics.request(method.as_str(), route, status, elapsed);
+    traces::answered(&span, method.as_str(), route, status);
     let duration_ms = elapsed.as_secs_f64() * 1e3;
-    span.in_scope(|| {
-        tracing::info!(target: ACCESS_LOG, status, duration_ms, "answered");
-    });
+    let log = || tracing::info!(target: ACCESS_LOG, status, duration_ms, "answered");
+    // A caller who has named the request or gets an error may look for the line as soon as the response arrives.
+    span.in_scope(|| if is_named || status >= 400 { log() } else { stderr::queued(log) });
     response
 }
 
@@ -71,12 +73,15 @@ pub fn with_id(mut response: Response, id: &str) -> Response {
     response
 }
 
-/// Keeps browsers from sniffing or caching responses.
 pub async fn with_safe_headers(mut response: Response) -> Response {
-    let headers = response.headers_mut();
+    add_safe_headers(response.headers_mut());
+    response
+}
+
+/// Keeps browsers from sniffing or caching responses.
+fn add_safe_headers(headers: &mut HeaderMap) {
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
-    response
 }
 
 /// Returns the caller's request id if it is safe for logs and headers, otherwise a new one.

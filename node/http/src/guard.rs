@@ -22,14 +22,20 @@ pub struct Guard {
     pub is_signed_in: bool,
 }
 
-/// Refuses requests with a foreign `Host`, and cross-site requests that change something. Forwarded
-/// requests have passed the guard of the first node.
-pub async fn guard(State(guard): State<Guard>, request: Request, next: Next) -> Response {
-    if ForwardedActor::find(request.extensions()).is_some() {
-        return next.run(request).await;
+impl Guard {
+    pub(crate) fn admit(self, request: &Request) -> Result<(), Problem> {
+        // A forwarded request has passed the guard of the first node.
+        if ForwardedActor::find(request.extensions()).is_some() {
+            return Ok(());
+        }
+        let authority = request.uri().authority().map(Authority::as_str);
+        check(request.method(), authority, request.headers(), self)
     }
-    let authority = request.uri().authority().map(|authority| authority.to_string());
-    match check(request.method(), authority.as_deref(), request.headers(), guard) {
+}
+
+/// Refuses requests with a foreign `Host`, and cross-site requests that change something.
+pub async fn guard(State(guard): State<Guard>, request: Request, next: Next) -> Response {
+    match guard.admit(&request) {
         Ok(()) => next.run(request).await,
         Err(problem) => problem.into_response(),
     }

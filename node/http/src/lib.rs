@@ -33,6 +33,7 @@
 //! # }
 //! ```
 
+mod admission;
 mod agent;
 mod alerts;
 pub mod approvals;
@@ -44,7 +45,6 @@ mod connected;
 mod connections;
 mod context;
 mod credentials;
-mod drain;
 mod file_json;
 mod files;
 mod forward;
@@ -72,25 +72,21 @@ pub mod tls;
 mod tokens;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use aeterna_node_alerts::delivery::Alerts;
 use aeterna_node_api::navigation::MAX_UPLOAD_BYTES;
 use aeterna_node_follow::Forges;
 use aeterna_node_request::{Server, access, in_process};
 use aeterna_node_search::state::ServerState;
-use axum::Router;
 use axum::extract::{DefaultBodyLimit, FromRef};
-use axum::middleware::{from_fn, from_fn_with_state, map_response};
+use axum::middleware::from_fn_with_state;
+use axum::{Extension, Router};
 use tower_http::CompressionLevel;
-use tower_http::catch_panic::CatchPanicLayer;
 use tower_http::compression::CompressionLayer;
-use tower_http::timeout::RequestBodyTimeoutLayer;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use self::forward::{add_at_owner, to_owner};
-use self::guard::Guard;
 use self::reads::to_holder;
 
 /// The state of this crate's handlers. Each handler extracts only the fields that it uses.
@@ -220,10 +216,10 @@ fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
 /// Puts the permission check before all routes of the API, and lets them call each other.
 pub fn api(routes: OpenApiRouter, state: &Arc<ServerState>) -> Router {
     let (routes, document) = routes.split_for_parts();
-    let routes = routes
-        .layer(axum::Extension(openapi::Document::new(document)))
-        .layer(from_fn_with_state(state.clone() as Arc<dyn Server>, access::admit));
-    routes.clone().layer(axum::Extension(in_process::Routes(routes)))
+    let admit = from_fn_with_state(state.clone() as Arc<dyn Server>, access::admit);
+    let layers = (admit, Extension(openapi::Document::new(document)));
+    let inner = in_process::Routes(routes.clone().layer(layers.clone()));
+    routes.layer((Extension(inner), layers))
 }
 
 /// Compared with the default of 6, this level makes the page of a long source file 2 % larger and takes 10 % less CPU
@@ -232,18 +228,10 @@ const GZIP_LEVEL: i32 = 4;
 
 /// Adds the layers that every request passes, also those for pages.
 pub fn layered(routes: Router, state: &Arc<ServerState>) -> Router {
-    let body_limit = usize::try_from(state.config.max_body_bytes).unwrap_or(usize::MAX);
-    let read_timeout = Duration::from_secs(state.config.read_timeout_seconds);
-    let guarded = Guard { listen: state.address.ip(), is_signed_in: state.access.is_on() };
-    // The last layer runs first.
-    routes
-        .layer(DefaultBodyLimit::max(body_limit))
-        .layer(RequestBodyTimeoutLayer::new(read_timeout))
-        .layer(from_fn_with_state(guarded, guard::guard))
-        .layer(from_fn(overflow::shed))
-        .layer(from_fn_with_state(Arc::clone(state), drain::end_connections))
-        .layer(CatchPanicLayer::custom(context::panicked))
-        .layer(from_fn_with_state(Arc::clone(state), context::with_context))
-        .layer(map_response(context::with_safe_headers))
-        .layer(CompressionLayer::new().quality(CompressionLevel::Precise(GZIP_LEVEL)))
+    // Each call of `Router::layer` adds a box, and a request clones all boxes below each layer that it passes. So there is
+    // one call, and further steps belong into `with_context`. The first layer of a tuple runs first.
+    routes.layer((
+        CompressionLayer::new().quality(CompressionLevel::Precise(GZIP_LEVEL)),
+        from_fn_with_state(Arc::clone(state), context::with_context),
+    ))
 }

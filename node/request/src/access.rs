@@ -48,6 +48,7 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/search", Requirement::Callers),
     ("POST", "/api/v1/search", Requirement::Callers),
     ("GET", "/api/v1/search/stream", Requirement::Callers),
+    ("GET", "/api/v1/search/facets", Requirement::Callers),
     ("GET", "/api/v1/search/counts", Requirement::Callers),
     ("GET", "/api/v1/search/trend", Requirement::Callers),
     ("POST", "/api/search", Requirement::Callers),
@@ -327,36 +328,51 @@ async fn check_and_run(
     let operation = objects::operation(request.method(), route.as_str());
     let recorded = Arc::new(is_recorded.into());
     let by = Authorized { caller, action, operation, is_recorded: recorded, is_forwarded_read };
-    let resource = match action.map(Action::resource) {
-        Some(ResourceKind::Tenant) => Some(Resource::Tenant(&by.caller.tenant)),
-        Some(ResourceKind::Cluster) => Some(Resource::Cluster),
-        // The handler finds the object that the path names, and checks the permission.
-        Some(ResourceKind::Repository | ResourceKind::Request) | None => None,
-    };
-    if let (Some(action), Some(resource)) = (action, resource) {
-        let is_allowed = state.access().allows(&by.caller, action, &resource);
-        // The token handlers record the decision themselves, because only they know which token is affected.
-        let is_recorded_later = is_recorded
-            || route.as_str().starts_with("/api/v1/tokens")
-            || route.as_str() == "/api/v1/sign-out";
-        if !(is_allowed && is_recorded_later) {
-            let mut object = Object::default();
-            if state.access().records(&by.caller) {
-                let (whole, names) = objects::names(request).await;
-                request = whole;
-                let names = match names {
-                    Err(problem) if is_allowed => return problem.into_response(),
-                    names => names.unwrap_or_default(),
-                };
-                object = objects::object(&state, &by.caller, &mut request, names).await;
-            }
-            if let Err(problem) = by.check(state.access(), action, &resource, &object).await {
-                return problem.into_response();
-            }
+    if let Some(action) = action {
+        // The future is large, and without the box every search would copy it.
+        match Box::pin(check_route(&state, &by, action, route.as_str(), request)).await {
+            Ok(whole) => request = whole,
+            Err(problem) => return problem.into_response(),
         }
     }
     request.extensions_mut().insert(by);
     counted(next.run(request).await, in_progress)
+}
+
+/// Checks an action on the tenant or the cluster. Returns the request, whose body the audit log may have read.
+async fn check_route(
+    state: &Arc<dyn Server>,
+    by: &Authorized,
+    action: Action,
+    route: &str,
+    mut request: Request,
+) -> Result<Request, Problem> {
+    let resource = match action.resource() {
+        ResourceKind::Tenant => Resource::Tenant(&by.caller.tenant),
+        ResourceKind::Cluster => Resource::Cluster,
+        // The handler finds the object that the path names, and checks the permission.
+        ResourceKind::Repository | ResourceKind::Request => return Ok(request),
+    };
+    let is_allowed = state.access().allows(&by.caller, action, &resource);
+    // The token handlers record the decision themselves, because only they know which token is affected.
+    let is_recorded_later = by.is_recorded.load(Ordering::Relaxed)
+        || route.starts_with("/api/v1/tokens")
+        || route == "/api/v1/sign-out";
+    if is_allowed && is_recorded_later {
+        return Ok(request);
+    }
+    let mut object = Object::default();
+    if state.access().records(&by.caller) {
+        let (whole, names) = objects::names(request).await;
+        request = whole;
+        let names = match names {
+            Err(problem) if is_allowed => return Err(problem),
+            names => names.unwrap_or_default(),
+        };
+        object = objects::object(state, &by.caller, &mut request, names).await;
+    }
+    by.check(state.access(), action, &resource, &object).await?;
+    Ok(request)
 }
 
 pub async fn authenticate(

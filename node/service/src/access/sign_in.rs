@@ -208,9 +208,10 @@ impl Access {
             Some(control) => {
                 let token = token.ok_or(SignInFailure::Missing)?;
                 if let Some(key) = token.strip_prefix(SESSION_PREFIX) {
-                    return self.authenticate_session(Some(key), request_id).await;
+                    return Box::pin(self.authenticate_session(Some(key), request_id)).await;
                 }
-                control.sign_in(self.manager.catalog(), token).await?
+                // These futures are large, and without the boxes every request would copy them several times.
+                Box::pin(control.sign_in(self.manager.catalog(), token)).await?
             }
         };
         Ok(Arc::new(caller.in_request(request_id)))

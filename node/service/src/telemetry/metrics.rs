@@ -313,6 +313,8 @@ impl Metrics {
         );
     }
 
+    // The methods that every search calls are compiled with their callers, whose crate is fully optimised.
+    #[inline]
     pub fn usage(&self, tenant: &str, kind: &'static str) {
         self.usage.get_or_create(&UsageLabels { tenant: tenant.to_owned(), kind }).inc();
     }
@@ -330,6 +332,7 @@ impl Metrics {
             .observe(elapsed.as_secs_f64());
     }
 
+    #[inline]
     pub fn search(&self, elapsed: Duration, steps: &[(&'static str, Duration)]) {
         self.search_duration.observe(elapsed.as_secs_f64());
         for (step, elapsed) in steps {
@@ -337,6 +340,7 @@ impl Metrics {
         }
     }
 
+    #[inline]
     pub fn search_ended(&self, outcome: &'static str) {
         self.search_outcomes.get_or_create(&OutcomeLabels { outcome }).inc();
     }
@@ -351,6 +355,7 @@ impl Metrics {
     }
 
     /// Counts a running search until the returned value is dropped.
+    #[inline]
     pub fn search_running(&self) -> Running {
         self.searches_running.inc();
         Running(self.searches_running.clone())

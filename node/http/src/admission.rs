@@ -1,0 +1,53 @@
+//! Refuses the requests that the node must not handle, and limits the bodies of the others.
+
+use std::panic::AssertUnwindSafe;
+use std::time::Duration;
+
+use aeterna_node_request::problem::Problem;
+use aeterna_node_search::state::ServerState;
+use axum::body::Body;
+use axum::extract::{DefaultBodyLimit, Request};
+use axum::http::{HeaderValue, Version, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use futures_util::FutureExt;
+use tower_http::timeout::TimeoutBody;
+
+use crate::context::panicked;
+use crate::guard::Guard;
+use crate::overflow::{self, OverLimit};
+
+/// Runs the handler, unless the request is refused. A panic becomes a 500.
+///
+/// A stopping node closes each connection after its next response, so that clients switch to other nodes before the
+/// remaining connections are cut. HTTP/2 has a frame for this purpose.
+pub async fn run(state: &ServerState, request: Request, next: Next) -> Response {
+    let is_http_1 = request.version() <= Version::HTTP_11;
+    let is_over_limit = request.extensions().get::<OverLimit>().is_some();
+    let mut response = match check(state, &request, is_over_limit) {
+        Ok(()) => {
+            let answer = AssertUnwindSafe(next.run(with_body_limits(state, request)));
+            answer.catch_unwind().await.unwrap_or_else(panicked)
+        }
+        Err(problem) => problem.into_response(),
+    };
+    if is_over_limit || is_http_1 && state.stop.asked.is_cancelled() {
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
+}
+
+fn check(state: &ServerState, request: &Request, is_over_limit: bool) -> Result<(), Problem> {
+    if is_over_limit {
+        overflow::check(request.uri().path())?;
+    }
+    Guard { listen: state.address.ip(), is_signed_in: state.access.is_on() }.admit(request)
+}
+
+/// A route may replace the limit of the size.
+fn with_body_limits(state: &ServerState, mut request: Request) -> Request {
+    let bytes = usize::try_from(state.config.max_body_bytes).unwrap_or(usize::MAX);
+    DefaultBodyLimit::max(bytes).apply(&mut request);
+    let timeout = Duration::from_secs(state.config.read_timeout_seconds);
+    request.map(|body| Body::new(TimeoutBody::new(timeout, body)))
+}
