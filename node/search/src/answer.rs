@@ -32,8 +32,10 @@ impl Answer {
         let rest = json(&rest);
         let Self { mut writer, results } = self;
         let from = if results == 0 { 0 } else { START.len() };
-        // Errors are ignored, as they only mean that the client has disconnected.
-        let _ = writer.write(&rest[from..]).is_continue() && writer.flush().is_continue();
+        // A failure only means that the client has disconnected.
+        if writer.write(&rest[from..]).is_continue() {
+            writer.finish();
+        }
     }
 }
 

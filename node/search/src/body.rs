@@ -1,17 +1,19 @@
 //! Response bodies that are sent while a search produces them.
 
-use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{future, io};
 
 use aeterna_node_request::problem::Problem;
 use axum::body::{Body, Bytes};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use futures_util::future::Either;
 use futures_util::{Stream, stream};
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc::error::TrySendError;
+use tokio::sync::{Notify, Semaphore, mpsc};
 
 use crate::execute::RunningSearch;
 use crate::slots::Slot;
@@ -23,19 +25,25 @@ const PARTS_AHEAD: usize = 4;
 
 pub struct Sender<T> {
     parts: mpsc::Sender<T>,
+    /// Notified of each part that others may follow.
+    has_parts: Arc<Notify>,
     runtime: Handle,
     patience: Duration,
     slot: Option<Slot>,
 }
 
-pub struct Receiver<T>(mpsc::Receiver<T>);
+pub struct Receiver<T> {
+    parts: mpsc::Receiver<T>,
+    has_parts: Arc<Notify>,
+}
 
 /// Creates the channel of a response. The client must accept each part within `patience`.
 ///
 /// Panics outside of a runtime.
 pub fn channel<T>(patience: Duration) -> (Sender<T>, Receiver<T>) {
-    let (parts, receiver) = mpsc::channel(PARTS_AHEAD);
-    (Sender { parts, runtime: Handle::current(), patience, slot: None }, Receiver(receiver))
+    let ((parts, received), has_parts) = (mpsc::channel(PARTS_AHEAD), Arc::default());
+    let receiver = Receiver { parts: received, has_parts: Arc::clone(&has_parts) };
+    (Sender { parts, has_parts, runtime: Handle::current(), patience, slot: None }, receiver)
 }
 
 impl<T> Sender<T> {
@@ -46,6 +54,7 @@ impl<T> Sender<T> {
 
     /// Blocks until the part is queued. Returns `Break` if the client has gone or is too slow.
     pub fn send(&self, part: T) -> ControlFlow<()> {
+        self.has_parts.notify_one();
         let send = async { tokio::time::timeout(self.patience, self.parts.send(part)).await };
         let sent = match &self.slot {
             Some(slot) => slot.wait(&self.runtime, send),
@@ -62,6 +71,7 @@ impl<T> Sender<T> {
     }
 
     pub fn try_send(&self, part: T) {
+        self.has_parts.notify_one();
         // The part is dropped if the channel is full, so callers use this only for optional parts.
         let _ = self.parts.try_send(part);
     }
@@ -73,21 +83,21 @@ impl<T> Receiver<T> {
     fn stream(
         self,
         ready: impl Iterator<Item = T>,
-        search: RunningSearch<()>,
+        end: impl Future<Output = Result<(), Problem>>,
     ) -> impl Stream<Item = Result<T, io::Error>> {
-        stream::unfold((ready, self.0, Some(search)), async |(mut ready, mut parts, mut search)| {
+        stream::unfold((ready, self.parts, Some(end)), async |(mut ready, mut parts, mut end)| {
             let next = match ready.next() {
                 Some(part) => Some(part),
                 None => parts.recv().await,
             };
             let part = match next {
                 Some(part) => Ok(part),
-                None => match search.take()?.finish().await {
+                None => match end.take()?.await {
                     Ok(()) => return None,
                     Err(problem) => Err(io::Error::other(problem.detail().to_owned())),
                 },
             };
-            Some((part, (ready, parts, search)))
+            Some((part, (ready, parts, end)))
         })
     }
 
@@ -96,8 +106,8 @@ impl<T> Receiver<T> {
         mut self,
         search: RunningSearch<()>,
     ) -> Result<impl Stream<Item = Result<T, io::Error>>, Problem> {
-        match self.0.recv().await {
-            Some(first) => Ok(self.stream(std::iter::once(first), search)),
+        match self.parts.recv().await {
+            Some(first) => Ok(self.stream(std::iter::once(first), search.finish())),
             None => {
                 search.finish().await?;
                 // A successful search always sends at least one part.
@@ -138,18 +148,34 @@ impl Writer {
         self.limit = BLOCK_BYTES;
         self.sender.send(Bytes::from(std::mem::take(&mut self.block)))
     }
+
+    /// Sends the last block. The search must end next: a response that has no other block waits for that.
+    pub(crate) fn finish(self) {
+        if let Err(TrySendError::Full(block)) = self.sender.parts.try_send(self.block.into()) {
+            // A failure only means that the client has disconnected.
+            let _ = self.sender.send(block);
+        }
+    }
 }
 
 impl Receiver<Bytes> {
     /// Returns a response with the JSON that `search` writes.
     pub async fn response(mut self, search: RunningSearch<()>) -> Result<Response, Problem> {
-        let (first, second) = (self.0.recv().await, self.0.recv().await);
+        // A short response wakes this task only once. It would otherwise be woken for the block, for the end of the channel
+        // and for the end of the search.
+        let mut end = Box::pin(search.finish());
+        let end = tokio::select! {
+            biased;
+            ended = &mut end => Either::Left(future::ready(ended)),
+            () = self.has_parts.notified() => Either::Right(end),
+        };
+        let (first, second) = (self.parts.recv().await, self.parts.recv().await);
         let json = [(header::CONTENT_TYPE, "application/json")];
         if second.is_none() {
-            search.finish().await?;
+            end.await?;
             return Ok((json, first.unwrap_or_default()).into_response());
         }
         let ready = first.into_iter().chain(second);
-        Ok((json, Body::from_stream(self.stream(ready, search))).into_response())
+        Ok((json, Body::from_stream(self.stream(ready, end))).into_response())
     }
 }

@@ -35,8 +35,10 @@ pub(crate) struct Frames(pub Writer);
 
 impl Frames {
     pub fn end(mut self, rest: &SearchAnswer) {
-        // Errors are ignored, as they only mean that the client has disconnected.
-        let _ = self.frame(END, &json(rest)).is_continue() && self.0.flush().is_continue();
+        // A failure only means that the client has disconnected.
+        if self.frame(END, &json(rest)).is_continue() {
+            self.0.finish();
+        }
     }
 
     fn frame(&mut self, kind: u8, payload: &[u8]) -> ControlFlow<()> {
