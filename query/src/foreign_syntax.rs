@@ -86,6 +86,11 @@ pub fn interpretations(input: &str, options: &ParseOptions<'_>) -> Interpretatio
     interpretations
 }
 
+/// Returns whether a text has something to translate, apart from what the alerts of its tree suggest.
+pub(super) fn has_foreign_syntax(text: &str) -> bool {
+    FilePlace::find(text).is_some() || phrase(text).is_some() || word(text).is_some()
+}
+
 /// Returns whether an alert's rewrite is probably the intended query, given that the original has no results.
 fn is_sure(code: AlertCode, has_or: bool) -> bool {
     match code {

@@ -9,7 +9,7 @@ use super::about::About;
 use super::changes::Change;
 use super::conditions::{Condition, conditions};
 use super::error::QueryError;
-use super::foreign_syntax::{Interpretations, interpretations};
+use super::foreign_syntax::{Interpretations, has_foreign_syntax, interpretations};
 use super::history::HistoryKind;
 use super::lex::{self, Name};
 use super::options::{LanguageNames, ParseOptions};
@@ -224,6 +224,11 @@ impl Query {
 
     /// Translates the query from the syntax of other search tools. Use this when it has no results as typed.
     pub fn interpretations(&self) -> Interpretations {
+        // Most queries need no translation, which would parse them twice more.
+        let has_no_alerts = self.outcome().as_ref().is_ok_and(|tree| tree.alerts.is_empty());
+        if has_no_alerts && !has_foreign_syntax(self.text()) {
+            return Interpretations::default();
+        }
         interpretations(self.text(), &self.parse_options())
     }
 
