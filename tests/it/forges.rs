@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::credentials::{FIRST, PLAIN, SECRETS, add_password};
 use crate::harness::{Git, GitHost, Ran, Reply, Request, Server, ServerOptions};
+use crate::questions::on_terminal;
 
 /// Time limit for a small change to take effect on a busy machine.
 const SOON: Duration = Duration::from_secs(60);
@@ -251,6 +252,8 @@ fn issues_are_found_by_text_and_metadata() {
         assert!(server.paths(query).is_empty(), "{query}");
     }
     assert_eq!(server.paths("type:pr is:merged panic"), ["acme/app:pulls/8"]);
+    let shown = on_terminal(&server, "panic").stdout;
+    assert!(shown.contains("also 1 issue: ") && shown.contains("also 1 pull request: "), "{shown}");
     let facets = server.get("/search?part=facets&q=type%3Apr+panic").text();
     assert!(facets.contains("state%3Amerged") && !facets.contains("state%3Aopen"), "{facets}");
     let found = server.search("type:issue panic", "").json();

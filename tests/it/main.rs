@@ -66,6 +66,7 @@ mod remotes;
 mod replaced_secrets;
 mod repo_set;
 mod repositories;
+mod request_path;
 mod requests;
 mod routing;
 mod saved;

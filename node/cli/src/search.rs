@@ -1,5 +1,6 @@
 //! `aeterna search`: builds the query, fetches the pages of results, and prints notices about the answer.
 
+mod other_kinds;
 mod pipe;
 mod related;
 
@@ -14,12 +15,12 @@ use aeterna_node_api::question::{SearchMode, remove_repeated};
 use aeterna_node_api::search::{
     Corrected, MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped,
 };
-use aeterna_query::tree::ResultType;
-use aeterna_query::{About, Query, TicketKind, Together};
+use aeterna_query::{Query, Together};
 use reqwest::Method;
 use reqwest::header::ACCEPT;
 use serde_json::Value;
 
+use self::other_kinds::{OtherKinds, is_over_limit};
 use self::pipe::Pipe;
 use super::client::{Client, ClientError};
 use super::grep_args::GrepArgs;
@@ -140,6 +141,22 @@ impl Search<'_> {
         self.ask_in(Order::Rank, query, page_size, cursor).await
     }
 
+    /// Like [`Self::ask`], but asks again if the requests of `others` may have used up a limit on concurrent requests.
+    async fn ask_beside(
+        &self,
+        others: &mut OtherKinds,
+        query: &Query,
+        page_size: Option<u64>,
+        cursor: Option<String>,
+    ) -> Result<SpooledAnswer, CommandError> {
+        let found = self.ask(query, page_size, cursor.clone()).await;
+        let is_refused = matches!(&found, Err(CommandError::Client(error)) if is_over_limit(error));
+        if is_refused && others.wait().await {
+            return self.ask(query, page_size, cursor).await;
+        }
+        found
+    }
+
     async fn ask_in(
         &self,
         order: Order,
@@ -229,10 +246,12 @@ impl Search<'_> {
         let (mut is_first, mut gaps, mut related) = (true, None, Vec::new());
         let mut first_count = None;
         let (mut pipe, mut fetched) = (Pipe::new(self), None);
+        let mut others =
+            if is_for_people { OtherKinds::start(client, typed) } else { OtherKinds::default() };
         loop {
             let mut found = match fetched.take() {
                 Some(found) => found,
-                None => self.ask(&query, listing.left(), cursor.take()).await?,
+                None => self.ask_beside(&mut others, &query, listing.left(), cursor.take()).await?,
             };
             if first_count.is_none() && is_piped_whole && !is_about {
                 found = pipe.begin(&query, found).await?;
@@ -279,7 +298,7 @@ impl Search<'_> {
             if cursor.is_some() && wants_more && found.results > 0 {
                 continue;
             }
-            let (shown, is_for_people) = (listing.shown(), listing.is_for_people());
+            let shown = listing.shown();
             let has_more = cursor.is_some() && !wants_all;
             let lacks_lines = listing.lacks_lines()
                 && self.wants_every_line(typed)
@@ -290,7 +309,8 @@ impl Search<'_> {
                 return Ok(exit_status(true, true));
             }
             if let Some(apart) = apart {
-                let files = self.ask(&apart, Some(1), None).await?.rest.stats.document_count;
+                let found = self.ask_beside(&mut others, &apart, Some(1), None).await?;
+                let files = found.rest.stats.document_count;
                 if files != count {
                     let (files, apart) = (total(files), printable(apart.text().as_bytes()));
                     eprintln!(
@@ -299,9 +319,7 @@ impl Search<'_> {
                 }
             }
             self.related(typed, &related, shown > 0)?;
-            if is_for_people && args.cursor.is_none() {
-                print_other_counts(client, typed, shown == 0).await;
-            }
+            others.print(client, shown > 0).await;
             return Ok(exit_status(shown > 0, gaps.is_cut_short));
         }
     }
@@ -437,36 +455,6 @@ pub fn skipped_line(skipped: &Skipped) -> String {
         format!("incomplete: {message}: {subjects}")
     };
     printable(line.as_bytes())
-}
-
-/// Prints how many issues, pull requests, wiki pages and accounts match the query of a code search, if any. If no code
-/// was found, also counts the changes that added or removed the text.
-async fn print_other_counts(client: &Client, query: &Query, is_empty: bool) {
-    let finds_files = query.options().is_none_or(|options| options.result_type == ResultType::File);
-    if !finds_files || query.about() != About::Code || query.history_kind().is_some() {
-        return;
-    }
-    let history = is_empty.then_some(("diff", ("change in the history", "changes in the history")));
-    let tickets = TicketKind::ALL.map(|kind| (kind.as_str(), kind.names()));
-    for (kind, (one, several)) in history.into_iter().chain(tickets) {
-        let query = query.with_type(kind);
-        let parameters = SearchParameters {
-            q: query.text().to_owned(),
-            page_size: Some(1),
-            chunks: Some(false),
-            ..SearchParameters::default()
-        };
-        let answer = client.post_bytes(&["api", "v1", "search"], &parameters).await;
-        // Errors are ignored: the query may not apply to these types, or the server may lack them.
-        let answer = answer.ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        let Some(SearchAnswer { stats, .. }) = answer else { continue };
-        let count = stats.document_count;
-        if count.value > 0 {
-            let query = printable(query.text().as_bytes());
-            let kinds = if count.value == 1 { one } else { several };
-            eprintln!("also {} {kinds}: {query}", total(count));
-        }
-    }
 }
 
 #[cfg(test)]

@@ -1,0 +1,107 @@
+//! Counts the issues, pull requests, wiki pages and accounts that match the query of a code search. The requests run beside
+//! that for the first page, so the command does not wait for them one after the other.
+
+use aeterna_node_api::search::{Count, SearchAnswer, SearchParameters};
+use aeterna_query::tree::ResultType;
+use aeterna_query::{About, Query, TicketKind};
+use reqwest::{Method, StatusCode};
+use tokio::task::JoinHandle;
+
+use crate::client::{Client, ClientError};
+use crate::listing::total;
+use crate::terminal::printable;
+
+#[derive(Default)]
+pub(super) struct OtherKinds {
+    /// The changes that added or removed the text. They are counted only if no code is found.
+    history: Option<Kind>,
+    tickets: Vec<Kind>,
+}
+
+struct Kind {
+    query: Query,
+    /// Singular and plural.
+    names: (&'static str, &'static str),
+    count: Counting,
+}
+
+enum Counting {
+    Later,
+    Running(JoinHandle<Result<Count, ClientError>>),
+    /// Errors are ignored: the query may not apply to this kind, or the server may lack it.
+    Ended(Option<Count>),
+}
+
+impl OtherKinds {
+    /// Sends the requests in the background, if the query searches files.
+    pub(super) fn start(client: &Client, query: &Query) -> Self {
+        let options = query.options();
+        let finds_files = options.is_none_or(|options| options.result_type == ResultType::File);
+        if !finds_files || query.about() != About::Code || query.history_kind().is_some() {
+            return Self::default();
+        }
+        let kind = |name: &str, names| Kind {
+            query: query.with_type(name),
+            names,
+            count: Counting::Later,
+        };
+        let mut tickets = Vec::from(TicketKind::ALL.map(|one| kind(one.as_str(), one.names())));
+        // The server will probably refuse a query that is invalid here, and then nothing is counted.
+        if options.is_some() {
+            for kind in &mut tickets {
+                let (client, text) = (client.clone(), kind.query.text().to_owned());
+                kind.count =
+                    Counting::Running(tokio::spawn(async move { count(&client, text).await }));
+            }
+        }
+        let history = kind("diff", ("change in the history", "changes in the history"));
+        Self { history: Some(history), tickets }
+    }
+
+    /// Waits for the requests that run, and returns whether there were any. Those that exceeded a limit on concurrent
+    /// requests are left to [`Self::print`].
+    pub(super) async fn wait(&mut self) -> bool {
+        let mut has_waited = false;
+        for kind in &mut self.tickets {
+            let Counting::Running(request) = &mut kind.count else { continue };
+            has_waited = true;
+            kind.count = match request.await {
+                Ok(Err(error)) if is_over_limit(&error) => Counting::Later,
+                ended => Counting::Ended(ended.ok().and_then(Result::ok)),
+            };
+        }
+        has_waited
+    }
+
+    /// Prints the counts that are not 0.
+    pub(super) async fn print(mut self, client: &Client, has_code: bool) {
+        self.wait().await;
+        for kind in self.history.filter(|_| !has_code).into_iter().chain(self.tickets) {
+            let found = match kind.count {
+                Counting::Ended(found) => found,
+                _ => count(client, kind.query.text().to_owned()).await.ok(),
+            };
+            if let Some(found) = found.filter(|found| found.value > 0) {
+                let name = if found.value == 1 { kind.names.0 } else { kind.names.1 };
+                let query = printable(kind.query.text().as_bytes());
+                eprintln!("also {} {name}: {query}", total(found));
+            }
+        }
+    }
+}
+
+pub(super) fn is_over_limit(error: &ClientError) -> bool {
+    let too_many = StatusCode::TOO_MANY_REQUESTS.as_u16();
+    matches!(error, ClientError::Problem(problem) if problem.status == too_many)
+}
+
+async fn count(client: &Client, q: String) -> Result<Count, ClientError> {
+    let parameters = SearchParameters {
+        q,
+        page_size: Some(1),
+        chunks: Some(false),
+        ..SearchParameters::default()
+    };
+    let request = client.request(Method::POST, &["api", "v1", "search"]).json(&parameters);
+    Ok(client.json::<SearchAnswer>(request).await?.stats.document_count)
+}
