@@ -140,10 +140,12 @@ impl Bits {
 
     /// Adds the members of a little-endian bitmap.
     pub(crate) fn or_bytes(&mut self, bytes: &[u8]) {
-        for (word, chunk) in self.words.iter_mut().zip(bytes.chunks(8)) {
-            let mut raw = [0; 8];
-            raw[..chunk.len()].copy_from_slice(chunk);
-            *word |= u64::from_le_bytes(raw);
+        let (whole, rest) = bytes.as_chunks();
+        for (word, raw) in self.words.iter_mut().zip(whole) {
+            *word |= u64::from_le_bytes(*raw);
+        }
+        if let Some(word) = self.words.get_mut(whole.len()) {
+            *word |= rest.iter().rev().fold(0, |bits, byte| (bits << 8) | u64::from(*byte));
         }
         self.trim();
     }
@@ -215,6 +217,15 @@ mod tests {
             let members: RoaringBitmap = (from..to).chain([150, 152, 70_000]).collect();
             other.insert_all(&members);
             assert!(other.iter().eq(members.iter().filter(|member| *member < 200)));
+        }
+    }
+
+    #[test]
+    fn bitmaps_of_any_length_are_added() {
+        for len in [3, 64, 65, 87, 128] {
+            let mut set = Bits::none(len);
+            set.or_bytes(&[1, 2].repeat(8)[..len.div_ceil(8) as usize]);
+            assert!(set.iter().eq((0..len).filter(|at| [0, 9].contains(&(at % 16)))), "{len}");
         }
     }
 
