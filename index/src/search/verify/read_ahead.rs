@@ -234,7 +234,7 @@ fn parts_of(running: Running, batch: &[Candidate]) -> Result<(Units, Vec<Part>),
         fetch_pieces(segments, &all);
         return Ok((Units::default(), vec![Part { documents: 0..batch.len(), units: 0..0 }]));
     }
-    match mode.repositories && !query.asks_for_definitions() {
+    match mode.only_counts() && !query.asks_for_definitions() {
         true => fetch_pieces(segments, &all),
         false => fetch_symbols(segments, &all)?,
     }
