@@ -21,7 +21,7 @@ const SECTIONS: ListSections = ListSections { grams: 1, places: 2, lists: 3, dir
 /// # Panics
 /// If the text does not survive.
 pub fn unit(dictionary: &[u8], text: &[u8], hostile: &[u8]) {
-    let mut compressor = Compressor::new(dictionary).expect("there is memory");
+    let mut compressor = Compressor::new(dictionary);
     let stored = compressor.compress(text).expect("a text can be compressed").to_vec();
     let mut unit = Vec::new();
     // `decompress` caches the dictionary under this key, so different dictionaries need different keys.

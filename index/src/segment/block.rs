@@ -23,18 +23,18 @@ const MAX_LISTED_GRAMS: usize = 8 << 10;
 /// Successive changes of a file repeat their lines, so units of the history set few bits of a sieve.
 const HISTORY_NARROWING: usize = 2;
 
-pub(super) enum Codec<'a> {
-    Code(Compressor<'a>),
+pub(super) enum Codec {
+    Code(Compressor),
     /// Holds the buffer for [`compress_quickly`].
     Quick(Vec<u8>),
     History(ZstdCompressor),
     Temporary,
 }
 
-impl<'a> Codec<'a> {
-    pub(super) fn new(layout: Layout, dictionary: &'a [u8]) -> Result<Self, IndexError> {
+impl Codec {
+    pub(super) fn new(layout: Layout, dictionary: &[u8]) -> Result<Self, IndexError> {
         Ok(match layout {
-            Layout::Code => Self::Code(Compressor::new(dictionary)?),
+            Layout::Code => Self::Code(Compressor::new(dictionary)),
             Layout::History => Self::History(ZstdCompressor::new(dictionary)?),
             Layout::Temporary => Self::Temporary,
         })
@@ -42,14 +42,14 @@ impl<'a> Codec<'a> {
 }
 
 /// Units to append to a segment. Their numbers start at 0 in each block.
-pub(crate) struct Block<'a> {
+pub(crate) struct Block {
     fours: NewFours,
     collector: Collector,
     sieve: SieveBuilder,
     folded: Vec<u8>,
     open: Vec<u8>,
     open_first_piece: u32,
-    codec: Codec<'a>,
+    codec: Codec,
     done: BlockOutput,
 }
 
@@ -70,8 +70,8 @@ pub(crate) struct BlockOutput {
     pub(crate) content_bytes: u64,
 }
 
-impl<'a> Block<'a> {
-    pub(super) fn new(codec: Codec<'a>) -> Self {
+impl Block {
+    pub(super) fn new(codec: Codec) -> Self {
         Self {
             fours: NewFours::new(),
             collector: Collector::new(),

@@ -1,35 +1,21 @@
-//! Compresses units of content with LZ4: quickly, or with LZ4 HC and a dictionary for each segment.
+//! Compresses units of content with LZ4: quickly, or with a [stronger encoder](super::lz4_encoder) and a dictionary for
+//! each segment.
 //!
 //! Units are small, so that a search decompresses little that it does not need. Small units compress badly, which the
-//! dictionary makes up for: `docs/decisions/0004` has the measurements. It is used as plain history by `LZ4_loadDictHC`
-//! and `LZ4_decompress_safe_usingDict`.
+//! dictionary makes up for: `docs/decisions/0004` has the measurements. It is used as plain history, as if it
+//! preceded each unit.
 
 use std::cell::RefCell;
-use std::ffi::{c_char, c_int, c_void};
-use std::ptr::NonNull;
+use std::ffi::{c_char, c_int};
 
-// This crate builds the C library, but does not declare all of its functions. The others are declared below.
+// This crate builds the C library, but does not declare all of its functions. One more is declared below.
 use lz4_sys::{LZ4_compress_default, LZ4_compressBound};
 
+use super::lz4_encoder::Encoder;
 use crate::IndexError;
 
-/// LZ4 HC compression level. `docs/decisions/0002` has the measurements.
-const LEVEL: c_int = 3;
-
-// From lz4.h and lz4hc.h, all of them stable since 1.10.0, which `lz4-sys` builds.
+// From lz4.h of version 1.10.0, which `lz4-sys` builds.
 unsafe extern "C" {
-    fn LZ4_createStreamHC() -> *mut c_void;
-    fn LZ4_freeStreamHC(stream: *mut c_void) -> c_int;
-    fn LZ4_resetStreamHC_fast(stream: *mut c_void, level: c_int);
-    fn LZ4_loadDictHC(stream: *mut c_void, dictionary: *const c_char, length: c_int) -> c_int;
-    fn LZ4_attach_HC_dictionary(working: *mut c_void, dictionary: *const c_void);
-    fn LZ4_compress_HC_continue(
-        stream: *mut c_void,
-        source: *const c_char,
-        target: *mut c_char,
-        source_length: c_int,
-        target_length: c_int,
-    ) -> c_int;
     fn LZ4_decompress_safe_usingDict(
         source: *const c_char,
         target: *mut c_char,
@@ -40,108 +26,48 @@ unsafe extern "C" {
     ) -> c_int;
 }
 
-struct Stream(NonNull<c_void>);
-
-impl Stream {
-    fn new() -> Result<Self, IndexError> {
-        // SAFETY: takes no arguments and only allocates.
-        let stream = unsafe { LZ4_createStreamHC() };
-        NonNull::new(stream).map(Self).ok_or_else(|| failed("there is no memory for LZ4"))
-    }
-
-    fn reset(&mut self) {
-        // SAFETY: the library created the stream.
-        unsafe { LZ4_resetStreamHC_fast(self.0.as_ptr(), LEVEL) };
-    }
-}
-
-impl Drop for Stream {
-    fn drop(&mut self) {
-        // SAFETY: the library created the stream, which is freed only once.
-        unsafe { LZ4_freeStreamHC(self.0.as_ptr()) };
-    }
-}
-
-pub(crate) struct Compressor<'a> {
-    working: Stream,
-    /// The stream points into `_bytes`, which must outlive it.
-    dictionary: Option<Stream>,
-    _bytes: &'a [u8],
+pub(crate) struct Compressor {
+    encoder: Encoder,
     buffer: Vec<u8>,
 }
 
-impl<'a> Compressor<'a> {
-    pub(crate) fn new(dictionary: &'a [u8]) -> Result<Self, IndexError> {
-        let loaded = if dictionary.is_empty() {
-            None
-        } else {
-            let mut stream = Stream::new()?;
-            stream.reset();
-            // SAFETY: pointer and length belong to one slice. It outlives the stream, as both are fields of the same
-            // value.
-            unsafe {
-                LZ4_loadDictHC(
-                    stream.0.as_ptr(),
-                    dictionary.as_ptr().cast(),
-                    length_of(dictionary)?,
-                );
-            }
-            Some(stream)
-        };
-        let working = Stream::new()?;
-        Ok(Self { working, dictionary: loaded, _bytes: dictionary, buffer: Vec::new() })
+impl Compressor {
+    pub(crate) fn new(dictionary: &[u8]) -> Self {
+        Self { encoder: Encoder::new(dictionary), buffer: Vec::new() }
     }
 
     /// Returns the stored form of a unit: compressed, or unchanged if that is not smaller.
-    pub(crate) fn compress<'b>(&'b mut self, unit: &'b [u8]) -> Result<&'b [u8], IndexError> {
-        let (length, bound) = make_room(unit, &mut self.buffer)?;
-        self.working.reset();
-        // SAFETY: both streams are live, and the dictionary's is no longer written to. Source and target are slices
-        // with the passed lengths.
-        let written = unsafe {
-            if let Some(dictionary) = &self.dictionary {
-                LZ4_attach_HC_dictionary(self.working.0.as_ptr(), dictionary.0.as_ptr());
-            }
-            LZ4_compress_HC_continue(
-                self.working.0.as_ptr(),
-                unit.as_ptr().cast(),
-                self.buffer.as_mut_ptr().cast(),
-                length,
-                bound,
-            )
-        };
-        smaller(unit, &self.buffer, written)
+    pub(crate) fn compress<'a>(&'a mut self, unit: &'a [u8]) -> Result<&'a [u8], IndexError> {
+        if !self.encoder.has_room(unit) {
+            return compress_quickly(unit, &mut self.buffer);
+        }
+        self.buffer.clear();
+        self.encoder.encode(unit, &mut self.buffer);
+        Ok(smaller(unit, &self.buffer))
     }
 }
 
-/// Like [`Compressor::compress`] without a dictionary. It is five times as fast, and its result is larger.
+/// Like [`Compressor::compress`] without a dictionary. It is three times as fast, and its result is larger.
 pub(crate) fn compress_quickly<'a>(
     unit: &'a [u8],
     buffer: &'a mut Vec<u8>,
 ) -> Result<&'a [u8], IndexError> {
-    let (length, bound) = make_room(unit, buffer)?;
-    // SAFETY: source and target are slices with the passed lengths.
-    let written = unsafe {
-        LZ4_compress_default(unit.as_ptr().cast(), buffer.as_mut_ptr().cast(), length, bound)
-    };
-    smaller(unit, buffer, written)
-}
-
-/// Resizes `buffer` for the worst case. Returns the lengths of the unit and of the buffer.
-fn make_room(unit: &[u8], buffer: &mut Vec<u8>) -> Result<(c_int, c_int), IndexError> {
     let length = length_of(unit)?;
     // SAFETY: only computes a number.
     let bound = unsafe { LZ4_compressBound(length) };
     buffer.resize(usize::try_from(bound).unwrap_or_default(), 0);
-    Ok((length, bound))
-}
-
-fn smaller<'a>(unit: &'a [u8], buffer: &'a [u8], written: c_int) -> Result<&'a [u8], IndexError> {
+    // SAFETY: source and target are slices with the passed lengths.
+    let written = unsafe {
+        LZ4_compress_default(unit.as_ptr().cast(), buffer.as_mut_ptr().cast(), length, bound)
+    };
     match usize::try_from(written) {
         Ok(0) | Err(_) => Err(failed("LZ4 refused")),
-        Ok(written) if written < unit.len() => Ok(&buffer[..written]),
-        Ok(_) => Ok(unit),
+        Ok(written) => Ok(smaller(unit, &buffer[..written])),
     }
+}
+
+fn smaller<'a>(unit: &'a [u8], compressed: &'a [u8]) -> &'a [u8] {
+    if compressed.len() < unit.len() { compressed } else { unit }
 }
 
 fn length_of(bytes: &[u8]) -> Result<c_int, IndexError> {
@@ -249,7 +175,7 @@ mod tests {
         assert!(!dictionary.is_empty() && dictionary.len() <= DICTIONARY_BYTES);
         let mut sizes = Vec::new();
         for dictionary in [&[], dictionary.as_slice()] {
-            let mut compressor = Compressor::new(dictionary).unwrap();
+            let mut compressor = Compressor::new(dictionary);
             let mut size = 0;
             for text in texts() {
                 let stored = compressor.compress(&text).unwrap();
@@ -270,7 +196,7 @@ mod tests {
         let noise: Vec<u8> = (0..500u32)
             .flat_map(|n| xxhash_rust::xxh3::xxh3_64(&n.to_le_bytes()).to_le_bytes())
             .collect();
-        let mut compressor = Compressor::new(&dictionary).unwrap();
+        let mut compressor = Compressor::new(&dictionary);
         assert_eq!(compressor.compress(&noise).unwrap(), noise);
         assert_eq!(compressor.compress(b"a").unwrap(), b"a");
         assert_eq!(compress_quickly(&noise, &mut Vec::new()).unwrap(), noise);
@@ -280,7 +206,7 @@ mod tests {
     fn damage_is_reported() {
         let dictionary = dictionary();
         let text = &texts()[7];
-        let mut compressor = Compressor::new(&dictionary).unwrap();
+        let mut compressor = Compressor::new(&dictionary);
         let stored = compressor.compress(text).unwrap().to_vec();
         let read = |stored: &[u8], length, owner, dictionary: &[u8]| {
             let mut unit = Vec::new();

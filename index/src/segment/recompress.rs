@@ -92,7 +92,7 @@ fn write_units(
     };
     let start = || {
         yield_to_searches(options.nice);
-        Compressor::new(dictionary)
+        Ok(Compressor::new(dictionary))
     };
     map_in_order(count.div_ceil(BATCH) as usize, options.threads, start, compress, append)?;
     Ok(units)
