@@ -69,6 +69,11 @@ impl Collector {
         self.unit.truncate(count);
     }
 
+    /// Returns the numbers of the open unit's distinct grams, in any order.
+    pub(crate) fn grams(&self) -> &[u32] {
+        &self.unit
+    }
+
     pub(crate) fn distinct(&self) -> usize {
         self.unit.len()
     }

@@ -8,11 +8,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::symbols::{
-    BlobSymbols, StoredSymbol, SymbolFile, SymbolWriter, encode_symbols, folded_name,
-    grams_of_names,
-};
-use super::{TextId, View};
+use super::grams::Collector;
+use super::symbols::{BlobSymbols, StoredSymbol, SymbolFile, SymbolWriter, encode_symbols};
+use super::{LastUnit, TextId, View};
 use crate::IndexError;
 use crate::document::OmitReason;
 use crate::encoding::notebook_code;
@@ -41,6 +39,14 @@ pub(crate) struct SymbolReader<'a> {
     pub(crate) cancelled: &'a (dyn Fn() -> bool + Sync),
 }
 
+/// The parser and the buffers of one thread.
+struct Worker {
+    extractor: Extractor,
+    collector: Collector,
+    last_unit: LastUnit,
+    content: Vec<u8>,
+}
+
 impl SymbolReader<'_> {
     /// Writes and syncs the file. If this fails or is cancelled, no file is left.
     pub(crate) fn write(&self, path: &Path) -> Result<(), IndexError> {
@@ -48,13 +54,18 @@ impl SymbolReader<'_> {
         let batches = self.batches();
         let start = || {
             yield_to_searches(self.options.nice);
-            Ok((Extractor::new(), Vec::new()))
+            Ok(Worker {
+                extractor: Extractor::new(),
+                collector: Collector::new(),
+                last_unit: LastUnit::default(),
+                content: Vec::new(),
+            })
         };
-        let read = |(extractor, content): &mut (Extractor, Vec<u8>), number: usize| {
+        let read = |worker: &mut Worker, number: usize| {
             if (self.cancelled)() {
                 return Err(IndexError::Cancelled);
             }
-            let blobs = batches[number].clone().map(|blob| self.blob(blob, extractor, content));
+            let blobs = batches[number].clone().map(|blob| self.blob(blob, worker));
             let blobs = blobs.collect::<Result<Vec<_>, _>>();
             // The released range starts before this batch, to include the pages that neighbouring batches share.
             self.view.release_blobs(batches[number.saturating_sub(4)].start..batches[number].end);
@@ -85,12 +96,8 @@ impl SymbolReader<'_> {
         batches
     }
 
-    fn blob(
-        &self,
-        blob: u32,
-        extractor: &mut Extractor,
-        content: &mut Vec<u8>,
-    ) -> Result<BlobSymbols, IndexError> {
+    fn blob(&self, blob: u32, worker: &mut Worker) -> Result<BlobSymbols, IndexError> {
+        let Worker { extractor, collector, last_unit, content } = worker;
         let record = self.view.blobs.get(blob);
         let language =
             self.view.segment.languages.get(usize::from(record.language)).copied().flatten();
@@ -104,9 +111,9 @@ impl SymbolReader<'_> {
             return Ok(BlobSymbols::default());
         }
         content.clear();
-        self.view.read_blob(blob, content)?;
+        self.view.read_next_blob(blob, last_unit, content)?;
         if let Some((file, number)) = self.known.get(&(self.view.text_id(blob)?, language)) {
-            return Ok(of_blob(&file.symbols(*number)?, content, file.gap(*number)));
+            return Ok(describe(&file.symbols(*number)?, content, file.gap(*number), collector));
         }
         let is_large = content.len() >= LARGE_CONTENT;
         let _one = is_large.then(|| LARGE.lock());
@@ -133,7 +140,7 @@ impl SymbolReader<'_> {
                     container: symbol.container,
                 });
                 let gap = extractor.was_cut().then_some(OmitReason::SomeDefinitions);
-                Ok(of_blob(&stored.collect::<Vec<_>>(), content, gap))
+                Ok(describe(&stored.collect::<Vec<_>>(), content, gap, collector))
             }
             Err(_) if (self.cancelled)() => Err(IndexError::Cancelled),
             Err(error) => {
@@ -144,14 +151,16 @@ impl SymbolReader<'_> {
     }
 }
 
-fn of_blob(symbols: &[StoredSymbol], content: &[u8], gap: Option<OmitReason>) -> BlobSymbols {
+fn describe(
+    symbols: &[StoredSymbol],
+    content: &[u8],
+    gap: Option<OmitReason>,
+    collector: &mut Collector,
+) -> BlobSymbols {
     let name = |symbol: &StoredSymbol| {
         let start = symbol.start as usize;
         content.get(start..start + symbol.length as usize)
     };
-    let written: Vec<&[u8]> = symbols.iter().filter_map(name).collect();
-    let mut names: Vec<String> = written.iter().copied().filter_map(folded_name).collect();
-    names.sort_unstable();
-    names.dedup();
-    BlobSymbols { encoded: encode_symbols(symbols), names, grams: grams_of_names(written), gap }
+    let named = BlobSymbols::with_names(symbols.iter().filter_map(name), collector);
+    BlobSymbols { encoded: encode_symbols(symbols), gap, ..named }
 }

@@ -6,47 +6,25 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
+use foldhash::fast::RandomState;
+
 use super::names::{self, TableWriter};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::plan::GramExpr;
 use crate::rounds;
 use crate::segment::file::SectionFile;
-use crate::trigram::{Gram, fold_text, gram};
+use crate::trigram::Gram;
 
 /// Memory limit for the lists of one part while it is built.
 const PART_MEMORY: usize = 32 << 20;
 /// Estimated memory of an empty list, with its place in the map.
 const LIST_BYTES: usize = 64;
 
-/// Returns the distinct grams of names, in the forms that [`crate::trigram::forms`] has.
-pub(crate) fn grams_of_names(mut names: Vec<&[u8]>) -> Vec<Gram> {
-    let (mut grams, mut folded) = (Vec::new(), Vec::new());
-    let mut add =
-        |text: &[u8]| grams.extend(text.array_windows().map(|[a, b, c]| gram(*a, *b, *c)));
-    names.sort_unstable();
-    let mut before: &[u8] = &[];
-    for name in names {
-        // Generated names share long prefixes, whose grams are known already.
-        let shared = before.iter().zip(name).take_while(|(a, b)| a == b).count();
-        add(&name[shared.saturating_sub(2)..]);
-        if !name.is_ascii() {
-            folded.clear();
-            fold_text(name, &mut folded);
-            add(&folded);
-        }
-        before = name;
-    }
-    grams.sort_unstable();
-    grams.dedup();
-    grams.shrink_to_fit();
-    grams
-}
-
 /// The lists of a part that is being built in memory.
 #[derive(Default)]
 pub(super) struct GramLists {
-    lists: HashMap<Gram, Vec<u32>>,
+    lists: HashMap<Gram, Vec<u32>, RandomState>,
     entries: usize,
     blobs: u32,
 }
@@ -56,10 +34,10 @@ impl GramLists {
         self.entries * size_of::<u32>() + self.lists.len() * LIST_BYTES > PART_MEMORY
     }
 
-    /// Adds the distinct grams of the next blob.
-    pub(super) fn add(&mut self, grams: &[Gram]) {
-        for gram in grams {
-            self.lists.entry(*gram).or_default().push(self.blobs);
+    /// Adds the numbers of the next blob's distinct grams.
+    pub(super) fn add(&mut self, grams: &[u32]) {
+        for gram in grams.iter().copied().filter_map(Gram::from_number) {
+            self.lists.entry(gram).or_default().push(self.blobs);
         }
         self.entries += grams.len();
         self.blobs += 1;
@@ -124,9 +102,9 @@ fn evaluate(condition: &GramExpr, sets: &HashMap<Gram, Bits>, blobs: u32) -> Bit
 #[cfg(test)]
 mod tests {
     use super::super::{BlobSymbols, SymbolFile, SymbolWriter};
-    use super::*;
     use crate::plan::plan_syntax;
     use crate::rounds::complete;
+    use crate::segment::grams::Collector;
 
     #[test]
     fn a_part_of_a_name_selects_the_blobs_that_define_it() {
@@ -142,12 +120,13 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("symbols");
         let mut writer = SymbolWriter::create(&path).unwrap();
+        let mut collector = Collector::new();
         for (number, names) in blobs.iter().enumerate() {
             if number == 3 {
                 writer.end_part().unwrap();
             }
-            let grams = grams_of_names(names.iter().map(|name| name.as_bytes()).collect());
-            writer.add(&BlobSymbols { grams, ..BlobSymbols::default() }).unwrap();
+            let names = names.iter().map(|name| name.as_bytes());
+            writer.add(&BlobSymbols::with_names(names, &mut collector)).unwrap();
         }
         writer.finish().unwrap();
         let file = SymbolFile::open(&path).unwrap();

@@ -15,95 +15,74 @@ use tantivy::directory::error::{DeleteError, OpenReadError, OpenWriteError};
 use tantivy::directory::{
     FileHandle, OwnedBytes, RamDirectory, WatchCallback, WatchHandle, WritePtr,
 };
-use tantivy::indexer::SingleSegmentIndexWriter;
-use tantivy::postings::TermInfo;
+use tantivy::index::SegmentComponent::{Positions, Postings, Terms};
+use tantivy::postings::{InvertedIndexSerializer, TermInfo};
 use tantivy::schema::{Field, IndexRecordOption, Schema, TextFieldIndexing, TextOptions};
 use tantivy::{
     Directory, DocSet, Index, InvertedIndexReader, SegmentReader, TERMINATED, TantivyDocument,
 };
 
+use super::name_list::NameList;
 use super::names::{MAX_PREFIX_NAMES, Named, TableWriter};
-use super::{GRAM_TABLE, NAME_TABLE, failed};
 use crate::IndexError;
 use crate::rounds::fetch;
-use crate::segment::file::{SectionFile, SectionWriter};
+use crate::segment::file::SectionFile;
 
-/// Memory limit for one part while it is built.
-const PART_MEMORY: usize = 48 << 20;
+/// Memory for tantivy's writer, which gets no names.
+const WRITER_MEMORY: usize = 256 << 10;
 const FIELD: &str = "name";
 
-/// A part that is being built in memory.
-pub(super) struct NameBatch {
-    names: SingleSegmentIndexWriter,
-    field: Field,
-    first: u32,
+/// Builds the index of a part in memory, and adds the same names to `table`.
+///
+/// Tantivy's writer would hash each name and sort them again. So it only creates an index of empty documents, whose
+/// files of terms are then replaced.
+pub(super) fn build(names: NameList, table: &mut TableWriter) -> tantivy::Result<Index> {
+    let (index, field) = index_without_names(names.blobs())?;
+    let segments = index.searchable_segments()?;
+    let segment = segments.first().ok_or_else(|| io::Error::other("an index has no segment"))?;
+    for component in [Terms, Postings, Positions] {
+        index.directory().delete(&segment.relative_path(component)).map_err(io::Error::other)?;
+    }
+    let mut files = InvertedIndexSerializer::open(segment)?;
+    let mut terms = files.new_field(field, names.names() as u64, None)?;
+    names.for_each_name(|name, blobs| {
+        table.add(name, blobs);
+        terms.new_term_without_freq(name)?;
+        blobs.iter().for_each(|blob| terms.write_doc(*blob, 0, &[]));
+        terms.close_term()
+    })?;
+    terms.close()?;
+    files.close()?;
+    Ok(index)
 }
 
-impl NameBatch {
-    pub(super) fn new(first: u32) -> Result<Self, IndexError> {
-        let mut schema = Schema::builder();
-        let indexing = TextFieldIndexing::default()
-            .set_tokenizer("raw")
-            .set_index_option(IndexRecordOption::Basic)
-            .set_fieldnorms(false);
-        let field =
-            schema.add_text_field(FIELD, TextOptions::default().set_indexing_options(indexing));
-        let names = Index::builder()
-            .schema(schema.build())
-            .single_segment_index_writer(RamDirectory::create(), PART_MEMORY)
-            .map_err(failed)?;
-        Ok(Self { names, field, first })
+fn index_without_names(blobs: u32) -> tantivy::Result<(Index, Field)> {
+    let mut schema = Schema::builder();
+    let indexing = TextFieldIndexing::default()
+        .set_tokenizer("raw")
+        .set_index_option(IndexRecordOption::Basic)
+        .set_fieldnorms(false);
+    let field = schema.add_text_field(FIELD, TextOptions::default().set_indexing_options(indexing));
+    let mut writer = Index::builder()
+        .schema(schema.build())
+        .single_segment_index_writer(RamDirectory::create(), WRITER_MEMORY)?;
+    for _ in 0..blobs {
+        writer.add_document(TantivyDocument::new())?;
     }
-
-    pub(super) fn is_full(&self) -> bool {
-        self.names.mem_usage() > PART_MEMORY
-    }
-
-    /// Adds the names of the next blob.
-    pub(super) fn add(&mut self, names: &[String]) -> Result<(), IndexError> {
-        let mut document = TantivyDocument::new();
-        for name in names {
-            document.add_text(self.field, name);
-        }
-        self.names.add_document(document).map_err(failed)
-    }
-
-    /// Appends the files of the index, a table of its names, and the table of their `grams`.
-    pub(super) fn write(
-        self,
-        grams: Vec<u8>,
-        writer: &mut SectionWriter,
-        files: &mut Vec<(u32, PathBuf, usize)>,
-    ) -> Result<(), IndexError> {
-        let index = self.names.finalize().map_err(failed)?;
-        let mut append = |name: PathBuf, bytes: Vec<u8>| {
-            files.push((self.first, name, bytes.len()));
-            writer.append(&bytes)
-        };
-        let directory = index.directory();
-        for name in directory.list_managed_files() {
-            // The list can have files that do not exist.
-            if directory.exists(&name).map_err(failed)? {
-                let bytes = directory.atomic_read(&name).map_err(failed)?;
-                append(name, bytes)?;
-            }
-        }
-        append(NAME_TABLE.into(), name_table(&index).map_err(failed)?)?;
-        append(GRAM_TABLE.into(), grams)
-    }
+    Ok((writer.finalize()?, field))
 }
 
-fn name_table(index: &Index) -> tantivy::Result<Vec<u8>> {
-    let (mut table, mut blobs) = (TableWriter::default(), Vec::new());
-    if let Some(names) = names_of(index)? {
-        let mut terms = names.terms().stream()?;
-        while terms.advance() {
-            blobs.clear();
-            add_blobs(&names, terms.value(), &mut blobs)?;
-            table.add(terms.key(), &blobs);
+/// Returns the name and the bytes of each file of an index.
+pub(super) fn read_files(index: &Index) -> tantivy::Result<Vec<(PathBuf, Vec<u8>)>> {
+    let (directory, mut files) = (index.directory(), Vec::new());
+    for name in directory.list_managed_files() {
+        // The list can have files that do not exist.
+        if directory.exists(&name)? {
+            let bytes = directory.atomic_read(&name)?;
+            files.push((name, bytes));
         }
     }
-    Ok(table.finish())
+    Ok(files)
 }
 
 /// Returns the names in the only segment of an index.
@@ -283,5 +262,39 @@ impl Directory for Bundle {
 
     fn watch(&self, _: WatchCallback) -> tantivy::Result<WatchHandle> {
         Ok(WatchHandle::empty())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::name_list::BlobNames;
+    use super::*;
+
+    #[test]
+    fn the_index_has_the_blobs_of_each_name() {
+        let mut list = NameList::default();
+        // Tantivy packs the blobs of a name in blocks of 128.
+        for blob in 0..300 {
+            let mut names = BlobNames::default();
+            for name in ["Init".to_owned(), "init".to_owned(), format!("probe_{}", blob / 2)] {
+                names.add(name.as_bytes());
+            }
+            list.add(&names);
+        }
+        let index = build(list, &mut TableWriter::default()).unwrap();
+        assert!(index.validate_checksum().unwrap().is_empty());
+        let names = names_of(&index).unwrap().unwrap();
+        let look_up = |name: &str| find(&names, name.as_bytes(), true).unwrap();
+        assert_eq!(look_up("init").exact, Vec::from_iter(0..300));
+        let Named { exact, longer, .. } = look_up("probe_14");
+        assert_eq!((exact, longer), (vec![28, 29], Vec::from_iter(280..300)));
+        assert_eq!(look_up("other"), Named::default());
+    }
+
+    #[test]
+    fn a_part_may_have_no_blobs() {
+        let index = build(NameList::default(), &mut TableWriter::default()).unwrap();
+        let names = names_of(&index).unwrap().unwrap();
+        assert_eq!(find(&names, b"a", true).unwrap(), Named::default());
     }
 }
