@@ -8,6 +8,8 @@ use super::limits::{DEFAULT_TIME, Limits, SymbolError};
 
 /// Steps for each byte. Source code takes about one, and tables of short numbers up to four.
 const STEPS_PER_BYTE: u128 = 16;
+/// Steps for each byte of the densest source code.
+const DENSE_STEPS_PER_BYTE: u64 = 4;
 /// Maximum steps for a file of any size. A syntax tree takes about 30 bytes per step, so this also caps it at 512 MiB.
 const MAX_STEPS: u128 = 1 << 24;
 /// Smaller files get the budget of this size, since a small file can be complicated throughout.
@@ -37,6 +39,11 @@ impl<'a> Budget<'a> {
 
     pub(super) fn steps_of_bytes(bytes: u64) -> u32 {
         u32::try_from(bytes / BYTES_PER_STEP).unwrap_or(u32::MAX)
+    }
+
+    /// Whether enough steps are left to parse this many bytes of valid code.
+    pub(super) fn allows_parsing(&self, bytes: usize) -> bool {
+        self.steps / DENSE_STEPS_PER_BYTE >= bytes as u64 && !self.is_cancelled()
     }
 
     /// Counts completed steps. Breaks if none are left or the extraction was cancelled.

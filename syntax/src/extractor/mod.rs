@@ -206,7 +206,15 @@ impl Extractor {
     ) -> Result<Parsed, SymbolError> {
         let outline = Outline::of(content, limits.symbols);
         check_size(outline.text(), limits.size)?;
-        let mut parsed = self.find(grammar, outline.text(), limits, budget)?;
+        // The limit on work holds for all outlines alike, so the grammar decides about those that may exceed it.
+        let is_allowed = budget.allows_parsing(outline.text().len());
+        let mut parsed = match is_allowed.then(|| outline.regular_symbols(limits.symbols)) {
+            Some(Some(symbols)) => {
+                let found = SymbolList { symbols, truncated: false };
+                Parsed { found, errors: ParseErrors::default() }
+            }
+            _ => self.find(grammar, outline.text(), limits, budget)?,
+        };
         for symbol in &mut parsed.found.symbols {
             outline.map_symbol(symbol);
         }

@@ -60,17 +60,19 @@ pub(super) struct Lexer<'a> {
 /// The longest prefix of a raw string: `u8R`.
 const MAX_PREFIX: usize = 3;
 
-/// Bytes that can be skipped while looking for a group's closing bracket.
-static PLAIN: [bool; 256] = {
+/// The bytes that can be skipped while looking for the end of a group in braces, parentheses or square brackets.
+static PLAIN_IN_BRACES: [bool; 256] = all_bytes_except(b"{}\"'/\n");
+static PLAIN_IN_OTHERS: [bool; 256] = all_bytes_except(b"()[]\"'/\n");
+
+const fn all_bytes_except(special: &[u8]) -> [bool; 256] {
     let mut plain = [true; 256];
-    let special = b"{}()[]\"'/\n";
     let mut index = 0;
     while index < special.len() {
         plain[special[index] as usize] = false;
         index += 1;
     }
     plain
-};
+}
 
 static WORD: [bool; 256] = {
     let mut word = [false; 256];
@@ -324,10 +326,10 @@ impl<'a> Lexer<'a> {
     /// Reads past the bracket that closes the open one.
     fn balance(&mut self, open: u8, close: u8) -> Option<()> {
         let mut depth = 1u32;
+        let plain = if open == b'{' { &PLAIN_IN_BRACES } else { &PLAIN_IN_OTHERS };
         loop {
-            while PLAIN[usize::from(*self.content.get(self.at)?)] {
-                self.at += 1;
-            }
+            let rest = self.content.get(self.at..)?;
+            self.at += rest.iter().position(|byte| !plain[usize::from(*byte)])?;
             let byte = self.content[self.at];
             match byte {
                 _ if byte == open => depth += 1,

@@ -7,12 +7,13 @@
 //!
 //! So one pass over the bytes finds the macros itself, at hundreds of megabytes per second instead of the grammar's
 //! ten. It writes the other declarations as `int name(){}`, `int name;` or `struct tag{int field;};` and records the
-//! origin of each name. Tree-sitter only parses this outline.
+//! origin of each name. Tree-sitter only parses this outline, and only if it is not [regular].
 
 pub(crate) mod cpp;
 mod declaration;
 mod lexer;
 mod output;
+mod regular;
 pub(crate) mod rust;
 pub(crate) mod words;
 
@@ -47,6 +48,11 @@ impl Outline {
     /// The C code to parse.
     pub(crate) fn text(&self) -> &[u8] {
         self.output.text()
+    }
+
+    /// Returns the symbols that the grammar would find in [`Self::text`]; `None` if only the grammar can tell.
+    pub(crate) fn regular_symbols(&self, max_symbols: usize) -> Option<Vec<Symbol>> {
+        regular::read(self.text(), max_symbols)
     }
 
     pub(crate) fn map_symbol(&self, symbol: &mut Symbol) {

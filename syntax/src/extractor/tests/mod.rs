@@ -4,6 +4,7 @@ mod fixtures;
 mod hostile;
 mod patterns;
 mod recovery;
+mod regular_outlines;
 
 use super::*;
 use crate::symbols::visitor;
