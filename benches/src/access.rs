@@ -10,10 +10,8 @@ use anyhow::{Context, Result};
 use serde::Deserialize;
 
 use super::machine;
-use super::report::{COMPONENTS, print_verdict, write_tables};
+use super::report::print_verdict;
 
-const BEGIN: &str = "<!-- written by `cargo xtask bench access`: begin -->";
-const END: &str = "<!-- written by `cargo xtask bench access`: end -->";
 /// Required decisions per second on one core.
 const DECISIONS: f64 = 50_000.0;
 /// Targets in milliseconds for determining a caller's visible repositories: (uncached, cached).
@@ -54,7 +52,6 @@ pub(super) fn run() -> Result<()> {
     let table = table(&all, &searches)?;
     print!("{table}");
     print_verdicts(&all, &searches);
-    write_tables(COMPONENTS, &table, (BEGIN, END))?;
     section.done();
     Ok(())
 }

@@ -11,10 +11,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::machine;
-use super::report::{COMPONENTS, grouped, print_verdict, write_tables};
+use super::report::{grouped, print_verdict};
 
-const BEGIN: &str = "<!-- written by `cargo xtask bench catalog`: begin -->";
-const END: &str = "<!-- written by `cargo xtask bench catalog`: end -->";
 /// Maximum time in milliseconds for the 95th percentile of an operation.
 const P95: f64 = 20.0;
 
@@ -64,7 +62,6 @@ pub(super) fn run() -> Result<()> {
     tables += &jobs_text(jobs);
     print!("{tables}");
     print_verdicts(&figures, jobs);
-    write_tables(COMPONENTS, &tables, (BEGIN, END))?;
     section.done();
     Ok(())
 }

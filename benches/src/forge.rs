@@ -21,10 +21,7 @@ use time::format_description::well_known::Rfc3339;
 
 use super::engines::aeterna::Aeterna;
 use super::machine;
-use super::report::{COMPONENTS, write_tables};
 
-const BEGIN: &str = "<!-- written by `cargo xtask bench forge`: begin -->";
-const END: &str = "<!-- written by `cargo xtask bench forge`: end -->";
 const OWNER: &str = "bench";
 /// Word that occurs once in each repository.
 const WORD: &str = "needleofabench";
@@ -106,7 +103,6 @@ pub(super) fn run(options: &Options) -> Result<()> {
     section.done();
     let table = table(options.repositories, &connected, &round, &changes)?;
     print!("{table}");
-    write_tables(COMPONENTS, &table, (BEGIN, END))?;
     bench.server.stop()
 }
 

@@ -38,7 +38,7 @@ pub(super) fn measure(bench: &Bench<'_>, run: &mut Run) -> Result<()> {
         command("Zoekt, serving", "zoekt-webserver -rpc; POST /api/search");
     }
     if let Some(binary) = &bench.aeterna {
-        run.indexing.extend(aeterna(bench, binary)?);
+        run.indexing.extend(aeterna(bench, binary, &bench.aeterna_data())?);
     }
     let section = children::section("bench: indexing with cindex");
     let index = bench.codesearch_index();
@@ -70,11 +70,10 @@ fn row(name: &str, usage: Usage, index_size: u64) -> Indexing {
 }
 
 /// Returns a row for each stage of one run. All rows have the final size of the index.
-pub(super) fn aeterna(bench: &Bench<'_>, binary: &Path) -> Result<Vec<Indexing>> {
+pub(super) fn aeterna(bench: &Bench<'_>, binary: &Path, data: &Path) -> Result<Vec<Indexing>> {
     let section = children::section("bench: indexing with Aeterna");
-    let data = bench.aeterna_data();
-    empty(&data)?;
-    let server = Aeterna::serve(binary, &data, Some(&bench.corpus.git_dir))?;
+    empty(data)?;
+    let server = Aeterna::serve(binary, data, Some(&bench.corpus.git_dir))?;
     let mut reached = Vec::new();
     let mut record = |name, idle: Duration| {
         let wall = (server.started().elapsed() - idle).as_secs_f64();
@@ -89,7 +88,7 @@ pub(super) fn aeterna(bench: &Bench<'_>, binary: &Path) -> Result<Vec<Indexing>>
     server.wait_until_idle(DEADLINE)?;
     record("Aeterna, with symbols and recompressed", IDLE)?;
     server.stop()?;
-    let (index_size, beside) = sizes(&data)?;
+    let (index_size, beside) = sizes(data)?;
     section.done();
     let rows = reached
         .into_iter()

@@ -2,11 +2,9 @@
 
 mod access;
 mod agents;
-mod alerts;
 mod catalog;
 mod cluster;
 mod cold;
-mod collector;
 mod concurrency;
 mod connection;
 mod corpus;
@@ -18,14 +16,12 @@ mod history;
 mod idle;
 mod imports;
 mod indexing;
-mod issues;
 mod latency;
 mod load;
 mod machine;
 mod measure;
 mod messages;
 mod navigation;
-mod navigation_latency;
 mod patterns;
 mod plot;
 mod push;
@@ -37,8 +33,6 @@ mod results;
 mod scale;
 mod structure;
 mod subject;
-mod traces;
-mod web;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -59,7 +53,7 @@ use self::measure::Measured;
 use self::patterns::Sampler;
 use self::results::{CorpusFacts, Kept, Run, Serving};
 
-/// Measure this engine and its peers side by side, and write docs/benchmarks.md
+/// Measure this engine and its peers side by side
 #[derive(Parser)]
 #[command(name = "cargo xtask bench", bin_name = "cargo xtask bench", max_term_width = 100)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -72,7 +66,7 @@ struct Options {
 
 #[derive(Subcommand)]
 enum Instead {
-    /// Write docs/benchmarks.md again from the last run's figures
+    /// Report the last run's figures again
     Report,
     /// How often the wanted document comes first, over labelled queries
     Relevance(relevance::Options),
@@ -86,8 +80,6 @@ enum Instead {
     Access,
     /// Calls and characters that coding agents need with the MCP tools and with `git grep`
     Agents(agents::Options),
-    /// Time from a push until it is searchable and until its event, with up to 1,000 alerts
-    Alerts(alerts::Options),
     /// The database with a million repositories
     Catalog,
     /// First pages with an empty page cache, and while a shard is restored from a slow bucket
@@ -100,20 +92,12 @@ enum Instead {
     History(history::Options),
     /// Processor time and SQL statements of a server with many idle repositories
     Idle(idle::Options),
-    /// Many issues, read from a forge and searched
-    Issues(issues::Options),
     /// Definitions and references in given folders, compared with those of compilers
     Navigation(navigation::Options),
-    /// Time of definitions and references for the most common names of a repository on a running server
-    NavigationLatency(navigation_latency::Options),
     /// Structural patterns, `in:` and trends, compared with ast-grep and git
     Structure(structure::Options),
-    /// First pages with and without traces
-    Traces(traces::Options),
     /// A search under access control right after a push, among 20,000 repositories
     Visible(access::after_push::Options),
-    /// Time and size of web pages, on a running server with the Linux tree
-    Web(web::Options),
     /// Run a program for the benchmark, and write its use of resources to a file
     #[command(hide = true)]
     Measured(Measured),
@@ -209,18 +193,13 @@ fn run(options: &Options) -> Result<()> {
         Some(Instead::Cold(options)) => cold::run(options),
         Some(Instead::Access) => access::run(),
         Some(Instead::Agents(options)) => agents::run(options),
-        Some(Instead::Alerts(options)) => alerts::run(options),
         Some(Instead::Definitions(options)) => definitions::run(options),
         Some(Instead::Forge(options)) => forge::run(options),
         Some(Instead::History(options)) => history::run(options),
         Some(Instead::Idle(options)) => idle::run(options),
-        Some(Instead::Issues(options)) => issues::run(options),
         Some(Instead::Navigation(options)) => navigation::run(options),
-        Some(Instead::NavigationLatency(options)) => navigation_latency::run(options),
         Some(Instead::Structure(options)) => structure::run(options),
-        Some(Instead::Traces(options)) => traces::run(options),
         Some(Instead::Visible(options)) => access::after_push::run(options),
-        Some(Instead::Web(options)) => web::run(options),
         Some(Instead::Measured(measured)) => measured.run(),
         None if options.measure.quick.quick => quick::run(&options.measure),
         None => measure(&options.measure),

@@ -76,6 +76,12 @@ impl<'a> Sampler<'a> {
         self.distinct(count, Kind::Literal, Self::literal)
     }
 
+    /// Returns `count` different ASCII names of at least five characters. Common ones are more likely.
+    pub(crate) fn names(&mut self, count: usize) -> Result<Vec<String>> {
+        let names = self.distinct(count, Kind::Literal, Self::name)?;
+        Ok(names.into_iter().map(|name| name.text).collect())
+    }
+
     /// Returns `count` different regular expressions: the fixed ones first, and then some that are derived from the
     /// corpus.
     pub(crate) fn regexes(&mut self, count: usize) -> Result<Vec<Pattern>> {

@@ -1,5 +1,5 @@
-//! Writes all tables of the last full run beside its results, and those that the quick run lacks into
-//! `docs/benchmarks.md`, between two marks. The text around them is written by hand and stays.
+//! Writes all tables of the last full run beside its results, and the tables of other runs into pages, between two
+//! marks. The text around them is written by hand and stays.
 
 use std::fmt::Write;
 use std::fs;
@@ -21,8 +21,6 @@ pub(super) const MANUAL: &str = "docs/benchmarks.md";
 pub(super) const COMPONENTS: &str = "benches/README.md";
 const DETAILS: &str = "run.md";
 const PLOT: &str = "run.svg";
-const BEGIN: &str = "<!-- written by `cargo xtask bench`: begin -->";
-const END: &str = "<!-- written by `cargo xtask bench`: end -->";
 const OURS: &str = "Aeterna";
 
 pub(super) fn write(run: &Run) -> Result<()> {
@@ -30,7 +28,7 @@ pub(super) fn write(run: &Run) -> Result<()> {
     fs::write(folder.join(DETAILS), details(run)?)?;
     fs::write(folder.join(PLOT), plot::latencies(&run.latencies))?;
     println!("\nall tables are in {}", folder.join(DETAILS).display());
-    write_tables(MANUAL, &manual(run)?, (BEGIN, END))
+    Ok(())
 }
 
 /// Writes tables between two marks of a page, whose path is relative to the workspace.
@@ -61,18 +59,6 @@ pub(super) fn print_verdict(wanted: &str, measured: &str, is_met: bool) {
     println!("{word}: {wanted}; measured: {measured}");
 }
 
-/// Returns the tables whose figures the quick run does not have.
-fn manual(run: &Run) -> Result<String> {
-    let Run { machine, corpus, .. } = run;
-    let mut text = format!(
-        "{}, {} cores, {}. Corpus: {}. {} literals, seed {}.\n",
-        machine.processor, machine.cores, machine.date, corpus.name, corpus.literals, corpus.seed
-    );
-    let copies = run.scale.split_last().map_or(&[][..], |(_folders, copies)| copies);
-    growth(&mut text, run, copies)?;
-    Ok(text)
-}
-
 fn details(run: &Run) -> Result<String> {
     let mut text = String::new();
     machine(&mut text, run)?;
@@ -93,17 +79,17 @@ fn details(run: &Run) -> Result<String> {
         text,
         "\nIn the last row of many times the corpus, each folder with files is a repository."
     )?;
-    growth(&mut text, run, &run.scale)?;
+    growth(&mut text, run)?;
     Ok(text)
 }
 
-fn growth(text: &mut String, run: &Run, points: &[Scale]) -> Result<()> {
+fn growth(text: &mut String, run: &Run) -> Result<()> {
     if !run.push.is_empty() {
         push(text, run)?;
     }
     load(text, run)?;
-    if !points.is_empty() {
-        scale(text, points)?;
+    if !run.scale.is_empty() {
+        scale(text, &run.scale)?;
     }
     if let [one, all] = run.forks.as_slice() {
         forks(text, one, all)?;
@@ -508,6 +494,9 @@ fn code(text: &str) -> String {
 mod tests {
     use super::*;
 
+    const BEGIN: &str = "<!-- begin -->";
+    const END: &str = "<!-- end -->";
+
     #[test]
     fn what_people_wrote_stays() {
         let text = format!("# Title\n{BEGIN}\nold\n{END}\n## What is left\n");
@@ -531,6 +520,5 @@ mod tests {
     #[test]
     fn a_run_without_some_parts_is_still_a_report() {
         assert!(details(&Run::default()).unwrap().contains("## Machine"));
-        assert!(!manual(&Run::default()).unwrap().contains('#'));
     }
 }

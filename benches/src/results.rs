@@ -34,7 +34,7 @@ pub(crate) struct Run {
     pub(crate) relevance: Vec<Relevance>,
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Machine {
     pub(crate) date: String,
     pub(crate) processor: String,

@@ -19,10 +19,8 @@ use super::history::{Repository, wait_for_history};
 use super::indexing;
 use super::machine::{self, Origin};
 use super::measure::Distribution;
-use super::report::{COMPONENTS, ratio, write_tables};
+use super::report::ratio;
 
-const BEGIN: &str = "<!-- written by `cargo xtask bench structure`: begin -->";
-const END: &str = "<!-- written by `cargo xtask bench structure`: end -->";
 const DEADLINE: Duration = Duration::from_secs(3600);
 const PATTERNS: &str = include_str!("../structure/patterns.tsv");
 const EXTENSIONS: [(&str, &str); 5] =
@@ -54,9 +52,6 @@ pub(super) struct Options {
     /// The `aeterna` to start; the release binary is built when none is given
     #[arg(long, value_name = "FILE")]
     aeterna: Option<PathBuf>,
-    /// Print the table without writing it to benches/README.md
-    #[arg(long)]
-    print_only: bool,
 }
 
 /// Numbers of matches, by path.
@@ -79,9 +74,6 @@ pub(super) fn run(options: &Options) -> Result<()> {
         rows.join("\n")
     );
     println!("\n{table}\n{TARGETS}");
-    if !options.print_only {
-        write_tables(COMPONENTS, &table, (BEGIN, END))?;
-    }
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! The section of `benches/README.md` about clusters. Results are compared with targets on the console.
+//! Prints the tables about clusters, and compares the results with their targets.
 
 use std::fmt::Write;
 
@@ -6,10 +6,8 @@ use anyhow::Result;
 
 use super::results::{ClusterRun, Kill, Model, Rebalance, Replicas, Scatter, Served};
 use crate::measure::to_f64;
-use crate::report::{COMPONENTS, bytes, print_verdict, ratio, write_tables};
+use crate::report::{bytes, print_verdict, ratio};
 
-const BEGIN: &str = "<!-- written by `cargo xtask bench cluster`: begin -->";
-const END: &str = "<!-- written by `cargo xtask bench cluster`: end -->";
 /// Maximum additional time in milliseconds for a forwarded request.
 const FORWARD: f64 = 1.0;
 /// Targets for a search on several nodes, compared with one node: (ratio of processor time, additional milliseconds).
@@ -24,10 +22,11 @@ const MOVED: f64 = 1.1;
 const GROWTH: f64 = 1.05;
 
 pub(super) fn write(run: &ClusterRun) -> Result<()> {
+    println!("\n{}", tables(run)?);
     for Verdict { wanted, measured, is_met } in verdicts(run) {
         print_verdict(&wanted, &measured, is_met);
     }
-    write_tables(COMPONENTS, &tables(run)?, (BEGIN, END))
+    Ok(())
 }
 
 struct Verdict {

@@ -23,6 +23,8 @@ use crate::patterns::{Kind, Pattern};
 const START_DEADLINE: Duration = Duration::from_secs(60);
 const STOP_DEADLINE: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
+/// A long wait is polled only this many times in the time that it has taken, since polls cost the server processor time.
+const POLLS_OF_WAIT: u32 = 200;
 
 /// A running `aeterna serve`, which is stopped when this is dropped.
 pub(crate) struct Aeterna {
@@ -146,7 +148,7 @@ impl Aeterna {
 
     /// Waits until `count` repositories have reached `stage`.
     pub(crate) fn wait_until(&self, stage: Stage, count: usize, timeout: Duration) -> Result<()> {
-        let until = Instant::now() + timeout;
+        let started = Instant::now();
         loop {
             let asked = Instant::now();
             let repositories = self.repositories()?;
@@ -158,15 +160,16 @@ impl Aeterna {
             if reached >= count {
                 return Ok(());
             }
-            if Instant::now() > until {
+            if started.elapsed() > timeout {
                 bail!("{reached} of {count} repositories are indexed after {timeout:?}");
             }
             if let Some(signal) = children::interrupted() {
                 bail!("stopped by signal {signal}");
             }
             // Listing thousands of repositories slows down their indexing.
-            let next = Instant::now() + POLL.max(took * 20);
-            if self.watch_each(repositories, (stage, count), next)? {
+            let pause = POLL.max(started.elapsed() / POLLS_OF_WAIT);
+            let next = Instant::now() + pause.max(took * 20);
+            if self.watch_each(repositories, stage, count, pause, next)? {
                 return Ok(());
             }
         }
@@ -176,7 +179,9 @@ impl Aeterna {
     fn watch_each(
         &self,
         mut repositories: Vec<Value>,
-        (stage, count): (Stage, usize),
+        stage: Stage,
+        count: usize,
+        pause: Duration,
         until: Instant,
     ) -> Result<bool> {
         let is_all = repositories.len() >= count;
@@ -194,7 +199,7 @@ impl Aeterna {
                 None if is_all => return Ok(true),
                 None => {}
             }
-            std::thread::sleep(POLL);
+            std::thread::sleep(pause);
         }
         Ok(false)
     }

@@ -19,11 +19,9 @@ pub(super) use self::oracle::Repository;
 use super::engines::PAGE;
 use super::engines::aeterna::{Aeterna, Stage};
 use super::measure::{Distribution, folder_size, to_f64};
-use super::report::{COMPONENTS, bytes, ratio, write_tables};
+use super::report::{bytes, ratio};
 use super::{imports, indexing, machine};
 
-const BEGIN: &str = "<!-- written by `cargo xtask bench history`: begin -->";
-const END: &str = "<!-- written by `cargo xtask bench history`: end -->";
 const DEADLINE: Duration = Duration::from_secs(3600);
 /// Poll interval while a whole history is indexed.
 const SLOW_POLL: Duration = Duration::from_millis(250);
@@ -57,9 +55,6 @@ pub(super) struct Options {
     /// Seed of the random choices
     #[arg(long, default_value_t = 61)]
     seed: u64,
-    /// Print the table without writing it to benches/README.md
-    #[arg(long)]
-    print_only: bool,
 }
 
 /// The search terms for one repository.
@@ -149,9 +144,6 @@ pub(super) fn run(options: &Options) -> Result<()> {
         rows.join("\n")
     );
     println!("\n{table}\n{TARGETS}");
-    if !options.print_only {
-        write_tables(COMPONENTS, &table, (BEGIN, END))?;
-    }
     Ok(())
 }
 

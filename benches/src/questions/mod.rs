@@ -8,7 +8,7 @@ mod search;
 mod table;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use aeterna_xtask::http::Client;
@@ -18,36 +18,23 @@ use anyhow::{Context, Result, bail};
 use self::checkouts::Snapshot;
 use self::search::Mode;
 use self::table::Outcome;
-use super::corpus::{Corpus, Source};
 use super::engines::PAGE;
 use super::engines::aeterna::{Aeterna, Stage};
 use super::indexing;
-use super::measure::{Distribution, to_f64};
+use super::measure::Distribution;
 
 /// The project's own questions, relative to the workspace.
 const OWN_QUESTIONS: &str = "benches/questions";
 const INDEXING_DEADLINE: Duration = Duration::from_secs(3600);
-/// Number of timed passes over the questions about Linux, after one pass that warms the page cache.
-const TIMED_PASSES: usize = 3;
 
 #[derive(clap::Args)]
 pub(super) struct Options {
     /// A checkout of MinishLab/semble, or its `benchmarks` folder; the default is the project's own questions
-    #[arg(long, value_name = "DIR", conflicts_with = "large")]
+    #[arg(long, value_name = "DIR")]
     benchmark: Option<PathBuf>,
     /// The folder with the git repositories, as DIR/NAME; missing ones are listed, never fetched
-    #[arg(
-        long,
-        value_name = "DIR",
-        required_unless_present = "large",
-        conflicts_with_all = ["large", "corpus", "git_dir"]
-    )]
-    repositories: Option<PathBuf>,
-    /// Time questions on one large repository, the Linux tree by default, instead of scoring answers
-    #[arg(long)]
-    large: bool,
-    #[command(flatten)]
-    source: Source,
+    #[arg(long, value_name = "DIR")]
+    repositories: PathBuf,
     /// The `aeterna` to start; the release binary is built when none is given
     #[arg(long, value_name = "FILE")]
     aeterna: Option<PathBuf>,
@@ -57,13 +44,7 @@ pub(super) struct Options {
 }
 
 pub(super) fn run(options: &Options) -> Result<()> {
-    match &options.repositories {
-        Some(folder) => score_answers(options, folder),
-        None => time_large_repository(options),
-    }
-}
-
-fn score_answers(options: &Options, folder: &Path) -> Result<()> {
+    let folder = &options.repositories;
     let wanted = match &options.benchmark {
         Some(benchmark) => labels::load(benchmark)?,
         None => labels::load(&paths::workspace()?.join(OWN_QUESTIONS))?,
@@ -83,7 +64,7 @@ fn score_answers(options: &Options, folder: &Path) -> Result<()> {
         bail!("{} has none of the repositories; clone those listed above", folder.display());
     }
     let snapshots: Vec<&Snapshot> = present.iter().map(|(_, snapshot)| snapshot).collect();
-    let outcomes = with_server(options, &snapshots, |_, client| {
+    let outcomes = with_server(options, &snapshots, |client| {
         let mut outcomes = Vec::new();
         for mode in Mode::ALL {
             let section = children::section(&format!("asking: {mode}"));
@@ -121,49 +102,11 @@ pub(super) fn time_first_pages(server: &Aeterna) -> Result<Distribution> {
     Ok(Distribution::of(&times))
 }
 
-fn time_large_repository(options: &Options) -> Result<()> {
-    let questions = questions_about_linux()?;
-    let Corpus { name, git_dir, commit, files, bytes, .. } = Corpus::prepare(&options.source)?;
-    let snapshot = Snapshot { name: "bench/large".to_owned(), git_dir, commit };
-    let rows = with_server(options, &[&snapshot], |server, client| {
-        let mut rows = Vec::new();
-        for mode in Mode::ALL {
-            let pass = || -> Result<Vec<search::Answer>> {
-                let ask =
-                    |text: &String| search::ask(client, mode, Some(&snapshot.name), text, PAGE);
-                questions.iter().map(ask).collect()
-            };
-            let empty = pass()?.iter().filter(|answer| answer.paths.is_empty()).count();
-            let (mut times, mut incomplete) = (Vec::new(), 0);
-            let before = server.state()?.cpu;
-            for _ in 0..TIMED_PASSES {
-                for answer in pass()? {
-                    times.push(answer.elapsed);
-                    incomplete += usize::from(answer.status != search::Status::Complete);
-                }
-            }
-            let processor = 1e3 * (server.state()?.cpu - before) / to_f64(times.len() as u64);
-            let Distribution { p50, p95, max, .. } = Distribution::of(&times);
-            rows.push(format!(
-                "| {mode} | {p50:.1} | {p95:.1} | {max:.1} | {processor:.1} | {empty} | {incomplete} of {} |",
-                times.len()
-            ));
-        }
-        Ok(rows)
-    })?;
-    println!("\n{} questions on {name}: {} files, {bytes} bytes\n", questions.len(), files.len());
-    println!(
-        "| first page | p50, ms | p95, ms | max, ms | mean processor time, ms | find nothing | refused or incomplete |"
-    );
-    println!("|---|---|---|---|---|---|---|\n{}", rows.join("\n"));
-    Ok(())
-}
-
-/// Calls `measure` with a server that has indexed `snapshots`, symbols included.
+/// Calls `measure` with a client of a server that has indexed `snapshots`, symbols included.
 fn with_server<T>(
     options: &Options,
     snapshots: &[&Snapshot],
-    measure: impl FnOnce(&Aeterna, &Client) -> Result<T>,
+    measure: impl FnOnce(&Client) -> Result<T>,
 ) -> Result<T> {
     let binary = build::release(options.aeterna.as_deref())?;
     let temporary = paths::cache()?.join("bench/questions-data");
@@ -188,7 +131,7 @@ fn with_server<T>(
         bail!("{} holds another version of {}; delete that folder", data.display(), stale.name);
     }
     section.done();
-    let measured = measure(&server, &Client::new(server.address()))?;
+    let measured = measure(&Client::new(server.address()))?;
     server.stop()?;
     if options.data.is_none() {
         fs::remove_dir_all(data)?;

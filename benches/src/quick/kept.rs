@@ -100,8 +100,21 @@ pub(super) fn has_aeterna_index(bench: &Bench<'_>, binary: &Path) -> Result<bool
 /// Indexes the corpus, and returns the figures of each stage.
 pub(super) fn make_aeterna_index(bench: &Bench<'_>, binary: &Path) -> Result<Vec<Indexing>> {
     indexing::warm_page_cache(&[&bench.corpus.git_dir])?;
-    replace(&bench.aeterna_data(), Inputs::of(&bench.corpus, binary)?, || {
-        indexing::aeterna(bench, binary)
+    let data = bench.aeterna_data();
+    replace(&data, Inputs::of(&bench.corpus, binary)?, || indexing::aeterna(bench, binary, &data))
+}
+
+/// Returns the figures of each stage of indexing with another `aeterna`. They are kept, but its index is not.
+pub(super) fn baseline_indexing(bench: &Bench<'_>, binary: &Path) -> Result<Vec<Indexing>> {
+    let (data, inputs) = (bench.folder.join("baseline"), Inputs::of(&bench.corpus, binary)?);
+    if let Some(stages) = find(&data, &inputs) {
+        return Ok(stages);
+    }
+    indexing::warm_page_cache(&[&bench.corpus.git_dir])?;
+    replace(&data, inputs, || {
+        let stages = indexing::aeterna(bench, binary, &data)?;
+        indexing::empty(&data)?;
+        Ok(stages)
     })
 }
 

@@ -1,19 +1,20 @@
-//! `cargo xtask bench --quick`: the main comparisons with Zoekt and ripgrep in one table, within ten minutes.
+//! `cargo xtask bench --quick`: the main comparisons with Zoekt and ripgrep, and the manual's tables of them.
 
 mod folder;
 mod indexing;
+mod interactive;
 pub(crate) mod kept;
 mod lines;
 mod pages;
 mod table;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use aeterna_xtask::{build, children, paths, processes};
 use anyhow::{Result, bail};
 use clap::ValueEnum;
 
-use self::table::{Figure, Table};
+use self::table::{FOLDER_MARKS, Figure, SERVER_MARKS, Table};
 use crate::corpus::Corpus;
 use crate::engines::aeterna::Aeterna;
 use crate::engines::ripgrep::Ripgrep;
@@ -26,18 +27,28 @@ use crate::{Bench, Measure};
 #[command(next_help_heading = "Quick run")]
 #[group(id = "quick-run")]
 pub(crate) struct Options {
-    /// Measure only the main comparisons with Zoekt and ripgrep, in about ten minutes
+    /// Measure only the main comparisons with Zoekt and ripgrep, in 10 to 20 minutes
     #[arg(long, conflicts_with_all = ["only", "times", "peers_only", "without_zoekt", "without_csearch"])]
     pub(crate) quick: bool,
-    /// Measure only these rows, and leave docs/benchmarks.md as it is
+    /// Measure only these rows
     #[arg(long, value_enum, value_delimiter = ',', requires = "quick")]
     rows: Vec<Rows>,
-    /// Only create the corpus, the repositories and Zoekt's index, which later runs reuse
-    #[arg(long, requires = "quick", conflicts_with_all = ["rows", "reuse", "print_only"])]
+    /// Measure all rows except these
+    #[arg(long, value_enum, value_delimiter = ',', requires = "quick", conflicts_with = "rows")]
+    skip: Vec<Rows>,
+    /// Another `aeterna`, whose processor time of indexing is measured once and compared
+    #[arg(long, value_name = "FILE", requires = "quick")]
+    baseline: Option<PathBuf>,
+    /// Only create the corpus, the repositories, Zoekt's index and the baseline's figures, which later runs reuse
+    #[arg(long, requires = "quick", conflicts_with_all = ["rows", "skip", "reuse", "print_only"])]
     prepare: bool,
-    /// Print the table, and leave docs/benchmarks.md as it is
+    /// Print the tables, and leave docs/benchmarks.md as it is; the default unless all rows are measured
     #[arg(long, requires = "quick")]
     print_only: bool,
+    /// Write those tables of docs/benchmarks.md whose rows are all measured: the server's needs all
+    /// except small, tags and folder
+    #[arg(long, requires = "quick", conflicts_with_all = ["reuse", "prepare", "print_only"])]
+    write: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -52,6 +63,10 @@ enum Rows {
     Clients,
     /// Every match over HTTP
     Matches,
+    /// Filters, `sym:` and suggestions beside the results of the web page
+    Interactive,
+    /// Sentences through the API beside questions
+    Sentences,
     /// Every match into a pipe
     Pipes,
     /// Counts of a common word
@@ -67,18 +82,32 @@ enum Rows {
 }
 
 const BESIDE_ZOEKT: [Rows; 4] = [Rows::Pages, Rows::Typed, Rows::Clients, Rows::Matches];
-const BESIDE_RIPGREP: [Rows; 3] = [Rows::Pipes, Rows::Counts, Rows::Answers];
+/// The other rows that search the server.
+const WITHOUT_ZOEKT: [Rows; 5] =
+    [Rows::Interactive, Rows::Sentences, Rows::Pipes, Rows::Counts, Rows::Answers];
 
 impl Options {
+    /// Whether any of these rows is measured.
     fn wants(&self, rows: &[Rows]) -> bool {
-        self.rows.is_empty() || rows.iter().any(|row| self.rows.contains(row))
+        let is_chosen = |row: &Rows| self.rows.is_empty() || self.rows.contains(row);
+        rows.iter().any(|row| is_chosen(row) && !self.skip.contains(row))
+    }
+
+    fn wants_whole_server_table(&self) -> bool {
+        let mut rows = [Rows::Index].into_iter().chain(BESIDE_ZOEKT).chain(WITHOUT_ZOEKT);
+        rows.all(|row| self.wants(&[row]))
     }
 }
 
 pub(crate) fn run(options: &Measure) -> Result<()> {
     let quick = &options.quick;
-    let is_whole = quick.rows.is_empty() && !options.reuse;
-    let is_written = is_whole && !quick.print_only && !quick.prepare;
+    let is_whole = quick.rows.is_empty() && quick.skip.is_empty() && !options.reuse;
+    let is_written = quick.write || is_whole && !quick.print_only;
+    if quick.write && !quick.wants_whole_server_table() && !quick.wants(&[Rows::Folder]) {
+        bail!(
+            "--write needs all rows of a table: try `--skip small,tags,folder` or `--rows folder`"
+        );
+    }
 
     let whole = children::section("bench: quick run");
     let corpus = Corpus::prepare(&options.source)?;
@@ -89,37 +118,45 @@ pub(crate) fn run(options: &Measure) -> Result<()> {
     if quick.prepare {
         kept::zoekt_index(&bench.corpus, &bench.folder)?;
         kept::split(&bench)?;
+        if let Some(baseline) = &quick.baseline {
+            kept::baseline_indexing(&bench, baseline)?;
+        }
         whole.done();
         return Ok(());
     }
 
     let binary = build::release(options.aeterna.as_deref())?;
     let origin = Origin::of(options.aeterna.as_deref());
-    let mut table =
-        Table::new(machine::describe(&ripgrep, Some((&binary, origin)))?, bench.facts());
-    let measures_index = quick.wants(&[Rows::Index]) && !options.reuse;
-    if measures_index {
-        indexing::corpus(&bench, &binary, &mut table)?;
+    let machine = machine::describe(&ripgrep, Some((&binary, origin)))?;
+    let [mut server, mut repositories, mut grep] =
+        [(); 3].map(|()| Table::new(machine.clone(), bench.facts()));
+    if quick.wants(&[Rows::Index]) && !options.reuse {
+        indexing::corpus(&bench, &binary, &mut server)?;
     }
     let mut differing = 0;
-    if quick.wants(&BESIDE_ZOEKT) || quick.wants(&BESIDE_RIPGREP) {
+    if quick.wants(&BESIDE_ZOEKT) || quick.wants(&WITHOUT_ZOEKT) {
         if !options.reuse && !kept::has_aeterna_index(&bench, &binary)? {
             kept::make_aeterna_index(&bench, &binary)?;
         }
-        differing = search(&bench, &binary, ripgrep, &mut table)?;
+        differing = search(&bench, &binary, ripgrep, &mut server)?;
+    }
+    if is_written && quick.wants_whole_server_table() {
+        server.write(SERVER_MARKS)?;
     }
     if quick.wants(&[Rows::Small]) {
-        indexing::small_repositories(&bench, &binary, &mut table)?;
+        indexing::small_repositories(&bench, &binary, &mut repositories)?;
     }
     if quick.wants(&[Rows::Tags]) {
-        indexing::many_tags(&bench, &binary, &mut table)?;
+        indexing::many_tags(&bench, &binary, &mut repositories)?;
     }
     if quick.wants(&[Rows::Folder]) {
-        folder::measure(&bench, &binary, &mut table)?;
+        folder::measure(&bench, &binary, &mut grep)?;
+        if is_written {
+            grep.write(FOLDER_MARKS)?;
+        }
     }
-    println!("\n{table}");
-    if is_written {
-        table.write()?;
+    for table in [server, repositories, grep].iter().filter(|table| !table.is_empty()) {
+        println!("\n{table}");
     }
     whole.done();
     if differing > 0 {
@@ -166,6 +203,12 @@ fn search(
         zoekt_memory = Some(processes::process_state(zoekt.pid())?.anonymous);
     }
 
+    if quick.wants(&[Rows::Interactive]) {
+        interactive::pages(bench, &server, table)?;
+    }
+    if quick.wants(&[Rows::Sentences]) {
+        interactive::sentences(bench, &server, table)?;
+    }
     let commands = lines::Commands { binary, server: &server, folder: &bench.folder };
     if quick.wants(&[Rows::Pipes]) {
         commands.pipes(&ripgrep, table)?;

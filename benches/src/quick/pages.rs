@@ -61,8 +61,10 @@ impl<'a> Servers<'a> {
         let timed = self.time(&patterns, Want::FirstPage)?;
         let (literals, regexes) = timed.split_at(sets.literals.len());
         percentiles(table, "first page", &timed);
-        percentiles(table, &format!("of these, the {} literals", literals.len()), literals);
-        percentiles(table, &format!("of these, the {} regexes", regexes.len()), regexes);
+        for (kind, timed) in [("literals", literals), ("regexes", regexes)] {
+            percentiles(table, &format!("of these, the {} {kind}", timed.len()), timed);
+            slower_than_zoekt(table, kind, timed)?;
+        }
         self.explain(table);
         print_worst(&timed);
         section.done();
@@ -74,12 +76,7 @@ impl<'a> Servers<'a> {
         let section = children::section("bench: regexes as people type them");
         let timed = self.time(patterns, Want::FirstPage)?;
         percentiles(table, &format!("first page of {} typed regexes", timed.len()), &timed);
-        let worst = timed.iter().max_by(|one, other| one.ratio().total_cmp(&other.ratio()));
-        let worst = worst.context("no regex was sampled")?;
-        let [ours, zoekt] = [worst.ours, worst.zoekt].map(|time| Milliseconds(milliseconds(time)));
-        table.compare("of these, the one with the worst ratio", ours, "Zoekt", zoekt);
-        let slower = timed.iter().filter(|timed| timed.ours > timed.zoekt).count();
-        table.state("of these, slower than Zoekt", slower);
+        slower_than_zoekt(table, "typed regexes", &timed)?;
         self.explain(table);
         print_worst(&timed);
         section.done();
@@ -203,6 +200,16 @@ fn percentiles(table: &mut Table, what: &str, timed: &[Timed<'_>]) {
     for (rank, ours, zoekt) in [("p50", ours.p50, zoekt.p50), ("p95", ours.p95, zoekt.p95)] {
         table.compare(&format!("{what}, {rank}"), Milliseconds(ours), "Zoekt", Milliseconds(zoekt));
     }
+}
+
+fn slower_than_zoekt(table: &mut Table, kind: &str, timed: &[Timed<'_>]) -> Result<()> {
+    let slower = timed.iter().filter(|timed| timed.ours > timed.zoekt).count();
+    table.state(&format!("{kind} slower than in Zoekt"), format!("{slower} of {}", timed.len()));
+    let worst = timed.iter().max_by(|one, other| one.ratio().total_cmp(&other.ratio()));
+    let worst = worst.with_context(|| format!("no {kind} were sampled"))?;
+    let [ours, zoekt] = [worst.ours, worst.zoekt].map(|time| Milliseconds(milliseconds(time)));
+    table.compare("the worst ratio", ours, "Zoekt", zoekt);
+    Ok(())
 }
 
 fn print_worst(timed: &[Timed<'_>]) {

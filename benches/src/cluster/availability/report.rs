@@ -1,4 +1,4 @@
-//! The section of `benches/README.md` about the availability and the costs of a cluster.
+//! Prints the tables about the availability and the costs of a cluster.
 
 use std::fmt::Write;
 
@@ -7,10 +7,8 @@ use anyhow::Result;
 
 use super::costs::COMPARED;
 use super::{Figures, IDLE_SHARDS, NODES, faults};
-use crate::report::{COMPONENTS, print_verdict, write_tables};
+use crate::report::print_verdict;
 
-const BEGIN: &str = "<!-- availability, written by `cargo xtask bench cluster`: begin -->";
-const END: &str = "<!-- availability, written by `cargo xtask bench cluster`: end -->";
 /// Maximum seconds for a takeover, beyond the heartbeat timeout and the download.
 const TAKEOVER: f64 = 2.0;
 /// Maximum rates while idle: (requests of the cluster to the bucket, statements of each node).
@@ -20,7 +18,6 @@ const GROWTH: f64 = 1.25;
 
 pub(super) fn write(figures: &Figures) -> Result<()> {
     let tables = tables(figures)?;
-    write_tables(COMPONENTS, &tables, (BEGIN, END))?;
     println!("\n{tables}");
     for (wanted, measured, is_met) in verdicts(figures) {
         print_verdict(&wanted, &measured, is_met);
