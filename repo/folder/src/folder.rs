@@ -1,17 +1,20 @@
 //! The known entries of a folder, and the log of their changes.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{fs, io};
 
+use crate::budget::{self, Allowance, Budget, Drained};
+use crate::mounts::{Mounts, View, mount_table};
 use crate::rules::{Rules, has_rules};
 use crate::scan::Scan;
 use crate::stamp::Stamp;
-use crate::system::Watcher;
+use crate::unreported::STAMPS_PER_REFRESH;
 
 /// Generations are unique in the process, so that a folder which is opened again knows none of its former ones.
 static GENERATIONS: AtomicU64 = AtomicU64::new(1);
@@ -22,7 +25,7 @@ pub struct Options {
     pub max_entries: usize,
     /// Limit on the total size of the files.
     pub max_bytes: u64,
-    /// A folder with more directories than this is not watched.
+    /// Limit on the watched directories of all folders of the process together. A quarter of the user's limit applies too.
     pub max_watches: usize,
     /// Directories and files that are left out, such as those of the index.
     pub skipped: Vec<PathBuf>,
@@ -76,6 +79,9 @@ pub(crate) struct Directory {
     pub(crate) watch: Option<i32>,
 }
 
+/// The directory and the name of an entry.
+pub(crate) type Place = (Vec<u8>, Vec<u8>);
+
 /// A folder and its files. Paths are relative to the root, with `/` between names.
 pub struct Folder {
     pub(crate) root: PathBuf,
@@ -84,13 +90,16 @@ pub struct Folder {
     identity: (u64, u64),
     pub(crate) directories: BTreeMap<Vec<u8>, Directory>,
     pub(crate) rules: Rules,
-    pub(crate) watcher: Option<Watcher>,
+    pub(crate) mounts: Mounts,
+    pub(crate) allowance: Allowance,
     /// The directory of each watch.
     pub(crate) watches: HashMap<i32, Vec<u8>>,
     pub(crate) entries: usize,
     pub(crate) files: usize,
     /// Number of files that have other names.
     pub(crate) linked: usize,
+    /// The file at which the last comparison of stamps has ended.
+    pub(crate) last_compared: Place,
     pub(crate) bytes: u64,
     /// Generation of the last change of each added, changed or removed file.
     changes: BTreeMap<Vec<u8>, u64>,
@@ -102,17 +111,27 @@ pub struct Folder {
 impl Folder {
     /// Lists a folder. Its path must be absolute and have no symbolic links.
     pub fn open(root: &Path, options: Options) -> Result<Self, FolderError> {
+        Self::open_within(Arc::clone(&budget::OF_PROCESS), root, options)
+    }
+
+    pub(crate) fn open_within(
+        budget: Arc<Budget>,
+        root: &Path,
+        options: Options,
+    ) -> Result<Self, FolderError> {
         let mut folder = Self {
             root: root.to_owned(),
             identity: (0, 0),
             directories: BTreeMap::new(),
             rules: Rules::default(),
-            watcher: (options.max_watches > 0).then(Watcher::new).flatten(),
+            mounts: Mounts::default(),
+            allowance: Allowance::new(budget, root, options.max_watches),
             options,
             watches: HashMap::new(),
             entries: 0,
             files: 0,
             linked: 0,
+            last_compared: Place::default(),
             bytes: 0,
             changes: BTreeMap::new(),
             generation: GENERATIONS.fetch_add(1, Ordering::Relaxed),
@@ -124,29 +143,37 @@ impl Folder {
 
     /// Finds all changes, and returns the current generation. After an error, the folder must be opened again.
     pub fn refresh(&mut self) -> Result<u64, FolderError> {
+        self.refresh_comparing(STAMPS_PER_REFRESH)
+    }
+
+    /// Like [`Self::refresh`], for a caller that needs only the names of the files.
+    pub fn refresh_names(&mut self) -> Result<u64, FolderError> {
+        self.refresh_comparing(0)
+    }
+
+    /// `stamps` is the number of files that are compared although they have no event.
+    pub(crate) fn refresh_comparing(&mut self, stamps: usize) -> Result<u64, FolderError> {
         let root = fs::symlink_metadata(&self.root)?;
         let identity = (root.dev(), root.ino());
-        let (mut reported, watches) = (BTreeSet::new(), &self.watches);
-        let is_whole = self.watcher.as_ref().is_some_and(|watcher| {
-            watcher.drain(|watch, name| {
-                reported.extend(watches.get(&watch).map(|parent| (parent.clone(), name.to_vec())));
-            })
-        });
-        for (parent, name) in &reported {
-            let path = join(parent, name);
-            if self.stamp(&path).is_some() {
-                self.mark(path);
-            }
-        }
-        // A new root may have the inode of the deleted one, whose watch is gone.
-        let is_same =
-            std::mem::replace(&mut self.identity, identity) == identity && self.is_root_watched();
-        if !is_whole || !is_same || self.rules.have_changed() {
+        let has_other_mounts = self.mounts.update(mount_table(), &self.root);
+        let (mut reported, drained) = self.read_events();
+        let is_same = std::mem::replace(&mut self.identity, identity) == identity
+            && !has_other_mounts
+            && self.are_roots_watched();
+        if !drained.is_whole || !is_same || self.rules.have_changed() {
             self.rules = Rules::around(&self.root);
+            for point in self.mounts.points.iter().filter(|point| has_rules(split(point).1)) {
+                self.rules.follow(self.root.join(OsStr::from_bytes(point)));
+            }
             Scan::new(self).directory(&[])?;
         } else {
-            reported.extend(self.linked_files());
-            self.examine(&reported)?;
+            let stamps = if drained.has_vanished_write { usize::MAX } else { stamps };
+            reported.extend(self.compare_next(stamps));
+            reported.extend(self.files_with_other_names());
+            let linked = self.examine(reported)?;
+            if !linked.is_empty() {
+                self.examine(self.newly_linked(&linked))?;
+            }
         }
         match self.changes.len() > self.options.max_entries {
             true => Err(FolderError::TooManyEntries(self.options.max_entries)),
@@ -154,34 +181,57 @@ impl Folder {
         }
     }
 
-    fn is_root_watched(&self) -> bool {
-        let watch = self.watcher.as_ref().and_then(|watcher| watcher.add(&self.root).ok());
-        watch.is_some() && self.directories.get(&[][..]).is_some_and(|root| root.watch == watch)
-    }
-
-    /// Examines entries, each given by its directory and name.
-    fn examine(&mut self, entries: &BTreeSet<(Vec<u8>, Vec<u8>)>) -> Result<(), FolderError> {
-        let mut scan = Scan::new(self);
-        for (parent, name) in entries {
-            match (has_rules(name), parent.is_empty()) {
-                (true, true) => scan.directory(&[])?,
-                (true, false) => scan.entry(split(parent))?,
-                (false, _) => scan.entry((parent, name))?,
+    /// Returns the entries with events since the last call, and marks the files among them as changed.
+    fn read_events(&mut self) -> (BTreeSet<Place>, Drained) {
+        let mut reported = BTreeSet::new();
+        let is_kept = self.allowance.renew(&self.root, self.directories.len());
+        let Some(watcher) = self.allowance.watcher().filter(|_| is_kept) else {
+            self.watches.clear();
+            self.directories.values_mut().for_each(|directory| directory.watch = None);
+            return (reported, Drained::default());
+        };
+        let drained = watcher.drain(|watch, name| {
+            reported.extend(self.watches.get(&watch).map(|parent| (parent.clone(), name.to_vec())));
+        });
+        for (parent, name) in &reported {
+            let path = join(parent, name);
+            if self.stamp(&path).is_some() {
+                self.mark(path);
             }
         }
-        Ok(())
+        (reported, drained)
     }
 
-    fn linked_files(&self) -> Vec<(Vec<u8>, Vec<u8>)> {
-        let linked =
-            self.all().filter(|(.., entry)| matches!(entry, Entry::File { is_linked: true, .. }));
-        linked.take(self.linked).map(|(parent, name, _)| (parent.to_vec(), name.to_vec())).collect()
+    /// Returns whether the root and the mounted directories are the watched ones. A new root may have the inode of the
+    /// deleted one, and a new mount the line of a former one.
+    fn are_roots_watched(&self) -> bool {
+        let Some(watcher) = self.allowance.watcher() else { return false };
+        let is_watched = |path: &[u8]| {
+            let known = self.directories.get(path).and_then(|directory| directory.watch);
+            known.is_some() && known == watcher.add(&self.absolute(path)).ok()
+        };
+        let mut mounted = self.mounts.points.iter().filter(|point| self.lists(point));
+        is_watched(&[]) && mounted.all(|point| is_watched(point))
     }
 
-    fn all(&self) -> impl Iterator<Item = (&[u8], &[u8], Entry)> {
-        self.directories.iter().flat_map(|(parent, directory)| {
-            directory.entries.iter().map(move |(name, entry)| (&**parent, &**name, *entry))
-        })
+    /// Examines entries. Returns the inodes of the files among and below them that have several names.
+    fn examine(
+        &mut self,
+        entries: impl IntoIterator<Item = Place>,
+    ) -> Result<HashSet<u64>, FolderError> {
+        let mut scan = Scan::new(self);
+        for (parent, name) in entries {
+            match (has_rules(&name), parent.is_empty()) {
+                (true, true) => scan.directory(&[])?,
+                (true, false) => scan.entry(split(&parent))?,
+                (false, _) => scan.entry((&parent, &name))?,
+            }
+        }
+        Ok(scan.linked)
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = (&[u8], &[u8], Entry)> {
+        self.directories.iter().flat_map(entries_in)
     }
 
     /// Records a change of a file. Use this if a file has another stamp than the listed one when it is read.
@@ -213,6 +263,19 @@ impl Folder {
         })
     }
 
+    /// Returns each directory with the names of its files. An entry that cannot be read has the default stamp.
+    pub fn files_by_directory(
+        &self,
+    ) -> impl Iterator<Item = (&[u8], impl Iterator<Item = (&[u8], Stamp)>)> {
+        self.directories.iter().map(|(path, directory)| {
+            let files = directory.entries.iter().filter_map(|(name, entry)| match entry {
+                Entry::File { stamp, .. } => Some((&**name, *stamp)),
+                Entry::Directory | Entry::Unlisted(_) => None,
+            });
+            (&**path, files)
+        })
+    }
+
     pub fn file_count(&self) -> usize {
         self.files
     }
@@ -239,7 +302,13 @@ impl Folder {
     }
 
     pub fn is_watched(&self) -> bool {
-        self.watcher.is_some()
+        self.allowance.watcher().is_some()
+    }
+
+    /// Returns how the folder of the last refresh may differ for a process with this [`mount_table`], or `None` if that
+    /// is not known.
+    pub fn view(&self, mounts: Option<&str>) -> Option<View> {
+        self.mounts.view(mounts, &self.root)
     }
 
     /// Returns whether a ripgrep without flags skips all [excluded](Unlisted::Excluded) entries. `global` is its file of
@@ -253,12 +322,19 @@ impl Folder {
     }
 }
 
+pub(crate) fn entries_in<'a>(
+    listed: (&'a Vec<u8>, &'a Directory),
+) -> impl Iterator<Item = (&'a [u8], &'a [u8], Entry)> {
+    let (parent, directory) = listed;
+    directory.entries.iter().map(move |(name, entry)| (&**parent, &**name, *entry))
+}
+
 pub(crate) fn join(parent: &[u8], name: &[u8]) -> Vec<u8> {
     if parent.is_empty() { name.to_vec() } else { [parent, name].join(&b'/') }
 }
 
 /// Returns the directory and the name of a path.
-fn split(path: &[u8]) -> (&[u8], &[u8]) {
+pub(crate) fn split(path: &[u8]) -> (&[u8], &[u8]) {
     match path.iter().rposition(|byte| *byte == b'/') {
         Some(slash) => (&path[..slash], &path[slash + 1..]),
         None => (&[], path),

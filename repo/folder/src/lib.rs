@@ -4,6 +4,7 @@
 //! A [`Folder`] lists its files once. [`Folder::refresh`] then finds every change that was finished before the call, and
 //! returns a *generation*, a number that grows with each change. It reads the events of the system's watcher if there is
 //! one, and otherwise compares the [`Stamp`] of every file. Nothing runs between two calls.
+//! All folders of a process share one budget of watches.
 //!
 //! # Example
 //!
@@ -21,8 +22,10 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod budget;
 mod folder;
 mod listing;
+mod mounts;
 mod rules;
 mod scan;
 mod skipped;
@@ -32,9 +35,11 @@ mod stamp;
 mod system;
 #[cfg(test)]
 mod tests;
+mod unreported;
 
 pub use folder::{Folder, FolderError, Options, Unlisted};
-pub use rules::{ignored_in, project_of};
+pub use mounts::{View, mount_table};
+pub use rules::{ignored_in, ignored_without_git_in, project_of};
 pub use skipped::SERVER_MARK;
 pub use stamp::Stamp;
 pub use system::open_file;

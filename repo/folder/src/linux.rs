@@ -3,19 +3,21 @@
 //! inotify queues an event before the call that caused it returns. So reading the queue to its end gives every finished
 //! change, without a thread and without a marker file in the folder.
 
-use std::fs::File;
+use std::collections::HashMap;
+use std::fs::{self, File};
 use std::io;
 use std::mem::MaybeUninit;
 use std::os::fd::OwnedFd;
 use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags};
 use rustix::io::Errno;
 
-/// Maximum number of watchers of the process. A user usually has 128, which editors need too.
-const MAX_WATCHERS: usize = 32;
+use crate::budget::{Drained, Limits};
+
+/// The limits of a kernel that does not show its own.
+const USUAL_LIMITS: Limits = Limits { watches: 8_192, watchers: 128 };
 /// Number of events after which comparing all files is faster than reading on.
 const MAX_EVENTS: usize = 100_000;
 /// File systems whose files change only through this machine's kernel: ext2 to ext4, XFS, Btrfs, F2FS, ZFS, bcachefs,
@@ -31,15 +33,27 @@ const WATCHABLE: [u32; 8] = [
     0x794c_7630,
 ];
 
-static WATCHERS: AtomicUsize = AtomicUsize::new(0);
+/// Returns the limits for all programs of the user. Those of the machine and of the user's namespace both apply.
+pub(crate) fn user_limits() -> Limits {
+    let lowest = |what: &str| {
+        let files = [
+            format!("/proc/sys/fs/inotify/max_user_{what}"),
+            format!("/proc/sys/user/max_inotify_{what}"),
+        ];
+        let read = |file: &String| fs::read_to_string(file).ok()?.trim().parse::<usize>().ok();
+        files.iter().filter_map(read).min()
+    };
+    Limits {
+        watches: lowest("watches").unwrap_or(USUAL_LIMITS.watches),
+        watchers: lowest("instances").unwrap_or(USUAL_LIMITS.watchers),
+    }
+}
 
 pub(crate) struct Watcher(OwnedFd);
 
 impl Watcher {
     pub(crate) fn new() -> Option<Self> {
-        let events = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK).ok()?;
-        let watcher = Self(events);
-        (WATCHERS.fetch_add(1, Ordering::Relaxed) < MAX_WATCHERS).then_some(watcher)
+        inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK).ok().map(Self)
     }
 
     /// Returns whether all changes on the file system of a directory cause events.
@@ -66,32 +80,36 @@ impl Watcher {
         let _ = inotify::remove_watch(&self.0, watch);
     }
 
-    /// Passes the watch and the name of each changed entry to `changed`. Returns `false` if changes may be missing.
-    pub(crate) fn drain(&self, mut changed: impl FnMut(i32, &[u8])) -> bool {
+    /// Passes the watch and the name of each changed entry to `changed`.
+    pub(crate) fn drain(&self, mut changed: impl FnMut(i32, &[u8])) -> Drained {
         let mut buffer = [MaybeUninit::uninit(); 16 << 10];
         let mut events = inotify::Reader::new(&self.0, &mut buffer);
-        let mut is_whole = true;
+        let mut drained = Drained { is_whole: true, has_vanished_write: false };
+        // The new names, each with whether it was written to.
+        let mut created = HashMap::new();
         for _ in 0..MAX_EVENTS {
-            match events.next() {
-                Ok(event) => {
-                    is_whole &=
-                        !event.events().intersects(ReadFlags::QUEUE_OVERFLOW | ReadFlags::UNMOUNT);
-                    event
-                        .file_name()
-                        .into_iter()
-                        .for_each(|name| changed(event.wd(), name.to_bytes()));
+            let event = match events.next() {
+                Ok(event) => event,
+                Err(Errno::INTR) => continue,
+                Err(error) => {
+                    drained.is_whole &= error == Errno::AGAIN;
+                    return drained;
                 }
-                Err(Errno::INTR) => {}
-                Err(error) => return is_whole && error == Errno::AGAIN,
+            };
+            let kind = event.events();
+            drained.is_whole &= !kind.intersects(ReadFlags::QUEUE_OVERFLOW | ReadFlags::UNMOUNT);
+            let Some(name) = event.file_name() else { continue };
+            changed(event.wd(), name.to_bytes());
+            let entry = (event.wd(), name.to_owned());
+            if kind.contains(ReadFlags::CREATE) {
+                created.insert(entry, false);
+            } else if kind.contains(ReadFlags::MODIFY) {
+                created.entry(entry).and_modify(|is_written| *is_written = true);
+            } else if kind.contains(ReadFlags::DELETE) {
+                drained.has_vanished_write |= created.remove(&entry) == Some(true);
             }
         }
-        false
-    }
-}
-
-impl Drop for Watcher {
-    fn drop(&mut self) {
-        WATCHERS.fetch_sub(1, Ordering::Relaxed);
+        Drained::default()
     }
 }
 

@@ -7,6 +7,18 @@ use std::path::Path;
 
 use rustix::fs::{Mode, OFlags};
 
+use crate::budget::{Drained, Limits};
+
+/// The flag `O_NOFOLLOW_ANY` refuses a link in any part of a path. It must not be combined with `O_NOFOLLOW`.
+#[cfg(target_os = "macos")]
+const NO_LINKS: OFlags = OFlags::from_bits_retain(0x2000_0000);
+#[cfg(not(target_os = "macos"))]
+const NO_LINKS: OFlags = OFlags::NOFOLLOW;
+
+pub(crate) fn user_limits() -> Limits {
+    Limits { watches: 0, watchers: 0 }
+}
+
 pub(crate) enum Watcher {}
 
 impl Watcher {
@@ -26,13 +38,13 @@ impl Watcher {
         match *self {}
     }
 
-    pub(crate) fn drain(&self, _: impl FnMut(i32, &[u8])) -> bool {
+    pub(crate) fn drain(&self, _: impl FnMut(i32, &[u8])) -> Drained {
         match *self {}
     }
 }
 
-/// Opens a file for reading, unless it is a symbolic link. Opening a pipe does not block.
+/// Opens a file for reading, unless it is a symbolic link or, on macOS, its path has one. Opening a pipe does not block.
 pub fn open_file(path: &Path) -> io::Result<File> {
-    let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NONBLOCK | OFlags::NOFOLLOW;
+    let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NONBLOCK | NO_LINKS;
     Ok(rustix::fs::open(path, flags, Mode::empty())?.into())
 }

@@ -35,13 +35,16 @@ pub(crate) struct Scan<'a> {
     lister: Lister,
     skipped: Skipped,
     started: SystemTime,
+    /// The inodes of the examined files that have several names.
+    pub(crate) linked: HashSet<u64>,
 }
 
 impl<'a> Scan<'a> {
     pub(crate) fn new(folder: &'a mut Folder) -> Self {
         let lister = Lister::new(folder.options.max_entries);
         let (skipped, started) = (Skipped::new(&folder.options.skipped), SystemTime::now());
-        Self { folder, matcher: None, devices: HashSet::new(), lister, skipped, started }
+        let (devices, linked) = (HashSet::new(), HashSet::new());
+        Self { folder, matcher: None, devices, lister, skipped, started, linked }
     }
 
     /// Examines a directory and everything below it.
@@ -124,6 +127,9 @@ impl<'a> Scan<'a> {
         file: &Metadata,
     ) -> Result<Entry, FolderError> {
         let path = join(parent, name);
+        if file.is_file() && file.nlink() > 1 {
+            self.linked.insert(file.ino());
+        }
         if let Some(kind) = self.unlisted_kind((&path, name), file) {
             return Ok(Entry::Unlisted(kind));
         }
@@ -224,7 +230,7 @@ impl<'a> Scan<'a> {
         {
             return Ok(());
         }
-        self.stop_watching();
+        self.folder.allowance.give_up();
         // The files of `/proc` and `/sys` change without new stamps. Such file systems have no size.
         match rustix::fs::statvfs(directory).is_ok_and(|system| system.f_blocks == 0) {
             true => Err(FolderError::Generated(directory.to_owned())),
@@ -233,7 +239,7 @@ impl<'a> Scan<'a> {
     }
 
     fn watch(&mut self, path: &[u8], absolute: &Path) -> Result<(), FolderError> {
-        let Some(watcher) = &self.folder.watcher else { return Ok(()) };
+        let Some(watcher) = self.folder.allowance.watcher() else { return Ok(()) };
         let watch = match watcher.add(absolute) {
             Ok(watch) if !self.is_mounted_twice(watch, path) => watch,
             Err(error)
@@ -246,16 +252,14 @@ impl<'a> Scan<'a> {
             }
             // The user's watches are used up, or one directory has two paths.
             _ => {
-                self.stop_watching();
+                self.folder.allowance.give_up();
                 return Ok(());
             }
         };
         self.folder.watches.insert(watch, path.to_vec());
         let former = self.folder.directories.entry(path.to_vec()).or_default().watch.replace(watch);
         self.release(former.filter(|former| *former != watch), path);
-        if self.folder.watches.len() > self.folder.options.max_watches {
-            self.stop_watching();
-        }
+        self.folder.allowance.resize(self.folder.watches.len());
         Ok(())
     }
 
@@ -271,17 +275,13 @@ impl<'a> Scan<'a> {
 
     /// Ends a watch, unless it has moved to another path with its directory.
     fn release(&mut self, watch: Option<i32>, path: &[u8]) {
-        let Folder { watcher: Some(watcher), watches, .. } = &mut *self.folder else { return };
+        let Folder { allowance, watches, .. } = &mut *self.folder;
+        let Some(watcher) = allowance.watcher() else { return };
         if let Some(watch) = watch.filter(|watch| watches.get(watch).is_some_and(|own| own == path))
         {
             watches.remove(&watch);
             watcher.remove(watch);
+            allowance.resize(watches.len());
         }
-    }
-
-    /// From now on, every refresh compares all stamps.
-    fn stop_watching(&mut self) {
-        self.folder.watcher = None;
-        self.folder.watches.clear();
     }
 }

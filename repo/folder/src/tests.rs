@@ -2,6 +2,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use aeterna_testkit::Random;
 
@@ -16,6 +17,11 @@ fn temporary() -> (tempfile::TempDir, PathBuf) {
 
 fn watched(max_watches: usize) -> Options {
     Options { max_watches, ..Options::default() }
+}
+
+/// Opens a folder with a budget of its own.
+fn open_watched(root: &Path, max_watches: usize) -> Folder {
+    Folder::open_within(Arc::default(), root, watched(max_watches)).unwrap()
 }
 
 /// Reads the files of ripgrep's own walk, apart from those of other repositories.
@@ -61,11 +67,12 @@ fn change(root: &Path, random: &mut Random, step: usize) {
 fn the_reported_changes_keep_a_copy_equal_to_the_files() {
     for (seed, max_watches) in [(1, 100), (2, 100), (3, 100), (4, 3), (5, 0)] {
         let ((_folder, root), mut random) = (temporary(), Random::new(seed));
-        let mut folder = Folder::open(&root, watched(max_watches)).unwrap();
+        let mut folder = open_watched(&root, max_watches);
         let (mut copy, mut generation) = (BTreeMap::new(), folder.refresh().unwrap());
         for step in 0..600 {
             (0..=random.scaled_index(3)).for_each(|_| change(&root, &mut random, step));
-            let now = folder.refresh().unwrap();
+            // Comparing stamps would hide a missed event.
+            let now = folder.refresh_comparing(0).unwrap();
             for path in folder.changed_since(generation).unwrap() {
                 match folder.stamp(path) {
                     Some(_) => copy.insert(path.to_vec(), fs::read(folder.absolute(path)).unwrap()),
@@ -74,6 +81,7 @@ fn the_reported_changes_keep_a_copy_equal_to_the_files() {
             }
             assert_eq!(copy, walked(&root), "seed {seed}, step {step}");
             assert_eq!(folder.file_count(), copy.len());
+            assert!(!folder.is_watched() || folder.directories.len() <= max_watches);
             folder.forget_until(now);
             generation = now;
             // Until then, a changed file with rules causes a whole scan, which would hide a missed event.
@@ -81,7 +89,6 @@ fn the_reported_changes_keep_a_copy_equal_to_the_files() {
                 std::thread::sleep(std::time::Duration::from_millis(20));
             }
         }
-        assert!(max_watches == 100 || !folder.is_watched());
     }
 }
 
@@ -95,7 +102,7 @@ fn directories_that_are_read_ahead_are_listed_and_watched_like_others() {
         fs::create_dir_all(path.parent().unwrap()).and_then(|()| fs::write(path, "")).unwrap();
     }
     fs::create_dir(root.join("7/.git")).unwrap();
-    let mut folder = Folder::open(&root, watched(2_000)).unwrap();
+    let mut folder = open_watched(&root, 2_000);
     let listed: BTreeMap<_, _> = folder.files().map(|(path, _)| (path, Vec::new())).collect();
     assert_eq!(listed, walked(&root));
     assert!(!folder.is_watched() || folder.watches.len() == 1 + 199 * 5);
@@ -115,11 +122,11 @@ fn a_replaced_root_and_a_change_through_another_name_are_found() {
     let outside = root.with_file_name("outside");
     fs::write(&outside, "1").unwrap();
     fs::hard_link(&outside, root.join("linked")).unwrap();
-    let mut folder = Folder::open(&root, watched(10)).unwrap();
+    let mut folder = open_watched(&root, 10);
     let mut changes = |change: &dyn Fn()| {
         let before = folder.refresh().unwrap();
         change();
-        folder.refresh().unwrap();
+        folder.refresh_comparing(0).unwrap();
         Vec::from_iter(
             folder
                 .changed_since(before)
@@ -136,7 +143,7 @@ fn a_replaced_root_and_a_change_through_another_name_are_found() {
 #[test]
 fn changes_are_found_after_the_queue_of_events_overflows() {
     let (_folder, root) = temporary();
-    let mut folder = Folder::open(&root, watched(10)).unwrap();
+    let mut folder = open_watched(&root, 10);
     let before = folder.refresh().unwrap();
     let limit = fs::read_to_string("/proc/sys/fs/inotify/max_queued_events");
     let limit: usize = limit.map_or(0, |text| text.trim().parse().unwrap());
@@ -180,4 +187,81 @@ fn skipped_files_and_the_folders_of_servers_are_left_out_under_every_name() {
     fs::hard_link(root.join("key-2"), root.join("copy")).unwrap();
     folder.refresh().unwrap();
     assert_eq!(Vec::from_iter(folder.files().map(|(path, _)| path)), [b"notes"]);
+}
+
+/// Writes files, and waits until their stamps and those of the rules show any further change.
+fn write_settled(root: &Path, paths: &[&str]) {
+    for path in paths.iter().map(|path| root.join(path)) {
+        fs::create_dir_all(path.parent().unwrap()).and_then(|()| fs::write(path, "old")).unwrap();
+    }
+    let last = Stamp::of(&root.join(paths[paths.len() - 1]).metadata().unwrap());
+    while !last.is_settled(std::time::SystemTime::now()) {
+        std::thread::sleep(std::time::Duration::from_millis(10));
+    }
+}
+
+fn has_changed(folder: &Folder, since: u64, path: &str) -> bool {
+    folder.changed_since(since).unwrap().any(|changed| changed == path.as_bytes())
+}
+
+#[test]
+fn a_write_through_a_new_name_changes_the_old_name_too() {
+    let (_folder, root) = temporary();
+    write_settled(&root, &["a", "b", "c", "sub/d"]);
+    let mut folder = open_watched(&root, 10);
+    for (old, new, is_removed) in
+        [("a", "sub/a", false), ("b", ".b", false), ("c", "sub/c", true), ("sub/d", "new/d", false)]
+    {
+        let (before, new) = (folder.refresh().unwrap(), root.join(new));
+        fs::create_dir_all(new.parent().unwrap()).unwrap();
+        fs::hard_link(root.join(old), &new).and_then(|()| fs::write(&new, "longer")).unwrap();
+        if is_removed {
+            fs::remove_file(&new).unwrap();
+        }
+        folder.refresh_comparing(0).unwrap();
+        assert!(has_changed(&folder, before, old), "{old}");
+    }
+}
+
+#[test]
+fn a_write_through_a_new_name_elsewhere_is_found_within_one_round() {
+    let ((_folder, root), paths) = (temporary(), ["a", "b", "c/d", "c/e", "f"]);
+    write_settled(&root, &paths);
+    let mut folder = open_watched(&root, 10);
+    for path in paths {
+        let (before, outside) = (folder.refresh_comparing(1).unwrap(), root.with_file_name("link"));
+        fs::hard_link(root.join(path), &outside).unwrap();
+        fs::write(&outside, "longer").and_then(|()| fs::remove_file(&outside)).unwrap();
+        (0..3).for_each(|_| _ = folder.refresh_comparing(2).unwrap());
+        assert!(has_changed(&folder, before, path), "{path}");
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn watches_go_to_the_folders_in_use() {
+    let (all, budget) = (tempfile::tempdir().unwrap(), Arc::<budget::Budget>::default());
+    // On other file systems, no folder is watched.
+    let is_watchable = system::Watcher::supports(all.path());
+    let open = |name: &str| {
+        let root = all.path().canonicalize().unwrap().join(name);
+        fs::create_dir_all(root.join("one/two")).unwrap();
+        Folder::open_within(Arc::clone(&budget), &root, watched(7)).unwrap()
+    };
+    let mut folders = ["a", "b", "c"].map(open);
+    let mut watched_after = |uses: &[usize]| {
+        uses.iter().for_each(|number| _ = folders[*number].refresh().unwrap());
+        folders.each_ref().map(Folder::is_watched)
+    };
+    assert_eq!(watched_after(&[0, 1, 2].repeat(20)), [is_watchable, is_watchable, false]);
+    assert_eq!(watched_after(&[0, 2].repeat(20)), [is_watchable, false, is_watchable]);
+    for folder in &mut folders {
+        let before = folder.refresh().unwrap();
+        fs::write(folder.root.join("one/two/new"), "").unwrap();
+        folder.refresh_comparing(0).unwrap();
+        assert!(has_changed(folder, before, "one/two/new"));
+    }
+    fs::remove_dir_all(&folders[0].root).unwrap();
+    assert_eq!(open("d").is_watched(), is_watchable);
+    assert!(!folders[0].is_watched());
 }
