@@ -148,7 +148,9 @@ impl Shard {
         self.step(|| {
             let snapshot = self.snapshot();
             let is_due = |loaded: &&Loaded| {
-                loaded.symbols.is_none() && loaded.entry.content_bytes >= SMALLEST_CLASS
+                loaded.symbols.is_none()
+                    && loaded.entry.content_bytes >= SMALLEST_CLASS
+                    && !self.has_text_only(loaded)
             };
             let Some(loaded) = snapshot.segments.iter().find(is_due) else {
                 return Ok(Maintenance::Idle);
@@ -162,6 +164,39 @@ impl Shard {
             self.read_symbols(loaded, &|| self.gate.is_closed() || cancelled())?;
             Ok(Maintenance::Symbols)
         })
+    }
+
+    /// Rewrites the segments that still hold files or commits of removed repositories. [`Shard::maintain`] would
+    /// keep them until most of a large segment is deleted. This blocks.
+    ///
+    /// # Errors
+    /// As [`Shard::maintain`].
+    pub fn erase_removed(
+        &self,
+        sharing: Sharing,
+        cancelled: &(dyn Fn() -> bool + Sync),
+    ) -> Result<(), IndexError> {
+        let groups = self.groups.get(sharing, &self.snapshot());
+        for shard in [self].into_iter().chain(self.commits.as_ref().map(|commits| &commits.shard)) {
+            let with_removed = || {
+                let snapshot = shard.snapshot();
+                let is_removed = |id: &RepositoryId| !snapshot.infos.contains_key(id);
+                let has_removed =
+                    |loaded: &&Loaded| loaded.segment.meta.repositories.iter().any(is_removed);
+                Vec::from_iter(snapshot.segments.iter().filter(has_removed).cloned())
+            };
+            if with_removed().is_empty() {
+                continue;
+            }
+            shard.step(|| {
+                // The step may have waited for a merge, which has replaced segments.
+                for loaded in with_removed() {
+                    shard.merge(&[loaded], &groups, &|| self.gate.is_closed() || cancelled())?;
+                }
+                Ok(Maintenance::Merged)
+            })?;
+        }
+        Ok(())
     }
 
     fn step(
@@ -210,7 +245,8 @@ impl Shard {
         }
         let smallest = |is_due: fn(&&Loaded) -> bool| {
             let segments = snapshot.segments.iter().filter(|_| self.is_of_code());
-            segments.filter(is_due).min_by_key(|loaded| loaded.entry.bytes).cloned().map(Box::new)
+            let due = segments.filter(is_due).filter(|loaded| !self.has_text_only(loaded));
+            due.min_by_key(|loaded| loaded.entry.bytes).cloned().map(Box::new)
         };
         Ok(if let Some(inputs) = self.many_small(&snapshot) {
             Some(Task::Merge(inputs))

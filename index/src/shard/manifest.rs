@@ -83,8 +83,12 @@ pub(crate) struct RepositoryState {
 impl RepositoryState {
     /// Whether its default branch is one of several working folders.
     pub(super) fn has_working_folders(&self) -> bool {
+        self.is_of_working_folders() && self.info.default_branch.is_some()
+    }
+
+    pub(super) fn is_of_working_folders(&self) -> bool {
         let kind = self.branch_kind.unwrap_or_else(|| super::compat::branch_kind(&self.info));
-        kind == BranchKind::WorkingFolders && self.info.default_branch.is_some()
+        kind == BranchKind::WorkingFolders
     }
 
     /// Whether some of its commits are not covered by the history yet.

@@ -46,7 +46,11 @@ impl Shard {
         };
         let built = builder.build(&merge.documents)?;
         let mut symbols = Vec::new();
-        let merged = self.merged_symbols(&merge, &built, &mut symbols, cancelled).and_then(|()| {
+        let needs_symbols =
+            |loaded: &Loaded| loaded.symbols.is_some() || !self.has_text_only(loaded);
+        let with_symbols = if inputs.iter().any(needs_symbols) { &built[..] } else { &[] };
+        let written = self.merged_symbols(&merge, with_symbols, &mut symbols, cancelled);
+        let merged = written.and_then(|()| {
             fail::fail_point!("merge-before-commit");
             self.commit_merge(inputs, &merge, &built, &symbols)
         });

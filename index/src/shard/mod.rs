@@ -35,6 +35,7 @@ mod set;
 mod sharing;
 pub(crate) mod snapshot;
 mod stored_file;
+mod text_only;
 mod update;
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
@@ -96,6 +97,8 @@ pub struct Shard {
     maintenance: Mutex<()>,
     /// Repositories that are being updated.
     busy: Mutex<HashSet<RepositoryId>>,
+    /// The repositories of [`Shard::expect_queries`].
+    queried: Mutex<HashSet<RepositoryId>>,
     /// Every write to the folder must enter this gate.
     gate: Gate,
     damage: Mutex<Vec<Damage>>,
@@ -167,6 +170,7 @@ impl Shard {
             commit: Mutex::default(),
             maintenance: Mutex::default(),
             busy: Mutex::default(),
+            queried: Mutex::default(),
             gate: Gate::default(),
             damage: Mutex::default(),
             groups: GroupsCache::default(),

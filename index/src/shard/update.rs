@@ -233,6 +233,7 @@ impl Shard {
     pub fn remove_repository(&self, id: RepositoryId) -> Result<(), IndexError> {
         let _writing = self.writing()?;
         let _turn = self.turn(id)?;
+        self.queried.lock().remove(&id);
         self.remove_commits(id)?;
         let _commit = self.commit.lock();
         let snapshot = self.snapshot();

@@ -84,8 +84,11 @@ pub(super) fn pending_in(inner: &Inner, shard: &Shard) -> Vec<RepositoryId> {
     if !matches!(inner.max_commits.get(), Some(1..)) {
         return Vec::new();
     }
-    let is_due =
-        |info: &RepositoryInfo| has_history(info) && !inner.running.attempts.is_set_aside(info.id);
+    let is_due = |info: &RepositoryInfo| {
+        has_history(info)
+            && !inner.running.attempts.is_set_aside(info.id)
+            && !shard.is_text_only(info.id)
+    };
     shard.commits_pending().iter().filter(|info| is_due(info)).map(|info| info.id).collect()
 }
 

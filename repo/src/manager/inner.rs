@@ -214,7 +214,15 @@ impl Inner {
         shards
     }
 
+    /// Returns whether the history of a repository waits for its first query.
+    fn is_text_only(&self, id: RepositoryId) -> bool {
+        self.index.shard_of(id).is_ok_and(|shard| shard.is_text_only(id))
+    }
+
     pub(crate) fn schedule_commits(&self, id: RepositoryId) {
+        if self.is_text_only(id) {
+            return;
+        }
         match self.index.shard_of(id).is_ok_and(|shard| shard.coverage(id).is_none()) {
             true => self.backlog.first_commits.insert(id, ()),
             false => self.backlog.commits.insert(id, ()),
@@ -223,7 +231,9 @@ impl Inner {
     }
 
     pub(crate) fn schedule_history(&self, id: RepositoryId) {
-        if self.index.shard_of(id).is_ok_and(|shard| shard.history_pending(id)) {
+        if self.index.shard_of(id).is_ok_and(|shard| shard.history_pending(id))
+            && !self.is_text_only(id)
+        {
             self.backlog.history.insert(id, ());
             self.backlog.history.wake();
         }
@@ -235,7 +245,7 @@ impl Inner {
         let is_short = |shard: Arc<Shard>| {
             shard.history_pending(id) || shard.history(id).is_some_and(|known| !known.is_complete())
         };
-        if self.index.shard_of(id).is_ok_and(is_short) {
+        if self.index.shard_of(id).is_ok_and(is_short) && !self.is_text_only(id) {
             self.backlog.history.insert(id, ());
             self.backlog.history.wake();
         }
