@@ -6,9 +6,9 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Arc;
 
-use aeterna_node_control::{Directory, Lookup, Places};
-use aeterna_repo::manager::{Candidates, NoCandidates, WorkingFolder};
-use aeterna_repo_folder::Unlisted;
+use aeterna_node_control::{Directory, Listed, Places, Select, Selected};
+use aeterna_repo::manager::{Candidates, GrepCaller, NoCandidates, WorkingFolder};
+use aeterna_repo_folder::{Folder, Stamp, Unlisted};
 
 use crate::server::LocalServer;
 
@@ -17,88 +17,91 @@ const MANY_CHANGED: usize = 16;
 /// Limit on the nesting of working trees.
 const MAX_DEPTH: usize = 16;
 
-impl LocalServer {
-    /// Returns `None` if all files must be searched. This blocks.
-    pub(crate) fn places(
-        self: &Arc<Self>,
-        lookup: &Lookup,
-        directory: &Directory,
-    ) -> Option<Places> {
-        directory
-            .path
-            .metadata()
-            .ok()
-            .filter(|file| (file.dev(), file.ino()) == directory.identity)?;
-        let mut places = Places::default();
-        self.add_places(lookup, (&directory.path, &[]), 0, &mut places).then_some(places)
-    }
+/// The answer for one directory of a request, while it is built.
+struct Answer<'a> {
+    server: &'a Arc<LocalServer>,
+    select: &'a Select,
+    places: Places,
+    listed: Vec<Listed>,
+}
 
+impl LocalServer {
+    /// This blocks.
+    pub(crate) fn select(self: &Arc<Self>, select: &Select) -> Selected {
+        let mut selected = Selected::default();
+        for Directory { path, identity } in &select.directories {
+            let mut answer =
+                Answer { server: self, select, places: Places::default(), listed: Vec::new() };
+            let is_same = path.metadata().is_ok_and(|file| (file.dev(), file.ino()) == *identity);
+            let is_known = is_same && answer.add(path, &[], 0);
+            selected.places.push(is_known.then_some(answer.places));
+            selected.listed.extend(answer.listed);
+        }
+        selected
+    }
+}
+
+impl Answer<'_> {
     /// Adds the places of a directory, with `prefix` before each. Returns whether the index knows them.
-    fn add_places(
-        self: &Arc<Self>,
-        lookup: &Lookup,
-        (directory, prefix): (&Path, &[u8]),
-        depth: usize,
-        places: &mut Places,
-    ) -> bool {
-        let Some((inner, found)) = self.candidates(lookup, directory) else { return false };
-        let below = |path: &'_ [u8]| -> Option<Vec<u8>> {
-            let rest = if inner.is_empty() {
-                path
-            } else {
-                path.strip_prefix(inner)?.strip_prefix(b"/")?
-            };
-            Some(rest.to_vec())
-        };
-        let mut entries: Vec<_> =
-            found.files.iter().filter_map(|path| Some((below(path)?, false))).collect();
-        for (path, kind) in
-            found.unlisted.iter().filter_map(|(path, kind)| Some((below(path)?, *kind)))
-        {
+    fn add(&mut self, directory: &Path, prefix: &[u8], depth: usize) -> bool {
+        let Some((inner, found)) = self.candidates(directory, prefix) else { return false };
+        for path in found.files.iter().filter_map(|path| below(inner, path)) {
+            self.add_candidate([prefix, path].concat());
+        }
+        for (path, kind) in &found.unlisted {
+            let Some(path) = below(inner, path) else { continue };
+            let whole = || [prefix, path].concat();
             match kind {
-                Unlisted::Excluded if found.has_same_rules => {
-                    entries.extend(lookup.wants_excluded.then_some((path, true)));
-                }
+                Unlisted::Excluded if found.has_same_rules && !self.select.wants_excluded => {}
+                Unlisted::Excluded if found.has_same_rules => match String::from_utf8(whole()) {
+                    Ok(path) => self.places.excluded.push(path),
+                    Err(other) => self.add_candidate(other.into_bytes()),
+                },
                 Unlisted::Repository if depth < MAX_DEPTH => {
-                    let nested =
-                        (directory.join(OsStr::from_bytes(&path)), [prefix, &path, b"/"].concat());
-                    if !self.add_places(lookup, (&nested.0, &nested.1), depth + 1, places) {
-                        entries.push((path, false));
+                    let nested = directory.join(OsStr::from_bytes(path));
+                    if !self.add(&nested, &[prefix, path, b"/"].concat(), depth + 1) {
+                        self.add_candidate(whole());
                     }
                 }
                 Unlisted::Excluded | Unlisted::Repository | Unlisted::Skipped => {
-                    entries.push((path, false))
+                    self.add_candidate(whole());
                 }
-            }
-        }
-        for (path, is_excluded) in entries {
-            match String::from_utf8([prefix, &path].concat()) {
-                Ok(path) if is_excluded => places.excluded.push(path),
-                Ok(path) => places.candidates.push(path),
-                Err(other) => places.candidates.push(valid_ancestor(other.as_bytes())),
             }
         }
         true
     }
 
-    /// Returns the candidates of the nearest followed folder that lists a directory, and the directory's path in it.
+    fn add_candidate(&mut self, path: Vec<u8>) {
+        let path = String::from_utf8(path).unwrap_or_else(|other| valid_ancestor(other.as_bytes()));
+        self.places.candidates.push(path);
+    }
+
+    /// Returns the candidates of the nearest followed folder that lists a directory, and the directory's path in it. If the
+    /// request asks for names, they are added here.
     fn candidates<'d>(
-        self: &Arc<Self>,
-        lookup: &Lookup,
+        &mut self,
         directory: &'d Path,
+        prefix: &[u8],
     ) -> Option<(&'d [u8], Candidates)> {
-        let manager = &self.state.manager;
+        let (server, select) = (self.server, self.select);
+        let manager = &server.state.manager;
+        let mut caller = GrepCaller::new(&select.start, select.mounts.as_deref());
+        caller.global_rules = select.global_rules.as_deref();
+        caller.suffixes = &select.suffixes;
         for root in directory.ancestors() {
-            let folders = self.projects.at(root).into_iter().map(|(_, folder)| folder);
+            let folders = server.projects.at(root).into_iter().map(|(_, folder)| folder);
             let Some(folder): Option<Arc<WorkingFolder>> =
                 folders.max_by_key(|folder| manager.has_folder(folder))
             else {
                 continue;
             };
             let inner = directory.strip_prefix(root).ok()?.as_os_str().as_bytes();
-            let shard = manager.index().shard_of(folder.repository()).ok()?;
-            let rules = (lookup.global_rules.as_deref(), lookup.start.as_path());
-            let found = folder.candidates(&shard, (inner, &lookup.alternatives), rules);
+            let found = if select.lists_files {
+                folder.list_for(inner, caller, |files| self.add_names(files, inner, prefix))
+            } else {
+                let shard = manager.index().shard_of(folder.repository()).ok()?;
+                folder.candidates_for(&shard, inner, &select.alternatives, caller)
+            };
             let is_behind = match &found {
                 Ok(Candidates { changed, .. }) | Err(NoCandidates::AnyFile { changed }) => {
                     *changed >= MANY_CHANGED
@@ -107,13 +110,47 @@ impl LocalServer {
                 Err(NoCandidates::NotListed) => break,
             };
             if is_behind {
-                self.index_later(root.to_owned());
+                server.index_later(root.to_owned());
             }
             return Some((inner, found.ok()?));
         }
-        self.index_later(directory.to_owned());
+        server.index_if_known(directory);
         None
     }
+
+    /// Adds the names of the files at and below the directory `inner`. The caller walks what cannot be read or written as
+    /// text.
+    fn add_names(&mut self, folder: &Folder, inner: &[u8], prefix: &[u8]) {
+        for (directory, files) in folder.files_by_directory() {
+            let path = match below(inner, directory) {
+                _ if directory == inner => prefix.strip_suffix(b"/").unwrap_or(prefix).to_vec(),
+                Some(rest) => [prefix, rest].concat(),
+                None => continue,
+            };
+            let (mut names, mut are_readable) = (Vec::new(), true);
+            for (name, stamp) in files {
+                are_readable &= stamp != Stamp::default();
+                names.extend_from_slice(name);
+                names.push(b'/');
+            }
+            if names.pop().is_none() {
+                continue;
+            }
+            match (str::from_utf8(&path), String::from_utf8(names)) {
+                (Ok(directory), Ok(names)) if are_readable => {
+                    let mut listed = Listed::default();
+                    (listed.directory, listed.names) = (directory.to_owned(), names);
+                    self.listed.push(listed);
+                }
+                _ => self.add_candidate(path),
+            }
+        }
+    }
+}
+
+/// Returns the rest of a path that is below a directory.
+fn below<'p>(directory: &[u8], path: &'p [u8]) -> Option<&'p [u8]> {
+    if directory.is_empty() { Some(path) } else { path.strip_prefix(directory)?.strip_prefix(b"/") }
 }
 
 /// Returns the directories at the start of a path whose names are UTF-8.

@@ -18,13 +18,11 @@ use super::fetch::{FetchContext, Fetched, MirrorPaths, Target};
 use super::local::{LocalSource, SourceFiles};
 use super::loose::LooseWriter;
 use super::mirror::{Mirror, files_in, write_durably};
-use super::objects::ALTERNATES;
+use super::objects::{ALTERNATES, ObjectDb};
 use super::refs::RefSnapshot;
 use super::snapshot::{self, FolderFiles, Snapshot};
-use super::tree::Trees;
+use super::tree::{Entry, Trees};
 
-/// Fewer files are read in less time than git's index of a large working tree.
-const MANY_FILES: usize = 500;
 /// File in the mirror that lists its folders.
 const FOLDERS_FILE: &str = "folders.json";
 /// A folder without a new snapshot for this long is dropped.
@@ -93,21 +91,58 @@ impl FolderMirror {
         let writer =
             LooseWriter::open(&self.target.mirror, &objects, context.config.delta_cache_bytes)?;
         let head = git.and_then(|git| git.refs.head);
-        let staged = git
-            .filter(|_| folder.changed.len() >= MANY_FILES)
-            .and_then(|git| git.staged(folder.root));
-        let snapshot = snapshot::write(
-            &writer,
-            (folder, staged.as_ref()),
-            (head, self.commit_of(branch)),
-            context,
-        )?;
+        let snapshot = snapshot::write(&writer, folder, (head, self.commit_of(branch)), context)?;
         writer.sync()?;
         self.refs.refs.insert(full_name(branch), snapshot.commit);
         let stored =
             StoredFolder { root: folder.root.to_owned(), objects, written_at: SystemTime::now() };
         self.folders.insert(branch.to_owned(), stored);
         Ok(snapshot)
+    }
+
+    /// Returns those of the `entries` that a working tree's HEAD has, each with the paths of the files, links and
+    /// submodules at or below it. An entry is left out if that would make more than `limit` paths; hidden ones come first.
+    pub fn committed_in(
+        &self,
+        git: &LocalSource,
+        entries: &BTreeSet<Vec<u8>>,
+        mut limit: usize,
+        context: &FetchContext<'_>,
+    ) -> Result<BTreeMap<Vec<u8>, Vec<Vec<u8>>>, GitError> {
+        let (mirror, mut found) = (&self.target.mirror, BTreeMap::new());
+        let Some(head) = git.refs.head.filter(|_| git.hash == mirror.hash()) else {
+            return Ok(found);
+        };
+        let cache_bytes = context.config.delta_cache_bytes;
+        let objects =
+            ObjectDb::open_with(&mirror.objects_path(), &git.objects(), git.hash, cache_bytes)?;
+        let mut reader = objects.reader();
+        let mut trees = Trees::new(&mut reader, usize::MAX, context.stop);
+        // A HEAD that cannot be read, as during a clone, counts as missing.
+        let mut next = Vec::from_iter(trees.tree_of(&head).ok().map(|tree| (Vec::new(), tree)));
+        let mut committed = Vec::new();
+        while let Some((prefix, tree)) = next.pop() {
+            for (name, entry) in safe_entries(&mut trees, tree)? {
+                let path = [&prefix[..], &name].concat();
+                if entries.contains(&path) {
+                    committed.push((name.starts_with(b"."), path, entry));
+                } else if entry.kind == EntryKind::Tree {
+                    let below = [&path[..], b"/"].concat();
+                    let first = entries.range(below.clone()..).next();
+                    if first.is_some_and(|first| first.starts_with(&below)) {
+                        next.push((below, entry.id));
+                    }
+                }
+            }
+        }
+        committed.sort_by_key(|(is_hidden, ..)| !*is_hidden);
+        for (_, path, entry) in committed {
+            if let Some(paths) = paths_in(&mut trees, &path, entry, limit)? {
+                limit -= paths.len();
+                found.insert(path, paths);
+            }
+        }
+        Ok(found)
     }
 
     /// Makes a folder's branch the default one, and takes all other branches and the tags from its repository.
@@ -183,6 +218,37 @@ impl FolderMirror {
         }
         SourceFiles::of_mirror(mirror, |id| needed.contains(id))
     }
+}
+
+/// Returns the entries of a tree, without those whose names git refuses to check out.
+fn safe_entries(
+    trees: &mut Trees<'_, '_>,
+    tree: ObjectId,
+) -> Result<Vec<(Vec<u8>, Entry)>, GitError> {
+    let mut entries = trees.entries(&tree)?.unwrap_or_default();
+    entries
+        .retain(|(name, _)| name != b"." && name != b".." && !name.eq_ignore_ascii_case(b".git"));
+    Ok(entries)
+}
+
+/// Returns the paths at or below an entry that are no trees, or `None` if it has more than `limit` entries.
+fn paths_in(
+    trees: &mut Trees<'_, '_>,
+    path: &[u8],
+    entry: Entry,
+    limit: usize,
+) -> Result<Option<Vec<Vec<u8>>>, GitError> {
+    let (mut next, mut paths) = (vec![(path.to_vec(), entry)], Vec::new());
+    for _ in 0..limit {
+        let Some((path, entry)) = next.pop() else { break };
+        if entry.kind == EntryKind::Tree {
+            let children = safe_entries(trees, entry.id)?.into_iter();
+            next.extend(children.map(|(name, child)| ([&path[..], &name].join(&b'/'), child)));
+        } else {
+            paths.push(path);
+        }
+    }
+    Ok(next.is_empty().then_some(paths))
 }
 
 fn full_name(branch: &str) -> BString {

@@ -67,7 +67,6 @@ mod snapshot;
 mod source;
 mod ssh;
 mod ssh_agent;
-mod staged;
 mod submodules;
 mod tips;
 mod tree;

@@ -22,7 +22,6 @@ use super::fetch::FetchContext;
 use super::mirror::{Mirror, sync_file, sync_folder};
 use super::own_files::OwnFiles;
 use super::refs::{HEADS, RefSnapshot};
-use super::staged::Staged;
 
 /// Bytes copied between two checks for cancellation.
 const CHUNK: u64 = 16 << 20;
@@ -39,8 +38,6 @@ pub struct LocalSource {
     pub(crate) refs: RefSnapshot,
     pub(crate) notices: Vec<String>,
     shallow: Option<PathBuf>,
-    /// The folder with the working tree's own files of git, and that with the files that worktrees share.
-    git_dirs: (PathBuf, PathBuf),
 }
 
 /// Paths of a source's files, relative to its `objects` folder.
@@ -121,10 +118,6 @@ impl LocalSource {
         &self.refs
     }
 
-    pub(super) fn staged(&self, root: &Path) -> Option<Staged> {
-        Staged::open(root, (&self.git_dirs.0, &self.git_dirs.1), self.hash)
-    }
-
     /// Returns the absolute paths of the `objects` folders that can be listed as alternates.
     pub(super) fn objects(&self) -> Vec<PathBuf> {
         let is_listable = |path: &PathBuf| path.to_str().is_some_and(|text| !text.contains('\n'));
@@ -170,8 +163,7 @@ impl LocalSource {
             notices.push("it is a shallow clone: its history is not complete".to_owned());
         }
         let hash = repository.object_hash();
-        let git_dirs = (repository.git_dir().to_owned(), common);
-        Ok(Self { location, objects, hash, refs, notices, shallow, git_dirs })
+        Ok(Self { location, objects, hash, refs, notices, shallow })
     }
 
     /// Copies missing files into the mirror without changing its refs. Returns the files of the source.

@@ -2,7 +2,9 @@
 //! any repository.
 //!
 //! The snapshot of a working tree is a child of its HEAD, or HEAD itself if nothing has changed. It keeps the tracked
-//! files that ripgrep skips, such as `.mailmap`, and names them so that they are not indexed.
+//! files that are not searched, such as links, and names them so that they are not indexed.
+//!
+//! Every changed file is read. Git's index is no proof of a file's content, as a filter may have stored other text.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ffi::OsStr;
@@ -23,7 +25,6 @@ use super::GitError;
 use super::commit::{details, node};
 use super::fetch::FetchContext;
 use super::loose::LooseWriter;
-use super::staged::Staged;
 use super::tree::{Entry, Trees};
 
 const AUTHOR: &str = "Not Committed Yet <not.committed.yet>";
@@ -84,11 +85,11 @@ pub fn committed(trees: &mut Trees<'_, '_>, id: ObjectId) -> Result<Option<Objec
 /// Writes a snapshot. `former` is the previous one, which is reused if nothing has changed.
 pub(super) fn write(
     writer: &LooseWriter,
-    (folder, staged): (&FolderFiles<'_>, Option<&Staged>),
+    folder: &FolderFiles<'_>,
     (head, former): (Option<ObjectId>, Option<ObjectId>),
     context: &FetchContext<'_>,
 ) -> Result<Snapshot, GitError> {
-    let read = read_files(writer, (folder, staged), context)?;
+    let read = read_files(writer, folder, context)?;
     let outdated = folder.changed.iter().zip(&read).filter(|(_, (_, is_current))| !is_current);
     let outdated = outdated.map(|((path, _), _)| path.clone()).collect();
     let vanished = read.iter().filter(|file| matches!(file, (None, false))).count() as u64;
@@ -134,13 +135,12 @@ type ReadFile = (Option<Entry>, bool);
 
 fn read_files(
     writer: &LooseWriter,
-    (folder, staged): (&FolderFiles<'_>, Option<&Staged>),
+    folder: &FolderFiles<'_>,
     context: &FetchContext<'_>,
 ) -> Result<Vec<ReadFile>, GitError> {
     let (next, bytes, total) = (AtomicUsize::new(0), AtomicU64::new(0), folder.changed.len());
     let work = || {
         let (mut done, mut content) = (Vec::new(), Vec::new());
-        let mut reader = writer.objects().reader();
         loop {
             let number = next.fetch_add(1, Ordering::Relaxed);
             let Some((path, stamp)) = folder.changed.get(number) else { return Ok(done) };
@@ -155,16 +155,9 @@ fn read_files(
                 ));
             }
             let limits = (context.config.max_file_bytes, folder.max_file_bytes);
-            let unchanged = staged.zip(*stamp).and_then(|(staged, stamp)| {
-                let entry =
-                    staged.entry(path, stamp).filter(|_| stamp.size <= limits.0.min(limits.1))?;
-                (reader.header(&entry.id).ok()? == (Kind::Blob, stamp.size)).then_some(entry)
-            });
             content.clear();
-            let file = stamp.map(|stamp| match unchanged {
-                Some(entry) => Ok((Some(entry), true)),
-                None => store(writer, (folder.root, path, stamp), limits, &mut content),
-            });
+            let file =
+                stamp.map(|stamp| store(writer, (folder.root, path, stamp), limits, &mut content));
             done.push((number, file.transpose()?.unwrap_or((None, true))));
         }
     };

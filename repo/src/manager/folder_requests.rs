@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::inner::Inner;
 use super::working_folder::WorkingFolder;
-use super::{RepoManager, blocking, commit_index};
+use super::{RepoManager, blocking, commit_index, folders};
 use crate::catalog::JobKind;
 use crate::git::{GitError, LocalSource, RemoteUrl};
 use crate::repository::DEFAULT_TENANT;
@@ -172,27 +172,33 @@ impl RepoManager {
     }
 
     /// Waits until the text of every change that was finished before this call is indexed. With `as_default`, the folder
-    /// also becomes the default branch, and the history is that of its repository now.
+    /// also becomes the default branch, and the history is that of its repository now. Symbols and history are only
+    /// built after the first such call, as `aeterna grep` does not need them.
     pub async fn update_folder(
         &self,
         folder: &Arc<WorkingFolder>,
         as_default: bool,
     ) -> Result<(), UpdateError> {
+        let shard = self.inner.index.shard_of(folder.repository).map_err(ManagerError::from)?;
+        if as_default {
+            folders::complete_index(&self.inner, &shard, folder.repository);
+        }
         let shared = Arc::clone(folder);
-        let (state, refs) = blocking::run("list-folder", move || {
+        let (state, refs, unchanged) = blocking::run("list-folder", move || {
             let refs = as_default.then(|| shared.git().map(|git| git.refs().clone()));
-            Ok((shared.state(), refs))
+            Ok((shared.state(), refs, shared.indexed_with_same_committed_files()))
         })
         .await?;
         let (generation, owners) = state.map_err(|error| UpdateError::Folder(error.to_string()))?;
-        let shard = self.inner.index.shard_of(folder.repository).map_err(ManagerError::from)?;
         let current = || {
             let indexed =
                 folder.indexed_in(&shard).filter(|indexed| indexed.generation >= generation);
             indexed.filter(|_| !as_default || self.is_default_folder(folder))
         };
         if current().is_some_and(|indexed| {
-            indexed.owners == owners && refs.is_none_or(|refs| refs == indexed.refs)
+            unchanged.is_some_and(|unchanged| Arc::ptr_eq(&unchanged, &indexed))
+                && indexed.owners == owners
+                && refs.is_none_or(|refs| refs == indexed.refs)
         }) {
             return Ok(());
         }
@@ -245,7 +251,7 @@ impl RepoManager {
         }
     }
 
-    /// Stops following a folder, which frees its memory. Its branch stays in the index.
+    /// Stops following a folder, which frees its memory and its watches once it is dropped. Its branch stays in the index.
     pub fn forget_folder(&self, folder: &WorkingFolder) {
         if let Some(group) = self.inner.folders.groups.lock().get_mut(&folder.repository) {
             group.folders.retain(|other| other.root != folder.root);

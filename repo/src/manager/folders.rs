@@ -9,7 +9,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use aeterna_index::RepositoryId;
+use aeterna_index::search::Visible;
+use aeterna_index::{RepositoryId, Shard};
 use aeterna_repo_folder::{Options, Unlisted};
 use gix::hash::Kind as HashKind;
 use parking_lot::Mutex;
@@ -81,6 +82,18 @@ impl Folders {
         self.of(id).into_iter().find(|folder| folder.branch == branch)
     }
 
+    /// Returns the working folders that the queries of a caller cover.
+    pub(super) fn searched(&self, visible: &Visible) -> Vec<Arc<WorkingFolder>> {
+        let default = |group: &Group| {
+            let is_default =
+                |one: &&Arc<WorkingFolder>| group.default.as_ref() == Some(&one.branch);
+            group.folders.iter().find(is_default).cloned()
+        };
+        let groups = self.groups.lock();
+        let visible = groups.iter().filter(|(id, _)| visible.contains(id));
+        visible.filter_map(|(_, group)| default(group)).collect()
+    }
+
     pub(crate) fn forget(&self, is_gone: impl Fn(&RepositoryId) -> bool) {
         self.groups.lock().retain(|id, _| !is_gone(id));
     }
@@ -97,6 +110,16 @@ impl Folders {
             Some((folder.branch.clone(), (versions.written.clone()?, versions.needs_listing)))
         };
         self.of(id).into_iter().filter_map(of).collect()
+    }
+}
+
+/// Starts the work that waits for a repository's first query.
+pub(super) fn complete_index(inner: &Inner, shard: &Shard, id: RepositoryId) {
+    // A job that has not reached the index yet starts this work at its end.
+    if shard.expect_queries(id) && shard.is_indexed(id) {
+        inner.schedule_history_gaps(id);
+        inner.schedule_commits(id);
+        inner.backlog.maintenance.wake();
     }
 }
 

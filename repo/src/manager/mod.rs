@@ -12,6 +12,7 @@ mod bulk;
 mod code_owners;
 mod commit_index;
 mod commits;
+mod committed_files;
 mod content_check;
 mod copies;
 mod counters;
@@ -48,6 +49,7 @@ mod shards;
 mod shutdown;
 mod status;
 mod types;
+mod unindexed_files;
 mod update;
 mod usage;
 mod validation;
@@ -89,7 +91,7 @@ pub use types::{
     AddRepository, Added, FileContent, Health, IdleDays, NotIndexed, PartPlacer, Pause, TreeEntry,
     TreeKind,
 };
-pub use working_folder::{Candidates, NoCandidates, WorkingFolder};
+pub use working_folder::{Candidates, GrepCaller, NoCandidates, WorkingFolder};
 
 use self::inner::Inner;
 use self::query_cache::QueryCache;

@@ -1,15 +1,18 @@
 //! A folder on disk whose files are indexed as a branch of a repository, and how far the index is behind them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_index::{FileEntry, FileKind, OwnersFile, RepositoryId, Shard};
-use aeterna_repo_folder::{Folder, FolderError, Options, Unlisted, ignored_in};
+use aeterna_repo_folder::{
+    Folder, FolderError, Options, Unlisted, ignored_without_git_in, mount_table,
+};
 use parking_lot::Mutex;
 
 use super::code_owners;
+use super::committed_files::{self, CommittedFiles, excluded_in};
 use crate::git::{
     FetchContext, FolderFiles, FolderMirror, GitError, LocalSource, RefSnapshot, Snapshot,
 };
@@ -49,10 +52,31 @@ pub(super) struct Version {
     pub(super) snapshot: Snapshot,
     pub(super) generation: u64,
     files: u64,
+    pub(super) committed: CommittedFiles,
     /// The refs of the folder's repository at that time.
     pub(super) refs: Option<RefSnapshot>,
     /// The `CODEOWNERS` at that time, if it is hidden or ignored.
     pub(super) owners: Option<OwnersFile>,
+}
+
+/// The process that searches or lists the files itself.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct GrepCaller<'a> {
+    /// Its working directory.
+    pub start: &'a Path,
+    /// Its [`mount_table`].
+    pub mounts: Option<&'a str>,
+    /// Its file of rules for all repositories.
+    pub global_rules: Option<&'a Path>,
+    /// It reads the files whose names end with one of these, whatever they contain.
+    pub suffixes: &'a [String],
+}
+
+impl<'a> GrepCaller<'a> {
+    pub fn new(start: &'a Path, mounts: Option<&'a str>) -> Self {
+        Self { start, mounts, global_rules: None, suffixes: &[] }
+    }
 }
 
 /// The entries of a folder in which ripgrep may find a match. Paths are relative to the folder.
@@ -103,13 +127,28 @@ impl WorkingFolder {
         Ok(read(files.insert(folder), generation))
     }
 
-    /// Returns the entries that may have a match of a regular expression, as [`Shard::possible_files`] takes it. The
-    /// last argument is that of [`Folder::has_rules_of`]. This blocks.
+    /// Like [`Self::candidates_for`], for a caller with the mounts of this process. The last argument is that of
+    /// [`Folder::has_rules_of`].
     pub fn candidates(
         &self,
         shard: &Shard,
         (directory, alternatives): (&[u8], &[String]),
         (global, start): (Option<&Path>, &Path),
+    ) -> Result<Candidates, NoCandidates> {
+        let mounts = mount_table();
+        let caller =
+            GrepCaller { global_rules: global, ..GrepCaller::new(start, mounts.as_deref()) };
+        self.candidates_for(shard, directory, alternatives, caller)
+    }
+
+    /// Returns the entries that may have a match of a regular expression, as [`Shard::possible_files`] takes it. The caller
+    /// must see the same `directory` as this process. This blocks.
+    pub fn candidates_for(
+        &self,
+        shard: &Shard,
+        directory: &[u8],
+        alternatives: &[String],
+        caller: GrepCaller<'_>,
     ) -> Result<Candidates, NoCandidates> {
         use NoCandidates::{AnyFile, NotIndexed, NotListed};
         if self.versions.lock().indexed.is_none() || !shard.is_untouched(self.repository) {
@@ -146,17 +185,49 @@ impl WorkingFolder {
         }
         changed.extend(possible.paths);
         changed.retain(|path| folder.stamp(path).is_some());
-        Ok(Candidates {
-            files: changed,
-            unlisted: folder.unlisted().collect(),
-            has_same_rules: folder.has_rules_of(global, start),
-            changed: count,
-        })
+        changed.extend(files_ending_with(folder, caller.suffixes));
+        let unknown = unknown_entries(folder, caller).ok_or(AnyFile { changed: count })?;
+        Ok(Candidates { files: changed, changed: count, ..unknown })
+    }
+
+    /// Lets `read` list the files, if they are exactly those that the caller's ripgrep lists by default, apart from the
+    /// returned entries. The caller must see the same `directory` as this process. This blocks.
+    pub fn list_for(
+        &self,
+        directory: &[u8],
+        caller: GrepCaller<'_>,
+        read: impl FnOnce(&Folder),
+    ) -> Result<Candidates, NoCandidates> {
+        let useless = NoCandidates::AnyFile { changed: 0 };
+        let mut files = self.files.try_lock_for(LOOKUP_WAIT).ok_or(useless)?;
+        // Comparing all stamps takes longer than the caller's own walk.
+        if !files.as_ref().ok_or(NoCandidates::NotIndexed)?.is_watched() {
+            return Err(useless);
+        }
+        let mut folder = files.take().ok_or(NoCandidates::NotIndexed)?;
+        folder.refresh_names().map_err(|_| NoCandidates::NotIndexed)?;
+        let folder = files.insert(folder);
+        if !folder.lists(directory) {
+            return Err(NoCandidates::NotListed);
+        }
+        let unknown = unknown_entries(folder, caller).filter(|unknown| unknown.has_same_rules);
+        unknown.inspect(|_| read(folder)).ok_or(useless)
     }
 
     /// Returns the generation of the files, and a `CODEOWNERS` that is none of them. Its changes start no generation.
     pub(super) fn state(&self) -> Result<(u64, Option<OwnersFile>), FolderError> {
         self.with_files(|folder, generation| (generation, self.unlisted_owners(folder)))
+    }
+
+    /// Returns the indexed snapshot, unless the committed files that are not listed have changed since. This blocks.
+    pub(super) fn indexed_with_same_committed_files(&self) -> Option<Arc<Version>> {
+        let indexed = self.versions.lock().indexed.clone()?;
+        if indexed.refs.is_none() {
+            return Some(indexed);
+        }
+        let excluded = self.files.lock().as_ref().map(excluded_in)?;
+        let is_same = indexed.committed.are_current(&self.root, &excluded, self.options.max_bytes);
+        is_same.then_some(indexed)
     }
 
     fn unlisted_owners(&self, folder: &Folder) -> Option<OwnersFile> {
@@ -167,7 +238,7 @@ impl WorkingFolder {
     pub(super) fn retain_searched(&self, files: &mut Vec<FileEntry>) {
         let written = self.versions.lock().written.clone();
         let is_hidden = |path: &[u8]| written.as_ref().is_some_and(|one| one.snapshot.hides(path));
-        let mut is_ignored = ignored_in(&self.root);
+        let mut is_ignored = ignored_without_git_in(&self.root);
         files.retain(|file| {
             file.kind == FileKind::File && !is_hidden(&file.path) && !is_ignored(&file.path)
         });
@@ -216,10 +287,8 @@ impl WorkingFolder {
         context: &FetchContext<'_>,
     ) -> Result<Version, GitError> {
         let listed = self.with_files(|folder, generation| {
-            let since = base.and_then(|base| {
-                Some((base.snapshot.files, folder.changed_since(base.generation)?))
-            });
-            let (base, changed): (_, Vec<_>) = match since {
+            let since = base.and_then(|base| Some((base, folder.changed_since(base.generation)?)));
+            let (base, changed): (_, BTreeMap<_, _>) = match since {
                 Some((base, paths)) => {
                     (Some(base), paths.map(|path| (path.to_vec(), folder.stamp(path))).collect())
                 }
@@ -227,13 +296,23 @@ impl WorkingFolder {
             };
             let unlisted: BTreeSet<Vec<u8>> = folder.unlisted().map(|(path, _)| path).collect();
             let owners = self.unlisted_owners(folder);
-            (base, changed, unlisted, generation, folder.file_count() as u64, owners)
+            let files = folder.file_count() as u64;
+            (base, changed, unlisted, excluded_in(folder), generation, files, owners)
         });
-        let (base, changed, unlisted, generation, files, owners) =
+        let (base, mut changed, mut unlisted, excluded, generation, files, owners) =
             listed.map_err(|error| self.unreadable(&error))?;
+        let paths =
+            git.map(|git| mirror.committed_in(git, &excluded, committed_files::MAX_FILES, context));
+        let paths = paths.transpose()?.unwrap_or_default();
+        let committed =
+            CommittedFiles::examine(&self.root, &excluded, paths, self.options.max_bytes);
+        let none = CommittedFiles::default();
+        committed.add_changes(base.map_or(&none, |base| &base.committed), &mut changed);
+        committed.narrow(&mut unlisted);
+        let changed = Vec::from_iter(changed);
         let folder = FolderFiles {
             root: &self.root,
-            base,
+            base: base.map(|base| base.snapshot.files),
             changed: &changed,
             unlisted: &unlisted,
             max_file_bytes,
@@ -243,9 +322,9 @@ impl WorkingFolder {
         if let Some(folder) = self.files.lock().as_mut() {
             outdated.into_iter().for_each(|path| folder.mark(path));
         }
-        let files = files - snapshot.vanished;
+        let files = files + committed.files().count() as u64 - snapshot.vanished;
         let refs = git.map(|git| git.refs().clone());
-        Ok(Version { snapshot, generation, files, refs, owners })
+        Ok(Version { snapshot, generation, files, committed, refs, owners })
     }
 
     pub(super) fn unreadable(&self, error: &FolderError) -> GitError {
@@ -254,4 +333,37 @@ impl WorkingFolder {
             detail: error.to_string(),
         }
     }
+}
+
+/// Returns the entries that the caller must walk itself, or `None` if they are not known. They include the mount points
+/// of both processes, as the two may see different files there.
+fn unknown_entries(folder: &Folder, caller: GrepCaller<'_>) -> Option<Candidates> {
+    let view = folder.view(caller.mounts)?;
+    let has_same_rules = view.is_same && folder.has_rules_of(caller.global_rules, caller.start);
+    let mounted = view.mount_points.into_iter().map(|path| (path, Unlisted::Skipped));
+    let unlisted = folder.unlisted().chain(mounted).collect();
+    Some(Candidates { files: Vec::new(), unlisted, has_same_rules, changed: 0 })
+}
+
+fn files_ending_with(folder: &Folder, suffixes: &[String]) -> Vec<Vec<u8>> {
+    let mut found = Vec::new();
+    if suffixes.is_empty() {
+        return found;
+    }
+    // Most names fail at their last byte.
+    let mut is_last = [false; 256];
+    suffixes
+        .iter()
+        .filter_map(|one| one.bytes().next_back())
+        .for_each(|byte| is_last[usize::from(byte)] = true);
+    let has_suffix = |name: &[u8]| {
+        name.last().is_some_and(|last| is_last[usize::from(*last)])
+            && suffixes.iter().any(|suffix| name.ends_with(suffix.as_bytes()))
+    };
+    for (directory, files) in folder.files_by_directory() {
+        let slash: &[u8] = if directory.is_empty() { b"" } else { b"/" };
+        let names = files.map(|(name, _)| name).filter(|name| has_suffix(name));
+        found.extend(names.map(|name| [directory, slash, name].concat()));
+    }
+    found
 }

@@ -127,7 +127,14 @@ impl Tree {
 
     fn compare_query(&mut self, user: &User, after: &str) {
         let (root, word) = (self.git.path(), self.random.pick(&WORDS));
-        let expected = sorted(&run(&mut user.ripgrep(&root, &["-n", word])).stdout);
+        let found = |flags: &[&str]| run(user.ripgrep(&root, flags).args(["-n", word])).stdout;
+        // Git's rules do not apply to committed files.
+        let committed = self.git.git(&["ls-tree", "-r", "--name-only", "HEAD"]);
+        let mut expected = sorted(&found(&["--no-ignore-vcs"]));
+        expected.retain(|line| committed.lines().any(|path| line.split(':').next() == Some(path)));
+        expected.extend(sorted(&found(&[])));
+        expected.sort();
+        expected.dedup();
         assert_eq!(user.search(&root, &[word]), expected, "{word} after {after}");
     }
 }

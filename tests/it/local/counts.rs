@@ -4,25 +4,25 @@ use super::User;
 use crate::harness::Git;
 
 #[test]
-fn hidden_files_are_in_no_day_of_a_trend_but_name_the_owners() {
+fn a_trend_counts_the_same_files_on_every_day_and_a_hidden_file_names_the_owners() {
     let (git, user) = (Git::new("shop"), User::new());
     let root = git.path();
     for path in ["pay/run.sh", ".github/ci.yml", "built/run.sh"] {
         git.write(path, b"old-runner\n");
     }
-    git.write(".gitignore", b"built/\n");
+    git.write(".ignore", b"built/\n");
     git.write(".github/CODEOWNERS", b"/pay/ @acme/pay\n");
     crate::counts::commit_on(&git, "2020-01-10");
     git.git(&["rm", "-rq", "built"]);
     crate::counts::commit_on(&git, "2020-02-10");
-    for (branch, expected) in [("", &["1"][..]), ("main", &["3", "2"])] {
+    for (branch, expected) in [("", &["2"][..]), ("main", &["3", "2"])] {
         let trend = ["trend", "--local", "old-runner", "--since", "2020", "--branch", branch];
         let ran = user.run(&root, &trend);
         let mut counts = Vec::from_iter(ran.stdout.lines().map(|line| &line[..1]));
         counts.dedup();
         assert_eq!(counts, expected, "{ran:?}");
     }
-    let owners = || user.search(&root, &["--count-by", "owner", "old-runner"]);
+    let owners = || user.search(&root, &["--count-by", "owner", "path:pay/ old-runner"]);
     assert_eq!(owners(), ["1\t@acme/pay"]);
     git.write(".github/CODEOWNERS", b"/pay/ @uncommitted\n");
     assert_eq!(owners(), ["1\t@uncommitted"]);

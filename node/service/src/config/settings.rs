@@ -421,8 +421,8 @@ settings! {
     local_cache_bytes: u64 = 10 * GIB, "local.cache_bytes", "AETERNA_LOCAL_CACHE_BYTES", Some((64 * KIB, 1 << 50));
     /// Time, in seconds, without a request after which the local server stops.
     local_idle_seconds: u64 = 7200, "local.idle_seconds", "AETERNA_LOCAL_IDLE_SECONDS", Some((1, 31_536_000));
-    /// Maximum number of directories that the local server watches in one folder. In a larger one, each search compares
-    /// the times of all files.
+    /// Maximum number of directories that the local server watches in all folders together. It never takes more than a
+    /// quarter of the user's limit.
     local_max_watches: u64 = 50_000, "local.max_watches", "AETERNA_LOCAL_MAX_WATCHES", Some((0, 10_000_000));
 
     /// Allow repositories to be added by local path. Everyone who can add repositories can then read every
