@@ -33,6 +33,8 @@ fn folders_of_other_programs_are_refused_and_named() {
         ("index/lock", "index"),
         ("server.json", "server.json"),
         ("credentials/letter.txt", "credentials/letter.txt"),
+        ("letter.txt", "letter.txt"),
+        ("photos/one.jpg", "photos"),
     ] {
         let data = tempfile::tempdir().unwrap();
         let path = data.path().join(file);
@@ -42,6 +44,18 @@ fn folders_of_other_programs_are_refused_and_named() {
         assert_eq!(fs::read_to_string(&path).unwrap(), "{\"mine\": true}", "{file}");
         assert_eq!(fs::read_dir(data.path()).unwrap().count(), 1, "{file}");
     }
+}
+
+#[test]
+fn a_new_data_folder_may_have_the_configuration_the_log_and_hidden_files() {
+    let data = tempfile::tempdir().unwrap();
+    fs::create_dir(data.path().join("etc")).unwrap();
+    let file = data.path().join("etc/server.toml");
+    fs::write(&file, "[search]\npage_size = 7\n").unwrap();
+    fs::write(data.path().join(".profile"), "").unwrap();
+    let mut options = ServerOptions::default();
+    options.arguments.extend(["--config", file.to_str().unwrap()].map(str::to_owned));
+    assert_eq!(Server::start_in(data.path(), &options).stop(), 0);
 }
 
 #[test]

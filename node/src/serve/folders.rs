@@ -7,11 +7,13 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, Write};
+use std::os::fd::AsFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use aeterna_node_service::config::Config;
+use aeterna_repo::git::OwnFiles;
 use aeterna_repo::{is_disk_full, leftovers};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -21,6 +23,20 @@ use super::server_file;
 /// Name of the marker file that records the folder's owner. It is also the lock file.
 const MARK: &str = aeterna_repo::SERVER_MARK;
 const CREDENTIALS: &str = "credentials";
+const CATALOG: &str = "catalog.db";
+/// Entries that a server writes into its data folder, also if the settings no longer name them.
+const DATA_ENTRIES: [&str; 10] = [
+    "cluster",
+    "cold",
+    CREDENTIALS,
+    "credentials.key",
+    "credentials.sealed",
+    "index",
+    "log",
+    "repositories",
+    server_file::SERVER_FILE,
+    "server.json.partial",
+];
 /// How long to wait for a lock. A killed server's child process inherits its locks and keeps them
 /// until it executes its own program.
 const LOCK_WAIT: Duration = Duration::from_secs(3);
@@ -66,10 +82,11 @@ struct Owner {
     data: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Purpose {
-    /// The data folder, which has files of several kinds with fixed names.
-    Data,
+    /// The data folder. It may have these files and folders, which the settings name.
+    Data(Vec<PathBuf>),
+    /// The folder of `aeterna cluster dev`, whose nodes have data folders of their own.
+    DevCluster,
     Index,
     Mirrors,
 }
@@ -95,11 +112,17 @@ pub struct FolderLocks {
 
 impl FolderLocks {
     /// Locks the folders of a server, and marks those that have no marker file yet.
-    pub async fn take(config: &Config) -> Result<Self, FolderError> {
+    pub async fn take(config: &Config, own: &OwnFiles) -> Result<Self, FolderError> {
         let base_path = config.base_path.clone();
         let setting = if base_path.starts_with(&config.data) { "--data" } else { "`base_path`" };
+        let database = config.manager().database.sqlite_path();
+        let named = own.private.iter().chain(&own.stores).chain(&database).chain([&base_path]);
+        let certificates = [&config.tls_certificate, &config.cluster_tls_certificate];
+        let certificates =
+            certificates.into_iter().filter_map(|file| file.0.as_ref()).map(PathBuf::from);
+        let purpose = Purpose::Data(named.cloned().chain(certificates).collect());
         let folders = vec![
-            Folder { path: config.data.clone(), purpose: Purpose::Data, setting: "--data" },
+            Folder { path: config.data.clone(), purpose, setting: "--data" },
             Folder {
                 path: config.manager().index_path,
                 purpose: Purpose::Index,
@@ -108,7 +131,6 @@ impl FolderLocks {
             Folder { path: base_path, purpose: Purpose::Mirrors, setting },
         ];
         let shares_database = !config.cluster_join.0.is_empty();
-        let database = config.manager().database.sqlite_path();
         Self::take_all(folders, database.map(|path| Database { path, is_shared: shares_database }))
             .await
     }
@@ -121,7 +143,7 @@ impl FolderLocks {
     /// Locks the folder of `aeterna cluster dev`.
     pub async fn take_dir(path: &Path) -> Result<Self, FolderError> {
         let path = path.to_owned();
-        let folder = Folder { path, purpose: Purpose::Data, setting: "--dir" };
+        let folder = Folder { path, purpose: Purpose::DevCluster, setting: "--dir" };
         Self::take_all(vec![folder], None).await
     }
 
@@ -287,12 +309,13 @@ impl Folder {
 
     /// Returns the name of a file that shows that an unmarked folder belongs to another program.
     fn foreign_file(&self, data: &Path) -> io::Result<Option<String>> {
-        if self.purpose == Purpose::Data {
+        if matches!(self.purpose, Purpose::Data(_) | Purpose::DevCluster) {
             let is_other = server_file::is_other(&self.path);
             let file = is_other.then(|| server_file::SERVER_FILE.to_owned());
-            return Ok(file.or_else(|| self.other_credentials()));
+            if let Some(file) = file.or_else(|| self.other_credentials()) {
+                return Ok(Some(file));
+            }
         }
-        let data = data.canonicalize()?;
         let mut names = Vec::new();
         for entry in fs::read_dir(&self.path)? {
             let entry = entry?;
@@ -300,14 +323,24 @@ impl Folder {
             // Ignore files that file systems and desktops create, and the data folder if it is inside the folder of the
             // mirrors.
             let is_system = name.starts_with('.') || name == "lost+found";
-            let has_data = || entry.path().canonicalize().is_ok_and(|path| data.starts_with(path));
-            if !is_system && !has_data() {
+            if !is_system && !leads_to(&entry.path(), data) {
                 names.push(name);
             }
         }
         names.sort();
-        let is_ours = match self.purpose {
-            Purpose::Data => true,
+        let is_ours = match &self.purpose {
+            Purpose::DevCluster => true,
+            Purpose::Data(named) => {
+                names.retain(|name| {
+                    let path = self.path.join(name);
+                    let is_named = named.iter().any(|own| leads_to(&path, own));
+                    let is_usual =
+                        DATA_ENTRIES.contains(&name.as_str()) || name.starts_with(CATALOG);
+                    !is_usual && !is_named && !is_output(&path)
+                });
+                // The first releases did not mark their folders.
+                self.path.join("index/shards").is_file()
+            }
             Purpose::Index => {
                 // An index is created with an empty lock file first, so a crash may have left only
                 // that file.
@@ -322,6 +355,22 @@ impl Folder {
         };
         Ok(names.into_iter().next().filter(|_| !is_ours))
     }
+}
+
+/// Returns whether a path, which need not exist, is an entry or lies below it.
+fn leads_to(entry: &Path, path: &Path) -> bool {
+    let existing = path.ancestors().find_map(|above| above.canonicalize().ok());
+    existing.zip(entry.canonicalize().ok()).is_some_and(|(path, entry)| path.starts_with(entry))
+}
+
+/// Returns whether this process's output goes to a file, as with `aeterna serve --data . > log`.
+fn is_output(path: &Path) -> bool {
+    let identity = |file: fs::Metadata| (file.dev(), file.ino());
+    let Ok(file) = fs::metadata(path).map(identity) else { return false };
+    let outputs =
+        [io::stdout().as_fd().try_clone_to_owned(), io::stderr().as_fd().try_clone_to_owned()];
+    let mut outputs = outputs.into_iter().flatten().map(File::from);
+    outputs.any(|output| output.metadata().is_ok_and(|output| identity(output) == file))
 }
 
 /// Tries to lock for up to [`LOCK_WAIT`]; returns whether it succeeded.

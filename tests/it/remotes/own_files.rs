@@ -75,6 +75,7 @@ fn a_folder_is_indexed_without_the_files_of_the_server_in_it() {
     write(&root.join("server.toml"), "# marker\n[credentials]\nkey_file = \"key\"\n");
     let data = root.join("var/data");
     write(&data.join("left.txt"), "marker\n");
+    write(&data.join("aeterna-owner.json"), "");
     let mut options = ServerOptions::set(&["cold_storage.path=cold"]);
     options.arguments.extend(["--config", "server.toml"].map(str::to_owned));
     options.folder = Some(root.clone());
