@@ -221,6 +221,17 @@ impl Shard {
         self.snapshot().segments.iter().map(Loaded::bytes).sum()
     }
 
+    /// Estimates the bytes that the files and commits of a repository take. A segment with several repositories is
+    /// divided by their numbers of documents.
+    pub fn repository_bytes(&self, id: RepositoryId) -> u64 {
+        let share = |loaded: &Loaded| {
+            let own = loaded.live.of(id).map_or(0, |revisions| revisions.values().union().len());
+            loaded.bytes().saturating_mul(own) / u64::from(loaded.alive.count().max(1))
+        };
+        let commits = self.commits.as_ref().map_or(0, |commits| commits.shard.repository_bytes(id));
+        self.snapshot().segments.iter().map(share).sum::<u64>() + commits
+    }
+
     /// Counts and sizes of the shard.
     pub fn stats(&self) -> ShardStats {
         let snapshot = self.snapshot();
