@@ -156,6 +156,7 @@ fn run_with<F: Future<Output = ()> + Send + 'static>(
     // A blocking thread in a search or a read cannot be cancelled, and its result is no longer
     // needed.
     runtime.shutdown_timeout(stop.remaining(limit).min(THREADS_TIMEOUT));
+    telemetry::stderr::flush();
     outcome
 }
 
@@ -188,7 +189,10 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
     let starting = Starting::new(config.node_name.clone(), stop.clone());
     // Ports are opened first: a second server on the same ports must fail before it changes any
     // file.
-    let (ports, listening) = Ports::open(&config, tls, &starting).await?;
+    let (ports, listening) = match &options.local {
+        Some((claim, _)) => Ports::open_socket(&config, claim, &starting)?,
+        None => Ports::open(&config, tls, &starting).await?,
+    };
     tokio::spawn(systemd::report_slow_start());
     let public_url = config.public_url.0.clone();
     let index = |manager, url| index(manager, options.index, public_url.unwrap_or(url));
@@ -217,7 +221,7 @@ async fn run_node<F: Future<Output = ()> + Send + 'static>(
     index: impl FnOnce(Arc<RepoManager>, String) -> F,
     stop: &Stop,
 ) -> Result<(), ServeError> {
-    let folders = FolderLocks::take(&config).await?;
+    let folders = FolderLocks::take(&config, &own_files).await?;
     let database = tokio::select! {
         taken = DatabaseLock::take(&config, &folders, starting, stop) => taken?,
         () = stop.asked.cancelled() => return Ok(()),
@@ -291,6 +295,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
         Some((claim, directories)) => {
             let server = LocalServer::new(Arc::clone(&state), claim);
             router = server.guard(router);
+            ports.serve_later(server.defer_port(), &state);
             ports.serve(router.clone(), &state);
             tasks.spawn(server.serve(directories).map_err(ServeError::System)?);
         }

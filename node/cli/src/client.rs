@@ -8,6 +8,7 @@ use std::time::Duration;
 use aeterna_access::token::Secret;
 use aeterna_node_api::access::{Credential, LoginSession};
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody};
+use aeterna_node_control::SocketPath;
 use parking_lot::Mutex;
 use reqwest::header::{CONTENT_TYPE, HeaderValue};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
@@ -60,12 +61,14 @@ pub struct Client {
     token: Arc<Mutex<Option<Secret>>>,
     /// The server's URL as typed, if the token was stored by `aeterna login`.
     stored_for: Option<String>,
+    /// The socket of the local server, if requests go there.
+    socket: Option<Arc<SocketPath>>,
 }
 
 impl Client {
     /// Creates a client that signs in with `AETERNA_TOKEN`, or else with the token that `aeterna login` has stored.
     pub fn new(server: &str) -> Result<Self, ClientError> {
-        let client = Self::anonymous(server)?;
+        let client = Self::anonymous(server, None)?;
         let given = aeterna_files::text::variable(TOKEN_VARIABLE);
         let stored = match &given {
             Some(_) => None,
@@ -77,10 +80,18 @@ impl Client {
     }
 
     pub fn with_token(server: &str, token: &str) -> Result<Self, ClientError> {
-        Self::anonymous(server).inspect(|client| client.set_token(token))
+        Self::anonymous(server, None).inspect(|client| client.set_token(token))
     }
 
-    fn anonymous(server: &str) -> Result<Self, ClientError> {
+    pub(crate) fn over_socket(
+        socket: SocketPath,
+        server: &str,
+        token: &str,
+    ) -> Result<Self, ClientError> {
+        Self::anonymous(server, Some(socket)).inspect(|client| client.set_token(token))
+    }
+
+    fn anonymous(server: &str, socket: Option<SocketPath>) -> Result<Self, ClientError> {
         let wrong = || ClientError::Address(server.to_owned());
         let base = Url::parse(server).map_err(|_| wrong())?;
         if !matches!(base.scheme(), "http" | "https") || base.host().is_none() {
@@ -100,6 +111,9 @@ impl Client {
             // A proxy on another host could not reach this machine's loopback address.
             builder = builder.no_proxy();
         }
+        if let Some(socket) = &socket {
+            builder = builder.unix_socket(socket.path());
+        }
         let broken = |detail| ClientError::Broken { server: server.to_owned(), detail };
         let builder = if loopback && base.scheme() == "http" {
             // Plain HTTP needs no certificates, and loading them would take longer than most commands.
@@ -110,7 +124,13 @@ impl Client {
             builder.tls_backend_preconfigured(tls.map_err(broken)?)
         };
         let http = builder.build().map_err(|error| broken(error.to_string()))?;
-        Ok(Self { http, base, token: Arc::default(), stored_for: None })
+        Ok(Self {
+            http,
+            base,
+            token: Arc::default(),
+            stored_for: None,
+            socket: socket.map(Arc::new),
+        })
     }
 
     /// Starts a request for a path below the base URL. Each segment is escaped.
@@ -239,11 +259,14 @@ impl Client {
     }
 
     fn failed(&self, error: &reqwest::Error) -> ClientError {
-        let server = self.base.to_string();
+        let server = match self.socket {
+            Some(_) => "the local server".to_owned(),
+            None => self.base.to_string(),
+        };
         if let Some(error) = tls_error(error) {
             return ClientError::Tls { server, reason: error.to_string(), advice: advice(error) };
         }
-        if error.is_connect() {
+        if error.is_connect() && self.socket.is_none() {
             return ClientError::NotRunning { server, program: super::program() };
         }
         let mut detail = error.to_string();

@@ -45,6 +45,7 @@ pub mod connect_args;
 mod counts;
 mod credential_args;
 pub mod credentials;
+pub mod folders;
 mod git_credentials;
 pub mod grep_args;
 mod listing;

@@ -1,13 +1,18 @@
 //! Reaches the local server for the working directory, and `aeterna open`.
 
 use std::io::{self, IsTerminal};
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
-use aeterna_node_control::{Home, Needs, Reply, Request, Session};
+use aeterna_node_control::{Call, Directory, Home, Needs, Session};
 use aeterna_query::Query;
 use clap::Args;
 use indicatif::ProgressBar;
+use serde::de::DeserializeOwned;
+use url::Url;
 
 use super::client::Client;
 use super::terminal::printable;
@@ -15,6 +20,10 @@ use super::{CommandError, Exit};
 
 /// File in the server's folder that leads a browser to its address.
 const REDIRECT_FILE: &str = "open.html";
+/// Time limit for connecting to a port of this machine.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const NO_NETWORK: &str =
+    "this command has no network, as in a sandbox; run `aeterna open` outside of it";
 
 #[derive(Debug, Args)]
 #[command(
@@ -35,44 +44,77 @@ pub async fn session(
     needs: Needs,
     (for_browser, is_shown): (bool, bool),
 ) -> Result<Session, CommandError> {
-    let directory = folder.canonicalize().and_then(|path| match path.is_dir() {
-        true => Ok(path),
-        false => Err(io::ErrorKind::NotADirectory.into()),
+    call(Call::OpenProject { directory: directory(folder)?, needs, for_browser }, is_shown).await
+}
+
+pub fn directory(folder: &Path) -> Result<Directory, CommandError> {
+    let directory = folder.canonicalize().and_then(|path| {
+        let file = path.metadata()?;
+        match file.is_dir() {
+            true => Ok(Directory { path, identity: (file.dev(), file.ino()) }),
+            false => Err(io::ErrorKind::NotADirectory.into()),
+        }
     });
-    let directory = directory.map_err(|error| {
+    directory.map_err(|error| {
         CommandError::Other(format!("cannot search {}: {error}", folder.display()))
-    })?;
+    })
+}
+
+/// Starts the server if necessary, and waits for its answer. Progress is shown if `is_shown`.
+pub async fn call<T: DeserializeOwned + Send + 'static>(
+    call: Call,
+    is_shown: bool,
+) -> Result<T, CommandError> {
     let ask = move || {
         let bar = if is_shown && io::stderr().is_terminal() {
             ProgressBar::new_spinner()
         } else {
             ProgressBar::hidden()
         };
-        let request = Request::Open { directory, needs, for_browser };
-        let reply = Home::of_user()
-            .ask_or_start(&request, |text| bar.set_message(printable(text.as_bytes())));
+        let answer = Home::of_user()
+            .call_or_start(&call, |text| bar.set_message(printable(text.as_bytes())));
         bar.finish_and_clear();
-        reply
+        answer
     };
-    match tokio::task::spawn_blocking(ask)
+    tokio::task::spawn_blocking(ask)
         .await
         .map_err(CommandError::other)?
-        .map_err(CommandError::other)?
-    {
-        Reply::Session(session) => Ok(session),
-        other => Err(CommandError::Other(format!(
-            "the local server gave an unexpected answer: {other:?}"
-        ))),
-    }
+        .map_err(CommandError::other)
 }
 
 pub fn client(session: &Session) -> Result<Client, CommandError> {
-    Ok(Client::with_token(&session.url, &session.token)?)
+    let home = Home::of_user();
+    let socket = home.http_socket().map_err(|error| CommandError::other(home.unusable(error)))?;
+    Ok(Client::over_socket(socket, &session.url, &session.token)?)
+}
+
+/// Returns the address for a browser. A server that a command in a sandbox has started has no port that a browser
+/// reaches, so a command with a network replaces it.
+async fn page(folder: &Path) -> Result<String, CommandError> {
+    let mut page = session(folder, Needs::default(), (true, true)).await?.page;
+    let port = page.as_ref().and_then(|page| Url::parse(page).ok()?.port());
+    if !port.is_some_and(is_reachable) {
+        if has_network() {
+            Home::of_user().stop_server().map_err(CommandError::other)?;
+            page = session(folder, Needs::default(), (true, true)).await?.page;
+        } else if page.is_some() {
+            eprintln!("warning: {NO_NETWORK}");
+        }
+    }
+    page.ok_or_else(|| CommandError::Other(format!("the pages need a port, but {NO_NETWORK}")))
+}
+
+fn is_reachable(port: u16) -> bool {
+    TcpStream::connect_timeout(&(Ipv4Addr::LOCALHOST, port).into(), CONNECT_TIMEOUT).is_ok()
+}
+
+fn has_network() -> bool {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
+    listener.is_ok_and(|open| open.local_addr().is_ok_and(|own| is_reachable(own.port())))
 }
 
 pub async fn open(args: &OpenArgs) -> Result<Exit, CommandError> {
-    let page =
-        session(&args.folder, Needs::default(), (true, true)).await?.page.unwrap_or_default();
+    let page = page(&args.folder).await?;
     println!("{page}");
     if !args.no_browser
         && let Err(error) = start_browser(&page)

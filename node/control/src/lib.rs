@@ -1,8 +1,9 @@
 //! The connection between commands and the *local server*, which indexes folders on the user's disk.
 //!
 //! The server listens on a Unix socket in its [`Home`], a folder that only its user can enter. A connection carries one
-//! [`Request`] and then replies, each a line of JSON. [`Home::ask`] sends a request, and [`Home::start_server`] starts a
-//! server in the background. A server that is asked by a newer program stops, so that this program can replace it.
+//! [`Call`] or [`Request`] and then replies, each a line of JSON. [`Home::call`] sends a call, and [`Home::start_server`]
+//! starts a server in the background. A server that is asked by a newer program stops, so that this program can replace
+//! it. Queries use HTTP on a second socket, so no command needs a network.
 //!
 //! # Example
 //!
@@ -16,12 +17,20 @@
 //! assert!(matches!(asked, Err(ControlError::NotRunning)));
 //! ```
 
+mod calls;
+mod folders;
 mod home;
 mod messages;
+mod selection;
+mod socket;
 mod start;
 
-pub use home::{ControlError, Home};
+pub use calls::{Call, FolderSize, Outcome};
+pub use folders::IndexedFolder;
+pub use home::{ControlError, FreeSpace, Home};
 pub use messages::{
     Build, Directory, Envelope, Lookup, MAX_REQUEST_BYTES, Needs, Places, Reply, Request, Session,
     SessionRepository,
 };
+pub use selection::*;
+pub use socket::SocketPath;

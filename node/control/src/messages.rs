@@ -48,7 +48,7 @@ pub struct Envelope<R> {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Request {
-    /// Answered with [`Reply::Places`]. Directories without an index are indexed afterwards.
+    /// Answered with [`Reply::Places`]. An index that is behind is updated afterwards.
     Lookup(Lookup),
     /// Indexes directories in the background. Answered with [`Reply::Done`].
     Index(Vec<PathBuf>),

@@ -10,7 +10,9 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use rustix::io::{FdFlags, fcntl_setfd};
+use serde::de::DeserializeOwned;
 
+use crate::calls::Call;
 use crate::home::{ControlError, Home};
 use crate::messages::{Reply, Request};
 
@@ -49,10 +51,26 @@ impl Home {
         request: &Request,
         mut progress: impl FnMut(String),
     ) -> Result<Reply, ControlError> {
+        self.with_server(|| self.ask(request, REPLY_TIMEOUT, &mut progress))
+    }
+
+    /// Like [`Self::call`], but starts a server if none runs.
+    pub fn call_or_start<T: DeserializeOwned>(
+        &self,
+        call: &Call,
+        mut progress: impl FnMut(String),
+    ) -> Result<T, ControlError> {
+        self.with_server(|| self.call(call, REPLY_TIMEOUT, &mut progress))
+    }
+
+    fn with_server<T>(
+        &self,
+        mut ask: impl FnMut() -> Result<T, ControlError>,
+    ) -> Result<T, ControlError> {
         let (mut until, mut starts) = (Instant::now(), 0);
         let mut server: Option<Child> = None;
         loop {
-            match self.ask(request, REPLY_TIMEOUT, &mut progress) {
+            match ask() {
                 Err(ControlError::NotRunning) => {}
                 answered => {
                     // Collect the exit status, so that a long-running caller keeps no zombie.

@@ -2,6 +2,7 @@
 //! for the shutdown.
 
 use std::error::Error;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +17,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
@@ -50,6 +51,50 @@ pub struct ListenerLimits {
 /// The router can be replaced while serving.
 pub async fn serve(
     listener: TcpListener,
+    tls: Option<Arc<Tls>>,
+    served: watch::Receiver<Router>,
+    limits: ListenerLimits,
+    stop: Stop,
+) {
+    run(Listener::Tcp(listener), tls, served, limits, stop).await;
+}
+
+/// Like [`serve`], on a Unix socket.
+pub async fn serve_socket(
+    listener: UnixListener,
+    served: watch::Receiver<Router>,
+    limits: ListenerLimits,
+    stop: Stop,
+) {
+    run(Listener::Unix(listener), None, served, limits, stop).await;
+}
+
+enum Listener {
+    Tcp(TcpListener),
+    Unix(UnixListener),
+}
+
+enum Stream {
+    Tcp(TcpStream),
+    Unix(UnixStream),
+}
+
+impl Listener {
+    async fn accept(&self) -> io::Result<Stream> {
+        match self {
+            Self::Tcp(listener) => {
+                let (stream, _) = listener.accept().await?;
+                // Send small writes immediately. Failures are harmless, as this only reduces the latency.
+                let _ = stream.set_nodelay(true);
+                Ok(Stream::Tcp(stream))
+            }
+            Self::Unix(listener) => Ok(Stream::Unix(listener.accept().await?.0)),
+        }
+    }
+}
+
+async fn run(
+    listener: Listener,
     tls: Option<Arc<Tls>>,
     served: watch::Receiver<Router>,
     limits: ListenerLimits,
@@ -108,14 +153,21 @@ impl Server {
     }
 
     /// Serves a connection until it ends. Closes it if no request arrives in time.
-    async fn serve(&self, stream: TcpStream, is_extra: bool, watcher: Watcher) {
+    async fn serve(&self, stream: Stream, is_extra: bool, watcher: Watcher) {
         let client = Client {
-            peer: stream.peer_addr().ok().map(Peer),
+            peer: match &stream {
+                Stream::Tcp(stream) => stream.peer_addr().ok().map(Peer),
+                Stream::Unix(_) => None,
+            },
             is_extra,
             has_asked: Arc::new(AtomicBool::new(false)),
         };
         let has_asked = Arc::clone(&client.has_asked);
         let answered = async {
+            let stream = match stream {
+                Stream::Tcp(stream) => stream,
+                Stream::Unix(stream) => return self.answer(stream, client, watcher).await,
+            };
             let Some(tls) = &self.tls else { return self.answer(stream, client, watcher).await };
             let stream = tokio::select! {
                 accepted = tls.accept(stream, is_extra) => accepted?,
@@ -207,10 +259,10 @@ impl Slots {
 
 /// Returns the next connection, or `None` once the server stops.
 async fn accept(
-    listener: &TcpListener,
+    listener: &Listener,
     slots: &Slots,
     stop: &CancellationToken,
-) -> Option<(TcpStream, Slot)> {
+) -> Option<(Stream, Slot)> {
     let slot = tokio::select! {
         slot = slots.next() => slot?,
         () = stop.cancelled() => return None,
@@ -221,12 +273,7 @@ async fn accept(
             () = stop.cancelled() => return None,
         };
         match accepted {
-            Ok((stream, _)) => {
-                // Send small writes immediately. Failures are harmless, as this only reduces the
-                // latency.
-                let _ = stream.set_nodelay(true);
-                return Some((stream, slots.upgrade(slot)));
-            }
+            Ok(stream) => return Some((stream, slots.upgrade(slot))),
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;

@@ -15,6 +15,10 @@ const CLAIM_TIMEOUT: Duration = Duration::from_secs(45);
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// Prefix of the name of the data folder.
 const DATA: &str = "data-";
+/// This file tells backup programs to skip the folder (<https://bford.info/cachedir/>).
+const CACHE_TAG: &str = "CACHEDIR.TAG";
+const CACHE_TAG_TEXT: &str = "Signature: 8a477f597d28d172789f06886806bc55\n\
+    # This folder is a cache of aeterna. It can be deleted at any time.\n";
 /// The log is emptied when it has more bytes than this.
 const MAX_LOG_BYTES: u64 = 1 << 20;
 
@@ -61,6 +65,10 @@ impl Claim {
         &self.data
     }
 
+    pub(crate) fn home(&self) -> &Home {
+        &self.home
+    }
+
     /// Replaces the data folder by an empty one.
     pub fn discard_data(&mut self) -> io::Result<()> {
         self.mark_damaged()?;
@@ -73,6 +81,10 @@ impl Claim {
     }
 
     fn open_data(&mut self) -> io::Result<()> {
+        let tag = self.home.path().join(CACHE_TAG);
+        if !fs::read(&tag).is_ok_and(|text| text == CACHE_TAG_TEXT.as_bytes()) {
+            fs::write(tag, CACHE_TAG_TEXT)?;
+        }
         let stored = fs::read_to_string(self.home.lock_path()).unwrap_or_default();
         let known = stored.strip_prefix(DATA).and_then(|id| Uuid::parse_str(id).ok());
         let name = format!("{DATA}{}", known.unwrap_or_else(Uuid::new_v4).simple());
@@ -93,11 +105,12 @@ impl Claim {
     }
 
     pub(crate) fn listen(&self) -> io::Result<UnixListener> {
-        self.home.with_socket(|path| {
-            // The socket of an earlier server is in the way. If it cannot be removed, binding reports that.
-            let _ = fs::remove_file(path);
-            UnixListener::bind(path)
-        })
+        self.home.with_socket(bind)
+    }
+
+    /// Opens the socket for the HTTP requests of commands.
+    pub fn listen_for_http(&self) -> io::Result<tokio::net::UnixListener> {
+        tokio::net::UnixListener::from_std(bind(self.home.http_socket()?.path())?)
     }
 
     /// Returns `false` once the cache was deleted, after which no command finds this server.
@@ -111,4 +124,12 @@ impl Claim {
             let _ = File::create(self.home.log());
         }
     }
+}
+
+fn bind(socket: &Path) -> io::Result<UnixListener> {
+    // The socket of an earlier server is in the way. If it cannot be removed, binding reports that.
+    let _ = fs::remove_file(socket);
+    let listener = UnixListener::bind(socket)?;
+    listener.set_nonblocking(true)?;
+    Ok(listener)
 }

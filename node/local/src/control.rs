@@ -1,23 +1,28 @@
 //! Answers one request on the socket.
 
 use std::io;
-use std::path::PathBuf;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
 use aeterna_node_control::{
-    Build, Envelope, MAX_REQUEST_BYTES, Needs, Reply, Request, Session, SessionRepository,
+    Build, Call, Directory, Envelope, Lookup, MAX_REQUEST_BYTES, Needs, Outcome, Reply, Request,
+    Select, Selected, Session, SessionRepository,
 };
+use aeterna_repo::manager::UpdateError;
 use aeterna_repo::{DEFAULT_TENANT, Phase};
 use aeterna_repo_folder::project_of;
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, interval_at, sleep, timeout};
 
 use crate::gate::{SIGN_IN, caller_of};
+use crate::projects::OpenProject;
 use crate::server::LocalServer;
 
 /// Time limit for receiving a request, and for sending a reply.
@@ -28,6 +33,11 @@ const FIRST_CHECK: Duration = Duration::from_millis(2);
 const LONGEST_CHECK: Duration = Duration::from_millis(100);
 /// After this time, a search goes on without the definitions or the history, and says that it is incomplete.
 const PENDING_TIMEOUT: Duration = Duration::from_secs(900);
+/// Time for which a request to stop waits for the removal of deleted folders.
+const LAST_SWEEP_TIMEOUT: Duration = Duration::from_secs(3);
+/// The URL of a session that uses the HTTP socket.
+const SOCKET_URL: &str = "http://localhost";
+const UNKNOWN_REQUEST: &str = "a newer `aeterna` runs the local server; use that program";
 
 /// What an opening project waits for.
 #[derive(Default)]
@@ -35,6 +45,12 @@ struct Waiting {
     repositories: Vec<RepositoryId>,
     /// The work after the text.
     later: Option<&'static str>,
+}
+
+/// A connection whose request has been read.
+struct Asker<'a> {
+    server: &'a Arc<LocalServer>,
+    stream: UnixStream,
 }
 
 pub(crate) async fn answer(server: &Arc<LocalServer>, mut stream: UnixStream) -> io::Result<()> {
@@ -45,75 +61,192 @@ pub(crate) async fn answer(server: &Arc<LocalServer>, mut stream: UnixStream) ->
     )
     .await??;
     let Envelope { build, request } = serde_json::from_slice::<Envelope<serde_json::Value>>(&line)?;
-    let stop = &server.state.stop;
+    let (stop, mut asker) = (&server.state.stop, Asker { server, stream });
     if build > Build::current() {
         stop.begin();
     }
-    let reply = match serde_json::from_value(request) {
-        _ if stop.asked.is_cancelled() => Reply::Stopping,
-        Err(_) => {
-            Reply::Failed("a newer `aeterna` runs the local server; use that program".to_owned())
-        }
-        Ok(Request::Stop) => {
-            stop.begin();
-            Reply::Done
-        }
-        Ok(Request::Index(directories)) => {
-            directories.into_iter().for_each(|directory| server.index_later(directory));
-            Reply::Done
-        }
-        Ok(Request::Lookup(lookup)) => {
-            let server = Arc::clone(server);
-            let places =
-                move || lookup.directories.iter().map(|one| server.places(&lookup, one)).collect();
-            Reply::Places(spawn_blocking(places).await?)
-        }
-        Ok(Request::Open { directory, needs, for_browser }) => {
-            let waiting = Mutex::default();
-            let mut opening =
-                std::pin::pin!(open(server, (directory, needs, for_browser), &waiting));
-            let mut ticks = interval_at(Instant::now() + PROGRESS_INTERVAL, PROGRESS_INTERVAL);
-            let report = async {
-                loop {
-                    ticks.tick().await;
-                    let text = progress(server, &waiting).await;
-                    if let Err(error) = send(&mut stream, &Reply::Progress(text)).await {
-                        return error;
-                    }
-                }
-            };
-            tokio::select! {
-                opened = &mut opening => match opened {
-                    Err(_) if stop.asked.is_cancelled() => Reply::Stopping,
-                    opened => opened.map_or_else(Reply::Failed, Reply::Session),
-                },
-                error = report => return Err(error),
-            }
-        }
-    };
-    send(&mut stream, &reply).await
+    if stop.asked.is_cancelled() {
+        asker.send(&Reply::Stopping).await
+    } else if let Ok(call) = <Call>::deserialize(&request) {
+        asker.answer_call(call).await
+    } else if let Ok(request) = Request::deserialize(&request) {
+        asker.answer_request(request).await
+    } else {
+        asker.send(&Reply::Failed(UNKNOWN_REQUEST.to_owned())).await
+    }
 }
 
-async fn send(stream: &mut UnixStream, reply: &Reply) -> io::Result<()> {
-    let mut line = serde_json::to_vec(reply)?;
-    line.push(b'\n');
-    timeout(TRANSFER_TIMEOUT, stream.write_all(&line)).await?
+impl Asker<'_> {
+    async fn answer_call(mut self, call: Call) -> io::Result<()> {
+        let (server, waiting) = (self.server, &Mutex::<Waiting>::default());
+        let failed = |error: UpdateError| {
+            server.stop_if_damaged(&error);
+            error.to_string()
+        };
+        match call {
+            Call::Select(asked) => self.send(&Outcome::Answer(select(server, asked).await?)).await,
+            Call::OpenProject { directory, needs, for_browser } => {
+                let opened = async {
+                    let root = project_seen_at(directory).await?;
+                    open(server, &root, needs, for_browser, waiting).await
+                };
+                self.finish(opened, waiting, Outcome::Answer).await
+            }
+            Call::AddFolder(directory) => {
+                let added = async {
+                    let root = project_seen_at(directory).await?;
+                    let project = index(server, &root, false, waiting).await?;
+                    Ok(Vec::from_iter(project.folders.iter().map(|(_, one)| one.root().to_owned())))
+                };
+                self.finish(added, waiting, Outcome::Answer).await
+            }
+            Call::ListFolders => {
+                let listed = async { server.sizes().await.map_err(failed) };
+                self.finish(listed, waiting, Outcome::Answer).await
+            }
+            Call::ForgetFolders(path) => {
+                waiting.lock().later = Some("removing the copies");
+                let forgotten = async { server.forget_below(path).await.map_err(failed) };
+                self.finish(forgotten, waiting, Outcome::Answer).await
+            }
+            _ => self.send(&Reply::Failed(UNKNOWN_REQUEST.to_owned())).await,
+        }
+    }
+
+    async fn answer_request(mut self, request: Request) -> io::Result<()> {
+        let server = self.server;
+        match request {
+            Request::Stop => {
+                if let Ok(swept) = timeout(LAST_SWEEP_TIMEOUT, server.forget_deleted()).await {
+                    server.log_failure(swept);
+                }
+                server.state.stop.begin();
+                self.send(&Reply::Done).await
+            }
+            Request::Index(directories) => {
+                directories.into_iter().for_each(|directory| server.index_later(directory));
+                self.send(&Reply::Done).await
+            }
+            Request::Lookup(lookup) => {
+                self.send(&Reply::Places(select(server, as_select(lookup)).await?.places)).await
+            }
+            Request::Open { directory, needs, for_browser } => {
+                let waiting = &Mutex::<Waiting>::default();
+                let opened = async {
+                    let root = spawn_blocking(move || project_of(&directory).to_owned()).await;
+                    let root = root.map_err(|error| error.to_string())?;
+                    // The sender of this request does not know the HTTP socket.
+                    let address = server.port.lock().address().map_err(|error| no_port(&error))?;
+                    let session = open(server, &root, needs, for_browser, waiting).await?;
+                    Ok(Session { url: format!("http://{address}"), ..session })
+                };
+                self.finish(opened, waiting, Reply::Session).await
+            }
+        }
+    }
+
+    /// Reports the progress of some work, and then its result. [`Reply`] and [`Outcome`] spell progress and failures
+    /// alike.
+    async fn finish<T, R: Serialize>(
+        mut self,
+        work: impl Future<Output = Result<T, String>>,
+        waiting: &Mutex<Waiting>,
+        as_reply: impl FnOnce(T) -> R,
+    ) -> io::Result<()> {
+        let server = self.server;
+        let mut ticks = interval_at(Instant::now() + PROGRESS_INTERVAL, PROGRESS_INTERVAL);
+        let report = async {
+            loop {
+                ticks.tick().await;
+                let text = progress(server, waiting).await;
+                if let Err(error) = self.send(&Reply::Progress(text)).await {
+                    return error;
+                }
+            }
+        };
+        let result = tokio::select! {
+            result = work => result,
+            error = report => return Err(error),
+        };
+        match result {
+            Ok(answer) => self.send(&as_reply(answer)).await,
+            Err(_) if server.state.stop.asked.is_cancelled() => self.send(&Reply::Stopping).await,
+            Err(reason) => self.send(&Reply::Failed(reason)).await,
+        }
+    }
+
+    async fn send(&mut self, reply: &impl Serialize) -> io::Result<()> {
+        let mut line = serde_json::to_vec(reply)?;
+        line.push(b'\n');
+        timeout(TRANSFER_TIMEOUT, self.stream.write_all(&line)).await?
+    }
+}
+
+fn as_select(lookup: Lookup) -> Select {
+    let mut select = Select::default();
+    select.directories = lookup.directories;
+    select.alternatives = lookup.alternatives;
+    select.start = lookup.start;
+    select.global_rules = lookup.global_rules;
+    select.wants_excluded = lookup.wants_excluded;
+    select
+}
+
+async fn select(server: &Arc<LocalServer>, asked: Select) -> io::Result<Selected> {
+    let (server, started) = (Arc::clone(server), Instant::now());
+    let selected = spawn_blocking(move || {
+        let selected = server.select(&asked);
+        server.claim.home().note_answer(started.elapsed());
+        selected
+    });
+    Ok(selected.await?)
+}
+
+/// Returns the root of a directory's project, if this server sees the same directory as the command.
+async fn project_seen_at(directory: Directory) -> Result<PathBuf, String> {
+    let root = spawn_blocking(move || {
+        let Directory { path, identity } = directory;
+        match path.metadata().is_ok_and(|file| (file.dev(), file.ino()) == identity) {
+            true => Ok(project_of(&path).to_owned()),
+            false => Err(format!(
+                "the local server does not see the same {} as this command, as one of them runs in a sandbox or \
+                 container; run `aeterna stop --local`, or set XDG_CACHE_HOME to another folder",
+                path.display()
+            )),
+        }
+    });
+    root.await.map_err(|error| error.to_string())?
+}
+
+fn no_port(error: &io::Error) -> String {
+    format!("the local server cannot open a port: {error}")
+}
+
+async fn index(
+    server: &LocalServer,
+    root: &Path,
+    for_queries: bool,
+    waiting: &Mutex<Waiting>,
+) -> Result<OpenProject, String> {
+    server.forget_if_misplaced(root).await.map_err(|error| server.failure(root, error))?;
+    server
+        .open_project(root, for_queries, |folder| {
+            waiting.lock().repositories.push(folder.repository());
+        })
+        .await
 }
 
 async fn open(
     server: &LocalServer,
-    (directory, needs, for_browser): (PathBuf, Needs, bool),
+    root: &Path,
+    needs: Needs,
+    for_browser: bool,
     waiting: &Mutex<Waiting>,
 ) -> Result<Session, String> {
     let state = &server.state;
     // Those who only use `aeterna grep` do not pay for the history.
     state.manager.index_history(state.config.history_max_commits);
-    let root = spawn_blocking(move || project_of(&directory).to_owned())
-        .await
-        .map_err(|error| error.to_string())?;
-    let project = server
-        .open_project(&root, |folder| waiting.lock().repositories.push(folder.repository()))
-        .await?;
+    let project = index(server, root, true, waiting).await?;
     let (until, mut delay) = (Instant::now() + PENDING_TIMEOUT, FIRST_CHECK);
     while (needs.symbols || needs.history) && Instant::now() < until {
         let mut pending = project
@@ -133,21 +266,27 @@ async fn open(
         sleep(delay).await;
         delay = (delay + delay / 4).min(LONGEST_CHECK);
     }
-    let (session, dropped) = server.sessions.of(&root);
+    let (session, dropped) = server.sessions.of(root);
     dropped
         .into_iter()
         .for_each(|dropped| state.access.confine(&caller_of(&dropped).principal, None));
-    let port = state.address.port();
-    let page =
-        || format!("http://{}:{port}{SIGN_IN}?{}", session.host, server.sessions.new_key(&session));
+    let page = || {
+        let address = server.port.lock().address();
+        let port = address.inspect_err(|error| tracing::warn!("{}", no_port(error))).ok()?.port();
+        Some(format!(
+            "http://{}:{port}{SIGN_IN}?{}",
+            session.host,
+            server.sessions.new_key(&session)
+        ))
+    };
     let repositories = project.folders.iter().map(|(name, folder)| SessionRepository {
         name: name.clone(),
         root: folder.root().to_owned(),
     });
     Ok(Session {
-        url: format!("http://{}", state.address),
+        url: SOCKET_URL.to_owned(),
         token: session.token.expose().to_owned(),
-        page: for_browser.then(page),
+        page: for_browser.then(page).flatten(),
         repositories: repositories.collect(),
     })
 }

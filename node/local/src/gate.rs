@@ -60,7 +60,7 @@ pub(crate) async fn admit(
         return next.run(request).await;
     }
     let busy = server.busy();
-    let project = match server.open_project(&session.root, |_| {}).await {
+    let project = match server.open_project(&session.root, true, |_| {}).await {
         Ok(project) => project,
         Err(reason) => return refuse(Problem::unavailable("index-failed", reason)),
     };

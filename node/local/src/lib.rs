@@ -8,6 +8,9 @@
 //! - [`LocalServer::guard`] wraps the HTTP routes. A request needs the secret of a *session*, waits until the session's
 //!   project is indexed, and sees only that project.
 //!
+//! The cache has copies of files, so a folder enters it only on request, and leaves it when it is deleted or forgotten,
+//! or when space is short.
+//!
 //! A *project* is a working tree or a plain folder, with the working trees below it.
 //!
 //! # Example
@@ -22,10 +25,13 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod cache;
 mod claim;
 mod control;
 mod gate;
 mod lookup;
+mod names;
+mod port;
 mod projects;
 mod server;
 mod sessions;

@@ -8,25 +8,32 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
+use aeterna_node_control::IndexedFolder;
 use aeterna_repo::ManagerError;
-use aeterna_repo::manager::{UpdateError, WorkingFolder, project_name};
+use aeterna_repo::manager::{UpdateError, WorkingFolder};
 use aeterna_repo_folder::{FolderError, Options, Unlisted, project_of};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedRwLockReadGuard, RwLock, Semaphore};
 use tokio::task::spawn_blocking;
 
+use crate::cache::blocking;
+use crate::names::repository_for;
 use crate::server::LocalServer;
 
 /// Maximum number of working trees in one project.
 const MAX_TREES: usize = 1_000;
 /// Maximum number of followed folders. Those that were unused the longest are dropped.
 const MAX_FOLLOWED: usize = 2 * MAX_TREES;
+/// Number of attempts to open a project whose folders leave the cache meanwhile.
+const MAX_ATTEMPTS: usize = 3;
 /// After an update in the background, the next one waits this many times as long as it took, up to [`LONGEST_REST`].
 const REST_FACTOR: u32 = 10;
 const LONGEST_REST: Duration = Duration::from_secs(30);
 /// Time for which a directory is not tried again after a failure, if listing it was slow.
 const FAILURE_REST: Duration = Duration::from_secs(600);
+
+const REMOVED: &str = "it was removed from the cache meanwhile; try again";
 
 /// Folders by root and name of their repository, with the time of their last use.
 type Followed = BTreeMap<(PathBuf, String), (Arc<WorkingFolder>, Instant)>;
@@ -39,8 +46,6 @@ pub(crate) struct Projects {
     resting: Mutex<HashMap<PathBuf, Option<Instant>>>,
     /// Updates in the background take turns.
     background: Semaphore,
-    /// Time of the last check of the cache's size.
-    pub(crate) space: tokio::sync::Mutex<Option<Instant>>,
 }
 
 impl Default for Projects {
@@ -50,7 +55,6 @@ impl Default for Projects {
             locks: Mutex::default(),
             resting: Mutex::default(),
             background: Semaphore::new(1),
-            space: tokio::sync::Mutex::default(),
         }
     }
 }
@@ -88,42 +92,68 @@ impl Projects {
         Arc::clone(self.locks.lock().entry(id).or_default())
     }
 
-    pub(crate) fn forget_repository(&self, id: RepositoryId) {
-        self.followed.lock().retain(|_, (folder, _)| folder.repository() != id);
+    pub(crate) fn drop_lock(&self, id: RepositoryId) {
         self.locks.lock().remove(&id);
+    }
+
+    /// Returns the name of a folder's repository, or `None` if the folder is no longer followed.
+    pub(crate) fn name_of(&self, folder: &WorkingFolder) -> Option<String> {
+        let mut same = self.at(folder.root()).into_iter();
+        same.find(|(_, other)| std::ptr::eq(&**other, folder)).map(|(name, _)| name)
     }
 }
 
 impl LocalServer {
-    /// Waits until the index has the text of a project as it is now. `started` gets each folder before it is indexed.
+    pub(crate) fn unfollow(&self, is_chosen: impl Fn(&WorkingFolder) -> bool) {
+        let mut followed = self.projects.followed.lock();
+        let chosen = Vec::from_iter(followed.extract_if(.., |_, (folder, _)| is_chosen(folder)));
+        drop(followed);
+        for (_, (folder, _)) in chosen {
+            self.state.manager.forget_folder(&folder);
+        }
+    }
+
+    /// Waits until the index has the text of a project as it is now. With `for_queries`, its folders become the default
+    /// branches. `started` gets each folder before it is indexed.
     pub(crate) async fn open_project(
         &self,
         root: &Path,
+        for_queries: bool,
         started: impl Fn(&Arc<WorkingFolder>),
     ) -> Result<OpenProject, String> {
-        let mut folders = self.folders_of(root).await?;
-        // All requests take the locks in the same order.
-        folders.sort_by_key(|(_, folder)| folder.repository());
-        let (mut reading, mut writing) = (Vec::new(), Vec::new());
-        for (_, folder) in &folders {
-            started(folder);
-            let lock = self.projects.lock_of(folder.repository());
-            let shared = Arc::clone(&lock).read_owned().await;
-            if self.state.manager.is_default_folder(folder) {
-                reading.push(shared);
-            } else {
-                drop(shared);
-                writing.push(lock.write_owned().await);
+        for _ in 0..MAX_ATTEMPTS {
+            let mut folders = self.folders_of(root).await?;
+            // All requests take the locks in the same order.
+            folders.sort_by_key(|(_, folder)| folder.repository());
+            let (mut reading, mut writing) = (Vec::new(), Vec::new());
+            for (_, folder) in &folders {
+                started(folder);
+                let lock = self.projects.lock_of(folder.repository());
+                let shared = Arc::clone(&lock).read_owned().await;
+                if !for_queries || self.state.manager.is_default_folder(folder) {
+                    reading.push(shared);
+                } else {
+                    drop(shared);
+                    writing.push(lock.write_owned().await);
+                }
             }
+            if folders.iter().any(|(_, folder)| self.projects.name_of(folder).is_none()) {
+                continue;
+            }
+            let updates = folders.iter().map(|(_, folder)| self.update(folder, for_queries));
+            join_all(updates).await.into_iter().collect::<Result<(), String>>()?;
+            reading.extend(writing.into_iter().map(|lock| lock.downgrade()));
+            return Ok(OpenProject { folders, _locks: reading });
         }
-        let updated = join_all(folders.iter().map(|(_, folder)| self.update(folder, true))).await;
-        updated.into_iter().collect::<Result<(), String>>()?;
-        reading.extend(writing.into_iter().map(|lock| lock.downgrade()));
-        Ok(OpenProject { folders, _locks: reading })
+        Err(cannot_index(root, &REMOVED))
     }
 
     /// Returns the folder at `root` and the working trees below it, each in a repository of its own.
     async fn folders_of(&self, root: &Path) -> Result<Vec<(String, Arc<WorkingFolder>)>, String> {
+        if self.projects.at(root).is_empty() {
+            // Deleted folders give up their names, their space and their watches.
+            self.log_failure(self.forget_deleted().await);
+        }
         let (mut next, mut folders, mut names) =
             (vec![root.to_owned()], Vec::new(), HashSet::new());
         while let Some(tree) = next.pop() {
@@ -143,7 +173,13 @@ impl LocalServer {
                 })
             });
             let nested = nested.await.map_err(|error| cannot_index(&tree, &error))?;
-            let (nested, files) = nested.map_err(|error| cannot_list(&tree, &error))?;
+            let (nested, files) = match nested {
+                Ok(listed) => listed,
+                Err(error) => {
+                    self.log_failure(self.forget_if_useless(&folder).await);
+                    return Err(cannot_list(&tree, &error));
+                }
+            };
             // A folder of nothing but clones is no repository itself.
             if files > 0 || nested.is_empty() {
                 names.insert(name.clone());
@@ -161,24 +197,23 @@ impl LocalServer {
         root: &Path,
         taken: &HashSet<String>,
     ) -> Result<(String, Arc<WorkingFolder>), String> {
-        if let Some(known) =
-            self.projects.at(root).into_iter().find(|(name, _)| !taken.contains(name))
-        {
+        let known = || self.projects.at(root).into_iter().find(|(name, _)| !taken.contains(name));
+        if let Some(known) = known() {
             return Ok(known);
         }
         if root.to_str().is_none() {
             return Err(cannot_index(root, &"its path is not UTF-8"));
         }
-        let place = root.to_owned();
-        let usual = spawn_blocking(move || project_name(&place))
-            .await
-            .map_err(|error| cannot_index(root, &error))?;
-        let numbered = (2..).map(|number| usual.replacen('/', &format!("-{number}/"), 1));
-        let name = [usual.clone()]
-            .into_iter()
-            .chain(numbered)
-            .find(|name| !taken.contains(name))
-            .unwrap_or_default();
+        let turn = self.take_turn().await;
+        if let Some(known) = known() {
+            return Ok(known);
+        }
+        let failed = |error| self.failure(root, error);
+        let (place, listed, taken) = (root.to_owned(), self.cache.listed(), taken.clone());
+        let name =
+            blocking(move || repository_for(&place, &listed, &taken)).await.map_err(failed)?;
+        let listed = IndexedFolder::new(root.to_owned(), name.clone());
+        self.add_to_list(&turn, listed).await.map_err(failed)?;
         let config = &self.state.config;
         let options = Options {
             // The index and the copies of the files together are about as large as the files.
@@ -202,27 +237,58 @@ impl LocalServer {
     }
 
     async fn update(&self, folder: &Arc<WorkingFolder>, as_default: bool) -> Result<(), String> {
-        let manager = &self.state.manager;
-        let is_new = !manager.has_folder(folder);
-        self.make_room(folder, is_new)
-            .await
-            .map_err(|reason| cannot_index(folder.root(), &reason))?;
-        manager
-            .update_folder(folder, as_default)
-            .await
-            .map_err(|error| self.failure(folder.root(), error))
+        let shortages = self.space.shortages();
+        let updated = async {
+            self.make_room(folder).await?;
+            self.state.manager.update_folder(folder, as_default).await
+        };
+        let Err(error) = updated.await else { return Ok(()) };
+        if self.projects.name_of(folder).is_none() {
+            return Err(match self.space.shortages() == shortages {
+                true => cannot_index(folder.root(), &REMOVED),
+                false => cannot_index(folder.root(), &self.lack_of_space()),
+            });
+        }
+        let reason = self.failure(folder.root(), error);
+        if !self.state.stop.asked.is_cancelled() {
+            self.log_failure(self.forget_if_useless(folder).await);
+        }
+        Err(reason)
     }
 
-    /// Describes an error. If the catalog is damaged, the server stops, and the next one starts with an empty cache.
-    fn failure(&self, root: &Path, error: UpdateError) -> String {
-        if let UpdateError::Manager(cause @ ManagerError::Catalog(_)) = &error
+    pub(crate) fn failure(&self, root: &Path, error: UpdateError) -> String {
+        self.stop_if_damaged(&error);
+        cannot_index(root, &error)
+    }
+
+    /// If the catalog is damaged, the server stops, and the next one starts with an empty cache.
+    pub(crate) fn stop_if_damaged(&self, error: &UpdateError) {
+        if let UpdateError::Manager(cause @ ManagerError::Catalog(_)) = error
             && !cause.is_disk_full()
             && !self.state.stop.asked.is_cancelled()
             && self.claim.mark_damaged().is_ok()
         {
             self.state.stop.fail(format!("the cache is damaged, and is discarded: {error}"));
         }
-        cannot_index(root, &error)
+    }
+
+    /// Indexes a directory that no followed folder lists, but only if it was asked for: it lies in a folder of the
+    /// cache that is not followed yet, or it is a working tree within a followed one. This blocks.
+    pub(crate) fn index_if_known(self: &Arc<Self>, directory: &Path) {
+        let listed = self.cache.listed();
+        let Some(root) = IndexedFolder::root_around(&listed, directory) else { return };
+        let Some((_, folder)) = self.projects.at(root).pop() else {
+            return self.index_later(root.to_owned());
+        };
+        let inner = directory.strip_prefix(root).unwrap_or(directory).as_os_str().as_bytes();
+        let is_nested = || {
+            folder.with_files(|files, _| {
+                files.unlisted().any(|(path, kind)| kind == Unlisted::Repository && path == inner)
+            })
+        };
+        if directory.join(".git").exists() && is_nested().unwrap_or(false) {
+            self.index_later(directory.to_owned());
+        }
     }
 
     /// Updates the index of a directory in the background, unless that is due already or was done just now.
@@ -253,9 +319,9 @@ impl LocalServer {
 
     async fn index(&self, directory: &Path) -> Result<(), String> {
         let place = directory.to_owned();
-        let root = match self.projects.at(directory).is_empty() {
-            true => spawn_blocking(move || project_of(&place).to_owned()).await,
-            false => Ok(place),
+        let root = match self.cache.listed().iter().any(|folder| folder.root == directory) {
+            true => Ok(place),
+            false => spawn_blocking(move || project_of(&place).to_owned()).await,
         };
         let root = root.map_err(|error| cannot_index(directory, &error))?;
         let (_, folder) = self.folder(&root, &HashSet::new()).await?;

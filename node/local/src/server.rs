@@ -10,16 +10,21 @@ use aeterna_node_search::state::ServerState;
 use axum::Router;
 use axum::middleware::from_fn_with_state;
 use parking_lot::Mutex;
-use tokio::net::UnixListener;
-use tokio::sync::{Notify, Semaphore};
+use tokio::net::{TcpListener, UnixListener};
+use tokio::sync::{Notify, Semaphore, oneshot};
 
+use crate::cache::Cache;
 use crate::claim::Claim;
+use crate::port::Port;
 use crate::projects::Projects;
 use crate::sessions::Sessions;
+use crate::space::Space;
 use crate::{control, gate};
 
 /// Longest interval at which the server checks whether it is still needed.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
+/// Interval at which deleted folders are removed from the cache.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Maximum number of connections to the socket. Further ones wait.
 const MAX_CONNECTIONS: usize = 256;
 /// Pause after `accept` fails, as it does when file descriptors run out.
@@ -31,7 +36,10 @@ pub struct LocalServer {
     pub(crate) state: Arc<ServerState>,
     pub(crate) claim: Arc<Claim>,
     pub(crate) projects: Projects,
+    pub(crate) cache: Cache,
+    pub(crate) space: Space,
     pub(crate) sessions: Sessions,
+    pub(crate) port: Mutex<Port>,
     used_at: Mutex<Instant>,
     /// Number of running requests and updates.
     busy: AtomicUsize,
@@ -53,6 +61,9 @@ impl LocalServer {
     pub fn new(state: Arc<ServerState>, claim: Arc<Claim>) -> Arc<Self> {
         let (projects, sessions) = (Projects::default(), Sessions::default());
         Arc::new(Self {
+            cache: Cache::new(claim.home().indexed_folders()),
+            space: Space::default(),
+            port: Mutex::new(Port::open_at(state.address)),
             state,
             claim,
             projects,
@@ -61,6 +72,12 @@ impl LocalServer {
             busy: 0.into(),
             work_ended: Notify::new(),
         })
+    }
+
+    /// Tells the server that its address is not open yet. It binds the address when a browser needs it, and the caller
+    /// then serves the listener.
+    pub fn defer_port(&self) -> oneshot::Receiver<TcpListener> {
+        self.port.lock().defer()
     }
 
     /// Returns the routes behind the check of sessions.
@@ -75,9 +92,9 @@ impl LocalServer {
         self: Arc<Self>,
         directories: Vec<PathBuf>,
     ) -> io::Result<impl Future<Output = ()>> {
-        let listener = self.claim.listen()?;
-        listener.set_nonblocking(true)?;
-        let listener = UnixListener::from_std(listener)?;
+        let listener = UnixListener::from_std(self.claim.listen()?)?;
+        // Commands may have given up on the server before this one.
+        self.claim.home().note_answer(Duration::ZERO);
         tracing::warn!(pid = std::process::id(), "the local server has started");
         directories.into_iter().for_each(|directory| self.index_later(directory));
         Ok(async move {
@@ -85,6 +102,8 @@ impl LocalServer {
                 () = Arc::clone(&self).accept(listener) => {}
                 () = self.wait_until_unneeded() => self.state.stop.begin(),
                 () = self.release_memory_when_quiet() => {}
+                () = self.keep_disk_free() => {}
+                () = self.sweep() => {}
                 () = self.state.stop.asked.cancelled() => {}
             }
         })
@@ -93,6 +112,18 @@ impl LocalServer {
     pub(crate) fn busy(self: &Arc<Self>) -> Busy {
         self.busy.fetch_add(1, Ordering::Relaxed);
         Busy(Arc::clone(self))
+    }
+
+    pub(crate) fn is_busy(&self) -> bool {
+        self.busy.load(Ordering::Relaxed) > 0
+    }
+
+    async fn sweep(&self) {
+        drop(self.take_turn().await);
+        loop {
+            self.log_failure(self.forget_deleted().await);
+            tokio::time::sleep(SWEEP_INTERVAL).await;
+        }
     }
 
     async fn accept(self: Arc<Self>, listener: UnixListener) {
@@ -124,8 +155,7 @@ impl LocalServer {
 
     async fn wait_until_unneeded(&self) {
         let limit = Duration::from_secs(self.state.config.local_idle_seconds);
-        let is_idle =
-            || self.busy.load(Ordering::Relaxed) == 0 && self.used_at.lock().elapsed() >= limit;
+        let is_idle = || !self.is_busy() && self.used_at.lock().elapsed() >= limit;
         while self.claim.is_held() && !is_idle() {
             self.claim.trim_log();
             tokio::time::sleep(CHECK_INTERVAL.min(limit / 2)).await;

@@ -34,7 +34,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
         &["grep", "search", "trend", "open", "definitions", "references", "implementations", "mcp"],
     ),
     ("Keeping searches", &["saved", "set", "alert"]),
-    ("Repositories", &["repo", "connect", "request", "credential", "scip", "usage"]),
+    ("Repositories", &["repo", "folders", "connect", "request", "credential", "scip", "usage"]),
     ("Access", &["login", "logout", "token", "policy", "audit"]),
     ("Running a server", &["serve", "stop", "healthcheck", "config"]),
     ("Running a cluster", &["cluster", "node", "shard", "storage", "backup"]),
@@ -116,6 +116,8 @@ pub enum Command {
     Stop(StopArgs),
     #[command(flatten)]
     Client(aeterna_node_cli::Command),
+    /// List, add and forget the indexed folders on this disk.
+    Folders(aeterna_node_cli::folders::FoldersArgs),
     /// Run a cluster on this machine, or show a cluster's status.
     Cluster(ClusterArgs),
     /// Verify cold storage.

@@ -17,7 +17,7 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
-use aeterna_node_cli::{CommandError, Exit, block_on, cluster};
+use aeterna_node_cli::{CommandError, Exit, block_on, cluster, folders};
 use aeterna_node_control::Home;
 use aeterna_node_service::config;
 use clap::{CommandFactory, Parser};
@@ -75,6 +75,7 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
         }
         Command::Stop(args) => block_on(data_folder::stop(&args.config)),
         Command::Client(command) => command.run(),
+        Command::Folders(args) => block_on(folders::run(&args)),
         Command::Cluster(args) => match args.command {
             ClusterCommand::Dev(args) => block_on(dev::run(&args)),
             ClusterCommand::Status(args) => block_on(cluster::status(&args)),

@@ -8,6 +8,7 @@ use aeterna_node_http::guard::Guard;
 use aeterna_node_http::listener::{self, ListenerLimits};
 use aeterna_node_http::tls::Tls;
 use aeterna_node_http::{self as http, operations};
+use aeterna_node_local::Claim;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::config::{Config, ListenAddress};
@@ -15,7 +16,7 @@ use aeterna_node_service::starting::Starting;
 use aeterna_node_service::stop::Stop;
 use axum::Router;
 use tokio::net::TcpListener;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinError, JoinHandle};
 
 use super::{ServeError, ServerFacts};
@@ -78,6 +79,36 @@ impl Ports {
             tokio::spawn(listener::serve(listener, None, probes, limits, last.clone()))
         });
         Ok((ports, Listening { api, operations, last }))
+    }
+
+    /// Like [`Self::open`] for the local server, whose commands use a socket. No port is open before
+    /// [`Self::serve_later`] gets one.
+    pub fn open_socket(
+        config: &Config,
+        claim: &Claim,
+        starting: &Arc<Starting>,
+    ) -> Result<(Self, Listening), ServeError> {
+        let listener = claim.listen_for_http().map_err(ServeError::System)?;
+        let address = config.listen.0;
+        let guarded = Guard { listen: address.ip(), is_signed_in: config.has_access_control() };
+        let (api, served) = watch::channel(http::starting::router(Arc::clone(starting), guarded));
+        let url = format!("a socket beside {}", claim.data().display());
+        let operations = watch::Sender::new(Router::new());
+        let ports = Self { address, url, api, operations_address: None, operations };
+        let stop = starting.stop.clone();
+        let api = tokio::spawn(listener::serve_socket(listener, served, limits_of(config), stop));
+        Ok((ports, Listening { api, operations: None, last: Stop::default() }))
+    }
+
+    /// Also serves the API on a port, once that has been opened.
+    pub fn serve_later(&self, port: oneshot::Receiver<TcpListener>, state: &ServerState) {
+        let (served, limits, stop) =
+            (self.api.subscribe(), limits_of(&state.config), state.stop.clone());
+        tokio::spawn(async move {
+            if let Ok(listener) = port.await {
+                listener::serve(listener, None, served, limits, stop).await;
+            }
+        });
     }
 
     /// Replaces the startup routes with the routes of the opened node.

@@ -2,7 +2,9 @@
 
 mod changes;
 mod counts;
+mod exactness;
 mod flags;
+mod guest;
 mod queries;
 mod server;
 
@@ -75,8 +77,13 @@ impl User {
         ran.stderr.contains("index used for")
     }
 
+    /// Asks for an index of the folder unless `aeterna grep` uses one, and waits until it does.
     #[track_caller]
     fn wait_for_index(&self, folder: &Path) {
+        if !self.uses_index(folder) {
+            let ran = self.run(folder, &["folders", "add"]);
+            assert_eq!(ran.code, 0, "{ran:?}");
+        }
         wait_until("indexed", || self.uses_index(folder));
     }
 

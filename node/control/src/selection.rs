@@ -1,0 +1,50 @@
+//! The request with which `aeterna grep` asks which files it must read.
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use crate::messages::{Directory, Places};
+
+/// Asks in which files ripgrep may find a match.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Select {
+    pub directories: Vec<Directory>,
+    /// Regular expressions; every match satisfies at least one.
+    pub alternatives: Vec<String>,
+    /// ripgrep's working directory, and its file of rules for all repositories.
+    pub start: PathBuf,
+    pub global_rules: Option<PathBuf>,
+    /// The text of the caller's `/proc/self/mountinfo`. A container or sandbox may show it other files than the server.
+    pub mounts: Option<String>,
+    /// Whether flags may select files that are skipped by default.
+    pub wants_excluded: bool,
+    /// A file whose name ends with one of these is a candidate, whatever it contains.
+    pub suffixes: Vec<String>,
+    /// Asks for the names of all files of one directory, instead of for those that may match.
+    pub lists_files: bool,
+}
+
+/// The answer to a [`Select`].
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Selected {
+    /// One entry for each directory; `None` if all its files must be searched.
+    pub places: Vec<Option<Places>>,
+    /// With [`Select::lists_files`], the files that a ripgrep without flags prints. The candidates are then the entries
+    /// whose files are not known.
+    pub listed: Vec<Listed>,
+}
+
+/// The files in one directory.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Listed {
+    /// The path from the directory of the request; empty for that one itself.
+    pub directory: String,
+    /// The names, separated by `/`.
+    pub names: String,
+}

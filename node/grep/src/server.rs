@@ -1,0 +1,110 @@
+//! Asks the local server, and decides whether it is to index a folder.
+//!
+//! An index has copies of the files. So a search asks for one only in a git working tree, and only if it was slow.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use aeterna_node_control::{ControlError, Home, IndexedFolder, Request, Select, Selected};
+use aeterna_repo_folder::project_of;
+
+use crate::messages::Messages;
+
+/// An index pays after a scan of at least this many files that took at least this long.
+const MIN_FILES: usize = 1_000;
+const MIN_TIME: Duration = Duration::from_millis(50);
+/// With less free space than this, even the server's own files would be in the user's way.
+const MIN_FREE_BYTES: u64 = 64 << 20;
+/// Time for which a command waits until the server has confirmed a request to index. The request holds anyway.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// A walk for which no index was used.
+pub struct Scan<'a> {
+    /// Absolute paths without symbolic links.
+    pub directories: &'a [PathBuf],
+    pub has_server: bool,
+    pub files: usize,
+    pub elapsed: Duration,
+}
+
+pub fn select(select: &Select) -> Result<Selected, ControlError> {
+    Home::of_user().select(select)
+}
+
+/// Has the working trees of a slow scan indexed, and starts a server for folders that already have an index.
+pub fn index_if_useful(scan: &Scan<'_>, messages: &Messages) {
+    if scan.directories.is_empty() || scan.has_server && !scan.is_slow() {
+        return;
+    }
+    let home = Home::of_user();
+    let roots = scan.roots_to_index(&home.indexed_folders());
+    if roots.is_empty() {
+        return messages.debug(
+            "no new index: only slow searches of git working trees get one; `aeterna folders add` indexes any folder",
+        );
+    }
+    if home.free_space().is_ok_and(|free| free.bytes < MIN_FREE_BYTES) {
+        return messages.debug("no new index: the disk of the cache is nearly full");
+    }
+    let asked = match scan.has_server {
+        true => home.ask(&Request::Index(roots), CONFIRMATION_TIMEOUT, |_| {}).map(drop),
+        false => home.start_server(&roots).map(drop),
+    };
+    if let Err(error) = asked {
+        messages.debug(error);
+    }
+}
+
+impl Scan<'_> {
+    fn is_slow(&self) -> bool {
+        self.files >= MIN_FILES && self.elapsed >= MIN_TIME
+    }
+
+    /// A running server resumes the `indexed` folders by itself.
+    fn roots_to_index(&self, indexed: &[IndexedFolder]) -> Vec<PathBuf> {
+        let is_new = |tree: &&Path| indexed.iter().all(|folder| folder.root != *tree);
+        let mut roots = Vec::new();
+        for directory in self.directories {
+            let new = self.is_slow().then(|| working_tree(directory)).flatten().filter(is_new);
+            let known = IndexedFolder::root_around(indexed, directory).filter(|_| !self.has_server);
+            roots.extend(new.or(known).map(Path::to_owned));
+        }
+        roots.sort();
+        roots.dedup();
+        roots
+    }
+}
+
+/// Returns the working tree that a directory is a part of. A home folder under version control is none.
+fn working_tree(directory: &Path) -> Option<&Path> {
+    let home = std::env::home_dir().and_then(|home| home.canonicalize().ok());
+    let tree = project_of(directory);
+    (tree.join(".git").exists() && !home.is_some_and(|home| home.starts_with(tree))).then_some(tree)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_slow_scans_of_working_trees_and_folders_with_an_index_are_indexed() {
+        let all = tempfile::tempdir().unwrap();
+        let at = |path: &str| all.path().canonicalize().unwrap().join(path);
+        for path in ["tree/.git", "tree/src", "tree/.keys", "tree/ignored", "plain/inner"] {
+            std::fs::create_dir_all(at(path)).unwrap();
+        }
+        std::fs::write(at("tree/.gitignore"), "ignored\n").unwrap();
+        let indexed = [IndexedFolder::new(at("plain"), "local/plain".to_owned())];
+        let roots = |path: &str, files, elapsed, has_server, indexed: &[IndexedFolder]| {
+            Scan { directories: &[at(path)], has_server, files, elapsed }.roots_to_index(indexed)
+        };
+        assert_eq!(roots("tree/src", MIN_FILES, MIN_TIME, true, &[]), [at("tree")]);
+        assert!(roots("tree", MIN_FILES - 1, MIN_TIME, false, &[]).is_empty());
+        assert!(roots("tree", MIN_FILES, MIN_TIME / 2, false, &[]).is_empty());
+        for path in ["plain", "tree/.keys", "tree/ignored"] {
+            assert!(roots(path, MIN_FILES, MIN_TIME, false, &[]).is_empty(), "{path}");
+        }
+        assert_eq!(roots("plain/inner", 1, Duration::ZERO, false, &indexed), [at("plain")]);
+        assert!(roots("plain/inner", MIN_FILES, MIN_TIME, true, &indexed).is_empty());
+    }
+}
