@@ -46,6 +46,7 @@ mod servers;
 mod simulate;
 mod soak;
 mod stages;
+mod systems;
 mod test;
 pub mod tools;
 mod upgrade;

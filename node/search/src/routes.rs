@@ -25,12 +25,13 @@ use crate::body::{self, Writer};
 use crate::execute::{spawn, within};
 use crate::lines::{self, Frames};
 use crate::state::ServerState;
-use crate::{counts, entry, file_order, stream};
+use crate::{counts, entry, facets, file_order, stream};
 
 pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(get_search, post_search))
         .routes(routes!(stream::stream))
+        .routes(routes!(facets::count_facets))
         .routes(routes!(counts::count_matches))
         .routes(routes!(counts::count_over_time))
         .with_state(Arc::clone(state))
