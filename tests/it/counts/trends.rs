@@ -66,8 +66,10 @@ fn a_repository_without_its_default_branch_makes_a_trend_incomplete() {
         (&answer["complete"], &answer["skipped"][0]["items"]),
         (&json!(false), &json!(["owner/side"]))
     );
-    assert_eq!(printed(&server, &["oldcall"]), ("1+".to_owned(), 0));
-    assert_eq!(printed(&server, &["oldcall -repo:owner/side"]), ("1".to_owned(), 0));
+    let points = answer["points"].as_array().unwrap();
+    let is_bound = |point: &Value| point["count"] == 1 && point["relation"] == "gte";
+    assert!(!points.is_empty() && points.iter().all(is_bound), "{answer}");
+    assert_eq!(trend(&server, "oldcall -repo:owner/side", "")["complete"], true);
 }
 
 #[test]
