@@ -2,13 +2,14 @@
 
 use std::error::Error;
 use std::io::{self, Write};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::token::Secret;
 use aeterna_node_api::access::{Credential, LoginSession};
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody};
-use aeterna_node_control::SocketPath;
+use aeterna_node_control::{Needs, SocketPath};
 use parking_lot::Mutex;
 use reqwest::header::{CONTENT_TYPE, HeaderValue};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
@@ -63,6 +64,8 @@ pub struct Client {
     stored_for: Option<String>,
     /// The socket of the local server, if requests go there.
     socket: Option<Arc<SocketPath>>,
+    /// The folder and the needs of the local session, if it can be opened again.
+    session: Option<(PathBuf, Needs)>,
 }
 
 impl Client {
@@ -89,6 +92,19 @@ impl Client {
         token: &str,
     ) -> Result<Self, ClientError> {
         Self::anonymous(server, Some(socket)).inspect(|client| client.set_token(token))
+    }
+
+    /// Lets a request start the local server again, once, if that dies before its answer is complete. A file of its
+    /// cache that is truncated while it is mapped has this effect, and the next server sets the file aside.
+    pub(crate) fn reopening(self, folder: &Path, needs: Needs) -> Self {
+        Self { session: Some((folder.to_owned(), needs)), ..self }
+    }
+
+    /// Returns whether the client has a new local session.
+    async fn reopen(&self) -> bool {
+        let Some((folder, needs)) = &self.session else { return false };
+        let opened = super::local::session(folder, *needs, (false, false)).await;
+        opened.inspect(|session| self.set_token(&session.token)).is_ok()
     }
 
     fn anonymous(server: &str, socket: Option<SocketPath>) -> Result<Self, ClientError> {
@@ -130,6 +146,7 @@ impl Client {
             token: Arc::default(),
             stored_for: None,
             socket: socket.map(Arc::new),
+            session: None,
         })
     }
 
@@ -164,6 +181,21 @@ impl Client {
         &self,
         request: RequestBuilder,
     ) -> Result<(SpooledTempFile, Option<HeaderValue>), ClientError> {
+        let again = self.session.as_ref().and_then(|_| request.try_clone());
+        let result = self.file_once(request).await;
+        if matches!(result, Err(ClientError::Broken { .. }))
+            && let Some(again) = again
+            && self.reopen().await
+        {
+            return self.file_once(again).await;
+        }
+        result
+    }
+
+    async fn file_once(
+        &self,
+        request: RequestBuilder,
+    ) -> Result<(SpooledTempFile, Option<HeaderValue>), ClientError> {
         let mut response = self.answer(request).await?;
         let mut file = spooled_tempfile(IN_MEMORY);
         while let Some(part) = response.chunk().await.map_err(|error| self.failed(&error))? {
@@ -174,6 +206,18 @@ impl Client {
 
     /// Sends a request, and returns the body of a successful response.
     pub async fn bytes(&self, request: RequestBuilder) -> Result<Vec<u8>, ClientError> {
+        let again = self.session.as_ref().and_then(|_| request.try_clone());
+        let result = self.bytes_once(request).await;
+        if matches!(result, Err(ClientError::Broken { .. }))
+            && let Some(again) = again
+            && self.reopen().await
+        {
+            return self.bytes_once(again).await;
+        }
+        result
+    }
+
+    async fn bytes_once(&self, request: RequestBuilder) -> Result<Vec<u8>, ClientError> {
         let response = self.answer(request).await?;
         let bytes = response.bytes().await.map_err(|error| self.failed(&error))?;
         Ok(bytes.to_vec())

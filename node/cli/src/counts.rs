@@ -60,7 +60,8 @@ pub async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
     let client = match args.local {
         true => {
             let needs = index_needs(&typed_query(args.query.as_str()));
-            local::client(&local::session(Path::new("."), needs, (false, true)).await?)?
+            let session = local::session(Path::new("."), needs, (false, true)).await?;
+            local::client(&session)?.reopening(Path::new("."), needs)
         }
         false => Client::new(&args.server.server)?,
     };

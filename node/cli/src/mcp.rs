@@ -64,7 +64,7 @@ impl Local {
         let session = timeout(INDEXING_WAIT, local::session(&self.0, needs, (false, false))).await;
         let client =
             local::client(&session.map_err(|_| Failure(late.to_owned()))?.map_err(failure)?);
-        client.map_err(failure)
+        Ok(client.map_err(failure)?.reopening(&self.0, needs))
     }
 }
 
