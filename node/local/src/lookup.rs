@@ -16,6 +16,8 @@ use crate::server::LocalServer;
 const MANY_CHANGED: usize = 16;
 /// Limit on the nesting of working trees.
 const MAX_DEPTH: usize = 16;
+/// Room for the names of most directories.
+const USUAL_NAMES_BYTES: usize = 256;
 
 /// The answer for one directory of a request, while it is built.
 struct Answer<'a> {
@@ -127,7 +129,7 @@ impl Answer<'_> {
                 Some(rest) => [prefix, rest].concat(),
                 None => continue,
             };
-            let (mut names, mut are_readable) = (Vec::new(), true);
+            let (mut names, mut are_readable) = (Vec::with_capacity(USUAL_NAMES_BYTES), true);
             for (name, stamp) in files {
                 are_readable &= stamp != Stamp::default();
                 names.extend_from_slice(name);

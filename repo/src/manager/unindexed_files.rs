@@ -108,7 +108,8 @@ impl WorkingFolder {
             let absolute = self.root.join(OsStr::from_bytes(&path));
             let Ok(entry) = fs::symlink_metadata(&absolute) else { continue };
             if entry.is_dir() {
-                for entry in fs::read_dir(absolute).into_iter().flatten().flatten().take(room) {
+                let entries = fs::read_dir(absolute).into_iter().flatten().flatten();
+                for entry in entries.filter(|entry| entry.file_name() != ".git").take(room) {
                     next.push_back([&path[..], entry.file_name().as_bytes()].join(&b'/'));
                     room -= 1;
                 }
