@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::calls::Outcome;
 use crate::messages::{Directory, Places};
 
 /// Asks in which files ripgrep may find a match.
@@ -37,6 +38,15 @@ pub struct Selected {
     /// With [`Select::lists_files`], the files that a ripgrep without flags prints. The candidates are then the entries
     /// whose files are not known.
     pub listed: Vec<Listed>,
+}
+
+impl Selected {
+    /// Returns this as an [`Outcome::Answer`] in JSON. A list of files has megabytes, and the server's crate is optimised
+    /// too little to write it quickly.
+    #[inline(never)]
+    pub fn to_answer(&self) -> serde_json::Result<Vec<u8>> {
+        serde_json::to_vec(&Outcome::Answer(self))
+    }
 }
 
 /// The files in one directory.

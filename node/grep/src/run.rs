@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 
 use crate::flags::text;
 use crate::index::{Answer, Index};
+use crate::listing::Files;
 use crate::matcher::Compiled;
 use crate::messages::Messages;
 use crate::options::{Options, Output, PatternSource};
@@ -20,9 +21,6 @@ use crate::printer::Format;
 use crate::search::{Found, Search};
 use crate::walk::{STANDARD_INPUT, Target, Walk, is_searched};
 use crate::{help, listing, parse, ripgrep};
-
-/// Number of listed paths that are printed at once.
-const PATHS_PER_WRITE: usize = 512;
 
 enum Failure {
     Usage(String),
@@ -168,11 +166,12 @@ impl Run<'_> {
         builder
     }
 
-    /// Returns the files that the server has listed in place of the walk.
-    fn listed<'s>(&'s self, answer: &'s Answer) -> impl Iterator<Item = Target> + Send + 's {
+    /// Returns the files that the server has listed in place of the walk, by directory.
+    fn listed<'s>(&'s self, answer: &'s Answer) -> impl Iterator<Item = Files<'s>> + Send + 's {
         let (walk, parts) = (self.walk, self.walk.paths.first().zip(answer.visits.as_deref()));
-        let files = parts.map(|(root, visits)| listing::files(walk, root, &answer.listed, visits));
-        files.into_iter().flatten()
+        let all =
+            parts.map(|(root, visits)| listing::directories(walk, root, &answer.listed, visits));
+        all.into_iter().flatten()
     }
 
     fn list_types(&self) -> io::Result<()> {
@@ -189,15 +188,13 @@ impl Run<'_> {
         let (builder, started) = (self.builder(&answer), Instant::now());
         let printed = match self.options.sort {
             Some((_, is_descending)) if answer.visits.is_some() => {
-                let mut all =
-                    Vec::from_iter(self.listed(&answer).chain(self.walk.in_order(&builder)));
-                all.sort_by(|a, b| a.path().cmp(b.path()));
-                if is_descending {
-                    all.reverse();
-                }
-                self.print_paths(all.into_iter())
+                let listed = self.listed(&answer).flat_map(Files::into_targets);
+                self.print_sorted(
+                    listed.chain(self.walk.in_order(&builder)).collect(),
+                    is_descending,
+                )
             }
-            _ => self.print_paths(self.listed(&answer)).and_then(|()| self.print_walk(&builder)),
+            _ => self.print_listed(&answer).and_then(|()| self.print_walk(&builder)),
         };
         let files = self.outcome.files.load(Ordering::Relaxed);
         self.outcome.has_match.store(files > 0, Ordering::Relaxed);
@@ -205,16 +202,28 @@ impl Run<'_> {
         printed
     }
 
-    fn print_paths(&self, targets: impl Iterator<Item = Target>) -> io::Result<()> {
-        let (output, mut targets) = (self.format.shared_output(), targets.peekable());
+    fn print_sorted(&self, mut all: Vec<Target>, is_descending: bool) -> io::Result<()> {
+        self.outcome.files.store(all.len(), Ordering::Relaxed);
+        all.sort_by(|a, b| a.path().cmp(b.path()));
+        if is_descending {
+            all.reverse();
+        }
+        let mut out = self.format.stream();
+        let mut printer = self.format.path_printer(&mut out);
+        all.iter().try_for_each(|target| printer.write(target.path()))?;
+        out.flush()
+    }
+
+    fn print_listed(&self, answer: &Answer) -> io::Result<()> {
+        let output = self.format.shared_output();
         let mut buffer = output.buffer();
-        while targets.peek().is_some() {
+        for files in self.listed(answer) {
             buffer.clear();
             let (mut printer, mut count) = (self.format.path_printer(&mut buffer), 0);
-            for target in targets.by_ref().take(PATHS_PER_WRITE) {
-                printer.write(target.path())?;
+            files.for_each_path(|path| {
                 count += 1;
-            }
+                printer.write(path)
+            })?;
             self.outcome.files.fetch_add(count, Ordering::Relaxed);
             output.print(&buffer)?;
         }
@@ -271,7 +280,8 @@ impl Run<'_> {
                         && printed.map_or_else(|error| self.record(&target, Err(error)), |()| true)
                 }
             };
-            if answer.listed.is_empty() || self.share(self.listed(&answer), new_worker) {
+            let listed = self.listed(&answer).flat_map(Files::into_targets);
+            if answer.listed.is_empty() || self.share(listed, new_worker) {
                 self.walk_in_parallel(&builder, new_worker);
             }
             let mut rest = output.buffer();

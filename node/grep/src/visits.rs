@@ -27,6 +27,11 @@ impl Visits {
         }
     }
 
+    /// Returns whether the walk visits nothing but the arguments themselves.
+    pub fn is_empty(&self) -> bool {
+        self.0.values().all(|is_whole| !is_whole)
+    }
+
     pub fn includes(&self, path: &Path) -> bool {
         self.0.contains_key(path)
             || path.ancestors().skip(1).any(|above| self.0.get(above) == Some(&true))

@@ -232,7 +232,7 @@ impl<'a> Walk<'a> {
     }
 }
 
-fn without_dot(path: &Path) -> &Path {
+pub fn without_dot(path: &Path) -> &Path {
     let rest = path.as_os_str().as_bytes().strip_prefix(b"./");
     rest.map_or(path, |rest| Path::new(OsStr::from_bytes(rest)))
 }
