@@ -25,7 +25,7 @@ impl Compiled {
             Engine::Pcre2 => pcre2().map_err(|error| error.to_string()),
             Engine::Auto => default().or_else(|first| {
                 pcre2().map_err(|second| {
-                    format!("neither engine accepts the pattern\n{}\n{second}", explain(&first))
+                    format!("neither engine accepts the pattern\n{first}\n{second}")
                 })
             }),
         }
