@@ -26,7 +26,7 @@ const RARE_LINES: usize = 100;
 const LONG_NAME: usize = 20;
 const RUNS: usize = 3;
 /// A pattern is measured again if its first ratio is at least this share of the worst one.
-const NEAR_WORST: f64 = 0.7;
+const NEAR_WORST: f64 = 0.85;
 /// Of larger outputs, only the size is compared.
 const MAX_COMPARED_BYTES: usize = 8 << 20;
 const IDLE_TIME: Duration = Duration::from_secs(5);
