@@ -11,6 +11,7 @@
 mod name_grams;
 mod name_list;
 mod names;
+mod nearby;
 mod tantivy_index;
 
 use std::collections::{BTreeMap, HashMap};
@@ -22,6 +23,7 @@ use std::sync::Arc;
 use self::name_grams::GramLists;
 use self::name_list::{BlobNames, NameList};
 use self::names::{Named, TableWriter};
+use self::nearby::LongLists;
 use self::tantivy_index::TantivyNames;
 use super::file::{SectionFile, SectionWriter};
 use super::grams::{Collector, read_varint, write_varint};
@@ -258,6 +260,7 @@ pub(crate) struct SymbolFile {
     version: u32,
     /// Blobs with missing definitions, in ascending order.
     gaps: Vec<(u32, OmitReason)>,
+    long_lists: LongLists,
 }
 
 enum Part {
@@ -303,7 +306,7 @@ impl SymbolFile {
             Some((blob, OmitReason::from_u8(gap[4]).unwrap_or(OmitReason::NoDefinitions)))
         });
         let gaps = gaps.collect();
-        Ok(Self { file, parts, gram_tables, version, gaps })
+        Ok(Self { file, parts, gram_tables, version, gaps, long_lists: LongLists::default() })
     }
 
     /// Whether an older extractor found the symbols, so that this one may find others.
@@ -367,6 +370,18 @@ impl SymbolFile {
         end: u32,
     ) -> Result<Vec<StoredSymbol>, IndexError> {
         Ok(decode_symbols(self.file.bytes(self.range_of(blob)?)?, end))
+    }
+
+    /// Like [`Self::symbols_until`], but may leave out the symbols that are not next to any of the `places`.
+    pub(crate) fn symbols_near(
+        &self,
+        blob: u32,
+        end: u32,
+        places: impl Iterator<Item = u32>,
+    ) -> Result<Vec<StoredSymbol>, IndexError> {
+        let bytes = self.file.bytes(self.range_of(blob)?)?;
+        let near = self.long_lists.decode_near(blob, bytes, places);
+        Ok(near.unwrap_or_else(|| decode_symbols(bytes, end)))
     }
 
     /// Returns the blobs that define a folded name.

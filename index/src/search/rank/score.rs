@@ -86,6 +86,15 @@ impl Verifier<'_> {
         let found = self.found.iter().flatten();
         let last_hits = found.filter_map(|found| found.hits[..found.hits.len().min(most)].last());
         let symbols = match last_hits.map(|hit| hit.end).max() {
+            Some(end) if !verified.hits.is_empty() && query.wording.joined.is_empty() => {
+                let hits =
+                    self.found.iter().flatten().flat_map(|found| found.hits.iter().take(most));
+                let starts = hits.map(|hit| hit.start);
+                match &candidates.loaded.symbols {
+                    Some(file) => file.symbols_near(document.blob, end, starts)?,
+                    None => Vec::new(),
+                }
+            }
             Some(end) if !verified.hits.is_empty() => {
                 self.stored_symbols(verified.segment, document.blob, end)?
             }

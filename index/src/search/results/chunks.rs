@@ -4,7 +4,7 @@ use std::mem;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::reach::Reach;
+use super::reach::{FirstPiece, Reach};
 use super::response::{Chunk, MatchRange, Position, SymbolHit};
 use crate::search::rank::lines::best_hits;
 use crate::search::rank::score::symbol_at;
@@ -81,8 +81,9 @@ impl Verifier<'_> {
         let candidates = &self.segments[verified.segment as usize];
         let number = candidates.view.documents.get(verified.document).blob;
         let blob = candidates.view.blobs.get(number);
-        let symbols = match verified.hits.last() {
-            Some(last) => self.stored_symbols(verified.segment, number, last.start)?,
+        let starts = verified.hits.iter().map(|hit| hit.start);
+        let symbols = match verified.hits.last().zip(candidates.loaded.symbols.as_ref()) {
+            Some((last, file)) => file.symbols_near(number, last.start, starts)?,
             None => Vec::new(),
         };
         let chosen = best_hits(self.query, &verified.hits, &symbols, options.hits);
@@ -91,11 +92,13 @@ impl Verifier<'_> {
         let mut spare = mem::take(&mut self.spare_chunks);
         let mut column = Column::default();
         let reach = Reach::new(self.query, &blob, options);
+        let mut from = FirstPiece { number: blob.first_piece, offset: 0 };
         while !hits.is_empty() {
-            let (count, pieces) = reach.together(&candidates.view, &blob, hits);
+            let (count, pieces) = reach.together(&candidates.view, &blob, from, hits);
             let (these, rest) = hits.split_at(count);
             hits = rest;
-            let mut stretch = self.stretch(verified.segment, &blob, pieces)?;
+            let mut stretch = self.stretch(verified.segment, from, pieces.clone())?;
+            from = FirstPiece { number: pieces.start, offset: stretch.offset };
             if blob.cut_line {
                 self.advance(verified.segment, &blob, &mut column, stretch.offset)?;
                 stretch.column = column.column;
@@ -145,13 +148,13 @@ impl Verifier<'_> {
     fn stretch(
         &mut self,
         segment: u32,
-        blob: &Blob,
+        from: FirstPiece,
         pieces: Range<u32>,
     ) -> Result<Stretch, Interrupted> {
         let view = &self.segments[segment as usize].view;
         let length =
             |pieces: Range<u32>| pieces.map(|one| view.pieces.get(one).length).sum::<u32>();
-        let offset = length(blob.first_piece..pieces.start);
+        let offset = from.offset + length(from.number..pieces.start);
         let mut stretch = Stretch { offset, ..Stretch::default() };
         let mut joined = Vec::new();
         for number in pieces.clone() {

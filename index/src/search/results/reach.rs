@@ -17,6 +17,14 @@ pub(crate) enum Reach {
     Bytes(u32),
 }
 
+/// The first piece of a content that later hits can need. A large file has a thousand pieces, and as many hits.
+#[derive(Clone, Copy)]
+pub(crate) struct FirstPiece {
+    pub(crate) number: u32,
+    /// Offset of the piece in the content.
+    pub(crate) offset: u32,
+}
+
 impl Reach {
     pub(crate) fn new(query: &Compiled, blob: &Blob, options: ChunkOptions) -> Self {
         let clamped = |number| u32::try_from(number).unwrap_or(u32::MAX);
@@ -35,11 +43,21 @@ impl Reach {
 
     /// Returns the hits that are cut from one text, as a number from the first, and the pieces of that text. These are
     /// the hits whose context lies in the same pieces as the first hit's, or touches that of the previous hit.
-    pub(crate) fn together(self, view: &View, blob: &Blob, hits: &[Hit]) -> (usize, Range<u32>) {
+    pub(crate) fn together(
+        self,
+        view: &View,
+        blob: &Blob,
+        from: FirstPiece,
+        hits: &[Hit],
+    ) -> (usize, Range<u32>) {
         let all = blob.piece_range();
-        let mut pieces = all.start..all.start;
+        let mut pieces = from.number..from.number;
         // End of `pieces`, and of the context of the hits so far.
-        let (mut end, mut reached) = (0, 0);
+        let mut end = match self {
+            Self::Lines(_) if from.number > all.start => view.pieces.get(from.number).line,
+            _ => from.offset,
+        };
+        let mut reached = 0;
         for (index, hit) in hits.iter().enumerate() {
             let needed = self.around(blob, hit);
             // Without context, a hit that starts in these pieces may share its first line with the previous hit.
