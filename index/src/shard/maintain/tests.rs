@@ -134,6 +134,29 @@ fn many_small_segments_are_merged_before_their_symbols_are_read() {
 }
 
 #[test]
+fn the_contents_of_a_removed_repository_are_erased_from_a_merged_segment() {
+    let folder = tempfile::tempdir().unwrap();
+    let options = ShardOptions { merge_factor: 2, nice: 0, ..ShardOptions::default() };
+    let set = ShardSet::open(folder.path(), 1, options).unwrap();
+    let (shard, [kept, removed]) = (&set.shards()[0], [1, 2].map(|number| repository(number).id));
+    let settle = || while shard.maintain(&|| false).unwrap() != Maintenance::Idle {};
+    add(&set, 1);
+    add_content(&set, 2, [2; 20], b"a private key\n");
+    settle();
+    assert_eq!(shard.repository_bytes(removed), shard.bytes() / 2);
+    shard.remove_repository(removed).unwrap();
+    settle();
+    assert_eq!((shard.stats().segments, shard.stats().contents), (1, 2));
+    shard.erase_removed(Sharing::default(), &|| false).unwrap();
+    assert_eq!(shard.stats().contents, 1);
+    assert_eq!(found(&set), (1, true, 0));
+    assert_eq!([kept, removed].map(|id| shard.repository_bytes(id)), [shard.bytes(), 0]);
+    let generation = shard.generation();
+    shard.erase_removed(Sharing::default(), &|| false).unwrap();
+    assert_eq!(shard.generation(), generation, "nothing is left to erase");
+}
+
+#[test]
 fn segments_that_do_not_fit_into_one_are_not_merged() {
     let folder = tempfile::tempdir().unwrap();
     let options =
