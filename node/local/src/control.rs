@@ -84,7 +84,7 @@ impl Asker<'_> {
             error.to_string()
         };
         match call {
-            Call::Select(asked) => self.send(&Outcome::Answer(select(server, asked).await?)).await,
+            Call::Select(asked) => self.send_json(select(server, asked).await?.to_answer()?).await,
             Call::OpenProject { directory, needs, for_browser } => {
                 let opened = async {
                     let root = project_seen_at(directory).await?;
@@ -176,7 +176,10 @@ impl Asker<'_> {
     }
 
     async fn send(&mut self, reply: &impl Serialize) -> io::Result<()> {
-        let mut line = serde_json::to_vec(reply)?;
+        self.send_json(serde_json::to_vec(reply)?).await
+    }
+
+    async fn send_json(&mut self, mut line: Vec<u8>) -> io::Result<()> {
         line.push(b'\n');
         timeout(TRANSFER_TIMEOUT, self.stream.write_all(&line)).await?
     }
