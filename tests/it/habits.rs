@@ -88,9 +88,6 @@ fn adding_says_what_was_left_out() {
     let said = server.cli(&add).stderr;
     assert!(said.contains(r#"note: no branch matches "relaese/*""#), "{said}");
     assert!(said.contains("only commits are indexed") && !said.contains("approved"), "{said}");
-    let other = Git::with_files("till", &[("a.txt", b"one\n")]);
-    let line = server.cli(&["repo", "add", &other.url()]).stdout;
-    assert!(line.starts_with("owner/till  ") && !line.contains("approved"), "{line}");
 }
 
 #[test]

@@ -231,8 +231,7 @@ impl RepoCommands {
             print_json(repository)?;
         } else if !has_waited {
             let name = printable(repository.name.as_bytes());
-            let state = as_queued(repository).unwrap_or_else(|| state_of(repository));
-            writeln!(io::stdout(), "{name}  {state}  {}", repository.id)?;
+            writeln!(io::stdout(), "{name}  {}  {}", state_of(repository), repository.id)?;
         }
         Ok(())
     }
@@ -442,12 +441,6 @@ pub fn ready_line(repository: &Repository) -> String {
     )
 }
 
-/// Describes the state `approved`, which a repository also has if nobody had to approve it.
-fn as_queued(repository: &Repository) -> Option<String> {
-    let before = repository.queue_position.map(|position| format!(", {position} before it"));
-    (repository.state == "approved").then(|| format!("queued{}", before.unwrap_or_default()))
-}
-
 /// Formats the state with the job's progress.
 fn state_of(repository: &Repository) -> String {
     let percent = repository
@@ -455,9 +448,10 @@ fn state_of(repository: &Repository) -> String {
         .and_then(|progress| progress.percent)
         .map(|percent| format!(" {percent:.0}%"))
         .unwrap_or_default();
-    // Scripts read the state in lists.
-    if let Some(queued) = as_queued(repository).filter(|_| io::stdout().is_terminal()) {
-        return queued;
+    // Scripts read the state. To people, `approved` means nothing on a server without requests.
+    if repository.state == "approved" && io::stdout().is_terminal() {
+        let before = repository.queue_position.map(|position| format!(", {position} before it"));
+        return format!("queued{}", before.unwrap_or_default());
     }
     match repository.queue_position {
         Some(position) => format!("{} (queued, {position} before it)", repository.state),
