@@ -224,7 +224,7 @@ pub(super) fn measure(bench: &Bench<'_>, binary: &Path, table: &mut Table) -> Re
     commands(&folders, bench, table)?;
     if !bench.options.reuse {
         idle_server(&folders, table)?;
-        // The option replaces the entry of an earlier run's worktree.
+        // The option is needed if git still lists a deleted worktree at this path.
         folders.git("first", &["worktree", "add", "-q", "--force", "--detach", "../second"])?;
         folders.unignore("second")?;
         folders.change("second", bench, 1)?;

@@ -93,7 +93,7 @@ fn beginning(name: &str) -> &str {
     &name[..(2 * name.len()).div_ceil(3)]
 }
 
-/// Returns what is typed for a suggestion. Each kind is frequent enough to decide the 95th percentile.
+/// Returns the text for a suggestion. Each kind has more than 5 % of the requests, so a slow kind shows in the p95.
 fn typed_word(number: usize, name: &str) -> String {
     match number % 8 {
         0 => format!("lang:{}", &name[..1]),

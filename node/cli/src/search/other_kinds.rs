@@ -20,7 +20,7 @@ pub(super) struct OtherKinds {
 
 struct Kind {
     query: Query,
-    /// Singular and plural.
+    /// The noun for these results, in singular and plural.
     names: (&'static str, &'static str),
     count: Counting,
 }
