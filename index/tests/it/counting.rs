@@ -51,20 +51,22 @@ fn few_documents_are_counted_as_in_a_ranked_search() {
 }
 
 #[test]
-fn an_estimate_reads_large_files_only_to_their_first_match() {
-    let texts = (0..3).map(|number| format!("{number} needle {}\n", "x".repeat(990)).repeat(3_000));
-    let texts: Vec<String> = texts.collect();
-    let paths = ["a.txt", "b.txt", "c.txt"].into_iter();
-    let (_folder, set) = indexed(&Vec::from_iter(paths.zip(texts.iter().map(String::as_bytes))));
+fn an_estimate_reads_most_large_files_only_to_their_first_match() {
+    let text = |number| format!("{number} needle {}\n", "x".repeat(990)).repeat(100);
+    let files = Vec::from_iter((0..160).map(|number| (format!("{number}.txt"), text(number))));
+    let files = Vec::from_iter(files.iter().map(|(path, text)| (path.as_str(), text.as_bytes())));
+    let (_folder, set) = indexed(&files);
     let request = SearchRequest { explain: true, ..request("needle") };
     let (all, first) = (
         counted(&set, &request, CountMethod::Exact),
         counted(&set, &request, CountMethod::Estimate),
     );
-    assert_eq!((all.counts.matches.value, all.counts.matches.relation), (9_000, Relation::Equal));
+    assert_eq!((all.counts.matches.value, all.counts.matches.relation), (16_000, Relation::Equal));
     assert_eq!((first.counts.documents, first.is_estimate), (all.counts.documents, false));
     assert_eq!(first.counts.matches.relation, Relation::GreaterOrEqual);
-    assert!(first.explain.unwrap().bytes_read < 100 << 10);
+    // A fifth of the files is read whole, before the estimate gives up counting matches.
+    let [all, first] = [all, first].map(|outcome| outcome.explain.unwrap().bytes_read);
+    assert!(first < all / 2, "{first} of {all} bytes");
 }
 
 #[test]
