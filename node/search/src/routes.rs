@@ -1,22 +1,23 @@
-//! `/api/v1/search`, and the router of this crate.
+//! `/api/v1/search` and its facets, and the router of this crate.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::Actor;
-use aeterna_index::search::{Intent, new_query};
+use aeterna_index::search::{CountMethod, Intent, new_query};
+use aeterna_node_api::facets::{FacetCounts, FacetParameters};
 use aeterna_node_api::lines::LINES_TYPE;
 use aeterna_node_api::question::SearchMode;
-use aeterna_node_api::search::{SearchAnswer, SearchParameters};
+use aeterna_node_api::search::{LISTED_ITEMS, SearchAnswer, SearchParameters};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::in_process::WithoutDefaultSet;
 use aeterna_node_request::problem::Problem;
-use axum::Extension;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, HeaderValue};
 use axum::response::Response;
+use axum::{Extension, Json};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -24,6 +25,7 @@ use crate::answer::Answer;
 use crate::body::{self, Writer};
 use crate::execute::{spawn, within};
 use crate::lines::{self, Frames};
+use crate::missing::name_repositories;
 use crate::state::ServerState;
 use crate::{counts, entry, facets, file_order, stream};
 
@@ -31,7 +33,7 @@ pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(get_search, post_search))
         .routes(routes!(stream::stream))
-        .routes(routes!(facets::count_facets))
+        .routes(routes!(count_facets))
         .routes(routes!(counts::count_matches))
         .routes(routes!(counts::count_over_time))
         .with_state(Arc::clone(state))
@@ -114,4 +116,29 @@ async fn answer(
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(LINES_TYPE));
     }
     Ok(response)
+}
+
+/// Counts the documents that match a query by language, repository, folder, author and month, without ranking them.
+#[utoipa::path(get, path = "/api/v1/search/facets", tag = "search", params(FacetParameters), responses(
+    (status = 200, body = FacetCounts),
+    (status = 400, description = "The query or a parameter is wrong"),
+    (status = 429, description = "Too many searches run; try again after `Retry-After` seconds"),
+))]
+async fn count_facets(
+    State(state): State<Arc<ServerState>>,
+    Authorized { caller, .. }: Authorized,
+    Parameters(parameters): Parameters<FacetParameters>,
+) -> Result<Json<FacetCounts>, Problem> {
+    let method = match parameters.estimate {
+        Some(true) => CountMethod::Estimate,
+        Some(false) | None => CountMethod::Exact,
+    };
+    let request = facets::request(&state, &caller, new_query(parameters.q), method)?;
+    let counting = spawn(&state, caller, request, |state, caller, request| {
+        let mut counts = facets::count(state, caller, request)?;
+        name_repositories(state, caller, request, &mut counts.skipped);
+        counts.skipped.iter_mut().for_each(|gap| gap.items.truncate(LISTED_ITEMS));
+        Ok(counts)
+    })?;
+    counting.finish().await.map(Json)
 }
