@@ -52,7 +52,8 @@ pub(crate) fn check_macos(root: &Path) -> Result<()> {
 fn macos_clippy(root: &Path) -> Command {
     let mut command = cargo(root);
     command.args(["clippy", "--locked", "--target", MACOS]);
-    command.envs(["CC", "AR"].map(|tool| (format!("{tool}_{MACOS}"), "true")));
+    let target = MACOS.replace('-', "_");
+    command.envs(["CC", "AR"].map(|tool| (format!("{tool}_{target}"), "true")));
     command
 }
 
