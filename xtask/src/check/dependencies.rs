@@ -47,20 +47,17 @@ fn direct_dependencies(metadata: &str) -> Result<BTreeMap<String, BTreeSet<Strin
     Ok(found)
 }
 
-/// Returns the first two cells of each table row: a dependency in backquotes, and the reason for it.
+/// Returns the first two cells of each table row: dependencies in backquotes, and the reason for them.
 fn listed(text: &str) -> Result<BTreeMap<String, String>> {
     let mut found = BTreeMap::new();
     for line in text.lines() {
         let mut cells = line.trim().trim_matches('|').split('|').map(str::trim);
-        let Some(name) = cells.next().and_then(|cell| cell.strip_prefix('`')) else {
-            continue;
-        };
-        let Some(name) = name.strip_suffix('`').filter(|_| line.starts_with('|')) else {
-            continue;
-        };
-        let why = cells.next().unwrap_or_default().to_owned();
-        if found.insert(name.to_owned(), why).is_some() {
-            bail!("{LIST} lists {name} twice");
+        let names = cells.next().filter(|_| line.starts_with('|')).unwrap_or_default();
+        let why = cells.next().unwrap_or_default();
+        for name in names.split(", ").filter_map(|name| name.strip_prefix('`')?.strip_suffix('`')) {
+            if found.insert(name.to_owned(), why.to_owned()).is_some() {
+                bail!("{LIST} lists {name} twice");
+            }
         }
     }
     Ok(found)
@@ -111,10 +108,11 @@ mod tests {
         assert!(problems("| crate | why |\n|---|---|\n| `serde` | JSON |").is_empty());
         assert_eq!(problems("nothing"), ["docs/dependencies.md does not say why a, b needs serde"]);
         assert_eq!(
-            problems("| `serde` | |\n| `old` | JSON |"),
+            problems("| `serde` | |\n| `old`, `older` | JSON |"),
             [
                 "docs/dependencies.md lists serde (in a, b) without a reason",
-                "docs/dependencies.md lists old, which no member depends on"
+                "docs/dependencies.md lists old, which no member depends on",
+                "docs/dependencies.md lists older, which no member depends on"
             ]
         );
     }
