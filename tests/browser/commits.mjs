@@ -1,13 +1,13 @@
 // A journey from blame to commits and comparisons: `node commits.mjs CHROMIUM NODE_MODULES URL`.
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
+
+import { findBarriers } from './axe.mjs';
 
 const [executablePath, modules, url] = process.argv.slice(2);
 const require = createRequire(join(resolve(modules), 'index.js'));
 const { chromium } = require('playwright-core');
-const axe = await readFile(require.resolve('axe-core/axe.min.js'), 'utf8');
 const TIMEOUT = 120_000;
 const PHONE = { width: 390, height: 800 };
 const DESKTOP = { width: 1280, height: 800 };
@@ -16,12 +16,10 @@ const repository = `${url}/r/owner/shop`;
 /** Checks the accessibility of the current page: dark on a phone, and light on a desktop. */
 async function assertNoBarriers(page) {
   await page.waitForLoadState();
-  await page.evaluate(axe);
   for (const [colorScheme, size] of [['dark', PHONE], ['light', DESKTOP]]) {
     await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
     await page.setViewportSize(size);
-    const { violations } = await page.evaluate(() => globalThis.axe.run());
-    assert.deepEqual(violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`), [], `${page.url()} (${colorScheme})`);
+    assert.deepEqual(await findBarriers(page, modules), [], `${page.url()} (${colorScheme})`);
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${page.url()} is too wide`);
   }
 }

@@ -1,26 +1,23 @@
 // Reads documents and corrects a form in a real browser: `node formats.mjs CHROMIUM NODE_MODULES URL TOKEN`.
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
+
+import { findBarriers } from './axe.mjs';
 
 const [executablePath, modules, url, token] = process.argv.slice(2);
 const require = createRequire(join(resolve(modules), 'index.js'));
 const { chromium } = require('playwright-core');
-const axe = await readFile(require.resolve('axe-core/axe.min.js'), 'utf8');
 const TIMEOUT = 120_000;
 const shop = `${url}/r/owner/shop`;
 
 /** Checks the accessibility of the current page: light on a desktop, and dark on a phone. */
 async function assertNoBarriers(page) {
-  await page.evaluate(axe);
   for (const [colorScheme, width] of [['dark', 390], ['light', 1280]]) {
     // Reduced motion keeps axe from measuring colours during a transition.
     await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
     await page.setViewportSize({ width, height: 800 });
-    const { violations } = await page.evaluate(() => globalThis.axe.run());
-    const found = violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`);
-    assert.deepEqual(found, [], `${page.url()} (${colorScheme})`);
+    assert.deepEqual(await findBarriers(page, modules), [], `${page.url()} (${colorScheme})`);
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), page.url());
   }
 }

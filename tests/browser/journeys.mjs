@@ -7,6 +7,8 @@ import { join, resolve } from 'node:path';
 import { tmpdir } from 'node:os';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 
+import { findBarriers } from './axe.mjs';
+
 const [executablePath, modules, journey, url, ...values] = process.argv.slice(2);
 const require = createRequire(join(resolve(modules), 'index.js'));
 const { chromium } = require('playwright-core');
@@ -22,13 +24,7 @@ async function openSearch(page) {
   await page.waitForFunction(() => document.activeElement?.id === 'q');
 }
 
-/** Returns the accessibility violations that axe finds in the current page. */
-async function barriersOf(page) {
-  // Evaluated directly, because the content security policy forbids injected scripts.
-  await page.evaluate(await readFile(require.resolve('axe-core/axe.min.js'), 'utf8'));
-  const { violations } = await page.evaluate(() => globalThis.axe.run());
-  return violations.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.html).slice(0, 3).join(' ')}`);
-}
+const barriersOf = (page) => findBarriers(page, modules);
 
 /** Stops the page's timers; `page.clock.runFor` moves them on. */
 async function stopClock(page) {
@@ -178,6 +174,10 @@ const journeys = {
     await page.click('[aria-label="Match case"]');
     await page.waitForSelector('.hit mark:text-is("often")');
     assert.equal(await page.inputValue('#q'), 'Often ');
+    await page.fill('#q', '-Lang:go in:code in:x or OR /a b/ "x case:yes y" PatternType:regexp');
+    assert.deepEqual(await page.locator('#colours span').evaluateAll((all) => all.map((one) => `${one.className} ${one.textContent}`)),
+      ['f -Lang:', 'f in:', 'k OR', 'n /a b/', 's "x case:yes y"', 'f PatternType:']);
+    assert.deepEqual(await page.locator('[name=toggle]').evaluateAll((all) => all.map((one) => one.ariaPressed)), ['false', 'true']);
 
     const paste = async (text) => {
       await page.fill('#q', '');
@@ -364,12 +364,37 @@ const journeys = {
     assert.deepEqual([await page.inputValue('#url'), await page.inputValue('#token')], [address, '']);
     await page.fill('#token', token);
     await page.check('[name=no_forks]');
+    await page.fill('#branches', 'dev');
     await page.click('button:text-is("Preview")');
     await page.waitForSelector('.listed li:only-child:has-text("acme/app")');
     assert.deepEqual(await barriersOf(page), []);
     await page.click('button:text-is("Connect")');
-    await page.waitForSelector('.connection:has-text("1 of 1 added")');
+    await page.waitForSelector('.connection:has-text("1 of 1 added"):has-text("default, dev")');
     assert.deepEqual(await barriersOf(page), []);
+
+    await page.click('a:text-is("Change")');
+    assert.deepEqual([await page.inputValue('#branches'), await page.isChecked('[name=no_forks]')], ['dev', true]);
+    assert.ok(!(await page.content()).includes(token));
+    await page.fill('#branches', 'release/.*');
+    await page.click('button:text-is("Preview")');
+    await page.waitForSelector('#branches[aria-invalid]');
+    assert.deepEqual(await barriersOf(page), []);
+    await page.fill('#branches', 'release/*');
+    await page.click('button:text-is("Preview")');
+    await page.waitForSelector('p:has-text("Branches: the default branch, release/*")');
+    await page.click('button:text-is("Save")');
+    await page.waitForSelector('.connection:has-text("default, release/*")');
+    const found = async () => (await page.request.get(`${url}/api/v1/search?q=hotfix`)).text();
+    for (const until = Date.now() + TIMEOUT; !(await found()).includes('fix.txt'); await page.waitForTimeout(100)) {
+      assert.ok(Date.now() < until, 'the release branch is not searched');
+    }
+
+    await page.click('a:text-is("Remove")');
+    await page.waitForSelector('h2:text-is("Keep its repositories")');
+    assert.deepEqual(await barriersOf(page), []);
+    await page.click('button:text-is("Remove the connection")');
+    await page.waitForSelector('h2:text-is("Connect a forge")');
+    assert.equal(await page.locator('.connection').count(), 0);
   },
 
   /** The page of the cluster shows by itself how the shards of a killed node find new owners. */

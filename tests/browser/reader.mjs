@@ -2,21 +2,19 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
-import { readFile } from 'node:fs/promises';
+
+import { findBarriers } from './axe.mjs';
 
 const [executablePath, modules, url] = process.argv.slice(2);
 const require = createRequire(join(resolve(modules), 'index.js'));
 const { chromium } = require('playwright-core');
-const axe = await readFile(require.resolve('axe-core/axe.min.js'), 'utf8');
 const TIMEOUT = 60_000;
 const PHONE = { width: 390, height: 800 };
 const DESKTOP = { width: 1280, height: 800 };
 const shop = `${url}/r/owner/shop/-`;
 
 async function assertNoBarriers(page, state) {
-  await page.evaluate(axe);
-  const { violations } = await page.evaluate(() => globalThis.axe.run());
-  assert.deepEqual(violations.map(({ id, nodes }) => `${state}: ${id}: ${nodes[0].html}`), []);
+  assert.deepEqual(await findBarriers(page, modules), [], state);
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${state} is too wide`);
 }
 
@@ -47,6 +45,8 @@ async function withKeys(page) {
   await page.keyboard.type('210-212\n');
   await waitInView(page, '#L210');
   assert.equal(await page.locator('.numbers a.on').count(), 3);
+  const history = await page.request.get(await page.getAttribute('#line-history', 'href'));
+  assert.match(new URL(history.url()).searchParams.get('q'), /^type:diff case:yes repo:"[^"]+" ".+"$/);
   await press(page, 'y');
   await page.waitForURL(/long\.rs\?rev=[0-9a-f]{40}#L210-L212$/);
   await press(page, 'b');

@@ -7,9 +7,10 @@ use anyhow::Result;
 use crate::tools::{DebianProgram, debian};
 use crate::{npm, paths};
 
+/// Chromium's engine without its windows, tabs and services, which would double the processor time of a test.
 pub(crate) const CHROMIUM: DebianProgram = DebianProgram {
-    program: "chromium",
-    package: "chromium",
+    program: "chromium-headless-shell",
+    package: "chromium-headless-shell",
     needed_for: "the tests of the web UI",
 };
 

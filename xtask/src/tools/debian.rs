@@ -22,7 +22,8 @@ const WITHOUT_HOOKS: &str = "\
 ";
 /// For a package, a regular expression of the dependencies whose files must be beside its own. They are unpacked even
 /// if they are installed.
-const COMPANIONS: [(&str, &str); 4] = [
+const COMPANIONS: [(&str, &str); 5] = [
+    ("chromium-headless-shell", "chromium-common"),
     ("postgresql", "postgresql-client-[0-9]+"),
     ("prometheus", "promtool"),
     ("python3-pip", "python3[.0-9]*(-minimal)?|libpython3[.0-9]*-(minimal|stdlib)"),
@@ -137,7 +138,7 @@ fn write_launchers(folder: &Path) -> Result<()> {
         programs.extend(entries(&root.join(folder))?);
     }
     // These replace Debian's scripts of the same names, which contain absolute paths.
-    programs.push(root.join("usr/lib/chromium/chromium"));
+    programs.push(root.join("usr/lib/chromium/chromium-headless-shell"));
     for version in entries(&root.join("usr/lib/postgresql"))? {
         programs.extend(entries(&version.join("bin"))?);
     }

@@ -7,7 +7,7 @@ for folder in "$root"/lib/*-linux-* "$root"/usr/lib/*-linux-* "$root"/usr/lib/*-
     fi
 done
 case ${0##*/} in
-chromium)
+chromium-headless-shell)
     export FONTCONFIG_PATH="$root/etc/fonts" XDG_DATA_HOME="$root/usr/share"
     ;;
 sshd)
