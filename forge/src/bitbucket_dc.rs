@@ -1,7 +1,5 @@
 //! Client for the REST API of Bitbucket Data Center.
 
-use std::collections::BTreeSet;
-
 use aeterna_access::token::Secret;
 use async_trait::async_trait;
 use serde::Deserialize;
@@ -15,10 +13,11 @@ use super::hooks;
 use super::http::Http;
 use super::list::{plain_name, without_login};
 use super::listing::Listing;
+use super::members;
 use super::pages::ListPage;
 use super::public::{self, PublicAccess};
 use super::repository::{
-    DetailsPage, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
+    DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
 
 /// The default of the server's limit on the size of a page.
@@ -69,6 +68,8 @@ struct Link {
 
 #[derive(Deserialize)]
 struct User {
+    #[serde(default)]
+    id: Option<u64>,
     name: String,
     #[serde(default)]
     active: bool,
@@ -139,8 +140,25 @@ impl Forge for BitbucketDc {
         self.public.visibility(&self.http, (repository, Visibility::Members), is_open).await
     }
 
-    /// The server resolves groups, and the permissions that come from the project or are global.
     async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
+        Ok(self.identified_readers(repository).await?.logins)
+    }
+
+    async fn account_id(&self, login: &str) -> Result<Option<u64>, ForgeError> {
+        // The filter also matches parts of names.
+        let found: Option<Vec<User>> =
+            self.http.all(&["users"], &[SIZE, ("filter", login)]).await?;
+        let mut users = found.into_iter().flatten();
+        Ok(users
+            .find(|user| user.name.to_lowercase() == login.to_lowercase())
+            .and_then(|user| user.id))
+    }
+
+    /// The server resolves groups, and the permissions that come from the project or are global.
+    async fn identified_readers(
+        &self,
+        repository: &ListedRepository,
+    ) -> Result<IdentifiedReaders, ForgeError> {
         let query = [
             SIZE,
             ("permission.1", "LICENSED_USER"),
@@ -150,8 +168,8 @@ impl Forge for BitbucketDc {
         let found: Option<Vec<User>> =
             self.http.all(&["users"], &query).await.map_err(ForgeError::of_repository)?;
         let users = found.ok_or_else(|| self.http.no_list(&["users"]))?.into_iter();
-        let names = users.filter(|user| user.active).map(|user| user.name.to_lowercase());
-        Ok(names.collect::<BTreeSet<_>>().into())
+        let active = users.filter(|user| user.active);
+        Ok(members::readers(active.map(|user| (user.name.to_lowercase(), user.id)).collect()))
     }
 
     async fn add_webhook(&self, url: &Url, secret: &Secret) -> Result<bool, ForgeError> {

@@ -1,6 +1,6 @@
 //! Client for the REST API of Gitea and Forgejo.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
 use aeterna_access::token::Secret;
 use async_trait::async_trait;
@@ -14,11 +14,11 @@ use super::accounts::Account;
 use super::error::ForgeError;
 use super::hooks;
 use super::http::Http;
-use super::members::{self, MemberCache};
+use super::members::{self, MemberCache, Members};
 use super::pages::ListPage;
 use super::public::{self, PublicAccess};
 use super::repository::{
-    DetailsPage, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
+    DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
 use super::tickets::{Issues, Tickets};
 
@@ -36,6 +36,8 @@ pub(crate) struct Gitea {
     owner: Option<String>,
     /// Cached id of the owner, which each page of a list needs.
     owner_id: Mutex<Option<u64>>,
+    /// The ids of the owners of the listed repositories, by the id of the repository.
+    repository_owners: Mutex<HashMap<String, u64>>,
     members: MemberCache,
     public: PublicAccess,
 }
@@ -79,6 +81,8 @@ impl Team {
 
 #[derive(Deserialize)]
 struct Owner {
+    #[serde(default)]
+    id: Option<u64>,
     /// `public`, `limited` to signed-in users, or `private`.
     #[serde(default)]
     visibility: String,
@@ -152,7 +156,8 @@ impl From<Repository> for RepositoryDetails {
 impl Gitea {
     pub(crate) fn new(http: Http, owner: Option<String>) -> Self {
         let (members, public) = (MemberCache::default(), PublicAccess::default());
-        Self { http, owner, owner_id: Mutex::default(), members, public }
+        let (owner_id, repository_owners) = (Mutex::default(), Mutex::default());
+        Self { http, owner, owner_id, repository_owners, members, public }
     }
 
     async fn id_of(&self, owner: &str) -> Result<u64, ForgeError> {
@@ -168,33 +173,38 @@ impl Gitea {
         Ok(id)
     }
 
-    async fn members(&self, path: &[&str]) -> Result<BTreeSet<String>, ForgeError> {
-        self.members.of(&self.http, path, SIZE).await
+    fn read(&self, repository: Repository) -> RepositoryDetails {
+        if let Some(owner) = repository.owner.as_ref().and_then(|owner| owner.id) {
+            self.repository_owners.lock().insert(repository.id.to_string(), owner);
+        }
+        repository.into()
     }
 
-    async fn readers_of(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
+    async fn members(&self, path: &[&str]) -> Result<Members, ForgeError> {
+        self.members.get(&self.http, path, SIZE).await
+    }
+
+    async fn readers_of(
+        &self,
+        repository: &ListedRepository,
+    ) -> Result<IdentifiedReaders, ForgeError> {
         let (owner, name) = repository.name.split_once('/').unwrap_or_default();
         let path = ["repos", owner, name, "collaborators"];
-        let readers = members::logins(&self.http, &path, &[SIZE]).await?;
-        let mut readers = Readers::from(readers.ok_or_else(|| self.http.no_list(&path))?);
+        let collaborators = members::list(&self.http, &path, &[SIZE]).await?;
+        let mut readers = members::readers(collaborators.ok_or_else(|| self.http.no_list(&path))?);
         let teams = self.http.get(&["repos", owner, name, "teams"], &[]).await?;
         let Some(teams): Option<Vec<Team>> = teams else {
             // The owner is a user, because only organisations have teams.
-            readers.code.insert(owner.to_lowercase());
-            readers.issues.insert(owner.to_lowercase());
+            let id = self.repository_owners.lock().get(&repository.id).copied();
+            members::add(&mut readers, [(owner.to_lowercase(), id)].into(), true);
             return Ok(readers);
         };
         for team in teams.iter().filter(|team| team.reads(CODE)) {
             let members = self.members(&["teams", &team.id.to_string(), "members"]).await?;
-            if ISSUES.iter().all(|part| team.reads(part)) {
-                readers.issues.extend(members.iter().cloned());
-            }
-            readers.code.extend(members);
+            members::add(&mut readers, members, ISSUES.iter().all(|part| team.reads(part)));
         }
         if repository.shown_to == Visibility::Organisation {
-            let members = self.members(&["orgs", owner, "members"]).await?;
-            readers.issues.extend(members.iter().cloned());
-            readers.code.extend(members);
+            members::add(&mut readers, self.members(&["orgs", owner, "members"]).await?, true);
         }
         Ok(readers)
     }
@@ -226,13 +236,13 @@ impl Forge for Gitea {
         let found: Option<ListPage<Repository>> =
             self.http.list_page(&["repos", "search"], &query, after).await?;
         let part = found.ok_or_else(|| self.http.no_owner("repositories"))?;
-        let repositories = part.entries.into_iter().map(RepositoryDetails::from).collect();
+        let repositories = part.entries.into_iter().map(|one| self.read(one)).collect();
         Ok(DetailsPage { repositories, next: part.next })
     }
 
     async fn details(&self, id: &str) -> Result<Option<RepositoryDetails>, ForgeError> {
         let found: Result<Option<Repository>, _> = self.http.get(&["repositories", id], &[]).await;
-        Ok(found.map_err(ForgeError::of_repository)?.map(RepositoryDetails::from))
+        Ok(found.map_err(ForgeError::of_repository)?.map(|found| self.read(found)))
     }
 
     async fn visibility(&self, repository: &ListedRepository) -> Visibility {
@@ -242,6 +252,17 @@ impl Forge for Gitea {
     }
 
     async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
+        Ok(self.identified_readers(repository).await?.logins)
+    }
+
+    async fn account_id(&self, login: &str) -> Result<Option<u64>, ForgeError> {
+        members::account_id(&self.http, login).await
+    }
+
+    async fn identified_readers(
+        &self,
+        repository: &ListedRepository,
+    ) -> Result<IdentifiedReaders, ForgeError> {
         self.readers_of(repository).await.map_err(ForgeError::of_repository)
     }
 

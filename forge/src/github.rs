@@ -19,7 +19,7 @@ use super::members::{self, MemberCache};
 use super::pages::ListPage;
 use super::public::{self, PublicAccess};
 use super::repository::{
-    DetailsPage, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
+    DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
 use super::tickets::{Issues, Tickets};
 
@@ -251,16 +251,27 @@ impl Forge for Github {
     }
 
     async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
+        Ok(self.identified_readers(repository).await?.logins)
+    }
+
+    async fn account_id(&self, login: &str) -> Result<Option<u64>, ForgeError> {
+        members::account_id(&self.http, login).await
+    }
+
+    async fn identified_readers(
+        &self,
+        repository: &ListedRepository,
+    ) -> Result<IdentifiedReaders, ForgeError> {
         let (owner, name) = repository.name.split_once('/').unwrap_or_default();
         let path = ["repos", owner, name, "collaborators"];
-        let found = members::logins(&self.http, &path, &[("affiliation", "all"), SIZE]).await;
+        let found = members::list(&self.http, &path, &[("affiliation", "all"), SIZE]).await;
         let found = found.map_err(ForgeError::of_repository)?;
         let mut readers = found.ok_or_else(|| self.http.no_list(&path))?;
         if repository.shown_to == Visibility::Organisation {
-            let members = self.members.of(&self.http, &["orgs", owner, "members"], SIZE).await;
+            let members = self.members.get(&self.http, &["orgs", owner, "members"], SIZE).await;
             readers.extend(members.map_err(ForgeError::of_repository)?);
         }
-        Ok(readers.into())
+        Ok(members::readers(readers))
     }
 
     fn tickets(&self) -> Option<Box<dyn Tickets + '_>> {

@@ -1,7 +1,5 @@
 //! Client for GitLab's REST API.
 
-use std::collections::BTreeSet;
-
 use aeterna_access::token::Secret;
 use async_trait::async_trait;
 use serde::Deserialize;
@@ -15,10 +13,11 @@ use super::error::ForgeError;
 use super::gitlab_tickets::GitlabTickets;
 use super::hooks;
 use super::http::Http;
+use super::members;
 use super::pages::ListPage;
 use super::public::{self, PublicAccess};
 use super::repository::{
-    DetailsPage, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
+    DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
 use super::tickets::Tickets;
 
@@ -45,6 +44,8 @@ const GUEST: u32 = 10;
 
 #[derive(Deserialize)]
 struct Member {
+    #[serde(default)]
+    id: Option<u64>,
     username: String,
     /// State of the user: `active` or `blocked`.
     state: String,
@@ -179,8 +180,7 @@ impl Gitlab {
     }
 
     async fn user(&self, name: &str) -> Result<Option<String>, ForgeError> {
-        let users: Option<Vec<User>> = self.http.get(&["users"], &[("username", name)]).await?;
-        Ok(users.and_then(|users| users.into_iter().next()).map(|user| user.id.to_string()))
+        Ok(self.account_id(name).await?.map(|id| id.to_string()))
     }
 
     async fn projects(
@@ -256,6 +256,18 @@ impl Forge for Gitlab {
     }
 
     async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
+        Ok(self.identified_readers(repository).await?.logins)
+    }
+
+    async fn account_id(&self, login: &str) -> Result<Option<u64>, ForgeError> {
+        let users: Option<Vec<User>> = self.http.get(&["users"], &[("username", login)]).await?;
+        Ok(users.and_then(|users| users.into_iter().next()).map(|user| user.id))
+    }
+
+    async fn identified_readers(
+        &self,
+        repository: &ListedRepository,
+    ) -> Result<IdentifiedReaders, ForgeError> {
         let path = ["projects", &repository.id, "members", "all"];
         let found: Result<Option<Vec<Member>>, _> = self.http.all(&path, &[SIZE]).await;
         let found = found.map_err(ForgeError::of_repository)?;
@@ -267,7 +279,7 @@ impl Forge for Gitlab {
             _ => GUEST,
         };
         let readers = found.into_iter().filter(|one| one.reads(lowest));
-        Ok(readers.map(|one| one.username.to_lowercase()).collect::<BTreeSet<_>>().into())
+        Ok(members::readers(readers.map(|one| (one.username.to_lowercase(), one.id)).collect()))
     }
 
     fn tickets(&self) -> Option<Box<dyn Tickets + '_>> {

@@ -69,7 +69,9 @@ pub use detect::{Evidence, probe};
 pub use error::ForgeError;
 pub use http::{ClientOptions, Login};
 pub use pauses::Pause;
-pub use repository::{DetailsPage, ListedRepository, Page, Readers, RepositoryDetails, Visibility};
+pub use repository::{
+    DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
+};
 pub use tickets::{Comment, Names, Ticket, TicketPage, Tickets};
 
 #[doc(hidden)]
@@ -109,6 +111,19 @@ pub trait Forge: Send + Sync {
     /// # Errors
     /// As for [`Forge::repository`], and always for forges that do not reveal readers: see [`Kind::reveals_readers`].
     async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError>;
+
+    /// Like [`Forge::readers`], with the ids of their accounts.
+    async fn identified_readers(
+        &self,
+        repository: &ListedRepository,
+    ) -> Result<IdentifiedReaders, ForgeError> {
+        Ok(self.readers(repository).await?.into())
+    }
+
+    /// Returns the id that [`Forge::identified_readers`] gives a login name; `None` if there is no such account.
+    async fn account_id(&self, _login: &str) -> Result<Option<u64>, ForgeError> {
+        Ok(None)
+    }
 
     /// Returns a client for issues and pull requests; `None` if they are not supported for this kind of forge.
     fn tickets(&self) -> Option<Box<dyn Tickets + '_>> {

@@ -1,6 +1,6 @@
 //! A forge's description of a repository: name, URL, visibility and readers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -88,6 +88,21 @@ impl From<BTreeSet<String>> for Readers {
     /// For forges that have the same readers for code and issues.
     fn from(all: BTreeSet<String>) -> Self {
         Self { code: all.clone(), issues: all }
+    }
+}
+
+/// [`Readers`] with the ids of their accounts, which stay the same when an account is renamed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct IdentifiedReaders {
+    pub logins: Readers,
+    /// By login name. A reader whose id the forge does not tell is missing.
+    pub ids: BTreeMap<String, u64>,
+}
+
+impl From<Readers> for IdentifiedReaders {
+    fn from(logins: Readers) -> Self {
+        Self { logins, ids: BTreeMap::new() }
     }
 }
 

@@ -4,6 +4,7 @@
 mod harness;
 
 mod access;
+mod account_links;
 mod accounts;
 mod alert_evaluation;
 mod alerts;
@@ -78,5 +79,6 @@ mod structure;
 mod tokens;
 mod topics;
 mod traces;
+mod visitors;
 mod web;
 mod webhooks;

@@ -37,6 +37,11 @@ pub struct Gitea {
 }
 
 impl Gitea {
+    /// Installs the program.
+    pub fn install() -> Result<()> {
+        tools::conda_tool(&GITEA).map(drop)
+    }
+
     /// Starts an empty server.
     pub fn start() -> Result<Self> {
         let program = tools::conda_tool(&GITEA)?;
@@ -131,6 +136,11 @@ impl Gitea {
     /// Returns the administrator's token. It must never be logged.
     pub fn token(&self) -> &str {
         &self.token
+    }
+
+    /// Returns the URL with the administrator and their token. It must never be logged.
+    pub fn url(&self) -> String {
+        format!("http://{USER}:{}@{}/", self.token, self.address)
     }
 
     pub fn client(&self) -> Client {

@@ -64,6 +64,12 @@ impl Provider {
         })
     }
 
+    /// Verifies a token as [`Self::identify`] does, and returns one of its claims if that is a string.
+    pub async fn text_claim(&self, token: &str, name: &str) -> Result<Option<String>, SignInError> {
+        let claims = self.verify_bearer(token).await?;
+        Ok(find(&claims, name).and_then(Value::as_str).map(str::to_owned))
+    }
+
     /// Verifies an ID token that renews `previous`. Claims that both lack do not count as missing.
     pub async fn identify_renewed(
         &self,
@@ -120,18 +126,7 @@ impl Provider {
         (caller, unknown): (&Actor, MissingClaims),
         policies: &PolicyEvaluator,
     ) -> Option<&str> {
-        let names = &self.settings.claims;
-        let escaped = policies.restricted_roles() - &caller.roles;
-        let gives_escaped = |roles: &BTreeSet<String>| !roles.is_disjoint(&escaped);
-        let groups_restrict =
-            policies.restricts_groups() || self.settings.group_roles.values().any(gives_escaped);
-        if unknown.groups && groups_restrict {
-            Some(&names.groups)
-        } else if unknown.roles && !escaped.is_empty() {
-            Some(&names.roles)
-        } else {
-            names.tenant.as_deref().filter(|_| unknown.tenant)
-        }
+        self.settings.needed_claim(caller, unknown, policies)
     }
 
     /// Returns the roles of a caller that do not come from the settings.
@@ -141,7 +136,27 @@ impl Provider {
 }
 
 impl Settings {
-    fn missing(&self, claims: &Claims) -> MissingClaims {
+    pub(super) fn needed_claim(
+        &self,
+        caller: &Actor,
+        unknown: MissingClaims,
+        policies: &PolicyEvaluator,
+    ) -> Option<&str> {
+        let names = &self.claims;
+        let escaped = policies.restricted_roles() - &caller.roles;
+        let gives_escaped = |roles: &BTreeSet<String>| !roles.is_disjoint(&escaped);
+        let groups_restrict =
+            policies.restricts_groups() || self.group_roles.values().any(gives_escaped);
+        if unknown.groups && groups_restrict {
+            Some(&names.groups)
+        } else if unknown.roles && !escaped.is_empty() {
+            Some(&names.roles)
+        } else {
+            names.tenant.as_deref().filter(|_| unknown.tenant)
+        }
+    }
+
+    pub(super) fn missing(&self, claims: &Claims) -> MissingClaims {
         let lacks = |claim: &String| find(claims, claim).is_none();
         MissingClaims {
             tenant: self.claims.tenant.as_ref().is_some_and(lacks),

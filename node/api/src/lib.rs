@@ -26,6 +26,7 @@
 //! ```
 
 pub mod access;
+pub mod account_links;
 pub mod alerts;
 pub mod change_lines;
 pub mod changes;

@@ -32,6 +32,7 @@ extern crate aeterna_node_system;
 
 mod access;
 mod access_args;
+pub mod account_links;
 mod alert_args;
 mod alerts;
 pub mod client;

@@ -51,6 +51,7 @@ mod detect;
 mod filter;
 mod follow;
 mod issues;
+mod links;
 mod missing;
 mod names;
 mod owners;
@@ -64,7 +65,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::token::Secret;
-use aeterna_access::{Actor, SignIn};
+use aeterna_access::{Actor, SignInMethod};
 use aeterna_forge::ResponseCache;
 use aeterna_forge::webhook::{Event, Message};
 use aeterna_index::RepositoryId;
@@ -80,7 +81,7 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 pub use self::compat::*;
-pub use self::connect::{ConnectError, ConnectOutcome, webhook_path};
+pub use self::connect::{ConnectError, ConnectOutcome, Preview, webhook_path};
 pub use self::filter::Filter;
 pub use self::issues::Issues;
 pub use self::widening::{ChangedBy, WIDEN};
@@ -275,5 +276,5 @@ fn filter_of(connection: &Connection) -> ConnectionFilter {
 
 /// Returns the caller for the node's background work on behalf of a tenant.
 fn caller_of(tenant: &str) -> Actor {
-    Actor::local().with_tenant(tenant).with_sign_in(SignIn::Node)
+    Actor::local().with_tenant(tenant).with_sign_in(SignInMethod::Node)
 }

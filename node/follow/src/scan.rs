@@ -9,13 +9,11 @@ use std::time::{Duration, Instant};
 use aeterna_access::credential::{ForgeLayout, LoginSecret, Protocol, Remote};
 use aeterna_access::without_secrets;
 use aeterna_forge::{
-    Address, AddressError, ClientOptions, Forge, ForgeError, Kind, ListedRepository, Login,
-    Readers, RepositoryDetails, Visibility,
+    Address, AddressError, ClientOptions, Forge, ForgeError, IdentifiedReaders, Kind,
+    ListedRepository, Login, RepositoryDetails, Visibility,
 };
 use aeterna_repo::ManagerError;
-use aeterna_repo::catalog::{
-    Connection, ForgeProblem, ForgeRepository, Restrictions, TrackedRepository, Work,
-};
+use aeterna_repo::catalog::{Connection, ForgeProblem, ForgeRepository, TrackedRepository, Work};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
@@ -23,7 +21,9 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use uuid::Uuid;
 
+use super::links::id_list;
 use super::missing::MissingRepositories;
+use super::store::Stored;
 use super::{Filter, Forges, filter_of, texts};
 
 /// Interval at which the catalog is checked for connections that are due.
@@ -44,7 +44,7 @@ const GITHUB_READERS_TTL: Duration = Duration::from_secs(3600);
 /// A push time older than this is final: no later push can get the same timestamp, even with clock skew.
 const SETTLES_IN: time::Duration = time::Duration::seconds(20);
 /// Read permissions with the time of their query, by connection and the forge's repository id.
-pub(super) type ReaderCache = HashMap<(Uuid, String), (Instant, Readers)>;
+pub(super) type ReaderCache = HashMap<(Uuid, String), (Instant, IdentifiedReaders)>;
 
 /// Maximum number of repositories that a scan queries individually because they are missing from
 /// the forge's list.
@@ -174,9 +174,7 @@ impl Forges {
         }
         let started = OffsetDateTime::now_utc();
         let outcome = match self.scan(connection, paused).await {
-            Ok(ScanEnd::Complete) => {
-                self.follow_accounts(connection).await.map_err(ScanError::from)
-            }
+            Ok(ScanEnd::Complete) => self.finish_scan(connection).await.map_err(ScanError::from),
             Ok(ScanEnd::Abandoned) => match self.reschedule(connection.id).await {
                 Ok(()) => return,
                 Err(error) => Err(error.into()),
@@ -200,6 +198,11 @@ impl Forges {
         }
         // Changes that failed are pending again.
         self.changed.notify_one();
+    }
+
+    async fn finish_scan(&self, connection: &Connection) -> Result<(), ManagerError> {
+        self.manager.catalog().identify_claimed_accounts(connection).await?;
+        self.follow_accounts(connection).await
     }
 
     /// Ends the lease of an abandoned scan, and requests another scan.
@@ -226,9 +229,7 @@ impl Forges {
             let has_changed = *of == connection.id && connection.has_new_members;
             !has_changed && asked.elapsed() < GITHUB_READERS_TTL
         });
-        let restrictions = self.manager.catalog().restrictions(&connection.tenant).await;
-        let restrictions = restrictions.map_err(ManagerError::from)?;
-        let scan = Scan::new(self, connection, &*forge, (filter, restrictions));
+        let scan = Scan::new(self, connection, &*forge, filter).await?;
         let end = tokio::select! {
             listed = scan.all(&address) => listed.map(|()| ScanEnd::Complete),
             ended = scan.attend(pauses, (&address, login), paused) => ended.map(|()| ScanEnd::Abandoned),
@@ -247,9 +248,7 @@ impl Forges {
         let forge = self.open_connection(&connection).await?;
         let wanted = filter_of(&connection);
         let filter = Filter::new(&wanted).map_err(|glob| ScanError::Glob(glob.to_owned()))?;
-        let restrictions = catalog.restrictions(&connection.tenant).await;
-        let restrictions = restrictions.map_err(ManagerError::from)?;
-        let scan = Scan::new(self, &connection, &*forge, (filter, restrictions));
+        let scan = Scan::new(self, &connection, &*forge, filter).await?;
         let known = catalog.connected(id).await.map_err(ManagerError::from)?.remove(forge_id);
         let status = match scan.confirm(&address, known.as_ref(), forge_id).await? {
             Some(status) => status,
@@ -258,7 +257,7 @@ impl Forges {
                 None => return Ok(()),
             },
         };
-        Ok(self.store_changes(&connection, &scan.restrictions, vec![(known, status)]).await?)
+        Ok(self.store_changes(&connection, &scan.stored, vec![(known, status)]).await?)
     }
 }
 
@@ -274,7 +273,7 @@ struct Scan<'a> {
     connection: &'a Connection,
     forge: &'a dyn Forge,
     filter: Filter<'a>,
-    restrictions: Restrictions,
+    stored: Stored,
     /// Whether the last query about a single repository got no response.
     is_silent: AtomicBool,
     /// Results that are stored at the end of the page, or before a pause.
@@ -290,6 +289,7 @@ pub(super) struct RepositoryStatus {
     pub(super) is_shown: bool,
     /// The clone URLs other than that of `now`; `None` if the forge has not described the repository.
     pub(super) clone_urls: Option<Vec<String>>,
+    pub(super) reader_ids: Option<String>,
 }
 
 impl RepositoryStatus {
@@ -302,20 +302,15 @@ impl RepositoryStatus {
     ) -> Self {
         let readers = by.by_forge.then(|| list(&BTreeSet::new()));
         let now = ForgeRepository { issue_readers: readers.clone(), readers, ..known.clone() };
-        Self { now, problem: Some(problem), is_shown: false, clone_urls: None }
+        Self { now, problem: Some(problem), is_shown: false, clone_urls: None, reader_ids: None }
     }
 
     /// Returns the state for a repository that has disappeared from the forge. A manually added
     /// repository stays, under the same restriction as with [`Self::unconfirmed`].
     pub(super) fn gone(by: &Connection, known: &ForgeRepository) -> Self {
         let problem = ForgeProblem { reason: String::new(), missing_since: None };
-        let Self { now, .. } = Self::unconfirmed(by, known, problem);
-        Self {
-            now: ForgeRepository { wanted: false, ..now },
-            problem: None,
-            is_shown: false,
-            clone_urls: None,
-        }
+        let status = Self::unconfirmed(by, known, problem);
+        Self { now: ForgeRepository { wanted: false, ..status.now }, problem: None, ..status }
     }
 }
 
@@ -324,14 +319,15 @@ fn problem(error: &ForgeError) -> ForgeProblem {
 }
 
 impl<'a> Scan<'a> {
-    fn new(
+    async fn new(
         forges: &'a Forges,
         connection: &'a Connection,
         forge: &'a dyn Forge,
-        (filter, restrictions): (Filter<'a>, Restrictions),
-    ) -> Self {
+        filter: Filter<'a>,
+    ) -> Result<Self, ManagerError> {
+        let stored = Stored::read(forges.manager.catalog(), connection).await?;
         let (is_silent, unstored) = (AtomicBool::new(false), Mutex::default());
-        Self { forges, connection, forge, filter, restrictions, is_silent, unstored }
+        Ok(Self { forges, connection, forge, filter, stored, is_silent, unstored })
     }
 
     /// Determines the states of all repositories that the forge lists or used to list.
@@ -400,7 +396,7 @@ impl<'a> Scan<'a> {
         if statuses.is_empty() {
             return Ok(());
         }
-        self.forges.store_changes(self.connection, &self.restrictions, statuses).await
+        self.forges.store_changes(self.connection, &self.stored, statuses).await
     }
 
     async fn extend_lease(&self, since: &mut Instant) -> Result<(), ManagerError> {
@@ -443,28 +439,29 @@ impl<'a> Scan<'a> {
         if self.connection.by_forge && has_readers {
             // Readers of a repository that the filter excludes are needed only if someone has added
             // it manually.
-            let is_added = |url: &String| self.restrictions.has_repository(url);
+            let is_added = |url: &String| self.stored.restrictions.has_repository(url);
             let found = match wanted || is_added(&listed.url) || clone_urls.iter().any(is_added) {
                 true => self.readers(&listed).await,
-                false => Ok(Readers::default()),
+                false => Ok(IdentifiedReaders::default()),
             };
             readers = Some(match found {
                 Err(error) if self.affects_one_repository(&error) => {
                     why = Some(problem(&error));
-                    Readers::default()
+                    IdentifiedReaders::default()
                 }
                 found => found?,
             });
         }
         // A forge can list any URL, but its permissions must not apply to repositories on other
         // servers.
-        let decides = self.restrictions.is_decided_by(self.connection, &listed.url);
+        let decides = self.stored.restrictions.is_decided_by(self.connection, &listed.url);
         let public = decides && listed.shown_to == Visibility::Everyone;
         let (topics, description) = (texts::topics(&listed), texts::description(&listed));
         let ListedRepository { id, name, url, fork, archived, pushed, .. } = listed;
         let pushed = settled(pushed, OffsetDateTime::now_utc());
+        let reader_ids = readers.as_ref().and_then(id_list);
         let (readers, issue_readers) =
-            readers.map(|all| (list(&all.code), list(&all.issues))).unzip();
+            readers.map(|all| (list(&all.logins.code), list(&all.logins.issues))).unzip();
         let now = ForgeRepository {
             forge_id: id,
             name,
@@ -480,7 +477,13 @@ impl<'a> Scan<'a> {
             issue_readers,
         };
         let is_shown = public || decides && self.connection.by_forge && !has_readers;
-        Ok(RepositoryStatus { now, problem: why, is_shown, clone_urls: Some(clone_urls) })
+        Ok(RepositoryStatus {
+            now,
+            problem: why,
+            is_shown,
+            clone_urls: Some(clone_urls),
+            reader_ids,
+        })
     }
 
     /// Queries the forge about a single repository; `None` if it does not exist.
@@ -512,7 +515,7 @@ impl<'a> Scan<'a> {
         Ok(Some(status))
     }
 
-    async fn readers(&self, listed: &ListedRepository) -> Result<Readers, ForgeError> {
+    async fn readers(&self, listed: &ListedRepository) -> Result<IdentifiedReaders, ForgeError> {
         let lasts = match self.connection.kind == Kind::Github.as_str() {
             true => GITHUB_READERS_TTL,
             false => Duration::ZERO,
@@ -522,7 +525,7 @@ impl<'a> Scan<'a> {
         if let Some((_, readers)) = known.filter(|(asked, _)| asked.elapsed() < lasts) {
             return Ok(readers);
         }
-        let readers = self.forge.readers(listed).await?;
+        let readers = self.forge.identified_readers(listed).await?;
         self.is_silent.store(false, Ordering::Relaxed);
         if !lasts.is_zero() {
             self.forges.readers.lock().insert(key, (Instant::now(), readers.clone()));

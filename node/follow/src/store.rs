@@ -1,10 +1,30 @@
 //! Stores the result of a scan in the catalog.
 
+use std::collections::HashMap;
+
 use aeterna_repo::ManagerError;
-use aeterna_repo::catalog::{Connection, ForgeRepository, Restrictions, TrackedRepository};
+use aeterna_repo::catalog::{
+    Catalog, Connection, ForgeRepository, Restrictions, TrackedRepository,
+};
 
 use super::scan::RepositoryStatus;
 use super::{Forges, filter_of};
+
+/// What the catalog had at the start of a scan.
+pub(super) struct Stored {
+    pub(super) restrictions: Restrictions,
+    reader_ids: HashMap<String, String>,
+}
+
+impl Stored {
+    pub(super) async fn read(
+        catalog: &Catalog,
+        connection: &Connection,
+    ) -> Result<Self, ManagerError> {
+        let restrictions = catalog.restrictions(&connection.tenant).await?;
+        Ok(Self { restrictions, reader_ids: catalog.reader_ids(connection.id).await? })
+    }
+}
 
 impl Forges {
     /// Stores changes, and schedules a fetch of repositories with new commits. Unchanged entries
@@ -12,7 +32,7 @@ impl Forges {
     pub(super) async fn store_changes(
         &self,
         connection: &Connection,
-        restrictions: &Restrictions,
+        stored: &Stored,
         statuses: Vec<(Option<TrackedRepository>, RepositoryStatus)>,
     ) -> Result<(), ManagerError> {
         let catalog = self.manager.catalog();
@@ -26,18 +46,24 @@ impl Forges {
         };
         let (mut changed, mut same) = (Vec::new(), Vec::new());
         let (mut problems, mut shown, mut other_urls) = (Vec::new(), Vec::new(), Vec::new());
-        for (known, RepositoryStatus { now, problem, is_shown, clone_urls }) in statuses {
+        let mut ids = HashMap::new();
+        for (known, RepositoryStatus { now, problem, is_shown, clone_urls, reader_ids }) in statuses
+        {
+            // The ids change without the names when a login name passes to someone else.
+            let has_same_ids = stored.reader_ids.get(&now.forge_id) == reader_ids.as_ref();
+            ids.extend(reader_ids.map(|list| (now.forge_id.clone(), list)));
             other_urls.extend(clone_urls.map(|urls| (now.forge_id.clone(), urls)));
             if known.as_ref().and_then(|known| known.problem.as_ref()) != problem.as_ref() {
                 problems.push((now.forge_id.clone(), problem));
             }
             let was_restricted =
                 known.as_ref().is_some_and(|known| known.connected.readers.is_some());
-            if is_shown && (was_restricted || restrictions.covers(&now)) {
+            if is_shown && (was_restricted || stored.restrictions.covers(&now)) {
                 shown.push(now.clone());
             }
             match known {
-                Some(known) if known.connected == now && is_followed(&known, &now) => {}
+                Some(known)
+                    if known.connected == now && has_same_ids && is_followed(&known, &now) => {}
                 Some(known) if known.connected.is_described_by(&now) => {
                     if known.connected.pushed != now.pushed
                         && now.wanted
@@ -55,7 +81,7 @@ impl Forges {
         }
         for (all, is_changed) in [(changed, true), (same, false)] {
             if !all.is_empty() {
-                catalog.record_connected(connection.id, &all, is_changed).await?;
+                catalog.record_connected_with_ids(connection.id, &all, is_changed, &ids).await?;
             }
         }
         catalog.record_other_urls(connection, &other_urls).await?;

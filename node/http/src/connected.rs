@@ -8,7 +8,9 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_search::restricted::finds_everything;
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::ManagerError;
-use aeterna_repo::catalog::{ConnectedCounts, ConnectedStatus, Connection, Restrictions};
+use aeterna_repo::catalog::{
+    ConnectedCounts, ConnectedStatus, Connection, ForgeReader, Restrictions,
+};
 
 const MAX_ERRORS: u32 = 100;
 
@@ -37,7 +39,9 @@ impl Connected {
         state.access.refresh_readers().await?;
         let restrictions = catalog.restrictions(&connection.tenant).await;
         let restrictions = restrictions.map_err(ManagerError::from)?;
-        all.retain(|one| finds(state, caller, connection, (one, &restrictions)));
+        let reader = catalog.forge_reader(connection, &caller.principal).await;
+        let reader = reader.map_err(ManagerError::from)?;
+        all.retain(|one| finds(state, caller, &reader, connection, one, &restrictions));
         Ok(Self(Source::Found(all)))
     }
 
@@ -88,8 +92,10 @@ impl Connected {
 fn finds(
     state: &ServerState,
     caller: &Actor,
+    reader: &ForgeReader,
     connection: &Connection,
-    (one, restrictions): (&ConnectedStatus, &Restrictions),
+    one: &ConnectedStatus,
+    restrictions: &Restrictions,
 ) -> bool {
     let attributes = RepositoryAttributes {
         id: one.repository.map_or(RepositoryAttributes::NOT_ADDED, |id| id.0),
@@ -107,7 +113,7 @@ fn finds(
     }
     let is_shown = match &one.readers {
         Some(_) if connection.has_outdated_readers => false,
-        Some(names) => names.contains(&caller.principal.to_lowercase()),
+        Some(names) => reader.reads(&one.forge_id, names),
         None => !restrictions.covers_url(&one.url, &one.forge_name, &one.forge_id),
     };
     is_shown && state.access.would_find(caller, attributes)

@@ -33,6 +33,7 @@
 //! # }
 //! ```
 
+mod account_links;
 mod admission;
 mod agent;
 mod alerts;
@@ -48,6 +49,7 @@ mod credentials;
 mod file_json;
 mod files;
 mod forward;
+mod github_login;
 pub mod grpc;
 pub mod guard;
 mod health;
@@ -186,6 +188,7 @@ fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
         .routes(routes!(tokens::list, tokens::create))
         .routes(routes!(tokens::revoke))
         .routes(routes!(tokens::sign_out))
+        .routes(routes!(account_links::list, account_links::add, account_links::remove))
         .routes(routes!(policies::show, policies::replace))
         .routes(routes!(policies::versions))
         .routes(routes!(policies::check))

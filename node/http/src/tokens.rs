@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use aeterna_access::caller::VISITOR;
 use aeterna_access::policy::Resource;
 use aeterna_access::token::{self, MAX_LINEAGE, NewToken, NewTokenError, Origin, Ownership};
-use aeterna_access::{Action, Actor, Memberships, Scope, SignIn};
+use aeterna_access::{Action, Actor, Memberships, Scope, SignInMethod};
 use aeterna_node_api::access::{
     CreatedToken, Me, SignOutCounts, SignOutRequest, Token, TokenList, TokenRequest,
 };
@@ -119,7 +120,13 @@ pub async fn create(
     let (caller, now) = (&by.caller, OffsetDateTime::now_utc());
     let named = (request.roles.is_some(), request.groups.is_some());
     let mut new = new_token(caller, request, now)?;
-    let is_elsewhere = new.tenant != caller.tenant && caller.sign_in != SignIn::AdministratorToken;
+    if new.principal == VISITOR {
+        let detail =
+            format!("`{VISITOR}` stands for callers who have not signed in; choose another name");
+        return Err(Problem::parameter("principal", detail));
+    }
+    let is_elsewhere =
+        new.tenant != caller.tenant && caller.sign_in != SignInMethod::AdministratorToken;
     if is_elsewhere || exceeds_caller(caller, &new) && !manages(&state, caller) {
         let object = objects::token(None, &new.tenant, &new.principal, &new.roles);
         by.record(&state.access, Action::ManageTokens, &object, false).await?;
@@ -148,11 +155,11 @@ pub async fn create(
     Ok((StatusCode::CREATED, Json(CreatedToken { secret, token: record.into() })))
 }
 
-fn check_access_control(state: &ServerState) -> Result<(), Problem> {
+pub(super) fn check_access_control(state: &ServerState) -> Result<(), Problem> {
     if state.access.is_on() {
         return Ok(());
     }
-    let detail = "this server has no access control, and needs no tokens";
+    let detail = "this server has no access control, and needs no tokens or linked accounts";
     Err(Problem::new(StatusCode::CONFLICT, "no-access-control", detail))
 }
 
@@ -163,10 +170,10 @@ fn origin_of(
     (narrows_roles, narrows_groups): (bool, bool),
 ) -> Origin {
     let made_with = match caller.sign_in {
-        SignIn::Token(id) => Some(id),
+        SignInMethod::Token(id) => Some(id),
         _ => None,
     };
-    if new.principal != caller.principal || caller.sign_in == SignIn::AdministratorToken {
+    if new.principal != caller.principal || caller.sign_in == SignInMethod::AdministratorToken {
         return Origin { made_with, ownership: Ownership::Issued };
     }
     let named = Memberships { roles: new.roles.clone(), groups: new.groups.clone() };
@@ -283,7 +290,8 @@ pub async fn sign_out(
     check_access_control(&state)?;
     let caller = &by.caller;
     let principal = (request.tenant.as_deref().unwrap_or(&caller.tenant), &*request.principal);
-    let is_allowed = principal.0 == caller.tenant || caller.sign_in == SignIn::AdministratorToken;
+    let is_allowed =
+        principal.0 == caller.tenant || caller.sign_in == SignInMethod::AdministratorToken;
     by.record(
         &state.access,
         Action::ManageTokens,
@@ -298,6 +306,8 @@ pub async fn sign_out(
         return Err(Problem::parameter("principal", "`principal` is empty; name a person"));
     }
     let ended = state.access.sign_out(principal, caller).await.map_err(ManagerError::from)?;
+    let unlinked = state.access.unlink_own_accounts(caller, principal.0, principal.1).await;
+    unlinked.map_err(ManagerError::from)?;
     Ok(Json(SignOutCounts { sessions: ended.sessions, tokens: ended.tokens, alerts: ended.alerts }))
 }
 

@@ -22,14 +22,17 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 use crate::Server;
+use crate::client::or_visitor;
 use crate::limits::counted;
 use crate::problem::Problem;
-use crate::{compat, objects};
+use crate::{compat, objects, proxy};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Requirement {
     /// Needs no sign-in.
     Everyone,
+    /// Like `Callers`, and also open to visitors.
+    Readers,
     /// Needs a sign-in. The response contains only what the caller may see.
     Callers,
     /// Needs permission for the action. If the path names a repository or request, the handler
@@ -45,30 +48,30 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     // The handler accepts this only from the local machine.
     ("POST", "/internal/shutdown", Requirement::Everyone),
     ("GET", "/metrics", Requirement::For(Action::ViewMetrics)),
-    ("GET", "/api/v1/search", Requirement::Callers),
-    ("POST", "/api/v1/search", Requirement::Callers),
-    ("GET", "/api/v1/search/stream", Requirement::Callers),
-    ("GET", "/api/v1/search/facets", Requirement::Callers),
-    ("GET", "/api/v1/search/counts", Requirement::Callers),
-    ("GET", "/api/v1/search/trend", Requirement::Callers),
-    ("POST", "/api/search", Requirement::Callers),
-    ("POST", "/api/list", Requirement::Callers),
+    ("GET", "/api/v1/search", Requirement::Readers),
+    ("POST", "/api/v1/search", Requirement::Readers),
+    ("GET", "/api/v1/search/stream", Requirement::Readers),
+    ("GET", "/api/v1/search/facets", Requirement::Readers),
+    ("GET", "/api/v1/search/counts", Requirement::Readers),
+    ("GET", "/api/v1/search/trend", Requirement::Readers),
+    ("POST", "/api/search", Requirement::Readers),
+    ("POST", "/api/list", Requirement::Readers),
     // The handler requests the file on behalf of the caller, which checks the permission.
-    ("GET", "/print", Requirement::Callers),
-    ("POST", "/zoekt.webserver.v1.WebserverService/{method}", Requirement::Callers),
-    ("GET", "/.api/search/stream", Requirement::Callers),
-    ("POST", "/.api/graphql", Requirement::Callers),
+    ("GET", "/print", Requirement::Readers),
+    ("POST", "/zoekt.webserver.v1.WebserverService/{method}", Requirement::Readers),
+    ("GET", "/.api/search/stream", Requirement::Readers),
+    ("POST", "/.api/graphql", Requirement::Readers),
     // The handlers check the item's owner and sharing, and the token's scopes.
-    ("GET", "/api/v1/sets", Requirement::Callers),
+    ("GET", "/api/v1/sets", Requirement::Readers),
     ("GET", "/api/v1/sets/{name}", Requirement::Callers),
     ("PUT", "/api/v1/sets/{name}", Requirement::Callers),
     ("DELETE", "/api/v1/sets/{name}", Requirement::Callers),
-    ("GET", "/api/v1/saved-searches", Requirement::Callers),
+    ("GET", "/api/v1/saved-searches", Requirement::Readers),
     ("GET", "/api/v1/saved-searches/{name}", Requirement::Callers),
     ("PUT", "/api/v1/saved-searches/{name}", Requirement::Callers),
     ("DELETE", "/api/v1/saved-searches/{name}", Requirement::Callers),
     ("PUT", "/api/v1/default-set", Requirement::Callers),
-    ("GET", "/api/v1/repos", Requirement::Callers),
+    ("GET", "/api/v1/repos", Requirement::Readers),
     ("POST", "/api/v1/repos", Requirement::For(Action::AddRepository)),
     ("GET", "/api/v1/repos/{id}", Requirement::For(Action::SearchRepository)),
     // Changing a repository needs the permissions both to remove and to add it. The handler checks the second.
@@ -134,12 +137,16 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("POST", "/api/v1/login", Requirement::Everyone),
     ("POST", "/api/v1/login/poll", Requirement::Everyone),
     ("POST", "/api/v1/login/refresh", Requirement::Everyone),
-    ("GET", "/api/v1/me", Requirement::Callers),
+    ("GET", "/api/v1/me", Requirement::Readers),
     // The handlers require a further permission for other people's tokens.
     ("GET", "/api/v1/tokens", Requirement::For(Action::ManageOwnTokens)),
     ("POST", "/api/v1/tokens", Requirement::For(Action::ManageOwnTokens)),
     ("DELETE", "/api/v1/tokens/{id}", Requirement::For(Action::ManageOwnTokens)),
     ("POST", "/api/v1/sign-out", Requirement::For(Action::ManageTokens)),
+    // The handlers require a further permission for other people's links.
+    ("GET", "/api/v1/account-links", Requirement::For(Action::ManageOwnTokens)),
+    ("POST", "/api/v1/account-links", Requirement::For(Action::ManageTokens)),
+    ("DELETE", "/api/v1/account-links", Requirement::For(Action::ManageOwnTokens)),
     ("GET", "/api/v1/connections", Requirement::For(Action::ManageConnections)),
     ("POST", "/api/v1/connections", Requirement::For(Action::ManageConnections)),
     ("POST", "/api/v1/connections/preview", Requirement::For(Action::ManageConnections)),
@@ -172,6 +179,16 @@ fn requirement(method: &Method, route: &str) -> Option<Requirement> {
     let method = if method == Method::HEAD { "GET" } else { method.as_str() };
     let found = ROUTES.iter().find(|(listed, path, _)| *listed == method && *path == route);
     found.map(|(.., requirement)| *requirement)
+}
+
+/// Returns whether a route is open to visitors. The logs of a repository are not, because they name people.
+fn admits_visitors(method: &Method, route: &str) -> bool {
+    let is_log = matches!(route, "/api/v1/repos/{id}/events" | "/api/v1/repos/{id}/transitions");
+    match requirement(method, route) {
+        Some(Requirement::Everyone | Requirement::Readers) => true,
+        Some(Requirement::For(action)) => action.scope() == Scope::Search && !is_log,
+        Some(Requirement::Callers) | None => false,
+    }
 }
 
 /// The signed-in visitor of a web page, on whose behalf the page calls the API.
@@ -285,7 +302,7 @@ pub async fn admit(State(state): State<Arc<dyn Server>>, request: Request, next:
     };
     let action = match requirement {
         Requirement::Everyone => return next.run(request).await,
-        Requirement::Callers => None,
+        Requirement::Readers | Requirement::Callers => None,
         Requirement::For(action) => Some(action),
     };
     // Searches and the agents' tools use POST, and have no action.
@@ -309,12 +326,30 @@ async fn check_and_run(
         // The forwarding node has already counted the request.
         Some(caller) => (caller, None),
         None => {
-            let caller = match SignedInActor::find(request.extensions()) {
+            let known = match SignedInActor::find(request.extensions()) {
+                None => {
+                    proxy::api_caller(state.access(), request.headers(), request.extensions()).await
+                }
+                in_process => Ok(in_process),
+            };
+            let known = match known {
+                Ok(known) => known,
+                Err(failure) => return proxy::refused(&failure),
+            };
+            let caller = match known {
                 Some(caller) => caller,
-                None => match authenticate(state.access(), request.headers()).await {
-                    Ok(caller) => caller,
-                    Err(failure) => return refused(&failure),
-                },
+                None => {
+                    let signed_in = authenticate(state.access(), request.headers()).await;
+                    match or_visitor(
+                        signed_in,
+                        state.access(),
+                        request.headers(),
+                        request.extensions(),
+                    ) {
+                        Ok(caller) => caller,
+                        Err(failure) => return refused(&failure),
+                    }
+                }
             };
             let is_counted = request.extensions().get::<Uncounted>().is_none();
             match if is_counted { state.access().begin(&caller) } else { Ok(None) } {
@@ -323,6 +358,9 @@ async fn check_and_run(
             }
         }
     };
+    if caller.is_visitor() && !admits_visitors(request.method(), route.as_str()) {
+        return refused(&SignInFailure::Missing);
+    }
     // Searches may use POST, but change nothing.
     is_recorded |= action.is_none();
     let operation = objects::operation(request.method(), route.as_str());
@@ -354,10 +392,10 @@ async fn check_route(
         ResourceKind::Repository | ResourceKind::Request => return Ok(request),
     };
     let is_allowed = state.access().allows(&by.caller, action, &resource);
-    // The token handlers record the decision themselves, because only they know which token is affected.
+    // These handlers record the decision themselves, because only they know which token or link is affected.
     let is_recorded_later = by.is_recorded.load(Ordering::Relaxed)
         || route.starts_with("/api/v1/tokens")
-        || route == "/api/v1/sign-out";
+        || matches!(route, "/api/v1/sign-out" | "/api/v1/account-links");
     if is_allowed && is_recorded_later {
         return Ok(request);
     }
@@ -384,7 +422,7 @@ pub async fn authenticate(
 
 /// Returns the token of a request. Sourcegraph's clients write `token` for `Bearer`; clients with
 /// only basic authentication send it as the user or the password.
-fn bearer_token(headers: &HeaderMap) -> Option<Cow<'_, str>> {
+pub(crate) fn bearer_token(headers: &HeaderMap) -> Option<Cow<'_, str>> {
     let value = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
     let (scheme, token) = value.split_once(' ')?;
     let token = token.trim();

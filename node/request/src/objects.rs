@@ -129,6 +129,10 @@ pub async fn object(
             let (tenant, principal) = names.principal_or(caller);
             sign_out(tenant, principal)
         }
+        ("/api/v1/account-links", None) => {
+            let (tenant, principal) = names.principal_or(caller);
+            account_links(tenant, principal)
+        }
         ("/api/v1/tokens/{id}", Some(id)) => {
             match state.manager().catalog().token(Uuid::parse_str(id).unwrap_or_default()).await {
                 Ok(Some(record)) if record.tenant == caller.tenant => stored_token(&record),
@@ -210,6 +214,10 @@ async fn repository(state: &dyn Server, caller: &Actor, url: &str, name: Option<
 
 pub fn sign_out(tenant: &str, principal: &str) -> Object {
     format!("sessions, tokens and alerts of {principal} in the tenant {tenant}").into()
+}
+
+pub fn account_links(tenant: &str, principal: &str) -> Object {
+    format!("links of {principal} in the tenant {tenant}").into()
 }
 
 pub fn stored_token(record: &TokenRecord) -> Object {

@@ -6,9 +6,10 @@ use std::time::Instant;
 
 use aeterna_access::Actor;
 use aeterna_index::search::{Intent, SearchOutcome};
+use aeterna_node_api::account_links::NOT_LINKED;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::search::{
-    Count, LISTED_ITEMS, Relation, SearchAnswer, SearchParameters, Skipped,
+    Count, LISTED_ITEMS, Relation, SearchAnswer, SearchNotice, SearchParameters, Skipped,
 };
 use aeterna_node_request::problem::Problem;
 use aeterna_query::Query;
@@ -89,6 +90,7 @@ pub fn answer(
         }
     };
     answer.alerts.extend(request.is_shortened.then(shortened_alert));
+    search.note_missing_links(&mut answer);
     Ok(answer)
 }
 
@@ -103,7 +105,23 @@ pub fn pasted(
     let (text, _) = search.pasted_text().filter(|_| request.cursor.is_none())?;
     let mut answer = search.pasted_alone(&text)?;
     answer.alerts.extend(request.is_shortened.then(shortened_alert));
+    search.note_missing_links(&mut answer);
     Some(answer)
+}
+
+/// Returns an alert for each forge whose private repositories the caller may miss for lack of a linked account.
+pub(crate) fn missing_links(
+    state: &ServerState,
+    caller: &Actor,
+    is_empty: bool,
+) -> Vec<SearchNotice> {
+    let alert = |message| SearchNotice {
+        code: NOT_LINKED.to_owned(),
+        message,
+        rewrite: None,
+        position: None,
+    };
+    state.access.unlinked_notices(caller, is_empty).into_iter().map(alert).collect()
 }
 
 pub(crate) struct Search<'a> {
@@ -170,6 +188,16 @@ impl<'a> Search<'a> {
         name_repositories(self.state, self.caller, request, &mut skipped);
         skipped.iter_mut().for_each(|one| one.items.truncate(LISTED_ITEMS));
         Ok(SearchAnswer { skipped, ..SearchAnswer::from_outcome(response, self.shards()) })
+    }
+
+    fn note_missing_links(&self, answer: &mut SearchAnswer) {
+        if self.request.cursor.is_some() {
+            return;
+        }
+        let is_empty = answer.stats.document_count.value == 0
+            && answer.related.is_empty()
+            && answer.corrected.is_none();
+        answer.alerts.extend(missing_links(self.state, self.caller, is_empty));
     }
 
     pub fn shards(&self) -> u64 {

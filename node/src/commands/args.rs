@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use aeterna_node_cli::connect_args::ConnectOptions;
 use aeterna_node_service::config::FlagValue;
 use clap::builder::PossibleValuesParser;
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -35,7 +36,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ),
     ("Keeping searches", &["saved", "set", "alert"]),
     ("Repositories", &["repo", "folders", "connect", "request", "credential", "scip", "usage"]),
-    ("Access", &["login", "logout", "token", "policy", "audit"]),
+    ("Access", &["login", "logout", "token", "account", "policy", "audit"]),
     ("Running a server", &["serve", "stop", "healthcheck", "config"]),
     ("Running a cluster", &["cluster", "node", "shard", "storage", "backup"]),
     ("Reference", &["docs", "man", "completions", PREFIX]),
@@ -60,6 +61,7 @@ fn help_template(program: &clap::Command) -> String {
 #[derive(Debug)]
 pub struct Cli {
     pub command: Command,
+    pub connect_options: ConnectOptions,
 }
 
 impl Parser for Cli {}
@@ -70,7 +72,8 @@ impl CommandFactory for Cli {
             |name| clap::Command::new(name).subcommand_required(true).arg_required_else_help(true);
         let is_prefixed = |command: &clap::Command| PREFIXED_COMMANDS.contains(&command.get_name());
         let program =
-            Command::augment_subcommands(group("aeterna").subcommand(aeterna_node_grep::command()));
+            Command::augment_subcommands(group("aeterna").subcommand(aeterna_node_grep::command()))
+                .mut_subcommand("connect", ConnectOptions::augment_args);
         let long_forms = program.get_subcommands().filter(|command| is_prefixed(command));
         let long_forms =
             long_forms.enumerate().map(|(index, command)| command.clone().display_order(index));
@@ -95,7 +98,11 @@ impl CommandFactory for Cli {
 impl FromArgMatches for Cli {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let matches = matches.subcommand_matches(PREFIX).unwrap_or(matches);
-        Ok(Self { command: Command::from_arg_matches(matches)? })
+        let connect_options = match matches.subcommand() {
+            Some(("connect", flags)) => ConnectOptions::from_arg_matches(flags)?,
+            _ => ConnectOptions::default(),
+        };
+        Ok(Self { command: Command::from_arg_matches(matches)?, connect_options })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -118,6 +125,8 @@ pub enum Command {
     Client(aeterna_node_cli::Command),
     /// List, add and forget the indexed folders on this disk.
     Folders(aeterna_node_cli::folders::FoldersArgs),
+    /// Link people to their accounts on forges.
+    Account(aeterna_node_cli::account_links::AccountArgs),
     /// Run a cluster on this machine, or show a cluster's status.
     Cluster(ClusterArgs),
     /// Verify cold storage.

@@ -17,7 +17,7 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
-use aeterna_node_cli::{CommandError, Exit, block_on, cluster, folders};
+use aeterna_node_cli::{CommandError, Exit, account_links, block_on, cluster, folders};
 use aeterna_node_control::Home;
 use aeterna_node_service::config;
 use clap::{CommandFactory, Parser};
@@ -74,8 +74,10 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
             Ok(Exit::Success)
         }
         Command::Stop(args) => block_on(data_folder::stop(&args.config)),
+        Command::Client(aeterna_node_cli::Command::Connect(args)) => cli.connect_options.run(&args),
         Command::Client(command) => command.run(),
         Command::Folders(args) => block_on(folders::run(&args)),
+        Command::Account(args) => block_on(account_links::run(&args)),
         Command::Cluster(args) => match args.command {
             ClusterCommand::Dev(args) => block_on(dev::run(&args)),
             ClusterCommand::Status(args) => block_on(cluster::status(&args)),
@@ -99,15 +101,15 @@ fn show_config(args: &ConfigCommandArgs) -> Result<Exit, CommandError> {
         }
     };
     let loaded =
-        config::load(flags.config.as_deref(), &flags.values()).map_err(CommandError::other)?;
+        config::load_node(flags.config.as_deref(), &flags.values()).map_err(CommandError::other)?;
     for warning in &loaded.warnings {
         eprintln!("warning: {warning}");
     }
     let mut out = io::stdout().lock();
     if *json {
-        writeln!(out, "{:#}", config::show_json(&loaded))?;
+        writeln!(out, "{:#}", loaded.to_json())?;
     } else {
-        out.write_all(config::show_text(&loaded).as_bytes())?;
+        out.write_all(loaded.to_toml().as_bytes())?;
     }
     Ok(Exit::Success)
 }

@@ -8,6 +8,8 @@ use super::base_path::BasePath;
 const SESSION: &str = "aeterna-session";
 /// Holds a pending sign-in at the identity provider.
 const SIGN_IN: &str = "aeterna-sign-in";
+/// Holds a pending link of an account on a forge.
+const LINK: &str = "aeterna-link";
 
 /// Whether browsers reach the server over TLS.
 pub fn is_secure(config: &Config) -> bool {
@@ -40,6 +42,10 @@ pub fn sign_in<'h>(config: &Config, headers: &'h HeaderMap) -> Option<&'h str> {
     find(config, headers, SIGN_IN)
 }
 
+pub fn link<'h>(config: &Config, headers: &'h HeaderMap) -> Option<&'h str> {
+    find(config, headers, LINK)
+}
+
 /// Builds a cookie with a lifetime in seconds; 0 deletes it.
 fn set(config: &Config, name: &str, value: &str, seconds: i64) -> Option<HeaderValue> {
     let secure = if is_secure(config) { "; Secure" } else { "" };
@@ -64,6 +70,12 @@ pub fn keep_sign_in(config: &Config, headers: &mut HeaderMap, value: Option<&str
     let seconds = value.map_or(0, |_| aeterna_access::oidc::BROWSER_DEADLINE.whole_seconds());
     let cookie = set(config, SIGN_IN, value.unwrap_or_default(), seconds);
     add(headers, cookie);
+}
+
+/// Sets the cookie of a pending link, or deletes it for `None`.
+pub fn keep_link(config: &Config, headers: &mut HeaderMap, value: Option<&str>) {
+    let seconds = value.map_or(0, |_| aeterna_access::oidc::BROWSER_DEADLINE.whole_seconds());
+    add(headers, set(config, LINK, value.unwrap_or_default(), seconds));
 }
 
 fn add(headers: &mut HeaderMap, cookie: Option<HeaderValue>) {

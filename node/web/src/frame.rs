@@ -58,6 +58,8 @@ pub struct Frame {
     pub title: String,
     pub query: String,
     pub name: Option<String>,
+    /// The link to the sign-in, for a visitor who reads without one.
+    pub sign_in: Option<String>,
     /// The key under which the browser stores recent searches: the tenant and the principal.
     pub visitor: String,
     pub links: Vec<Link>,
@@ -71,7 +73,7 @@ pub struct Frame {
 }
 
 impl Frame {
-    /// Returns a frame without menu and search box, for visitors who have not signed in.
+    /// Returns a frame without menu and search box, for the sign-in and for errors.
     pub fn alone(title: &str) -> Self {
         Self { title: title.to_owned(), ..Self::default() }
     }
@@ -96,13 +98,19 @@ impl Frame {
 impl Visitor {
     /// Returns a frame whose menu lists only the pages that the visitor may use.
     pub fn frame(&self, title: &str) -> Frame {
-        let signs_in = self.has_sign_in();
+        let signs_in = self.has_sign_in() && !self.caller.is_visitor();
         let all = [
             ("/repositories", "Repositories", true),
-            ("/saved", "Saved", true),
+            ("/saved", "Saved", !self.caller.is_visitor()),
             ("/requests", "Requests", signs_in),
             ("/cluster", "Cluster", self.state.cluster.is_some() && self.may(Action::ViewCluster)),
             ("/forges", "Forges", self.may(Action::ManageConnections)),
+            (
+                "/accounts",
+                "Accounts",
+                self.state.access.has_forge_permissions(&self.caller.tenant)
+                    && self.may(Action::ManageOwnTokens),
+            ),
             ("/tokens", "Tokens", signs_in && self.may(Action::ManageOwnTokens)),
             ("/credentials", "Credentials", self.may(Action::ManageCredentials)),
             ("/policies", "Policies", signs_in && self.may(Action::ViewPolicies)),
@@ -113,6 +121,7 @@ impl Visitor {
         Frame {
             title: plain(title).into_owned(),
             name: signs_in.then(|| self.caller.principal.clone()),
+            sign_in: self.sign_in.clone(),
             visitor: format!("{}/{}", self.caller.tenant, self.caller.principal),
             links: links
                 .map(|(to, name, _)| Link {

@@ -21,6 +21,7 @@
 //! assert!(html.contains(r#"<a href="/help/queries">query</a>"#));
 //! ```
 
+mod accounts;
 mod alerts;
 mod amount;
 mod assets;
@@ -66,6 +67,7 @@ mod phrase;
 mod places;
 mod policies;
 mod preview;
+mod proxy;
 mod repositories;
 mod requests;
 mod results;
@@ -138,20 +140,28 @@ pub fn pages(api: Router, state: &Arc<ServerState>, manual: &'static [Page]) -> 
         .route("/alerts/new", get(alerts::new))
         .route("/alerts/{id}", get(alerts::show).post(alerts::change))
         .route("/alerts/{id}/edit", get(alerts::edit).post(alerts::save))
+        .route("/accounts", get(accounts::list))
+        .route("/accounts/link", post(accounts::link))
+        .route("/auth/callback/link", get(accounts::callback))
+        .route("/accounts/unlink", post(accounts::unlink))
         .route("/tokens", get(tokens::list).post(tokens::create))
         .route("/tokens/{id}", post(tokens::revoke))
         .route("/credentials", get(credentials::list).post(credentials::add))
         .route("/credentials/{id}", post(credentials::change))
         .route("/forges", get(forges::list).post(forges::connect))
+        .route("/forges/{id}", get(forges::change::show).post(forges::change::submit))
+        .route("/forges/{id}/remove", get(forges::remove::ask).post(forges::remove::submit))
         .route("/policies", get(policies::show))
         .route("/audit", get(audit::list))
         .route("/cluster", get(cluster::show))
         .layer(from_fn_with_state(page_state, visitor::admit));
+    let skip_sign_in = from_fn_with_state(Arc::clone(state), proxy::skip_sign_in);
+    let continue_sign_out = from_fn_with_state(Arc::clone(state), proxy::continue_sign_out);
     let for_everyone = Router::new()
         .route("/assets/{name}", get(assets::get))
         .route(open_search::PATH, get(open_search::description))
-        .route("/sign-in", get(sign_in::show).post(sign_in::with_token))
-        .route("/sign-out", post(sign_in::end))
+        .route("/sign-in", get(sign_in::show).route_layer(skip_sign_in).post(sign_in::with_token))
+        .route("/sign-out", post(sign_in::end).route_layer(continue_sign_out))
         .route("/auth/start", get(sign_in::start))
         .route("/auth/callback", get(sign_in::finish));
     for_visitors.merge(for_everyone).with_state(Arc::clone(state))

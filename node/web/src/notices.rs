@@ -1,6 +1,7 @@
 //! Decides which of an answer's alerts and gaps the search page shows, and how prominently.
 
 use aeterna_index::search::{CONTENT_ELSEWHERE, GapReason};
+use aeterna_node_api::account_links::NOT_LINKED;
 use aeterna_node_api::pasted::PastedKind;
 use aeterna_node_api::query::parts;
 use aeterna_node_api::search::{SearchNotice, Skipped, Span};
@@ -46,6 +47,8 @@ pub struct Notices {
     /// Queries with other spellings of a name, each after its link.
     pub spellings: Vec<(String, String)>,
     pub gaps: Vec<Skipped>,
+    /// Sentences about forges on which the visitor has no linked account.
+    pub unlinked: Vec<String>,
     /// Sentences about files that every search of these repositories leaves out. They are shown on request.
     pub routine: Vec<Html>,
 }
@@ -70,6 +73,8 @@ impl Notices {
         for alert in alerts.into_iter().filter(|alert| PastedKind::of_notice(alert).is_none()) {
             if is_unaffected && alert.code == CONTENT_ELSEWHERE {
                 notices.routine.push(message(&alert.message));
+            } else if alert.code == NOT_LINKED {
+                notices.unlinked.push(alert.message);
             } else if alert.code == OTHER_SPELLING && alert.rewrite.is_some() {
                 notices.spellings.extend(Advice::new(query, alert).rewrite);
             } else if alert.rewrite.is_none() && alert.position.is_none() {

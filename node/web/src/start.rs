@@ -27,6 +27,7 @@ pub struct Searched {
     pub has_more: bool,
     pub may_add: bool,
     pub may_connect: bool,
+    pub must_sign_in: bool,
 }
 
 impl Searched {
@@ -47,6 +48,7 @@ impl Searched {
             has_more,
             may_add: visitor.may(Action::AddRepository),
             may_connect: visitor.may(Action::ManageConnections),
+            must_sign_in: visitor.caller.is_visitor(),
         })
     }
 
@@ -144,6 +146,7 @@ struct Home {
     searched: Searched,
     saved: Vec<Entry>,
     lacks_saved: bool,
+    unlinked: Vec<String>,
     invitations: Vec<Invitation>,
     cards: Vec<Card>,
 }
@@ -158,7 +161,18 @@ impl Home {
         saved.sort_by_key(|entry| entry.summary.owner != visitor.caller.principal);
         saved.truncate(LISTED_SEARCHES);
         let searched = Searched::load(visitor).await?;
-        Ok(Self { searched, saved, lacks_saved, invitations: Vec::new(), cards: Vec::new() })
+        let unlinked = visitor
+            .state
+            .access
+            .unlinked_notices(&visitor.caller, searched.repositories.is_empty());
+        Ok(Self {
+            searched,
+            saved,
+            lacks_saved,
+            unlinked,
+            invitations: Vec::new(),
+            cards: Vec::new(),
+        })
     }
 
     /// Adds the cards and examples, which need searches.

@@ -225,6 +225,18 @@ impl Catalog {
         all: &[ForgeRepository],
         is_changed: bool,
     ) -> Result<(), CatalogError> {
+        self.record_connected_with_ids(id, all, is_changed, &HashMap::new()).await
+    }
+
+    /// Like [`Self::record_connected`]. For the forge's id of a repository, `reader_ids` has a compact JSON object with
+    /// the id of each reader, as a string, by login name. Linked accounts read only repositories that have one.
+    pub async fn record_connected_with_ids(
+        &self,
+        id: Uuid,
+        all: &[ForgeRepository],
+        is_changed: bool,
+        reader_ids: &HashMap<String, String>,
+    ) -> Result<(), CatalogError> {
         let failed = || CatalogError::database("recording a forge's repositories");
         let forge: Result<Option<(String,)>, _> = on!(self, pool => sqlx::query_as(
             "SELECT url FROM codesearch_connections WHERE id = $1",
@@ -278,11 +290,13 @@ impl Catalog {
             }
             if let Some(readers) = &one.issue_readers {
                 sqlx::query(
-                    "INSERT INTO codesearch_issue_readers (connection_id, forge_id, readers) VALUES ($1, $2, $3)",
+                    "INSERT INTO codesearch_issue_readers (connection_id, forge_id, readers, account_ids) \
+                     VALUES ($1, $2, $3, $4)",
                 )
                 .bind(id)
                 .bind(&one.forge_id)
                 .bind(readers)
+                .bind(reader_ids.get(&one.forge_id).map(String::as_str))
                 .execute(&mut *tx)
                 .await
                 .map_err(failed())?;

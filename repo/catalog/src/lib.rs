@@ -37,6 +37,7 @@
 //! # }
 //! ```
 
+mod account_links;
 mod accounts;
 mod activity;
 pub mod alerts;
@@ -46,6 +47,7 @@ mod availability;
 mod clone_urls;
 mod compat;
 mod connected_status;
+mod connection_branches;
 mod connections;
 pub mod deliveries;
 mod descriptions;
@@ -56,6 +58,7 @@ mod exclusions;
 mod failover;
 mod fair_order;
 mod forge_repositories;
+mod github_people;
 mod issue_notifications;
 mod jobs;
 mod memory;
@@ -63,6 +66,7 @@ mod memory_refresh;
 mod migrations;
 pub mod naming;
 mod nodes;
+pub mod open_repositories;
 mod paging;
 mod partitions;
 mod parts;
@@ -110,6 +114,7 @@ use time::OffsetDateTime;
 
 pub use aeterna_repo_model::stage::ArchivePhase;
 
+pub use account_links::{AccountLink, ForgeReader, LinkSource, forge_name};
 pub use accounts::AccountSource;
 pub use activity::{Activity, Work};
 pub use archives::{Archive, ArchiveStatus};
@@ -117,6 +122,7 @@ pub use audit::{AuditPage, UnreadableRecord};
 pub use availability::without_waiting;
 pub use clone_urls::Listing;
 pub use connected_status::ConnectedStatus;
+pub use connection_branches::globs_for_connections;
 pub use connections::{ConnectedCounts, Connection, NewConnection};
 pub use descriptions::ForgeDescription;
 pub use error::CatalogError;
@@ -127,7 +133,7 @@ pub use parts::PartLayout;
 pub use people::{PersonRecord, SignedOut};
 pub use policies::{PolicySet, PolicyVersion};
 pub use positions::PositionPage;
-pub use readers::{ReaderTables, Readers, ReadersUpdate, ReadersVersion};
+pub use readers::{ForgeLinks, ReaderTables, Readers, ReadersUpdate, ReadersVersion};
 pub use repositories::{FetchedFacts, IndexedFacts, InsertOutcome, ListFilter, NewRepository};
 pub use requests::{
     Decision, MAX_PENDING_REQUESTS, NewRequest, RepositoryRequest, RequestFilter, RequestOutcome,

@@ -63,6 +63,12 @@ migrations! {
     "20261230000005_changes_of_issues",
     "20261230000006_changes_of_issue_readers",
     "20261230000007_changes_of_accounts",
+    "20261231000010_github_people",
+    "20261231000020_account_links",
+    "20261231000030_branches_of_connections",
+    "20261231000031_branches_of_connected",
+    "20261231000032_given_branches",
+    "20261231000040_anonymous_fetches",
 }
 
 const FIRST_RELEASE: i64 = 20_261_122_000_012;

@@ -4,6 +4,7 @@
 //! `codesearch_reader_changes` names, and computes the readers of the repositories that are related to them.
 
 mod derive;
+mod links;
 mod rows;
 mod tables;
 mod unlisted;
@@ -16,6 +17,7 @@ use aeterna_index::{ChangeLog, RepositoryId};
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
+pub use self::links::ForgeLinks;
 pub use self::tables::ReaderTables;
 pub use self::update::ReadersUpdate;
 use super::accounts::AccountSource;
@@ -31,7 +33,7 @@ pub struct Readers {
     pub default_branches: HashMap<RepositoryId, String>,
     /// All repositories; empty unless a forge controls access to at least one.
     pub known: HashSet<RepositoryId>,
-    /// For each restricted repository, the login names of the only people who may find it.
+    /// For each restricted repository, the names of the only people who may find it, in lower case.
     pub of: HashMap<RepositoryId, Arc<HashSet<String>>>,
     pub accounts: Vec<AccountSource>,
 }
@@ -114,12 +116,12 @@ impl Catalog {
         tables: &mut ReaderTables,
         apply: &mut (dyn FnMut(ReadersUpdate) + Send),
     ) -> Result<usize, CatalogError> {
-        let rows = self.reader_rows(tables.position()).await?;
+        let rows = self.reader_rows(tables.position(), tables.link_stamp).await?;
         let mut count = rows.count();
         apply(tables.take(rows));
         if tables.has_legacy_restrictions {
             self.adopt_legacy_restrictions().await?;
-            let rows = self.reader_rows(tables.position()).await?;
+            let rows = self.reader_rows(tables.position(), tables.link_stamp).await?;
             count += rows.count();
             tables.has_legacy_restrictions = false;
             apply(tables.take(rows));

@@ -4,9 +4,12 @@
 
 use std::sync::Arc;
 
+use aeterna_access::{Actor, SignInMethod};
 use aeterna_index::{ChangeLog, RepositoryId};
 use aeterna_repo::DatabaseUrl;
-use aeterna_repo::catalog::{Catalog, ReaderTables, Readers, ReadersUpdate};
+use aeterna_repo::catalog::{
+    AccountLink, Catalog, LinkSource, ReaderTables, Readers, ReadersUpdate,
+};
 use aeterna_testkit::Random;
 use sqlx::{AssertSqlSafe, Connection, Executor, PgConnection, SqliteConnection};
 use uuid::Uuid;
@@ -108,6 +111,62 @@ async fn private_repositories(catalog: &Catalog, session: &mut Session, count: u
     node.follow(catalog).await;
     assert!(node.may_find("ann", 1) && !node.may_find("bob", 1));
     node
+}
+
+#[tokio::test]
+async fn another_node_follows_links_and_no_outdated_id_grants_access() {
+    let databases = Databases::new().await;
+    for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
+        let mut session = Session::open(url).await;
+        let mut node = private_repositories(&catalog, &mut session, 3).await;
+        // Every release replaces this row when it stores readers. Earlier ones store no ids.
+        let with_ids = |ids: &str| {
+            format!(
+                "DELETE FROM codesearch_issue_readers; INSERT INTO codesearch_issue_readers \
+                 (connection_id, forge_id, readers, account_ids) VALUES (#100#, '1', '[\"ann\"]', {ids});"
+            )
+        };
+        session.run(&with_ids(r#"'{"ann":"5"}'"#)).await;
+        node.follow(&catalog).await;
+        let start = node.changes.end();
+        let link = async |tenant: &str, name: &str, forge: &str, id: u64| {
+            let person = Actor::new(tenant, name, SignInMethod::OpenId);
+            let link =
+                AccountLink::new(&person, forge, "ann", LinkSource::Person).with_account_id(id);
+            assert!(catalog.link_account(&person, &link).await.unwrap());
+            (person, link)
+        };
+        let version = catalog.readers_version().await.unwrap();
+        let (person, own) = link("t", "Ann@example.com", "a.example", 5).await;
+        assert_ne!(catalog.readers_version().await.unwrap(), version);
+        link("t", "twin", "a.example", 5).await;
+        link("other", "bob", "a.example", 5).await;
+        link("t", "bob", "b.example", 5).await;
+        node.follow(&catalog).await;
+        let finders = |node: &Node| {
+            let names = ["ann", "ann@example.com", "bob", "twin", "claimed"].into_iter();
+            names.filter(|name| node.may_find(name, 1)).collect::<Vec<_>>()
+        };
+        assert_eq!(finders(&node), ["ann", "ann@example.com", "twin"]);
+        assert!(node.changes.since(start).unwrap().eq([RepositoryId(Uuid::from_u128(1))]));
+        let connection = catalog.connections(Some("t")).await.unwrap().remove(0);
+        let reader = catalog.forge_reader(&connection, "twin").await.unwrap();
+        assert!(reader.reads("1", &[]) && !reader.reads("2", &["twin".to_owned()]));
+        let page = catalog.tenant_account_links("t", "ann@example.com", 1).await.unwrap();
+        assert!(page.iter().map(|one| one.principal.as_str()).eq(["bob"]));
+
+        // A person with a link is no longer matched by name, and a claim gets the id of the name that it gives.
+        link("t", "ann", "a.example", 6).await;
+        let claimed = AccountLink::new(&person, "a.example", "Ann", LinkSource::Claim);
+        assert!(catalog.link_account(&person, &claimed.for_person("t", "claimed")).await.unwrap());
+        assert!(catalog.unlink_account(&person, LinkSource::Person, &own).await.unwrap());
+        node.follow(&catalog).await;
+        assert_eq!(finders(&node), ["twin", "claimed"]);
+        session.run(&with_ids("NULL")).await;
+        node.follow(&catalog).await;
+        assert_eq!(finders(&node), [""; 0]);
+        assert_eq!(sorted(&node.readers), sorted(&catalog.readers().await.unwrap()));
+    }
 }
 
 #[tokio::test]

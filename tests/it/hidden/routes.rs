@@ -56,6 +56,7 @@ pub const ASKED: &[(&str, &str, &str, &str)] = &[
     ("GET", "/api/v1/implementations", "?repo={id}&path=b.go&line=1&column=6", ""),
     ("GET", "/api/v1/sets", "", ""),
     ("GET", "/api/v1/requests", "", ""),
+    ("GET", "/api/v1/account-links", "", ""),
     ("GET", "/api/v1/usage", "?repository={id}", ""),
     ("GET", "/api/v1/connections", "", ""),
     ("GET", "/api/v1/connections/{id}", "", ""),
@@ -165,6 +166,8 @@ pub const OTHERS: &[(&str, &[&str])] = &[
             "POST /api/v1/tokens",
             "DELETE /api/v1/tokens/{id}",
             "POST /api/v1/sign-out",
+            "POST /api/v1/account-links",
+            "DELETE /api/v1/account-links",
         ],
     ),
     (

@@ -67,12 +67,22 @@ impl Provider {
 
     /// Signs in as a browser does, and returns the session's cookie.
     pub fn session(&self, guarded: &Guarded, name: &str, groups: &[&str], age: u64) -> String {
+        self.session_for(guarded, self.claims(name, groups, age))
+    }
+
+    /// Like [`Self::session`], with one more claim.
+    pub fn session_with(&self, guarded: &Guarded, name: &str, claim: &str, value: Value) -> String {
+        let mut claims = self.claims(name, &[], 0);
+        claims[claim] = value;
+        self.session_for(guarded, claims)
+    }
+
+    fn session_for(&self, guarded: &Guarded, mut claims: Value) -> String {
         let started = guarded.send("GET", "/auth/start?to=%2F", "", "");
         let location = started.header("location").unwrap();
         let parameter =
             |name: &str| location.split('&').find_map(|pair| pair.strip_prefix(name)).unwrap();
         let cookie = |header: Option<&str>| header.unwrap().split(';').next().unwrap().to_owned();
-        let mut claims = self.claims(name, groups, age);
         claims["nonce"] = parameter("nonce=").into();
         self.host.set_answer("/token", 200, "", json!({"id_token": self.sign(&claims)}));
         let callback = format!("/auth/callback?code=c&state={}", parameter("state="));

@@ -31,6 +31,8 @@ pub const S3: &str = "AETERNA_TEST_S3_URL";
 pub const AZURE: &str = "AETERNA_TEST_AZURE_URL";
 /// URL of an OpenID Connect provider that accepts any user name: `tests/servers/openid.mjs`.
 pub const OPENID: &str = "AETERNA_TEST_OPENID_URL";
+/// URL of a Gitea, as `http://administrator:token@host:port/`.
+pub const GITEA: &str = "AETERNA_TEST_GITEA_URL";
 /// URL of a Vault server, as `http://root:token@host:port/`.
 pub const VAULT: &str = "AETERNA_TEST_VAULT_URL";
 /// URL of a fake AWS Secrets Manager, as `http://key:secret@host:port/region`.
@@ -55,6 +57,8 @@ pub const SSHD: &str = "AETERNA_TEST_SSHD";
 pub const RCLONE: &str = "AETERNA_TEST_RCLONE";
 /// Path of `restic`.
 pub const RESTIC: &str = "AETERNA_TEST_RESTIC";
+/// Path of `oauth2-proxy`.
+pub const OAUTH2_PROXY: &str = "AETERNA_TEST_OAUTH2_PROXY";
 /// Path of `rg`.
 pub const RIPGREP: &str = "AETERNA_TEST_RIPGREP";
 /// Path of `ast-grep`.

@@ -6,7 +6,9 @@ use aeterna_access::Action;
 use aeterna_forge::Kind;
 use aeterna_index::RepositoryId;
 use aeterna_node_service::access::attributes_of;
-use aeterna_repo::catalog::{Connection, PendingRepository, Restrictions};
+use aeterna_repo::catalog::{
+    Connection, ForgeReader, PendingRepository, Restrictions, globs_for_connections,
+};
 use aeterna_repo::{ForgeFacts, ManagerError, NewUrl, Repository, StoredUrl};
 use url::Url;
 use uuid::Uuid;
@@ -21,9 +23,12 @@ const MAX_NAME_NUMBER: u32 = 100;
 /// A connection with the rights that it has for one page of changes.
 pub(super) struct Applier {
     connection: Connection,
+    branches: Vec<String>,
     rights: Rights,
     /// Empty if the rights do not depend on them.
     restrictions: Restrictions,
+    /// The owner; `None` if the rights do not depend on the forge.
+    reader: Option<ForgeReader>,
 }
 
 pub(super) enum Applied {
@@ -64,12 +69,11 @@ impl Applier {
     /// Returns whether the owner may add a repository, and would find it.
     fn may_add(&self, pending: &PendingRepository) -> bool {
         let listed = &pending.connected;
-        let is_reader = match (&self.rights, &listed.readers) {
-            (Rights::Of(_, owner), Some(readers)) => {
+        let is_reader = match (&self.reader, &listed.readers) {
+            (Some(owner), Some(readers)) => {
                 // An unreadable list has no readers.
-                let readers: BTreeSet<String> = serde_json::from_str(readers).unwrap_or_default();
-                !self.connection.has_outdated_readers
-                    && readers.contains(&owner.principal.to_lowercase())
+                let readers: Vec<String> = serde_json::from_str(readers).unwrap_or_default();
+                !self.connection.has_outdated_readers && owner.reads(&listed.forge_id, &readers)
             }
             _ => !self.restrictions.covers(listed),
         };
@@ -110,15 +114,19 @@ fn owner_of(name: &str) -> &str {
 impl Forges {
     /// Returns `None` if the connection was removed.
     pub(super) async fn applier(&self, connection: Uuid) -> Result<Option<Applier>, ManagerError> {
+        // The branches are read before the owner, so that they never get the rights of an earlier owner.
+        let branches = self.manager.catalog().connection_branches(connection).await?;
         let Some((connection, rights)) = self.connection_and_rights(connection).await? else {
             return Ok(None);
         };
-        let mut restrictions = Restrictions::default();
-        if let Rights::Of(access, _) = &rights {
+        let (mut restrictions, mut reader) = (Restrictions::default(), None);
+        if let Rights::Of(access, owner) = &rights {
+            reader =
+                Some(self.manager.catalog().forge_reader(&connection, &owner.principal).await?);
             access.refresh_readers().await?;
             restrictions = self.manager.catalog().restrictions(&connection.tenant).await?;
         }
-        Ok(Some(Applier { connection, rights, restrictions }))
+        Ok(Some(Applier { connection, branches, rights, restrictions, reader }))
     }
 
     /// `id` is that of the entry's repository, or else the id for a new one.
@@ -136,12 +144,15 @@ impl Forges {
         let Some(repository) = self.current(id).await? else { return Ok(Applied::Gone) };
         self.load_readers(&applier.rights, id).await?;
         if is_wanted && applier.rights.may_change(&repository) {
+            self.give_branches(pending, id, &applier.branches).await?;
             self.describe(applier, pending, &repository, pending.is_own).await
         } else if !is_wanted && applier.may_remove(pending, &repository) {
             let is_kept = pending.is_added && !pending.is_own
                 || self.manager.catalog().is_wanted_elsewhere(id, pending).await?;
             if !is_kept {
                 self.remove(pending, id).await?;
+            } else if applier.rights.may_change(&repository) {
+                self.give_branches(pending, id, &[]).await?;
             }
             Ok(Applied::Gone)
         } else {
@@ -160,7 +171,9 @@ impl Forges {
         let (tenant, listed) = (&pending.tenant, &pending.connected);
         let (url, existing) = self.locate(tenant, &listed.url).await?.unzip();
         let url = url.map_or_else(|| listed.url.clone(), |url| url.to_string());
-        if let Some(existing) = existing.flatten() {
+        let existing = existing.flatten();
+        let is_known = existing.is_some();
+        if let Some(existing) = existing {
             self.load_readers(&applier.rights, existing.id).await?;
             if !applier.rights.may_change(&existing) {
                 return Ok(applier.refusal(Some(existing.id)));
@@ -185,7 +198,11 @@ impl Forges {
         let name = forge_name.unwrap_or_else(|| listed.name.clone());
         let caller = caller_of(tenant);
         let operations = self.manager.for_caller(&caller);
-        let new = |name| NewUrl { url: listed.url.clone(), name: Some(name), branches: Vec::new() };
+        let globs = globs_for_connections(std::slice::from_ref(&applier.branches));
+        // An addition with globs fails for a known repository that has others.
+        let branches = if is_known { Vec::new() } else { globs.clone() };
+        let new =
+            |name| NewUrl { url: listed.url.clone(), name: Some(name), branches: branches.clone() };
         let may_change = |existing: &Repository| applier.rights.may_change(existing);
         let added = match operations.add_among(id, new(name.clone()), may_change).await {
             Err(ManagerError::UrlTaken { .. }) => return Ok(applier.refusal(None)),
@@ -201,6 +218,10 @@ impl Forges {
         // After a crash between adding the repository and recording its id, the repository already exists under `id`.
         let is_new = added.created || added.repository.id == id;
         let is_own = is_new || catalog.is_of_forge(added.repository.id).await?;
+        if is_new && !globs.is_empty() && added.repository.branches == globs {
+            catalog.mark_branches_given(added.repository.id).await?;
+        }
+        self.give_branches(pending, added.repository.id, &applier.branches).await?;
         let applied = self.describe(applier, pending, &added.repository, is_own).await?;
         if !is_new && applier.rights.may(Action::SyncRepository, &added.repository) {
             self.sync(added.repository.id).await?;
@@ -287,6 +308,16 @@ impl Forges {
             }
         }
         Ok(())
+    }
+
+    async fn give_branches(
+        &self,
+        pending: &PendingRepository,
+        id: RepositoryId,
+        patterns: &[String],
+    ) -> Result<(), ManagerError> {
+        let caller = caller_of(&pending.tenant);
+        self.manager.for_caller(&caller).give_branches(pending, id, patterns).await
     }
 
     async fn remove(

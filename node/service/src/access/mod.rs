@@ -10,25 +10,31 @@ mod alert_owners;
 mod callers;
 mod credential_cache;
 mod documents;
+mod github;
 pub mod identities;
 mod limits;
+mod links;
 mod policies;
 mod policy_sets;
+mod proxy;
 mod readers;
+mod rechecks;
 mod replay;
 mod sessions;
 mod settings;
 mod sign_in;
 mod visible;
+mod visitors;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::audit::{AuditEvent, Digest, Object};
+use aeterna_access::networks::Networks;
 use aeterna_access::policy::{Decision, RepositoryAttributes, Resource};
 use aeterna_access::session::StoredSession;
-use aeterna_access::{Action, Actor, AsActor, SignIn};
+use aeterna_access::{Action, Actor, AsActor, SignInMethod};
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{EVERY_ACCOUNT, Visible};
 use aeterna_query::About;
@@ -42,10 +48,15 @@ use self::accounts::VisibleAccounts;
 pub use self::alert_owners::{Permission, PermissionsUnavailable};
 use self::callers::Callers;
 use self::credential_cache::CredentialCache;
+pub use self::github::GitHubFailure;
+pub(crate) use self::github::github_settings;
 use self::limits::Limits;
 pub use self::limits::{Exceeded, InProgress};
+use self::links::LinkOptions;
+pub use self::links::is_valid_login;
 use self::policies::Policies;
 pub use self::policies::{PolicyChange, PolicyChangeError};
+pub use self::proxy::ProxyFailure;
 use self::readers::{ForgeReaders, forges_allow};
 pub use self::replay::Preview;
 pub use self::settings::AccessError;
@@ -53,6 +64,7 @@ use self::sign_in::SignInMethods;
 pub use self::sign_in::{SignInFailure, encode_caller};
 pub use self::visible::attributes_of;
 use self::visible::{Inputs, VisibleSets};
+use self::visitors::Visitors;
 pub use crate::compat::request_resource;
 use crate::config::suggestion;
 
@@ -70,8 +82,12 @@ struct Control {
     methods: SignInMethods,
     policies: Policies,
     readers: ForgeReaders,
+    links: LinkOptions,
     visible: VisibleSets,
     visible_accounts: VisibleAccounts,
+    /// `None` unless callers may read without a sign-in.
+    visitors: Option<Visitors>,
+    trusted_proxies: Networks,
     limits: Limits,
     /// Sessions by the hash of their cookie, for outages of the catalog.
     sessions: CredentialCache<Digest, StoredSession>,
@@ -108,10 +124,12 @@ impl Access {
     ) -> Option<Decision> {
         let caller = &*caller.as_actor();
         let control = self.control_of(caller)?;
-        if let Resource::Repository(repository) = resource
-            && !forges_allow(control.readers.now().as_deref(), caller, RepositoryId(repository.id))
-        {
-            return Some(Decision::hidden(action));
+        if let Resource::Repository(repository) = resource {
+            let (id, readers) = (RepositoryId(repository.id), control.readers.now());
+            if !forges_allow(readers.as_deref(), caller, id) || !control.ceiling(caller).allows(id)
+            {
+                return Some(Decision::hidden(action));
+            }
         }
         Some(control.policies.now().decide(caller, action, resource))
     }
@@ -195,7 +213,7 @@ impl Access {
         };
         if let Some(control) = self.control_of(caller) {
             let known_as = caller.clone().with_tenant(collection);
-            let read = || Inputs::now(&self.manager, control, &known_as.tenant);
+            let read = || Inputs::now(&self.manager, control, &known_as);
             let unindexed = || self.manager.unindexed();
             return Visible::Only(control.visible.of((caller, &known_as), read, unindexed));
         }
@@ -215,7 +233,7 @@ impl Access {
         match (self.control_of(caller), of_tenant) {
             (Some(control), of_tenant) => {
                 let decide = (control.policies.now(), control.readers.now());
-                control.visible_accounts.of(decide, caller, of_tenant)
+                control.visible_accounts.of(decide, caller, control.ceiling(caller), of_tenant)
             }
             (None, Visible::Only(ids)) if !ids.is_empty() => {
                 Visible::Only(Arc::new(ids.iter().copied().chain([EVERY_ACCOUNT]).collect()))
@@ -227,13 +245,14 @@ impl Access {
     /// Returns the access control that applies to a caller. The administrator token is exempt
     /// (`None`), so that it can replace policies that lock everybody out.
     fn control_of(&self, caller: &Actor) -> Option<&Control> {
-        self.control.as_ref().filter(|_| caller.sign_in != SignIn::AdministratorToken)
+        self.control.as_ref().filter(|_| caller.sign_in != SignInMethod::AdministratorToken)
     }
 
     /// Returns whether decisions about a caller go into the audit log. Only callers who have signed
     /// in are audited.
     pub fn records(&self, caller: &dyn AsActor) -> bool {
-        self.is_on() && !matches!(caller.as_actor().sign_in, SignIn::Local | SignIn::Node)
+        let unnamed = [SignInMethod::Local, SignInMethod::Node, SignInMethod::Visitor];
+        self.is_on() && !unnamed.contains(&caller.as_actor().sign_in)
     }
 
     /// Records a decision in the audit log. If this fails, the action must not be performed.

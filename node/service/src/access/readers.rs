@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use aeterna_access::{Actor, SignIn};
+use aeterna_access::{Actor, SignInMethod};
 use aeterna_index::{ChangeLog, RepositoryId};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{
-    Catalog, CatalogError, ReaderTables, Readers, ReadersUpdate, ReadersVersion,
+    Catalog, CatalogError, ForgeLinks, ReaderTables, Readers, ReadersUpdate, ReadersVersion,
 };
 use parking_lot::RwLock;
 use tokio::sync::Mutex;
@@ -25,6 +25,7 @@ struct VersionedReaders {
     /// Whether a reload has changed the readers and has not ended.
     is_unfinished: bool,
     changes: ChangeLog,
+    links: ForgeLinks,
     /// `None` if no forge restricts access.
     now: Option<Arc<Readers>>,
 }
@@ -38,6 +39,10 @@ impl ForgeReaders {
 
     pub fn now(&self) -> Option<Arc<Readers>> {
         self.loaded.read().now.clone()
+    }
+
+    pub fn links(&self) -> ForgeLinks {
+        self.loaded.read().links.clone()
     }
 
     /// Like [`Self::now`], with the log of their changes.
@@ -118,6 +123,7 @@ impl ForgeReaders {
         tracing::debug!(rows, "read the permissions of forges");
         let mut loaded = self.loaded.write();
         (loaded.version, loaded.is_unfinished) = (version, false);
+        loaded.links = tables.forge_links();
         Ok(())
     }
 }
@@ -126,7 +132,11 @@ impl Access {
     /// Applies changes of the forges' permissions on this node now, instead of with the next regular reload.
     pub async fn refresh_readers(&self) -> Result<(), ManagerError> {
         let Some(control) = &self.control else { return Ok(()) };
-        Ok(control.readers.refresh(self.manager.catalog()).await?)
+        let catalog = self.manager.catalog();
+        if let Some(visitors) = &control.visitors {
+            visitors.refresh(catalog).await?;
+        }
+        Ok(control.readers.refresh(catalog).await?)
     }
 
     /// Loads the forges' permissions for repositories that were just read from the catalog, which are hidden until then.
@@ -142,11 +152,11 @@ impl Access {
 /// does not list yet is hidden.
 pub fn forges_allow(readers: Option<&Readers>, caller: &Actor, id: RepositoryId) -> bool {
     let decides = |readers: &&Readers| {
-        readers.by_forge && !matches!(caller.sign_in, SignIn::Local | SignIn::Node)
+        readers.by_forge && !matches!(caller.sign_in, SignInMethod::Local | SignInMethod::Node)
     };
     let Some(readers) = readers.filter(decides) else { return true };
     match readers.of.get(&id) {
-        Some(names) => names.contains(&caller.principal.to_lowercase()),
+        Some(names) => !caller.is_visitor() && names.contains(&caller.principal.to_lowercase()),
         None => readers.known.contains(&id),
     }
 }
@@ -166,7 +176,8 @@ mod tests {
             of: [(kept, Arc::new(["ann".to_owned()].into()))].into(),
             ..Readers::default()
         };
-        let caller = |name: &str| Actor::local().with_principal(name).with_sign_in(SignIn::OpenId);
+        let caller =
+            |name: &str| Actor::local().with_principal(name).with_sign_in(SignInMethod::OpenId);
         let found =
             |name| [shown, kept, new].map(|id| forges_allow(Some(&readers), &caller(name), id));
         assert_eq!(found("Ann"), [true, true, false]);

@@ -14,13 +14,16 @@ use super::administrator::AdministratorFile;
 use super::callers::Callers;
 use super::credential_cache::CredentialCache;
 use super::limits::Limits;
+use super::links::LinkOptions;
 use super::policies::{LoadError, Policies, PolicySource};
+use super::proxy::TrustedProxy;
 use super::readers::ForgeReaders;
 use super::sign_in::SignInMethods;
 use super::visible::VisibleSets;
+use super::visitors::Visitors;
 use super::{Access, Control};
 use crate::cache::Cache;
-use crate::config::Config;
+use crate::config::NodeConfig;
 
 #[derive(Debug, thiserror::Error)]
 pub enum AccessError {
@@ -32,7 +35,7 @@ pub enum AccessError {
         "`openid.issuer` also needs `openid.client_id`, which the provider gives each application"
     )]
     NoClient,
-    #[error("`openid` settings: {0}")]
+    #[error("settings of the identity provider: {0}")]
     Provider(#[from] SettingsError),
     #[error("`openid.group_roles` needs GROUP=ROLE pairs separated by commas, not {0:?}")]
     GroupRoles(String),
@@ -43,8 +46,8 @@ pub enum AccessError {
 }
 
 impl Access {
-    pub async fn open(
-        config: &Config,
+    pub async fn open_node(
+        config: &NodeConfig,
         manager: Arc<RepoManager>,
         cache: Arc<Cache>,
     ) -> Result<Arc<Self>, AccessError> {
@@ -56,6 +59,8 @@ impl Access {
         let methods = SignInMethods {
             administrator: administrator.transpose()?,
             provider: provider(config)?,
+            github: super::github::open(config)?,
+            proxy: TrustedProxy::open(config)?,
         };
         let source = match &config.policies.0 {
             Some(path) => PolicySource::Path(PathBuf::from(path)),
@@ -66,69 +71,98 @@ impl Access {
             tracing::warn!("policies: {warning}");
         }
         let configured = words(&config.openid_roles).into_iter().chain(of_groups(config)?);
+        let configured =
+            configured.chain(methods.github.iter().flat_map(|one| one.roles().cloned()));
         for role in configured.filter(|role| !policies.now().roles().contains(role.as_str())) {
             tracing::warn!(
                 role,
-                "a role in the `openid` settings appears in no policy, so it allows nothing"
+                "a role in the `openid` or `github` settings appears in no policy, so it allows nothing"
             );
         }
         let readers = ForgeReaders::load(manager.catalog()).await.map_err(LoadError::from)?;
+        let visitors = match config.visitors {
+            true => Some(Visitors::load(manager.catalog()).await.map_err(LoadError::from)?),
+            false => None,
+        };
+        if config.visitors && config.behind_proxy && config.trusted_proxies.is_empty() {
+            tracing::warn!(
+                "all visitors share the limits of the proxy's address; set `http.trusted_proxies`"
+            );
+        }
+        let in_force = policies.now();
         let control = Control {
             methods,
             policies,
             readers,
+            links: LinkOptions::new(config)?,
             visible: VisibleSets::new(cache),
             visible_accounts: VisibleAccounts::default(),
+            visitors,
+            trusted_proxies: config.trusted_proxies.clone(),
             limits: Limits::new(config),
             sessions: CredentialCache::default(),
             callers: Callers::new(config.sign_in_days),
             audit_days: config.audit_days,
         };
-        Ok(Arc::new(Self { manager, control: Some(control), confined: Default::default() }))
+        let access = Self { manager, control: Some(control), confined: Default::default() };
+        if let Some(warning) = access.visitor_warning(&in_force) {
+            tracing::warn!("policies: {warning}");
+        }
+        Ok(Arc::new(access))
     }
 }
 
-fn read(path: &str) -> Result<String, AccessError> {
+pub(super) fn read(path: &str) -> Result<String, AccessError> {
     let failed = |source| AccessError::File { path: PathBuf::from(path), source };
     aeterna_files::text::read(path).map_err(failed)
 }
 
-fn provider(config: &Config) -> Result<Option<Provider>, AccessError> {
+fn provider(config: &NodeConfig) -> Result<Option<Provider>, AccessError> {
     let Some(issuer) = &config.openid_issuer.0 else { return Ok(None) };
     let client = config.openid_client_id.0.as_ref().ok_or(AccessError::NoClient)?;
     // The file is read again at each use. Reading it here reports a wrong path at the start.
     let secret_file = config.openid_client_secret_file.0.as_deref();
     secret_file.map(read).transpose()?;
+    let settings = Settings {
+        client_secret_file: secret_file.map(PathBuf::from),
+        scopes: words(&config.openid_scopes),
+        audience: config.openid_audience.0.clone(),
+        ..Settings::new(issuer, client)
+    };
+    Ok(Some(Provider::new(claim_settings(config, settings)?)?))
+}
+
+/// Adds the settings for claims and roles, which the identity provider and a proxy share.
+pub(super) fn claim_settings(
+    config: &NodeConfig,
+    settings: Settings,
+) -> Result<Settings, AccessError> {
     let claims = ClaimNames {
         principal: words(&config.openid_principal_claims),
         tenant: config.openid_tenant_claim.0.clone(),
         roles: config.openid_roles_claim.clone(),
         groups: config.openid_groups_claim.clone(),
     };
-    let settings = Settings {
-        client_secret_file: secret_file.map(PathBuf::from),
-        scopes: words(&config.openid_scopes),
-        audience: config.openid_audience.0.clone(),
+    Ok(Settings {
         claims,
         default_tenant: Some(config.openid_tenant.clone()),
         default_roles: words(&config.openid_roles).into_iter().collect(),
         group_roles: group_roles(config.openid_group_roles.0.as_deref().unwrap_or_default())?,
         allow_private_addresses: config.openid_allow_private_addresses,
-        ..Settings::new(issuer, client)
-    };
-    Ok(Some(Provider::new(settings)?))
+        ..settings
+    })
 }
 
-fn of_groups(config: &Config) -> Result<impl Iterator<Item = String>, AccessError> {
+fn of_groups(config: &NodeConfig) -> Result<impl Iterator<Item = String>, AccessError> {
     let roles = group_roles(config.openid_group_roles.0.as_deref().unwrap_or_default())?;
     Ok(roles.into_values().flatten())
 }
 
-fn words(list: &str) -> Vec<String> {
+pub(super) fn words(list: &str) -> Vec<String> {
     list.split([',', ' ']).filter(|word| !word.is_empty()).map(str::to_owned).collect()
 }
 
-fn group_roles(list: &str) -> Result<BTreeMap<String, BTreeSet<String>>, AccessError> {
+pub(super) fn group_roles(list: &str) -> Result<BTreeMap<String, BTreeSet<String>>, AccessError> {
     let mut roles: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let mut parts = list.split(',').filter(|part| !part.trim().is_empty());
     while let Some(part) = parts.next() {

@@ -1,10 +1,14 @@
 //! The node's configuration: defaults, then a TOML file, then the environment, then flags.
 
 mod alerts;
+mod compat;
 mod connections;
 mod file;
+mod key;
+mod links;
 mod manager;
 mod own_files;
+mod proxy;
 pub mod reference;
 mod settings;
 mod show;
@@ -18,10 +22,13 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
 pub use alerts::SmtpSecurity;
+#[allow(deprecated)]
+pub use compat::{defaults_with, load, show_json, show_text};
 pub use connections::ConfiguredConnection;
+pub use key::Key;
+pub use links::LinkSettings;
 pub use reference::reference;
-pub use settings::{Config, KEYS, Key};
-pub use show::{show_json, show_text};
+pub use settings::{Config, KEYS, NODE_KEYS, NodeConfig};
 pub use suggest::suggestion;
 pub use values::{ColdProvider, ListenAddress, LogFormat};
 
@@ -90,8 +97,8 @@ pub enum ConfigError {
 
 /// The effective configuration, with the source of each value.
 #[derive(Debug)]
-pub struct Loaded {
-    pub config: Config,
+pub struct Loaded<T = Config> {
+    pub config: T,
     /// Sources of the values that are not defaults, by key.
     pub sources: BTreeMap<&'static str, Source>,
     /// Warnings about environment variables that look like settings but are unknown.
@@ -99,7 +106,10 @@ pub struct Loaded {
 }
 
 /// Loads the configuration of this process. `file` is the value of `--config`.
-pub fn load(file: Option<&Path>, flags: &[FlagValue]) -> Result<Loaded, ConfigError> {
+pub fn load_node(
+    file: Option<&Path>,
+    flags: &[FlagValue],
+) -> Result<Loaded<NodeConfig>, ConfigError> {
     let environment: Vec<(OsString, OsString)> = std::env::vars_os().collect();
     let variable = std::env::var_os(CONFIG_VARIABLE).map(PathBuf::from);
     let named = file.map(Path::to_owned).or(variable.filter(|path| !path.as_os_str().is_empty()));
@@ -109,7 +119,7 @@ pub fn load(file: Option<&Path>, flags: &[FlagValue]) -> Result<Loaded, ConfigEr
 }
 
 /// Returns the defaults with these values. The file and the environment are ignored.
-pub fn defaults_with(flags: &[FlagValue]) -> Result<Loaded, ConfigError> {
+pub fn node_defaults_with(flags: &[FlagValue]) -> Result<Loaded<NodeConfig>, ConfigError> {
     load_from(None, &[], flags)
 }
 
@@ -117,9 +127,9 @@ fn load_from(
     file: Option<&Path>,
     environment: &[(OsString, OsString)],
     flags: &[FlagValue],
-) -> Result<Loaded, ConfigError> {
+) -> Result<Loaded<NodeConfig>, ConfigError> {
     let mut loaded =
-        Loaded { config: Config::default(), sources: BTreeMap::new(), warnings: Vec::new() };
+        Loaded { config: NodeConfig::default(), sources: BTreeMap::new(), warnings: Vec::new() };
     if let Some(path) = file {
         loaded.apply_file(path)?;
     }
@@ -143,6 +153,13 @@ fn load_from(
         loaded.config.archive_idle_days = 0;
     }
     loaded.check_pairs()?;
+    loaded.check_visitors()?;
+    crate::access::github_settings(&loaded.config).map_err(|bad| ConfigError::BadValue {
+        place: loaded.source(bad.key).to_string(),
+        key: bad.key.to_owned(),
+        expected: bad.reason,
+    })?;
+    loaded.check_proxy()?;
     if loaded.config.has_access_control() {
         let is_set = |key| !matches!(loaded.source(key), Source::Default);
         let [paths, folders, addresses] = [LOCAL_PATHS, FOLDERS, PRIVATE_ADDRESSES].map(is_set);
@@ -167,9 +184,25 @@ const LOCAL_PATHS: &str = "git.allow_local_paths";
 const FOLDERS: &str = "git.allow_folders";
 const PRIVATE_ADDRESSES: &str = "git.allow_private_addresses";
 
-impl Loaded {
+impl<T> Loaded<T> {
     pub fn source(&self, key: &str) -> &Source {
         self.sources.get(key).unwrap_or(&Source::Default)
+    }
+}
+
+impl Loaded<NodeConfig> {
+    /// Without access control, every caller could do everything, and not just read.
+    fn check_visitors(&self) -> Result<(), ConfigError> {
+        const VISITORS: &str = "access.visitors";
+        if !self.config.visitors || self.config.has_access_control() {
+            return Ok(());
+        }
+        Err(ConfigError::BadValue {
+            place: self.source(VISITORS).to_string(),
+            key: VISITORS.to_owned(),
+            expected: "it also needs a way to sign in, such as `access.administrator_token_file`"
+                .to_owned(),
+        })
     }
 
     fn apply_file(&mut self, path: &Path) -> Result<(), ConfigError> {
@@ -190,7 +223,7 @@ impl Loaded {
     }
 
     fn apply_environment(&mut self, all: &[(OsString, OsString)]) -> Result<(), ConfigError> {
-        for key in KEYS {
+        for key in NODE_KEYS {
             let Some((_, value)) = all.iter().find(|(name, _)| name == key.env) else { continue };
             let place = format!("environment variable {}", key.env);
             let text = value
@@ -216,7 +249,7 @@ impl Loaded {
 
     fn set(
         &mut self,
-        key: &'static Key,
+        key: &'static Key<NodeConfig>,
         text: &str,
         place: &str,
         source: Source,
@@ -231,7 +264,7 @@ impl Loaded {
     fn listen_at_advertised_address(&mut self) {
         let Some(address) = self.config.pod_ip.0 else { return };
         let Config { listen, operations_listen, cluster_listen, cluster_gossip, .. } =
-            &mut self.config;
+            &mut self.config.base;
         let all = [Some(listen), operations_listen.as_mut()];
         let all = all.into_iter().flatten().chain([&mut *cluster_listen, &mut *cluster_gossip]);
         for ListenAddress(listen) in all.filter(|_| address.is_ipv6()) {
@@ -284,22 +317,22 @@ impl Loaded {
     }
 }
 
-fn find(name: &str, place: &str) -> Result<&'static Key, ConfigError> {
-    KEYS.iter().find(|key| key.name == name).ok_or_else(|| ConfigError::UnknownKey {
+fn find(name: &str, place: &str) -> Result<&'static Key<NodeConfig>, ConfigError> {
+    NODE_KEYS.iter().find(|key| key.name == name).ok_or_else(|| ConfigError::UnknownKey {
         place: place.to_owned(),
         key: name.to_owned(),
-        suggestion: suggestion(name, KEYS.iter().map(|key| key.name)),
+        suggestion: suggestion(name, NODE_KEYS.iter().map(|key| key.name)),
     })
 }
 
-fn bad_value(place: &str, key: &Key, expected: String) -> ConfigError {
+fn bad_value(place: &str, key: &Key<NodeConfig>, expected: String) -> ConfigError {
     ConfigError::BadValue { place: place.to_owned(), key: key.name.to_owned(), expected }
 }
 
 /// Unknown `AETERNA_…` variables only cause a warning: Kubernetes sets such names for a service called `aeterna`
 /// (`AETERNA_SERVICE_HOST`, `AETERNA_PORT_8080_TCP`).
 fn unknown_variables(all: &[(OsString, OsString)]) -> Vec<String> {
-    let known = || KEYS.iter().map(|key| key.env);
+    let known = || NODE_KEYS.iter().map(|key| key.env);
     let mut names: Vec<&str> = all
         .iter()
         .filter_map(|(name, _)| name.to_str())

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use aeterna_repo::git::OwnFiles;
 
-use super::{KEYS, Loaded, Source};
+use super::{Loaded, NODE_KEYS, NodeConfig, Source};
 
 /// Endings of the names of the settings whose values are paths of secrets or of configuration.
 const SETTINGS: [&str; 3] = ["_file", ".tls_key", ".policies"];
@@ -25,11 +25,15 @@ const VARIABLES: [&str; 10] = [
 const IN_HOME: [&str; 4] = [".ssh", ".pgpass", ".aws", ".config/gcloud"];
 const KUBERNETES_SECRETS: &str = "/var/run/secrets";
 
-impl Loaded {
+impl Loaded<NodeConfig> {
     pub fn own_files(&self) -> OwnFiles {
         let config = &self.config;
-        let settings = KEYS.iter().filter(|key| SETTINGS.iter().any(|end| key.name.ends_with(end)));
+        let settings =
+            NODE_KEYS.iter().filter(|key| SETTINGS.iter().any(|end| key.name.ends_with(end)));
         let settings = settings.map(|key| PathBuf::from((key.show)(config)));
+        let of_links =
+            config.forge_links.0.iter().filter_map(|one| one.client_secret_file.as_ref());
+        let settings = settings.chain(of_links.map(PathBuf::from));
         let files = self.sources.values().find_map(|source| match source {
             Source::File(path) => Some(path.clone()),
             _ => None,

@@ -1,9 +1,11 @@
 //! Every setting, defined once: its field, key, environment variable, bounds, default and description.
 
+use std::ops::{Deref, DerefMut};
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
 use aeterna_access::caller::{DEFAULT_TENANT, DEVELOPER};
+use aeterna_access::networks::Networks;
 use aeterna_access::oidc::ClaimNames;
 use aeterna_cluster::shard_map::MAX_SHARDS;
 use aeterna_cluster::supervisor::rules::Rules;
@@ -13,55 +15,13 @@ use percent_encoding::percent_decode_str;
 
 use super::alerts::{HostList, SmtpSecurity};
 use super::connections::Connections;
+use super::key::{Key, key, settings};
+use super::links::Links;
 use super::values::{
     Bounds, ColdProvider, DatabaseUrls, JoinList, ListenAddress, LogFilter, LogFormat,
     OptionalAddress, OptionalSecret, OptionalText, OptionalUrl, Ratio, RedisUrl, Setting,
     TenantDays,
 };
-
-/// Metadata of one setting, for the loader and `config show`.
-pub struct Key {
-    /// The dotted key in the file.
-    pub name: &'static str,
-    pub env: &'static str,
-    pub doc: &'static str,
-    /// Whether the value is written without quotes in the file.
-    pub bare: bool,
-    pub bounds: Bounds,
-    /// Parses a value and stores it in the configuration.
-    pub set: fn(&mut Config, &str) -> Result<(), String>,
-    /// Formats the value, with secrets masked.
-    pub show: fn(&Config) -> String,
-}
-
-macro_rules! settings {
-    ($($(#[doc = $doc:literal])+ $field:ident: $type:ty = $default:expr, $name:literal, $env:literal, $bounds:expr;)+) => {
-        #[derive(Clone, Debug)]
-        pub struct Config {
-            $($(#[doc = $doc])+ pub $field: $type,)+
-        }
-
-        impl Default for Config {
-            fn default() -> Self {
-                Self { $($field: $default,)+ }
-            }
-        }
-
-        /// Every setting, in the order in which they are shown.
-        pub const KEYS: &[Key] = &[$(Key {
-            name: $name,
-            env: $env,
-            doc: concat!($($doc),+),
-            bare: <$type as Setting>::BARE,
-            bounds: $bounds,
-            set: |config, text| {
-                config.$field = <$type as Setting>::parse(text, $bounds)?;
-                Ok(())
-            },
-            show: |config| config.$field.show(),
-        },)+];
-    };
-}
 
 const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
@@ -446,6 +406,59 @@ settings! {
     max_repository_bytes: u64 = MANAGER.git.max_repository_bytes, "git.max_repository_bytes", "AETERNA_GIT_MAX_REPOSITORY_BYTES", Some((MIB, 16_384 * GIB));
     /// Maximum number of files per revision.
     max_files: u64 = MANAGER.git.max_files as u64, "git.max_files", "AETERNA_GIT_MAX_FILES", Some((1, 1_000_000_000));
+
+    // `Config` is released and cannot grow, so new settings go below.
+    @later
+
+    /// Let anyone search and read without a sign-in, except private repositories.
+    visitors: bool = false, "access.visitors", "AETERNA_VISITORS", None;
+    /// Like `access.principal_requests_per_second`, for the visitors at one address or IPv6 /64 network.
+    visitor_requests_per_second: u64 = 50, "access.visitor_requests_per_second", "AETERNA_VISITOR_REQUESTS_PER_SECOND", Some((0, 1_000_000));
+    /// Like `access.principal_concurrent_requests`, for these visitors.
+    visitor_concurrent_requests: u64 = 16, "access.visitor_concurrent_requests", "AETERNA_VISITOR_CONCURRENT_REQUESTS", Some((0, 1_000_000));
+
+    /// Client id of the OAuth app or GitHub App that people sign in with. Turns access control on.
+    github_client_id: OptionalText = OptionalText::default(), "github.client_id", "AETERNA_GITHUB_CLIENT_ID", None;
+    /// File with the app's client secret.
+    github_client_secret_file: OptionalText = OptionalText::default(), "github.client_secret_file", "AETERNA_GITHUB_CLIENT_SECRET_FILE", None;
+    /// Organisations whose members may sign in, separated by commas; `*` admits every account.
+    github_organizations: OptionalText = OptionalText::default(), "github.organizations", "AETERNA_GITHUB_ORGANIZATIONS", None;
+    /// URL of GitHub or an Enterprise Server.
+    github_url: String = "https://github.com".to_owned(), "github.url", "AETERNA_GITHUB_URL", None;
+    /// Roles of everyone who signs in, separated by commas.
+    github_roles: String = DEVELOPER.to_owned(), "github.roles", "AETERNA_GITHUB_ROLES", None;
+    /// Roles of organisations and teams, as in `acme/search-leads=lead,acme/ops=operator`.
+    github_group_roles: OptionalText = OptionalText::default(), "github.group_roles", "AETERNA_GITHUB_GROUP_ROLES", None;
+    /// Allow a private address, and `HTTPS_PROXY`.
+    github_allow_private_addresses: bool = false, "github.allow_private_addresses", "AETERNA_GITHUB_ALLOW_PRIVATE_ADDRESSES", None;
+
+    /// Header in which a proxy that signs people in sends a signed token. Turns access control on. The `openid`
+    /// settings for claims and roles apply.
+    proxy_token_header: OptionalText = OptionalText::default(), "proxy.token_header", "AETERNA_PROXY_TOKEN_HEADER", None;
+    /// Issuer of the proxy's tokens.
+    proxy_issuer: OptionalText = OptionalText::default(), "proxy.issuer", "AETERNA_PROXY_ISSUER", None;
+    /// Audience of the proxy's tokens.
+    proxy_audience: OptionalText = OptionalText::default(), "proxy.audience", "AETERNA_PROXY_AUDIENCE", None;
+    /// URL of the keys (JWKS) that sign the proxy's tokens. Default: from the issuer's discovery document.
+    proxy_keys_url: OptionalUrl = OptionalUrl::default(), "proxy.keys_url", "AETERNA_PROXY_KEYS_URL", None;
+    /// Header in which a proxy sends the person's name, instead of a token. Turns access control on.
+    proxy_user_header: OptionalText = OptionalText::default(), "proxy.user_header", "AETERNA_PROXY_USER_HEADER", None;
+    /// Header with the person's groups. Default: nobody has groups.
+    proxy_groups_header: OptionalText = OptionalText::default(), "proxy.groups_header", "AETERNA_PROXY_GROUPS_HEADER", None;
+    /// Character between the groups in that header.
+    proxy_groups_separator: String = ",".to_owned(), "proxy.groups_separator", "AETERNA_PROXY_GROUPS_SEPARATOR", None;
+    /// IP addresses or networks of the proxy, separated by commas; other peers' headers are ignored. Required with
+    /// `proxy.user_header`.
+    proxy_addresses: Networks = Networks::default(), "proxy.addresses", "AETERNA_PROXY_ADDRESSES", None;
+    /// Page of the proxy that signs people out, such as `/oauth2/sign_out`.
+    proxy_sign_out_url: OptionalText = OptionalText::default(), "proxy.sign_out_url", "AETERNA_PROXY_SIGN_OUT_URL", None;
+
+    /// IP addresses or networks, separated by commas, whose `X-Forwarded-For` tells a visitor's address.
+    trusted_proxies: Networks = Networks::default(), "http.trusted_proxies", "AETERNA_HTTP_TRUSTED_PROXIES", None;
+
+    /// How people link their accounts on forges, as `[[forges.links]]` tables; see
+    /// [forges.md](forges.md#linking-accounts).
+    forge_links: Links = Links::default(), "forges.links", "AETERNA_FORGES_LINKS", None;
 }
 
 impl Setting for Option<ListenAddress> {
@@ -458,12 +471,31 @@ impl Setting for Option<ListenAddress> {
     }
 }
 
-impl Config {
+impl Deref for NodeConfig {
+    type Target = Config;
+
+    fn deref(&self) -> &Config {
+        &self.base
+    }
+}
+
+impl DerefMut for NodeConfig {
+    fn deref_mut(&mut self) -> &mut Config {
+        &mut self.base
+    }
+}
+
+impl NodeConfig {
     /// Returns whether a sign-in method is configured, which turns access control on.
     pub fn has_access_control(&self) -> bool {
-        self.administrator_token_file.0.is_some() || self.openid_issuer.0.is_some()
+        self.administrator_token_file.0.is_some()
+            || self.has_proxy()
+            || self.openid_issuer.0.is_some()
+            || self.github_client_id.0.is_some()
     }
+}
 
+impl Config {
     /// Fills in the defaults that depend on other settings.
     pub(super) fn complete(&mut self) {
         if self.base_path.as_os_str().is_empty() {

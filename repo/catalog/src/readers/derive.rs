@@ -11,6 +11,7 @@ use aeterna_repo_model::git::place;
 use uuid::Uuid;
 
 use super::Readers;
+use super::links::Links;
 use super::rows::RepositoryRow;
 use super::tables::{Connected, Forge, Names, ReaderTables};
 use super::unlisted::{folder_of, is_below};
@@ -70,7 +71,7 @@ pub(super) struct Derived {
 
 pub(super) fn derive(tables: &ReaderTables, rows: &Related<'_>) -> Derived {
     let (places, has_legacy_restrictions) = restricted_places(tables, rows);
-    let mut trusted = TrustedReaders::new(rows, &places);
+    let mut trusted = TrustedReaders::new(rows, &places, &tables.account_links);
     trusted.add_by_place(rows, &places);
     let TrustedReaders { mut of, of_issues, .. } = trusted;
     let unlisted = unlisted(tables, rows);
@@ -154,10 +155,17 @@ struct TrustedReaders<'a> {
 }
 
 impl<'a> TrustedReaders<'a> {
-    fn new(rows: &'a Related<'_>, places: &HashMap<String, RestrictedPlaces>) -> Self {
+    fn new(
+        rows: &'a Related<'_>,
+        places: &HashMap<String, RestrictedPlaces>,
+        links: &Links,
+    ) -> Self {
         let (mut all, nobody) = (Self::default(), Names::default());
         for (forge, one, readers) in rows.restricted() {
-            let valid = |names: &Names| Arc::clone(if forge.is_outdated { &nobody } else { names });
+            let valid = |logins: &Names| match forge.is_outdated {
+                true => Arc::clone(&nobody),
+                false => links.people(forge, logins, one.account_ids.as_ref()),
+            };
             let code = valid(readers);
             let issues = valid(one.issue_readers.as_ref().unwrap_or(readers));
             // A forge always controls access to its own issues.

@@ -1,9 +1,11 @@
 //! Reads the rows that readers depend on: all of them, or those that have changed.
 //!
-//! The triggers in `migrations/*_changes_of_*.sql` must watch every column that is read here, except those of connections.
+//! The triggers in `migrations/*_changes_of_*.sql` must watch every column that is read here, except those of connections
+//! and links. The ids of readers only change with their whole row.
 
 use uuid::Uuid;
 
+use super::links::LinkRow;
 use crate::restrictions::is_outdated;
 use crate::rows::from_row;
 use crate::{Catalog, CatalogError, Pool, now};
@@ -14,7 +16,9 @@ pub(super) type Position = (i64, i64);
 pub(super) struct ConnectionRow {
     pub(super) id: Uuid,
     pub(super) tenant: String,
+    pub(super) kind: String,
     pub(super) url: String,
+    pub(super) server_path: String,
     pub(super) by_forge: bool,
     pub(super) restricts: bool,
     pub(super) is_outdated: bool,
@@ -26,7 +30,9 @@ pub(super) struct ConnectionRow {
 from_row!(ConnectionRow {
     id,
     tenant,
+    kind,
     url,
+    server_path,
     by_forge,
     restricts,
     is_outdated,
@@ -78,6 +84,7 @@ pub(super) struct ConnectedRow {
     pub(super) wanted: bool,
     pub(super) readers: Option<String>,
     pub(super) issue_readers: Option<String>,
+    pub(super) account_ids: Option<String>,
     pub(super) repository_id: Option<Uuid>,
     pub(super) issues_id: Option<Uuid>,
 }
@@ -92,6 +99,7 @@ from_row!(ConnectedRow {
     wanted,
     readers,
     issue_readers,
+    account_ids,
     repository_id,
     issues_id,
 });
@@ -121,6 +129,9 @@ pub(super) struct Rows {
     pub(super) participants: Vec<(Uuid, String, String)>,
     /// Tenant, place, identity and forge.
     pub(super) restrictions: Vec<(String, String, String, String)>,
+    pub(super) link_stamp: Option<Uuid>,
+    /// All of them; `None` if none has changed.
+    pub(super) links: Option<Vec<LinkRow>>,
 }
 
 impl Rows {
@@ -130,6 +141,7 @@ impl Rows {
             + self.connected.len()
             + self.participants.len()
             + self.restrictions.len()
+            + self.links.as_ref().map_or(0, Vec::len)
     }
 }
 
@@ -154,7 +166,7 @@ macro_rules! read_table {
 }
 
 macro_rules! read_rows {
-    ($tx:ident, $known:expr) => {{
+    ($tx:ident, $known:expr, $link_stamp:expr) => {{
         // A row that is gone was too old, or the database was restored.
         let mut after: Option<i64> = None;
         if let Some((number, stamp)) = $known {
@@ -172,7 +184,7 @@ macro_rules! read_rows {
         .fetch_optional(&mut *$tx)
         .await?;
         let connections: Vec<ConnectionRow> = sqlx::query_as(concat!(
-            "SELECT o.id, o.tenant, o.url, o.by_forge, o.restricts, o.attempts, \
+            "SELECT o.id, o.tenant, o.kind, o.url, o.server_path, o.by_forge, o.restricts, o.attempts, \
              COALESCE(o.listed_at, o.created_at + 1) AS unlisted_since, ",
             is_outdated!(),
             " AS is_outdated FROM codesearch_connections o"
@@ -181,6 +193,15 @@ macro_rules! read_rows {
         .fetch_all(&mut *$tx)
         .await?;
         let mut rows = Rows { position, connections, ..Rows::default() };
+        rows.link_stamp = sqlx::query_scalar("SELECT stamp FROM codesearch_link_changes")
+            .fetch_optional(&mut *$tx)
+            .await?;
+        if after.is_none() || rows.link_stamp != $link_stamp {
+            let links = sqlx::query_as(
+                "SELECT tenant, forge, principal, account_id FROM codesearch_account_links",
+            );
+            rows.links = Some(links.fetch_all(&mut *$tx).await?);
+        }
         if let Some(number) = after {
             let changes = sqlx::query_as(
                 "SELECT DISTINCT repository_id, connection_id, forge_id, tenant, place \
@@ -195,7 +216,8 @@ macro_rules! read_rows {
                 "id" in "repository_id");
             rows.connected = read_table!($tx, after,
                 "SELECT c.connection_id, c.forge_id, c.name, c.url, c.other_urls, c.public, c.wanted, c.readers, \
-                 r.readers AS issue_readers, c.repository_id, i.repository_id AS issues_id FROM codesearch_connected c \
+                 r.readers AS issue_readers, r.account_ids, c.repository_id, i.repository_id AS issues_id \
+                 FROM codesearch_connected c \
                  LEFT JOIN codesearch_issues i ON i.connection_id = c.connection_id AND i.forge_id = c.forge_id \
                  LEFT JOIN codesearch_issue_readers r ON r.connection_id = c.connection_id AND r.forge_id = c.forge_id",
                 "c.connection_id, c.forge_id" in "connection_id, forge_id");
@@ -215,16 +237,24 @@ impl Catalog {
     ///
     /// They come from one snapshot: a repository's new URL without the restriction that was stored before would show it
     /// to everyone.
-    pub(super) async fn reader_rows(&self, known: Option<Position>) -> Result<Rows, CatalogError> {
-        let rows = self.read_in_snapshot(known).await;
+    pub(super) async fn reader_rows(
+        &self,
+        known: Option<Position>,
+        link_stamp: Option<Uuid>,
+    ) -> Result<Rows, CatalogError> {
+        let rows = self.read_in_snapshot(known, link_stamp).await;
         rows.map_err(CatalogError::database("reading who may find repositories"))
     }
 
-    async fn read_in_snapshot(&self, known: Option<Position>) -> Result<Rows, sqlx::Error> {
+    async fn read_in_snapshot(
+        &self,
+        known: Option<Position>,
+        link_stamp: Option<Uuid>,
+    ) -> Result<Rows, sqlx::Error> {
         match &self.pool {
             Pool::Sqlite(pool) => {
                 let mut tx = pool.begin().await?;
-                let rows = read_rows!(tx, known);
+                let rows = read_rows!(tx, known, link_stamp);
                 tx.commit().await?;
                 Ok(rows)
             }
@@ -235,7 +265,7 @@ impl Catalog {
                 sqlx::query("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
                     .execute(&mut *tx)
                     .await?;
-                let rows = read_rows!(tx, known);
+                let rows = read_rows!(tx, known, link_stamp);
                 work.commit().await?;
                 Ok(rows)
             }

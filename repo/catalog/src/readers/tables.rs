@@ -14,9 +14,11 @@ use aeterna_repo_model::git::place;
 use uuid::Uuid;
 
 use super::derive::{Related, derive};
+use super::links::{AccountIds, ForgeLinks, Links};
 use super::rows::{ChangeRow, ConnectedRow, ConnectionRow, Position, RepositoryRow, Rows};
 use super::unlisted::folder_of;
 use super::update::ReadersUpdate;
+use crate::account_links::{forge_below, parse_ids};
 use crate::clone_urls::other_places;
 use crate::restrictions::places::family;
 use crate::restrictions::{Restriction, forge_at, place_and_identity, prefix_of};
@@ -31,6 +33,9 @@ pub(super) type Names = Arc<HashSet<String>>;
 #[derive(PartialEq, Eq)]
 pub(super) struct Forge {
     pub(super) tenant: String,
+    kind: String,
+    /// The forge's name in links of accounts.
+    pub(super) name: String,
     pub(super) authority: String,
     pub(super) prefix: Option<String>,
     pub(super) restricts: bool,
@@ -51,6 +56,7 @@ pub(super) struct Connected {
     pub(super) wanted: bool,
     pub(super) readers: Option<Names>,
     pub(super) issue_readers: Option<Names>,
+    pub(super) account_ids: Option<AccountIds>,
     pub(super) repository: Option<RepositoryId>,
     pub(super) issues: Option<RepositoryId>,
     pub(super) participants: Vec<RepositoryId>,
@@ -118,6 +124,10 @@ pub struct ReaderTables {
     hasher: RandomState,
     /// Parsed lists of readers by their JSON text. Most repositories of an organisation have the same.
     lists: HashMap<String, Weak<HashSet<String>>>,
+    /// Like `lists`, for the ids of readers.
+    id_lists: HashMap<String, Weak<HashMap<String, String>>>,
+    pub(super) account_links: Arc<Links>,
+    pub(super) link_stamp: Option<Uuid>,
     /// Repositories that are hidden until the next poll of a connection.
     unlisted: Vec<(RepositoryId, Uuid)>,
     /// Whether the database lacks restrictions that the readers already obey.
@@ -131,6 +141,13 @@ impl std::fmt::Debug for ReaderTables {
 }
 
 impl ReaderTables {
+    pub fn forge_links(&self) -> ForgeLinks {
+        let restricting = self.forges.values().filter(|forge| forge.restricts);
+        let forges =
+            restricting.map(|one| (one.tenant.clone(), one.name.clone(), one.kind.clone()));
+        ForgeLinks { links: Arc::clone(&self.account_links), forges: Arc::new(forges.collect()) }
+    }
+
     pub(super) fn position(&self) -> Option<Position> {
         self.position.filter(|_| self.loaded_at.is_some_and(|at| at.elapsed() < RELOAD_INTERVAL))
     }
@@ -152,7 +169,11 @@ impl ReaderTables {
         if is_reload {
             *self = Self { loaded_at: Some(Instant::now()), ..Self::default() };
         }
-        self.position = rows.position;
+        (self.position, self.link_stamp) = (rows.position, rows.link_stamp);
+        let has_other_links = rows.links.is_some();
+        if let Some(links) = rows.links.take() {
+            self.account_links = Arc::new(Links::new(links));
+        }
         let (was_by_forge, mut touched) = (self.is_by_forge(), Touched::default());
         let has_other_forges = self.set_connections(&rows.connections, &mut touched);
         for key in changes.into_iter().flatten().filter_map(RowKey::from_change) {
@@ -160,7 +181,8 @@ impl ReaderTables {
         }
         self.insert(rows, &mut touched);
 
-        let is_all = is_reload || has_other_forges || was_by_forge != self.is_by_forge();
+        let is_all =
+            is_reload || has_other_forges || has_other_links || was_by_forge != self.is_by_forge();
         if is_all {
             touched.links = self.linked.keys().copied().collect();
         } else if let Some(time) = touched.added_since {
@@ -185,6 +207,8 @@ impl ReaderTables {
             let restricts = row.by_forge || row.restricts;
             let forge = Forge {
                 tenant: row.tenant.clone(),
+                kind: row.kind.clone(),
+                name: forge_below(&row.url, &row.server_path),
                 authority: forge_at(&row.url),
                 prefix: prefix_of(&row.url),
                 restricts,
@@ -269,6 +293,7 @@ impl ReaderTables {
             wanted: row.wanted,
             readers: row.readers.map(|list| self.names(list)),
             issue_readers: row.issue_readers.map(|list| self.names(list)),
+            account_ids: row.account_ids.map(|list| self.account_ids(list)),
             repository: row.repository_id.map(RepositoryId),
             issues: row.issues_id.map(RepositoryId),
             participants,
@@ -282,6 +307,15 @@ impl ReaderTables {
         let names: Names = Arc::new(serde_json::from_str(&list).unwrap_or_default());
         self.lists.insert(list, Arc::downgrade(&names));
         names
+    }
+
+    fn account_ids(&mut self, list: String) -> AccountIds {
+        if let Some(known) = self.id_lists.get(&list).and_then(Weak::upgrade) {
+            return known;
+        }
+        let ids = Arc::new(parse_ids(&list));
+        self.id_lists.insert(list, Arc::downgrade(&ids));
+        ids
     }
 
     /// The forge's further clone URLs show in which other folders it serves repositories.

@@ -10,12 +10,13 @@ use anyhow::{Context, Result, bail};
 use super::on_demand::OnDemand;
 use crate::azure::Azure;
 use crate::browser::{Browser, CHROMIUM};
+use crate::gitea::Gitea;
 use crate::openid::OpenId;
 use crate::pgbouncer::{PGBOUNCER, PgBouncer};
 use crate::postgres::{self, Postgres};
 use crate::s3::S3;
 use crate::secrets::{SecretsManager, Vault};
-use crate::tools::{self, DebianProgram, debian};
+use crate::tools::{self, CondaTool, DebianProgram, debian};
 use crate::{npm, paths, prometheus};
 
 const REDIS: DebianProgram = DebianProgram {
@@ -32,11 +33,12 @@ const RCLONE: DebianProgram =
     DebianProgram { program: "rclone", package: "rclone", needed_for: "the tests of backups" };
 const RESTIC: DebianProgram =
     DebianProgram { program: "restic", package: "restic", needed_for: "the tests of backups" };
+const OAUTH2_PROXY: CondaTool =
+    CondaTool { program: "oauth2-proxy", package: "oauth2-proxy", version: "7.15.1" };
 /// Programs that tests, or the program under test, start from `PATH` without asking for a service.
-const IN_PATH: [DebianProgram; 3] = [
+const IN_PATH: [DebianProgram; 2] = [
     DebianProgram { program: "ssh", package: "openssh-client", needed_for: "the tests of keys" },
-    DebianProgram { program: "curl", package: "curl", needed_for: "the tests of secret stores" },
-    DebianProgram { program: "pkill", package: "procps", needed_for: "the tests of signals" },
+    DebianProgram { program: "kill", package: "procps", needed_for: "the tests of signals" },
 ];
 
 /// The servers stop when this is dropped, in the order of the fields: PostgreSQL after its clients.
@@ -48,6 +50,7 @@ pub(super) struct Provider {
     s3: OnDemand<S3>,
     azure: OnDemand<Azure>,
     openid: OnDemand<OpenId>,
+    gitea: OnDemand<Gitea>,
     vault: OnDemand<Vault>,
     aws: OnDemand<SecretsManager>,
     browser: OnDemand<Browser>,
@@ -58,6 +61,7 @@ pub(super) struct Provider {
     sshd: OnDemand<PathBuf>,
     rclone: OnDemand<PathBuf>,
     restic: OnDemand<PathBuf>,
+    oauth2_proxy: OnDemand<PathBuf>,
     ripgrep: OnDemand<PathBuf>,
     ast_grep: OnDemand<PathBuf>,
 }
@@ -78,6 +82,7 @@ impl Provider {
             services::S3 => self.s3.get(S3::start)?.url(),
             services::AZURE => self.azure.get(Azure::start)?.url(),
             services::OPENID => self.openid.get(OpenId::start)?.url(),
+            services::GITEA => self.gitea.get(Gitea::start)?.url(),
             services::VAULT => self.vault.get(Vault::start)?.url(),
             services::AWS => self.aws.get(SecretsManager::start)?.url(),
             services::BROWSER => text(&self.browser.get(Browser::find)?.program)?,
@@ -90,6 +95,9 @@ impl Provider {
             services::SSHD => text(&self.sshd.get(|| debian::program(&SSHD))?)?,
             services::RCLONE => text(&self.rclone.get(|| debian::program(&RCLONE))?)?,
             services::RESTIC => text(&self.restic.get(|| debian::program(&RESTIC))?)?,
+            services::OAUTH2_PROXY => {
+                text(&self.oauth2_proxy.get(|| tools::conda_tool(&OAUTH2_PROXY))?)?
+            }
             services::RIPGREP => text(&self.ripgrep.get(tools::ripgrep)?)?,
             services::AST_GREP => text(&self.ast_grep.get(tools::ast_grep)?)?,
             _ => bail!("there is no service `{service}`"),
@@ -115,11 +123,13 @@ pub(super) fn install() -> Result<()> {
     S3::prepare()?;
     Azure::prepare()?;
     OpenId::prepare()?;
+    Gitea::install()?;
     Vault::prepare()?;
     SecretsManager::prepare()?;
     Browser::find()?;
     prometheus::programs()?;
     smtp()?;
+    tools::conda_tool(&OAUTH2_PROXY)?;
     tools::ripgrep()?;
     tools::ast_grep()?;
     for program in [&REDIS, &SSHD, &RCLONE, &RESTIC] {

@@ -1,0 +1,131 @@
+//! `aeterna account`.
+
+use std::io::{self, Write};
+
+use aeterna_node_api::account_links::{AccountLink, AccountLinkList, AccountLinkRequest};
+use clap::{Args, Subcommand};
+use reqwest::Method;
+
+use super::access::{get, print_json, send};
+use super::client::Client;
+use super::server_args::ServerArgs;
+use super::terminal::{print_headed_table, printable};
+use super::{CommandError, Exit};
+
+#[derive(Debug, Args)]
+#[command(
+    after_help = "A link gives a person the permissions of an account on a forge that is connected with
+`--permissions forge`. People link their own accounts on the server's page /accounts.
+
+Examples:
+  aeterna account link ann@example.com ann
+  aeterna account list --all
+  aeterna account unlink ann@example.com --forge git.example.com"
+)]
+pub struct AccountArgs {
+    #[command(subcommand)]
+    command: AccountCommand,
+    #[command(flatten)]
+    server: ServerArgs,
+    /// Tenant of the people, if you use the administrator token. Default: yours.
+    #[arg(long, global = true, value_name = "NAME")]
+    tenant: Option<String>,
+    /// Print the HTTP API's JSON response.
+    #[arg(long, global = true)]
+    json: bool,
+}
+
+#[derive(Debug, Subcommand)]
+enum AccountCommand {
+    /// Link a person to an account, as an administrator.
+    Link {
+        /// Name of the person here.
+        principal: String,
+        /// Current name of the account on the forge.
+        login: String,
+        /// Host or URL of the forge. Default: the only one.
+        #[arg(long, value_name = "FORGE")]
+        forge: Option<String>,
+    },
+    /// List your links.
+    #[command(visible_alias = "ls")]
+    List {
+        /// List the links of everyone in your tenant.
+        #[arg(long)]
+        all: bool,
+    },
+    /// Remove a link.
+    Unlink {
+        /// Name of the person. Default: you.
+        principal: Option<String>,
+        /// Host or URL of the forge. Default: that of the only link.
+        #[arg(long, value_name = "FORGE")]
+        forge: Option<String>,
+    },
+}
+
+pub async fn run(args: &AccountArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
+    match &args.command {
+        AccountCommand::Link { principal, login, forge } => {
+            let mut request = AccountLinkRequest::new(principal, login);
+            (request.forge, request.tenant) = (forge.clone(), args.tenant.clone());
+            let link: AccountLink =
+                send(&client, Method::POST, &["account-links"], &request).await?;
+            let done = format!("linked {} to {} on {}", link.principal, link.login, link.forge);
+            match args.json {
+                true => print_json(&link)?,
+                false => writeln!(io::stdout(), "{}", printable(done.as_bytes()))?,
+            }
+        }
+        AccountCommand::List { all } => {
+            let list = list(&client, *all, args.tenant.as_deref()).await?;
+            match args.json {
+                true => print_json(&list)?,
+                false => print_links(&list.links)?,
+            }
+        }
+        AccountCommand::Unlink { principal, forge } => {
+            let named = [("principal", principal), ("forge", forge), ("tenant", &args.tenant)];
+            let query: Vec<(&str, &str)> = named
+                .into_iter()
+                .filter_map(|(name, value)| Some((name, value.as_deref()?)))
+                .collect();
+            let request = client.request(Method::DELETE, &["api", "v1", "account-links"]);
+            client.bytes(request.query(&query)).await?;
+            if !args.json {
+                writeln!(io::stdout(), "removed the link")?;
+            }
+        }
+    }
+    Ok(Exit::Success)
+}
+
+async fn list(
+    client: &Client,
+    all: bool,
+    tenant: Option<&str>,
+) -> Result<AccountLinkList, CommandError> {
+    let (all, mut links) = (all.to_string(), Vec::new());
+    let mut cursor: Option<String> = None;
+    loop {
+        let mut query = vec![("all", all.as_str()), ("limit", "1000")];
+        query.extend(tenant.map(|tenant| ("tenant", tenant)));
+        query.extend(cursor.as_deref().map(|cursor| ("cursor", cursor)));
+        let page: AccountLinkList = get(client, &["account-links"], &query).await?;
+        links.extend(page.links);
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            return Ok(AccountLinkList::new(links, page.forges, None));
+        }
+    }
+}
+
+fn print_links(links: &[AccountLink]) -> io::Result<()> {
+    let rows = links.iter().map(|link| {
+        let id = link.account_id.as_deref().unwrap_or("-");
+        [&*link.principal, &*link.forge, &*link.login, id, &*link.source, &*link.created_at]
+            .map(|text| printable(text.as_bytes()))
+    });
+    print_headed_table(["PRINCIPAL", "FORGE", "LOGIN", "ID", "SOURCE", "LINKED"], rows.collect())
+}

@@ -1,0 +1,106 @@
+//! `[[forges.links]]`: how people's accounts on each forge are linked.
+
+use std::collections::HashSet;
+
+use aeterna_repo::catalog::forge_name;
+use serde::{Deserialize, Serialize};
+use url::Url;
+
+use super::values::{Bounds, Setting};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct LinkSettings {
+    /// The forge as it is connected, without an owner.
+    pub url: Url,
+    /// The forge as browsers reach it, if it is connected by an internal name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_url: Option<Url>,
+    /// The OAuth application with which people link their accounts themselves.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_id: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_secret_file: Option<String>,
+    /// The claim of a sign-in that has the person's login name on the forge.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub claim: Option<String>,
+}
+
+impl LinkSettings {
+    pub fn forge(&self) -> String {
+        forge_name(self.url.as_str())
+    }
+
+    fn check(&self) -> Result<(), &'static str> {
+        let is_root = |url: &Url| {
+            matches!(url.scheme(), "https" | "http")
+                && (url.username(), url.password(), url.query()) == ("", None, None)
+                && url.fragment().is_none()
+        };
+        if !is_root(&self.url) || !self.public_url.as_ref().is_none_or(is_root) {
+            Err("expected the URL of a forge, such as https://git.example.com")
+        } else if self.client_id.is_some() != self.client_secret_file.is_some() {
+            Err("`client_id` and `client_secret_file` need each other")
+        } else if self.client_id.is_none() && self.claim.is_none() {
+            Err("each table needs `client_id` or `claim`")
+        } else if [&self.client_id, &self.claim].into_iter().flatten().any(String::is_empty) {
+            Err("`client_id` and `claim` must not be empty")
+        } else {
+            Ok(())
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Links(pub Vec<LinkSettings>);
+
+#[derive(Deserialize)]
+struct Value {
+    value: Vec<LinkSettings>,
+}
+
+impl Setting for Links {
+    const BARE: bool = true;
+
+    fn parse(text: &str, _: Bounds) -> Result<Self, String> {
+        let Value { value } = toml::from_str(&format!("value = {text}")).map_err(|error| {
+            format!("expected `[[forges.links]]` tables, each with a `url`: {}", error.message())
+        })?;
+        let mut forges = HashSet::new();
+        for one in &value {
+            one.check()?;
+            if !forges.insert(one.forge()) {
+                return Err(format!("{} has two tables; merge them", one.forge()));
+            }
+        }
+        Ok(Self(value))
+    }
+
+    fn show(&self) -> String {
+        let all = self.0.iter().filter_map(|one| toml::Value::try_from(one).ok());
+        format!("[{}]", all.map(|table| table.to_string()).collect::<Vec<_>>().join(", "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tables_are_checked_and_round_trip() {
+        let parse = |fields: &str| Links::parse(&format!("[{{url = {fields}}}]"), None);
+        let read =
+            parse("'https://a.test/git', client_id = 'x', client_secret_file = '/s'").unwrap();
+        assert_eq!(read.0[0].forge(), "a.test/git");
+        assert_eq!(Links::parse(&read.show(), None).unwrap().0, read.0);
+        for (fields, error) in [
+            ("'https://a.test'", "`client_id` or `claim`"),
+            ("'https://a.test', client_id = 'x'", "need each other"),
+            ("'https://me:pw@a.test', claim = 'c'", "the URL of a forge"),
+            ("'https://a.test', claim = 'c'}, {url = 'https://A.test/', claim = 'd'", "two tables"),
+        ] {
+            assert!(parse(fields).unwrap_err().contains(error), "{fields}");
+        }
+    }
+}

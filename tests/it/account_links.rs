@@ -1,0 +1,295 @@
+//! Tests of links between people and their accounts on forges: in a browser with a real Gitea, and otherwise with a fake
+//! GitHub.
+
+use std::net::SocketAddr;
+
+use aeterna_testkit::services;
+use serde_json::{Value, json};
+use tempfile::NamedTempFile;
+
+use crate::access::{ADMINISTRATOR, Guarded, signed};
+use crate::credentials::{PLAIN, add_password};
+use crate::forges::{Forge, soon};
+use crate::harness::{ApiHost, Reply, Request, escape};
+use crate::tokens::provider::Provider;
+use crate::web::journeys::run_script;
+
+const PRIVATE: &str = "git.allow_private_addresses=true";
+const ANN: &str = "ann@example.com";
+const APP: [&str; 1] = ["acme/app"];
+const PASSWORD: &str = "a password for tests";
+
+fn application(url: &str, client_id: &str, secret: &NamedTempFile) -> String {
+    let file = secret.path().display();
+    format!(
+        "forges.links=[{{url = '{url}', client_id = '{client_id}', client_secret_file = '{file}'}}]"
+    )
+}
+
+struct Gitea {
+    address: SocketAddr,
+    token: String,
+}
+
+impl Gitea {
+    fn require() -> Self {
+        let url = services::require(services::GITEA);
+        let (login, address) = url.trim_end_matches('/').rsplit_once('@').unwrap();
+        Self {
+            address: address.parse().unwrap(),
+            token: login.rsplit(':').next().unwrap().to_owned(),
+        }
+    }
+
+    #[track_caller]
+    fn call(&self, method: &str, path: &str, body: &Value) -> Reply {
+        let request = Request::new(method, &format!("/api/v1/{path}")).json(body);
+        let reply =
+            request.header("Authorization", &format!("token {}", self.token)).send(self.address);
+        assert!(reply.status < 300, "{method} {path}: {}", reply.text());
+        reply
+    }
+
+    fn add_user(&self, login: &str, mailbox: &str) {
+        let email = format!("{mailbox}@example.test");
+        let new = json!({"username": login, "email": email, "password": PASSWORD, "must_change_password": false});
+        self.call("POST", "admin/users", &new);
+    }
+}
+
+#[test]
+fn a_person_links_their_account_in_a_browser_and_keeps_it_after_a_rename() {
+    let (gitea, secret) = (Gitea::require(), NamedTempFile::new().unwrap());
+    let root = format!("http://{}", gitea.address);
+    let registered = |callback: &str| json!({"name": "search", "confidential_client": true, "redirect_uris": [callback]});
+    let app = gitea.call("POST", "user/applications/oauth2", &registered(&root)).json();
+    // Several runs may share the server.
+    let [ann, anna, owner] = ["ann", "anna", "acme"].map(|name| format!("{name}-{}", app["id"]));
+    let links = application(&root, app["client_id"].as_str().unwrap(), &secret);
+    let guarded = Guarded::start_with(&[PLAIN, PRIVATE, &links]);
+    // A change of the application gives it a new secret.
+    let callback = format!("{}/auth/callback/link", guarded.server.url());
+    let path = format!("user/applications/oauth2/{}", app["id"]);
+    let app = gitea.call("PATCH", &path, &registered(&callback)).json();
+    std::fs::write(secret.path(), app["client_secret"].as_str().unwrap()).unwrap();
+
+    let add_repository = |name: &str, reader: &str| {
+        let new =
+            json!({"name": name, "private": true, "auto_init": true, "description": "a plan"});
+        gitea.call("POST", &format!("orgs/{owner}/repos"), &new);
+        let path = format!("repos/{owner}/{name}/collaborators/{reader}");
+        gitea.call("PUT", &path, &json!({"permission": "read"}));
+    };
+    gitea.add_user(&ann, &ann);
+    gitea.call("POST", "orgs", &json!({"username": owner}));
+    add_repository("hers", &ann);
+    let mut command = guarded.server.command(&["credential", "add", &gitea.address.to_string()]);
+    command.env("AETERNA_TOKEN", ADMINISTRATOR);
+    assert_eq!(add_password(command, &gitea.token).code, 0);
+    let url = format!("{root}/{owner}");
+    guarded.output(ADMINISTRATOR, &["connect", &url, "--permissions", "forge", "--wait"]);
+    soon("it is indexed", || guarded.found(ADMINISTRATOR, "plan").len() == 1);
+
+    let token = guarded.token("default", ANN, "developer");
+    run_script("accounts.mjs", &[&guarded.server.url(), &guarded.sign_in(&token), &ann, PASSWORD]);
+    let hers = [format!("{owner}/hers")];
+    assert_eq!(guarded.found(&token, "plan"), hers);
+
+    gitea.call("POST", &format!("admin/users/{ann}/rename"), &json!({"new_username": anna}));
+    gitea.add_user(&ann, &anna);
+    add_repository("theirs", &ann);
+    guarded.output(ADMINISTRATOR, &["connect", "sync", &url, "--wait"]);
+    soon("both are indexed", || guarded.found(ADMINISTRATOR, "plan").len() == 2);
+    assert_eq!(guarded.found(&token, "plan"), hers);
+    guarded.output(ADMINISTRATOR, &["account", "link", "new@example.com", &ann]);
+    let new = guarded.token("default", "new@example.com", "developer");
+    soon("the new holder finds only theirs", || {
+        guarded.found(&new, "plan") == [format!("{owner}/theirs")]
+    });
+}
+
+/// A fake GitHub Enterprise Server with the private repository `acme/app`, which Ann reads under the id 5.
+struct GitHub {
+    api: ApiHost,
+    git: Forge,
+}
+
+impl GitHub {
+    fn start() -> Self {
+        let (api, git) = (ApiHost::start(), Forge::start());
+        let answer = |path: &str, body: Value| api.set_answer(path, 200, "", body);
+        answer("/api/v3/users/acme", json!({"login": "acme", "type": "Organization"}));
+        let app = json!({
+            "id": 1, "full_name": "acme/app", "clone_url": git.host.url("app/.git"), "private": true, "fork": false,
+            "pushed_at": "2026-01-01T00:00:00Z",
+        });
+        answer("/api/v3/orgs/acme/repos", json!([app]));
+        answer("/login/oauth/access_token", json!({"access_token": "granted"}));
+        for path in ["/api/v3/user", "/api/v3/users/ann"] {
+            answer(path, json!({"id": 5, "login": "Ann"}));
+        }
+        answer("/api/v3/users/eve", json!({"id": 6, "login": "eve"}));
+        let github = Self { api, git };
+        github.set_reader("ann", 5);
+        github
+    }
+
+    fn set_reader(&self, login: &str, id: u64) {
+        let readers = json!([{"login": login, "id": id}]);
+        self.api.set_answer("/api/v3/repos/acme/app/collaborators", 200, "", readers);
+    }
+
+    fn connect(&self, guarded: &Guarded) {
+        self.git.add_credential(&guarded.server, ADMINISTRATOR);
+        let url = self.api.url("acme");
+        guarded.output(
+            ADMINISTRATOR,
+            &["connect", &url, "--kind", "github", "--permissions", "forge", "--wait"],
+        );
+        soon("it is indexed", || guarded.found(ADMINISTRATOR, "plan") == APP);
+    }
+
+    fn sync(&self, guarded: &Guarded) {
+        guarded.output(ADMINISTRATOR, &["connect", "sync", &self.api.url("acme"), "--wait"]);
+    }
+}
+
+fn alerts(guarded: &Guarded, token: &str) -> String {
+    let answer = signed("GET", "/api/v1/search?q=plan", token).send(guarded.server.address).json();
+    answer["alerts"].to_string()
+}
+
+#[test]
+fn an_administrator_links_people_who_are_told_until_then() {
+    let (github, guarded) = (GitHub::start(), Guarded::start_with(&[PLAIN, PRIVATE]));
+    github.connect(&guarded);
+    let [ann, namesake] = [ANN, "ann"].map(|name| guarded.token("default", name, "lead"));
+    soon("a name that matches needs no link", || guarded.found(&namesake, "plan") == APP);
+    assert!(!alerts(&guarded, &namesake).contains("account-not-linked"));
+    assert!(guarded.found(&ann, "plan").is_empty());
+    assert!(alerts(&guarded, &ann).contains("account-not-linked"));
+    let advice = "aeterna account link ann@example.com LOGIN";
+    let searched = guarded.cli(&ann, &["search", "plan"]);
+    assert!(searched.stderr.contains(advice), "{searched:?}");
+    let cookie = guarded.sign_in(&ann);
+    for page in ["/", "/search?q=plan"] {
+        let text = guarded.send("GET", page, &cookie, "").text();
+        assert!(text.contains(advice) && !text.contains("acme/app"), "{text}");
+    }
+
+    let refusal = |token: &str, arguments: &[&str]| {
+        let ran = guarded.cli(token, &[&["account"], arguments].concat());
+        assert_ne!(ran.code, 0, "{ran:?}");
+        ran.stderr
+    };
+    assert!(refusal(&ann, &["link", ANN, "ann"]).contains("ManageTokens"));
+    assert!(refusal(&ann, &["list", "--all"]).contains("ManageTokens"));
+    assert!(refusal(ADMINISTRATOR, &["link", ANN, "nobody"]).contains("no account `nobody`"));
+    assert!(
+        refusal(ADMINISTRATOR, &["link", ANN, "ann", "--tenant", "other"]).contains("no forge")
+    );
+    guarded.output(
+        ADMINISTRATOR,
+        &["account", "link", ANN, "ann", "--forge", &github.api.url("acme")],
+    );
+    guarded.output(ADMINISTRATOR, &["account", "link", "ann", "eve"]);
+    assert_eq!(guarded.found(&ann, "plan"), APP);
+    assert!(!alerts(&guarded, &ann).contains("account-not-linked"));
+    assert!(guarded.found(&namesake, "plan").is_empty());
+    assert!(refusal(&namesake, &["unlink"]).contains("ManageTokens"));
+    assert!(refusal(&namesake, &["unlink", ANN]).contains("ManageTokens"));
+    let first = signed("GET", "/api/v1/account-links?all=true&limit=1", ADMINISTRATOR);
+    let first = first.send(guarded.server.address).json();
+    assert_eq!(
+        (&first["links"][0]["accountId"], &first["nextCursor"]),
+        (&json!("6"), &json!("ann"))
+    );
+
+    // The list of names stays the same when one passes to someone else.
+    github.set_reader("ann", 7);
+    github.sync(&guarded);
+    soon("Ann has left", || guarded.found(&ann, "plan").is_empty());
+    github.set_reader("anna", 5);
+    github.sync(&guarded);
+    soon("Ann is back under another name", || guarded.found(&ann, "plan") == APP);
+    guarded.output(ADMINISTRATOR, &["account", "unlink", ANN]);
+    assert!(guarded.found(&ann, "plan").is_empty());
+    assert!(refusal(ADMINISTRATOR, &["unlink", ANN]).contains("no such link"));
+    let audit = guarded.output(ADMINISTRATOR, &["audit", "export"]);
+    let record = "link of ann@example.com in the tenant default to ann (id 5)";
+    assert_eq!(audit.lines().filter(|line| line.contains(record)).count(), 2, "{audit}");
+}
+
+#[test]
+fn a_link_is_made_only_for_the_person_who_started_it() {
+    let (github, secret) = (GitHub::start(), NamedTempFile::new().unwrap());
+    std::fs::write(secret.path(), "the client's secret").unwrap();
+    let links = application(&github.api.url(""), "search", &secret);
+    let guarded = Guarded::start_with(&[PLAIN, PRIVATE, &links]);
+    github.connect(&guarded);
+    let [ann, bob] = [ANN, "bob"].map(|name| guarded.token("default", name, "lead"));
+    let list = signed("GET", "/api/v1/account-links", &ann).send(guarded.server.address).json();
+    let form = format!("forge={}", escape(list["forges"][0].as_str().unwrap()));
+    let narrowed = guarded.output(
+        &ann,
+        &["token", "create", "narrow", "--scope", "search", "--scope", "administration"],
+    );
+    for token in [narrowed.as_str(), ADMINISTRATOR] {
+        assert_eq!(
+            guarded.send("POST", "/accounts/link", &guarded.sign_in(token), &form).status,
+            403
+        );
+    }
+
+    let [of_ann, of_bob] = [&ann, &bob].map(|token| guarded.sign_in(token));
+    let started = guarded.send("POST", "/accounts/link", &of_ann, &form);
+    let pending = started.header("set-cookie").unwrap().split(';').next().unwrap();
+    let mut parameters = started.header("refresh").unwrap().split('&');
+    let state = parameters.find(|pair| pair.starts_with("state=")).unwrap();
+    let finish = |session: &str, pending: &str, state: &str| {
+        let callback = format!("/auth/callback/link?code=c&{state}");
+        guarded.send("GET", &callback, &format!("{session}; {pending}"), "").status
+    };
+    assert_eq!(finish(&of_bob, pending, state), 400);
+    assert_eq!(finish(&of_ann, "", state), 400);
+    assert_eq!(finish(&of_ann, "aeterna-link=e30=", state), 400);
+    assert_eq!(finish(&of_ann, pending, "state=another"), 400);
+    assert!(guarded.found(&bob, "plan").is_empty() && guarded.found(&ann, "plan").is_empty());
+    assert_eq!(finish(&of_ann, pending, state), 303);
+    assert_eq!(guarded.found(&narrowed, "plan"), APP);
+    assert_ne!(guarded.cli(&narrowed, &["account", "unlink"]).code, 0);
+    assert_eq!(guarded.send("POST", "/accounts/unlink", &of_ann, &form).status, 303);
+    assert!(guarded.found(&ann, "plan").is_empty());
+
+    // The person's name may pass to someone else after they have left.
+    assert_eq!(finish(&of_ann, pending, state), 303);
+    guarded.output(ADMINISTRATOR, &["token", "revoke-all", ANN]);
+    let ann = guarded.token("default", ANN, "lead");
+    assert!(guarded.found(&ann, "plan").is_empty());
+    guarded.output(ADMINISTRATOR, &["account", "link", ANN, "eve"]);
+    assert_eq!(finish(&guarded.sign_in(&ann), pending, state), 409);
+}
+
+#[test]
+fn a_claim_links_the_account_that_first_has_its_name() {
+    let github = GitHub::start();
+    let links = format!("forges.links=[{{url = '{}', claim = 'login'}}]", github.api.url(""));
+    let (provider, guarded) = Provider::with_server(&[PLAIN, PRIVATE, &links]);
+    let sign_in = |login: Value| provider.session_with(&guarded, ANN, "login", login);
+    sign_in(json!("Ann"));
+    // The claim is older than the connection.
+    let ann = provider.token(ANN, &[], 0);
+    github.connect(&guarded);
+    soon("Ann finds it", || guarded.found(&ann, "plan") == APP);
+
+    github.set_reader("ann", 7);
+    github.sync(&guarded);
+    sign_in(json!("ann"));
+    soon("the new holder of the name gives nothing", || guarded.found(&ann, "plan").is_empty());
+    github.set_reader("anna", 5);
+    github.sync(&guarded);
+    sign_in(json!("anna"));
+    assert_eq!(guarded.found(&ann, "plan"), APP);
+    sign_in(Value::Null);
+    assert!(guarded.found(&ann, "plan").is_empty());
+}
