@@ -1,7 +1,7 @@
 //! Tests that every list of forges, in whichever crate, has every kind.
 
 use aeterna_forge::Kind;
-use aeterna_node_api::connections::{ConnectRequest, Connection};
+use aeterna_node_api::connections::{Connection, ConnectionChange};
 use utoipa::PartialSchema;
 
 use aeterna_node_cli::connect_args::AddForgeArgs;
@@ -13,7 +13,7 @@ fn every_kind_of_forge_is_documented() {
     let flag = command.get_arguments().find(|flag| flag.get_id() == "kind").unwrap();
     let places = [
         ("the help of --kind", flag.get_help().unwrap().to_string()),
-        ("ConnectRequest", serde_json::to_string(&ConnectRequest::schema()).unwrap()),
+        ("ConnectRequest", serde_json::to_string(&ConnectionChange::schema()).unwrap()),
         ("Connection", serde_json::to_string(&Connection::schema()).unwrap()),
         ("docs/forges.md", include_str!("../../docs/forges.md").to_lowercase()),
     ];

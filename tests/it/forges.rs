@@ -47,6 +47,14 @@ impl Forge {
         }
     }
 
+    /// Creates a branch whose only difference to `main` is the file `fix.txt` with a word.
+    pub(crate) fn add_branch(&self, name: &str, word: &str) {
+        self.git.git(&["checkout", "-q", "-b", name]);
+        self.git.write("fix.txt", format!("{word}\n").as_bytes());
+        self.git.commit(name);
+        self.git.git(&["checkout", "-q", "main"]);
+    }
+
     pub(crate) fn url(&self) -> String {
         self.host.url("acme")
     }

@@ -1,16 +1,21 @@
 //! Connections to forges.
 
+mod compat;
+
 use aeterna_access::token::Secret;
 use aeterna_repo::catalog;
 use serde::{Deserialize, Serialize, Serializer};
 use utoipa::ToSchema;
 
+pub use self::compat::*;
 use super::time_of;
 
 /// A forge to connect. For a connected forge, missing fields stay unchanged.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct ConnectRequest {
+#[schema(as = ConnectRequest)]
+#[non_exhaustive]
+pub struct ConnectionChange {
     /// The forge, or one of its organisations, groups or users: `https://git.example.com/acme`.
     pub url: String,
     /// `github`, `gitlab`, `gitea`, `bitbucket`, `bitbucket-dc`, `azure`, `gerrit` or `list`; detected when missing.
@@ -22,6 +27,10 @@ pub struct ConnectRequest {
     /// Patterns of paths to leave out of the index of each repository, as in `.gitignore`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exclude_paths: Option<Vec<String>>,
+    /// Globs of branches (`tags/…` for tags, `!…` to exclude) to index besides the default branch, in each repository
+    /// without globs of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub branches: Option<Vec<String>>,
     /// Source of permissions. Default for a new connection: `policies`. Changing from `forge` to
     /// `policies` also needs `showPrivate`, because earlier versions of the command always send
     /// `policies`.
@@ -31,6 +40,13 @@ pub struct ConnectRequest {
     /// Lifting a forge's permissions needs the action `ChangePolicies`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub show_private: bool,
+}
+
+impl ConnectionChange {
+    /// Returns a request that changes no option.
+    pub fn new(url: String) -> Self {
+        Self { url, ..Self::default() }
+    }
 }
 
 /// Changes of a [`ConnectionFilter`]. Missing fields stay unchanged; an empty list, `false` and 0
@@ -262,6 +278,59 @@ impl Connection {
 pub struct ConnectionList {
     /// All connections of the caller's tenant, ordered by URL.
     pub connections: Vec<Connection>,
+}
+
+/// A connection with all its settings.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ConnectionReport {
+    #[serde(flatten)]
+    pub connection: Connection,
+    /// Globs of the branches and tags that are indexed besides the default branch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub branches: Vec<String>,
+    /// Whether the server's configuration has the connection, and replaces its settings at each start.
+    #[serde(default)]
+    pub configured: bool,
+}
+
+impl ConnectionReport {
+    pub fn new(connection: Connection, branches: Vec<String>, configured: bool) -> Self {
+        Self { connection, branches, configured }
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = ConnectionList)]
+#[non_exhaustive]
+pub struct ConnectionReports {
+    /// All connections of the caller's tenant, ordered by URL.
+    pub connections: Vec<ConnectionReport>,
+}
+
+impl ConnectionReports {
+    pub fn new(connections: Vec<ConnectionReport>) -> Self {
+        Self { connections }
+    }
+}
+
+/// What connecting a forge would add, and which branches would be indexed.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct PreviewReport {
+    #[serde(flatten)]
+    pub preview: ConnectionPreview,
+    /// Globs of the branches and tags that would be indexed besides the default branch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub branches: Vec<String>,
+}
+
+impl PreviewReport {
+    pub fn new(preview: ConnectionPreview, branches: Vec<String>) -> Self {
+        Self { preview, branches }
+    }
 }
 
 /// What connecting a forge would add.

@@ -6,7 +6,7 @@ use clap::Subcommand;
 use crate::access_args::{AuditArgs, LoginArgs, PolicyArgs, TokenArgs};
 use crate::alert_args::AlertArgs;
 use crate::cluster_args::{NodeArgs, ShardArgs};
-use crate::connect_args::ConnectArgs;
+use crate::connect_args::{ConnectArgs, ConnectOptions};
 use crate::counts::{self, TrendArgs};
 use crate::credential_args::CredentialArgs;
 use crate::local::{self, OpenArgs};
@@ -18,8 +18,8 @@ use crate::saved_args::{SavedArgs, SetsArgs};
 use crate::search_args::SearchArgs;
 use crate::usage_args::UsageArgs;
 use crate::{
-    CommandError, Exit, access, alerts, block_on, connect, git_credentials, login, navigation,
-    repos, requests, saved, scip, search, shards, usage,
+    CommandError, Exit, access, alerts, block_on, git_credentials, login, navigation, repos,
+    requests, saved, scip, search, shards, usage,
 };
 
 #[derive(Debug, Subcommand)]
@@ -94,7 +94,7 @@ impl Command {
             Self::Logout(args) => block_on(login::logout(&args)),
             Self::Token(args) => block_on(access::token(&args)),
             Self::Usage(args) => block_on(usage::run(&args)),
-            Self::Connect(args) => block_on(connect::run(&args)),
+            Self::Connect(args) => ConnectOptions::default().run(&args),
             Self::Credential(args) => block_on(git_credentials::run(&args)),
             Self::Policy(args) => block_on(access::policy(&args)),
             Self::Audit(args) => block_on(access::audit(&args)),

@@ -4,32 +4,34 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use aeterna_node_api::connections::{
-    ConnectRequest, Connection, ConnectionList, FilterChange, Permissions, with_masked_secrets,
+    Connection, ConnectionChange, ConnectionReport, ConnectionReports, FilterChange, Permissions,
+    with_masked_secrets,
 };
 use reqwest::Method;
 
 use super::access::{get, print_json, send};
 use super::client::Client;
-use super::connect_args::{AddForgeArgs, ConnectArgs, ConnectCommand};
+use super::connect_args::{AddForgeArgs, ConnectArgs, ConnectCommand, ConnectOptions};
 use super::terminal::{aligned, print_headed_table, printable};
 use super::{CommandError, Exit};
 
 /// Polling interval of `--wait`.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-pub async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
+pub async fn run(args: &ConnectArgs, options: &ConnectOptions) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
-    let connection = match &args.command {
+    let report = match &args.command {
         None => {
-            let new = request(&args.add)?;
-            let added: Connection = send(&client, Method::POST, &["connections"], &new).await?;
-            if let Some(notice) = &added.notice {
+            let new = request(&args.add, options)?;
+            let added: ConnectionReport =
+                send(&client, Method::POST, &["connections"], &new).await?;
+            if let Some(notice) = &added.connection.notice {
                 writeln!(io::stderr(), "note: {}", printable(notice.as_bytes()))?;
             }
-            if args.add.wait { wait_until_listed(&client, added).await? } else { added }
+            if args.add.wait { wait_until_listed(&client, &added.connection).await? } else { added }
         }
         Some(ConnectCommand::List) => {
-            let list: ConnectionList = get(&client, &["connections"], &[]).await?;
+            let list: ConnectionReports = get(&client, &["connections"], &[]).await?;
             match args.json {
                 true => print_json(&list)?,
                 false => print_connections(&list.connections)?,
@@ -38,32 +40,38 @@ pub async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
         }
         Some(ConnectCommand::Show { which }) => {
             let found = find(&client, which).await?;
-            get(&client, &["connections", &found.id], &[]).await?
+            get(&client, &["connections", &found.connection.id], &[]).await?
         }
         Some(ConnectCommand::Sync { which, wait }) => {
             let found = find(&client, which).await?;
-            let path = ["api", "v1", "connections", &found.id, "sync"];
+            let path = ["api", "v1", "connections", &found.connection.id, "sync"];
             client.bytes(client.request(Method::POST, &path)).await?;
-            if *wait { wait_until_listed(&client, found).await? } else { found }
+            if *wait { wait_until_listed(&client, &found.connection).await? } else { found }
         }
         Some(ConnectCommand::Remove { which }) => {
             let found = find(&client, which).await?;
-            let path = ["api", "v1", "connections", &found.id];
+            let path = ["api", "v1", "connections", &found.connection.id];
             client.bytes(client.request(Method::DELETE, &path)).await?;
             if !args.json {
-                let url = printable(found.url.as_bytes());
+                let url = printable(found.connection.url.as_bytes());
                 writeln!(
                     io::stdout(),
                     "disconnected {url}; its repositories stay, without issues, pull requests and wikis"
                 )?;
             }
+            if found.configured {
+                eprintln!(
+                    "note: the server connects it again at its next start, unless you delete its `[[connections]]` entry"
+                );
+            }
             return Ok(Exit::Success);
         }
     };
     match args.json {
-        true => print_json(&connection)?,
-        false => io::stdout().write_all(details(&connection).as_bytes())?,
+        true => print_json(&report)?,
+        false => io::stdout().write_all(details(&report).as_bytes())?,
     }
+    let connection = &report.connection;
     let has_waited =
         args.add.wait || matches!(args.command, Some(ConnectCommand::Sync { wait: true, .. }));
     if has_waited && connection.added == 0 {
@@ -78,7 +86,10 @@ pub async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-fn request(args: &AddForgeArgs) -> Result<ConnectRequest, CommandError> {
+fn request(
+    args: &AddForgeArgs,
+    options: &ConnectOptions,
+) -> Result<ConnectionChange, CommandError> {
     let url = args.url.clone().ok_or_else(|| {
         CommandError::Other(
             "give the URL of a forge, or one of the commands in `--help`".to_owned(),
@@ -89,7 +100,8 @@ fn request(args: &AddForgeArgs) -> Result<ConnectRequest, CommandError> {
         let named = all.iter().filter(|one| !one.is_empty()).cloned().collect();
         (!all.is_empty()).then_some(named)
     };
-    let filter = FilterChange {
+    let mut change = ConnectionChange::new(url);
+    change.filter = FilterChange {
         include: list(&args.include),
         exclude: list(&args.exclude),
         topics: list(&args.topics),
@@ -98,34 +110,39 @@ fn request(args: &AddForgeArgs) -> Result<ConnectRequest, CommandError> {
         issues: args.issues,
         max_megabytes: args.max_size,
     };
-    let permissions = args.permissions.as_deref().map(|word| match word {
+    change.permissions = args.permissions.as_deref().map(|word| match word {
         "forge" => Permissions::Forge,
         _ => Permissions::Policies,
     });
-    let show_private = permissions == Some(Permissions::Policies);
-    let (kind, exclude_paths) = (args.kind.clone(), list(&args.exclude_paths));
-    Ok(ConnectRequest { url, kind, filter, exclude_paths, permissions, show_private })
+    change.show_private = change.permissions == Some(Permissions::Policies);
+    change.kind = args.kind.clone();
+    change.exclude_paths = list(&args.exclude_paths);
+    change.branches = list(&options.branches);
+    Ok(change)
 }
 
 /// Waits until the server has listed the forge's repositories again and has added them.
 async fn wait_until_listed(
     client: &Client,
-    before: Connection,
-) -> Result<Connection, CommandError> {
+    before: &Connection,
+) -> Result<ConnectionReport, CommandError> {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        let now: Connection = get(client, &["connections", &before.id], &[]).await?;
+        let report: ConnectionReport = get(client, &["connections", &before.id], &[]).await?;
+        let now = &report.connection;
         if now.listed_at != before.listed_at && now.added + now.failed >= now.repositories {
-            return Ok(now);
+            return Ok(report);
         }
-        if let Some(error) = now.last_error.filter(|_| now.next_look_at != before.next_look_at) {
+        if let Some(error) =
+            now.last_error.clone().filter(|_| now.next_look_at != before.next_look_at)
+        {
             return Err(CommandError::Other(error));
         }
     }
 }
 
 /// Finds a connection by its id or URL.
-async fn find(client: &Client, which: &str) -> Result<Connection, CommandError> {
+async fn find(client: &Client, which: &str) -> Result<ConnectionReport, CommandError> {
     let plain = |url: &str| {
         let url = url.trim().trim_end_matches('/');
         url.split_once("://")
@@ -135,11 +152,11 @@ async fn find(client: &Client, which: &str) -> Result<Connection, CommandError> 
             .replace("/projects/", "/scm/")
             .replace("/users/", "/scm/~")
     };
-    let list: ConnectionList = get(client, &["connections"], &[]).await?;
+    let list: ConnectionReports = get(client, &["connections"], &[]).await?;
     let url = plain(&with_masked_secrets(which));
     let is_meant =
         |one: &Connection| one.id == which || plain(&with_masked_secrets(&one.url)) == url;
-    list.connections.into_iter().find(is_meant).ok_or_else(|| {
+    list.connections.into_iter().find(|one| is_meant(&one.connection)).ok_or_else(|| {
         let which = aeterna_access::without_secrets(which);
         let which = printable(which.as_bytes());
         CommandError::Other(format!(
@@ -192,21 +209,34 @@ fn state_of(connection: &Connection) -> String {
     }
 }
 
-fn print_connections(connections: &[Connection]) -> io::Result<()> {
-    let rows = connections.iter().map(|one| {
-        let count = format!("{} of {}", one.added, one.repositories);
-        [printable(one.url.as_bytes()), one.kind.clone(), count, state_of(one)]
-    });
-    print_headed_table(["URL", "KIND", "REPOSITORIES", "STATE"], rows.collect())
+fn branches_of(report: &ConnectionReport) -> String {
+    let all: Vec<&str> =
+        ["default"].into_iter().chain(report.branches.iter().map(String::as_str)).collect();
+    printable(all.join(", ").as_bytes())
 }
 
-fn details(connection: &Connection) -> String {
+fn print_connections(reports: &[ConnectionReport]) -> io::Result<()> {
+    let rows = reports.iter().map(|report| {
+        let one = &report.connection;
+        let count = format!("{} of {}", one.added, one.repositories);
+        [printable(one.url.as_bytes()), one.kind.clone(), count, state_of(one), branches_of(report)]
+    });
+    if reports.iter().all(|report| report.branches.is_empty()) {
+        let rows = rows.map(|[url, kind, count, state, _]| [url, kind, count, state]);
+        return print_headed_table(["URL", "KIND", "REPOSITORIES", "STATE"], rows.collect());
+    }
+    print_headed_table(["URL", "KIND", "REPOSITORIES", "STATE", "BRANCHES"], rows.collect())
+}
+
+fn details(report: &ConnectionReport) -> String {
+    let connection = &report.connection;
     let filter = serde_json::to_string(&connection.filter).unwrap_or_default();
     let facts = [
         ("url", Some(connection.url.clone())),
         ("id", Some(connection.id.clone())),
         ("kind", Some(connection.kind.clone())),
         ("filter", Some(filter).filter(|filter| filter != "{}")),
+        ("branches", (!report.branches.is_empty()).then(|| branches_of(report))),
         (
             "excluded paths",
             Some(connection.exclude_paths.join(", ")).filter(|paths| !paths.is_empty()),
@@ -218,6 +248,12 @@ fn details(connection: &Connection) -> String {
         (
             "permissions",
             Some("those of the forge".to_owned()).filter(|_| !connection.permissions.is_default()),
+        ),
+        (
+            "configured",
+            report
+                .configured
+                .then(|| "in `[[connections]]`, which replaces changes at each start".to_owned()),
         ),
         ("state", Some(state_of(connection))),
         ("listed at", connection.listed_at.clone()),

@@ -3,6 +3,7 @@
 use clap::{Args, Subcommand};
 
 use crate::server_args::ServerArgs;
+use crate::{CommandError, Exit, block_on, connect};
 
 #[derive(Debug, Args)]
 #[command(
@@ -11,7 +12,7 @@ use crate::server_args::ServerArgs;
     after_help = "A forge that needs a login uses the credential of its host: `aeterna credential add git.example.com`.
 
 Connecting a URL again changes the options that are named; all others keep their values. To reset one:
-  --include '' --exclude '' --exclude-path '' --topic '' --max-size 0
+  --include '' --exclude '' --exclude-path '' --topic '' --branch '' --max-size 0
   --no-forks=false --no-archived=false --issues=false
   --permissions policies      the policies alone then decide who finds private repositories
 
@@ -19,6 +20,7 @@ Examples:
   aeterna connect https://git.example.com/acme           an organisation, group or user
   aeterna connect https://git.example.com --no-forks     everything that the credential may see
   aeterna connect github.com/acme --include 'api-*' --wait
+  aeterna connect github.com/acme --branch 'release/*'   also these branches of each repository
   aeterna connect list"
 )]
 pub struct ConnectArgs {
@@ -73,6 +75,23 @@ pub struct AddForgeArgs {
     /// Wait until all repositories are added.
     #[arg(long)]
     pub wait: bool,
+}
+
+// The released `ConnectArgs` cannot get fields, so the program adds these flags to the command. A doc comment here would
+// replace the command's description.
+#[derive(Debug, Default, Args)]
+pub struct ConnectOptions {
+    /// Glob of branches to index besides the default branch (`tags/…` for tags, `!…` to exclude); repeatable. A
+    /// repository with globs of its own keeps them.
+    #[arg(long = "branch", value_name = "GLOB", display_order = 3)]
+    pub(crate) branches: Vec<String>,
+}
+
+impl ConnectOptions {
+    /// Runs `connect` with these options.
+    pub fn run(&self, args: &ConnectArgs) -> Result<Exit, CommandError> {
+        block_on(connect::run(args, self))
+    }
 }
 
 #[derive(Debug, Subcommand)]

@@ -4,12 +4,14 @@
 
 use std::fmt;
 
-use aeterna_access::Caller;
+use aeterna_access::{AsActor, Caller};
+use aeterna_forge::{Address, Page};
+use aeterna_node_api::connections::ConnectRequest;
 use aeterna_repo::StoredUrl;
 use aeterna_repo::catalog::Connection;
 use uuid::Uuid;
 
-use crate::ChangedBy;
+use crate::{ChangedBy, ConnectError, ConnectOutcome, Forges};
 
 /// Name that is recorded as the creator of connections from the configuration.
 pub(crate) const CONFIGURATION: &str = "configuration";
@@ -63,6 +65,27 @@ pub struct Requester<'a> {
 impl<'a> From<Requester<'a>> for ChangedBy<'a> {
     fn from(Requester { caller, may_widen }: Requester<'a>) -> Self {
         Self::new(caller, may_widen)
+    }
+}
+
+impl Forges {
+    #[deprecated(note = "use `preview_with`")]
+    pub async fn preview(
+        &self,
+        caller: &dyn AsActor,
+        request: &ConnectRequest,
+    ) -> Result<(Address, Page), ConnectError> {
+        let preview = self.preview_with(caller, &request.clone().into()).await?;
+        Ok((preview.address, preview.page))
+    }
+
+    #[deprecated(note = "use `connect_with`")]
+    pub async fn connect(
+        &self,
+        by: impl Into<ChangedBy<'_>>,
+        request: &ConnectRequest,
+    ) -> Result<ConnectOutcome, ConnectError> {
+        self.connect_with(by, &request.clone().into()).await
     }
 }
 

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use aeterna_access::{Actor, AsActor, without_secrets};
 use aeterna_forge::{Address, Forge, Kind, ListedRepository, Page};
-use aeterna_node_api::connections::{ConnectRequest, ConnectionFilter, Permissions};
+use aeterna_node_api::connections::{ConnectionChange, ConnectionFilter, Permissions};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{Connection, NewConnection};
+use aeterna_repo::manager::check_connection_branches;
 use tokio::sync::Notify;
 use url::Url;
 use uuid::Uuid;
@@ -55,29 +56,61 @@ pub struct ConnectOutcome {
     pub listed: Vec<ListedRepository>,
 }
 
+#[non_exhaustive]
+pub struct Preview {
+    pub address: Address,
+    /// The first page of the forge's repositories, without those that the filter leaves out.
+    pub page: Page,
+    pub branches: Vec<String>,
+}
+
+fn check_patterns(request: &ConnectionChange) -> Result<(), ConnectError> {
+    Filter::new(&request.filter.of(ConnectionFilter::default())).map_err(invalid_glob)?;
+    aeterna_repo::check_exclusions(request.exclude_paths.as_deref().unwrap_or_default())?;
+    Ok(check_connection_branches(request.branches.as_deref().unwrap_or_default())?)
+}
+
 fn invalid_glob(glob: &str) -> ConnectError {
     invalid_parameter("filter", format!("{glob:?} is not a valid glob"))
 }
 
 impl Forges {
-    /// Returns the address of a forge, and its first page of repositories that pass the filter. Nothing is changed.
-    pub async fn preview(
+    /// Returns what [`Self::connect_with`] would do. Nothing is changed.
+    pub async fn preview_with(
         &self,
         caller: &dyn AsActor,
-        request: &ConnectRequest,
-    ) -> Result<(Address, Page), ConnectError> {
+        request: &ConnectionChange,
+    ) -> Result<Preview, ConnectError> {
         let caller = &*caller.as_actor();
-        let wanted = request.filter.of(ConnectionFilter::default());
-        let filter = Filter::new(&wanted).map_err(invalid_glob)?;
+        check_patterns(request)?;
         let DetectedForge { address, mut page, .. } = self.detect(caller, request).await?;
+        let before = self.connection_at(&caller.tenant, &address).await?;
+        let wanted = request.filter.of(before.as_ref().map(filter_of).unwrap_or_default());
+        let filter = Filter::new(&wanted).map_err(invalid_glob)?;
         page.repositories.retain(|one| filter.passes(one));
-        Ok((address, page))
+        let branches = match (&request.branches, before) {
+            (None, Some(before)) => {
+                let stored = self.manager.catalog().connection_branches(before.id).await;
+                stored.map_err(ManagerError::from)?
+            }
+            (named, _) => named.clone().unwrap_or_default(),
+        };
+        Ok(Preview { address, page, branches })
+    }
+
+    async fn connection_at(
+        &self,
+        tenant: &str,
+        address: &Address,
+    ) -> Result<Option<Connection>, ManagerError> {
+        let known = self.manager.catalog().connections(Some(tenant)).await?;
+        Ok(known.into_iter().find(|one| is_at(one, address)))
     }
 
     async fn detect(
         &self,
         caller: &Actor,
-        request: &ConnectRequest,
+        request: &ConnectionChange,
     ) -> Result<DetectedForge, ConnectError> {
         let kind = request.kind.as_deref().and_then(|kind| kind.parse::<Kind>().ok());
         let is_anonymous = kind.is_some_and(|kind| !self.may_use_credential(caller, kind));
@@ -95,25 +128,18 @@ impl Forges {
 
     /// Connects a forge for the caller's tenant, or updates an existing connection with the fields
     /// in the request. The caller becomes the owner of a connection that they add or change.
-    pub async fn connect(
+    pub async fn connect_with(
         &self,
         by: impl Into<ChangedBy<'_>>,
-        request: &ConnectRequest,
+        request: &ConnectionChange,
     ) -> Result<ConnectOutcome, ConnectError> {
         let by: ChangedBy<'_> = by.into();
         let caller = &*by.caller.as_actor();
-        Filter::new(&request.filter.of(ConnectionFilter::default())).map_err(invalid_glob)?;
-        aeterna_repo::check_exclusions(request.exclude_paths.as_deref().unwrap_or_default())?;
+        check_patterns(request)?;
         let DetectedForge { address, forge, page } = self.detect(caller, request).await?;
         let catalog = self.manager.catalog();
-        let known = catalog.connections(Some(&caller.tenant)).await.map_err(ManagerError::from)?;
         let url = address.to_string();
-        // Forges ignore the case of names, but URLs of lists are case-sensitive.
-        let is_same_forge = |one: &Connection| match address.kind {
-            Kind::List => one.url == url,
-            _ => one.url.eq_ignore_ascii_case(&url),
-        };
-        let before = known.into_iter().find(is_same_forge);
+        let before = self.connection_at(&caller.tenant, &address).await?;
         let filter = request.filter.of(before.as_ref().map(filter_of).unwrap_or_default());
         let by_forge = request.permissions == Some(Permissions::Forge);
         if by_forge && !address.kind.reveals_readers() {
@@ -146,6 +172,10 @@ impl Forges {
             set.map_err(ManagerError::from)?;
             self.manager.wake_scheduler();
         }
+        if let Some(patterns) = request.branches.as_ref().filter(|_| !keeps_owner) {
+            let set = catalog.set_connection_branches(connection.id, patterns).await;
+            set.map_err(ManagerError::from)?;
+        }
         if lifts {
             catalog.decide_by_policies(&connection).await.map_err(ManagerError::from)?;
             connection.by_forge = false;
@@ -159,7 +189,7 @@ impl Forges {
     async fn authorize_change(
         &self,
         by: ChangedBy<'_>,
-        request: &ConnectRequest,
+        request: &ConnectionChange,
         new: &NewConnection,
         before: Option<&Connection>,
     ) -> Result<bool, ConnectError> {
@@ -203,15 +233,14 @@ impl Forges {
     async fn keeps_owner(
         &self,
         by: ChangedBy<'_>,
-        request: &ConnectRequest,
+        request: &ConnectionChange,
         new: &NewConnection,
         before: &Connection,
     ) -> Result<bool, ManagerError> {
-        let excluded = self.manager.catalog().exclusions(before.id).await?;
         let is_same = has_same_api(before, new)
             && before.filter == new.filter
             && (before.by_forge || !new.by_forge)
-            && request.exclude_paths.as_ref().is_none_or(|wanted| *wanted == excluded);
+            && self.keeps_patterns(request, before.id).await?;
         if by.may_widen || !is_same {
             return Ok(false);
         }
@@ -220,6 +249,19 @@ impl Forges {
             Rights::Of(_, owner) => owner.principal != by.caller.principal(),
             Rights::Ended(_) => false,
         })
+    }
+
+    /// Returns whether a request leaves a connection's excluded paths and branches as they are.
+    async fn keeps_patterns(
+        &self,
+        request: &ConnectionChange,
+        connection: Uuid,
+    ) -> Result<bool, ManagerError> {
+        let catalog = self.manager.catalog();
+        let excluded = catalog.exclusions(connection).await?;
+        let branches = catalog.connection_branches(connection).await?;
+        Ok(request.exclude_paths.as_ref().is_none_or(|wanted| *wanted == excluded)
+            && request.branches.as_ref().is_none_or(|wanted| *wanted == branches))
     }
 
     /// Removes a connection and keeps its repositories. Fails if the forge's permissions protect
@@ -268,11 +310,11 @@ impl Forges {
             let mut failed = Vec::new();
             for one in left {
                 let caller = caller_of(&one.tenant).with_principal(CONFIGURATION);
-                let request = one.request();
+                let request = one.change();
                 let by = ChangedBy::new(&caller, true);
                 let connected = match self.is_connected(&caller, &request).await {
                     Ok(true) => continue,
-                    Ok(false) => self.connect(by, &request).await.map(drop),
+                    Ok(false) => self.connect_with(by, &request).await.map(drop),
                     Err(error) => Err(error.into()),
                 };
                 if let Err(error) = connected {
@@ -291,18 +333,28 @@ impl Forges {
         }
     }
 
+    /// Returns whether the configuration of this node has a connection.
+    pub fn is_configured(&self, connection: &Connection) -> bool {
+        let mut of_tenant = self.configured.iter().filter(|one| one.tenant == connection.tenant);
+        of_tenant.any(|one| self.is_named_by(connection, &one.url))
+    }
+
+    /// Returns whether a URL, as someone would type it, leads to a connection.
+    fn is_named_by(&self, connection: &Connection, url: &str) -> bool {
+        let kind = connection.kind.parse().unwrap_or(Kind::Gitea);
+        let address = Address::below(&connection.server_path, kind, url, self.allow_http);
+        address.is_ok_and(|address| is_at(connection, &address))
+    }
+
     /// Returns whether a forge is already connected with these settings, and with all rights.
     async fn is_connected(
         &self,
         caller: &Actor,
-        request: &ConnectRequest,
+        request: &ConnectionChange,
     ) -> Result<bool, ManagerError> {
         let known = self.manager.catalog().connections(Some(&caller.tenant)).await?;
         let is_same_forge = |one: &Connection| {
-            let kind = one.kind.parse().unwrap_or(Kind::Gitea);
-            let address = Address::below(&one.server_path, kind, &request.url, self.allow_http)
-                .map(|address| address.to_string());
-            address.as_ref() == Ok(&one.url)
+            self.is_named_by(one, &request.url)
                 && request.kind.as_ref().is_none_or(|kind| *kind == one.kind)
                 && one.filter == text_of(&request.filter.of(filter_of(one)))
                 && request
@@ -310,8 +362,7 @@ impl Forges {
                     .is_none_or(|one_of| one.by_forge == (one_of == Permissions::Forge))
         };
         let Some(known) = known.into_iter().find(is_same_forge) else { return Ok(false) };
-        let excluded = self.manager.catalog().exclusions(known.id).await?;
-        Ok(request.exclude_paths.as_ref().is_none_or(|wanted| *wanted == excluded)
+        Ok(self.keeps_patterns(request, known.id).await?
             && matches!(self.rights_of(known.id).await?, Rights::All))
     }
 
@@ -343,6 +394,15 @@ impl Forges {
         let base = self.public_url.as_ref().filter(|_| connection.kind != Kind::List.as_str())?;
         let path = webhook_path(&connection.kind, connection.id);
         Url::parse(&format!("{}{path}", base.trim_end_matches('/'))).ok()
+    }
+}
+
+/// Forges ignore the case of names, but URLs of lists are case-sensitive.
+fn is_at(connection: &Connection, address: &Address) -> bool {
+    let url = address.to_string();
+    match address.kind {
+        Kind::List => connection.url == url,
+        _ => connection.url.eq_ignore_ascii_case(&url),
     }
 }
 

@@ -6,7 +6,7 @@
 
 use aeterna_access::{Actor, without_secrets};
 use aeterna_forge::{Address, AddressError, Evidence, Forge, ForgeError, Kind, Page};
-use aeterna_node_api::connections::ConnectRequest;
+use aeterna_node_api::connections::ConnectionChange;
 use aeterna_repo::ManagerError;
 
 use super::Forges;
@@ -33,7 +33,7 @@ impl Forges {
     pub(super) async fn find(
         &self,
         caller: &Actor,
-        request: &ConnectRequest,
+        request: &ConnectionChange,
     ) -> Result<DetectedForge, ConnectError> {
         let (known, addresses) = self.possible_addresses(request)?;
         let mut detection =
@@ -55,7 +55,7 @@ impl Forges {
     /// Returns the kind if the request or its host names it, and the addresses that the URL may stand for.
     fn possible_addresses(
         &self,
-        request: &ConnectRequest,
+        request: &ConnectionChange,
     ) -> Result<(Option<Kind>, Vec<Address>), ConnectError> {
         let in_url = |error: AddressError| invalid_parameter("url", error);
         let known = match &request.kind {

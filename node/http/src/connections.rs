@@ -6,9 +6,12 @@ use aeterna_access::Actor;
 use aeterna_access::policy::Resource;
 use aeterna_forge::{Kind, Visibility};
 use aeterna_node_api::connections::{
-    ConnectRequest, Connection, ConnectionList, ConnectionPreview, PreviewedRepository, Webhook,
+    Connection, ConnectionChange, ConnectionPreview, ConnectionReport, ConnectionReports,
+    PreviewReport, PreviewedRepository, Webhook,
 };
-use aeterna_node_follow::{ChangedBy, ConnectError, ConnectOutcome, Forges, WIDEN, webhook_path};
+use aeterna_node_follow::{
+    ChangedBy, ConnectError, ConnectOutcome, Forges, Preview, WIDEN, webhook_path,
+};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::Problem;
@@ -35,7 +38,7 @@ async fn shown(
     forges: &Forges,
     caller: &Actor,
     found: catalog::Connection,
-) -> Result<Connection, Problem> {
+) -> Result<ConnectionReport, Problem> {
     let counts = Connected::read(state, caller, &found).await?.counts();
     described(state, forges, found, counts).await
 }
@@ -45,7 +48,7 @@ async fn described(
     forges: &Forges,
     mut found: catalog::Connection,
     counts: catalog::ConnectedCounts,
-) -> Result<Connection, Problem> {
+) -> Result<ConnectionReport, Problem> {
     if let Some(problem) = forges.owner_problem(found.id).await? {
         let errors: Vec<String> = [problem].into_iter().chain(found.last_error).collect();
         found.last_error = Some(errors.join("; "));
@@ -53,7 +56,11 @@ async fn described(
     }
     let patterns = state.manager.catalog().exclusions(found.id).await;
     let exclude_paths = patterns.map_err(ManagerError::from)?;
-    Ok(Connection { exclude_paths, ..Connection::new(found, counts) })
+    let branches = state.manager.catalog().connection_branches(found.id).await;
+    let (branches, is_configured) =
+        (branches.map_err(ManagerError::from)?, forges.is_configured(&found));
+    let connection = Connection { exclude_paths, ..Connection::new(found, counts) };
+    Ok(ConnectionReport::new(connection, branches, is_configured))
 }
 
 /// Finds a connection of the caller's tenant by id or URL.
@@ -74,7 +81,7 @@ async fn find(
 
 /// Lists the connections to forges. Counts include only repositories that the caller may find.
 #[utoipa::path(get, path = "/api/v1/connections", tag = "repositories", operation_id = "list_connections", responses(
-    (status = 200, body = ConnectionList),
+    (status = 200, body = ConnectionReports),
     (status = 403),
 ))]
 pub async fn list(
@@ -82,21 +89,21 @@ pub async fn list(
     State(forges): State<Arc<Forges>>,
     Authorized { caller, .. }: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<ConnectionList>, Problem> {
+) -> Result<Json<ConnectionReports>, Problem> {
     let found = state.manager.catalog().connections(Some(&caller.tenant)).await;
     let mut connections = Vec::new();
     for connection in found.map_err(ManagerError::from)? {
         connections.push(shown(&state, &forges, &caller, connection).await?);
     }
-    Ok(Json(ConnectionList { connections }))
+    Ok(Json(ConnectionReports::new(connections)))
 }
 
 /// Connects a forge: adds its repositories that pass the filter and keeps them up to date. For a
 /// connected forge, changes the given fields. The connection then acts with the caller's permissions.
 /// Lifting a forge's permissions also needs the action `ChangePolicies`.
-#[utoipa::path(post, path = "/api/v1/connections", tag = "repositories", operation_id = "connect", request_body = ConnectRequest, responses(
-    (status = 201, body = Connection),
-    (status = 200, description = "The existing connection was changed", body = Connection),
+#[utoipa::path(post, path = "/api/v1/connections", tag = "repositories", operation_id = "connect", request_body = ConnectionChange, responses(
+    (status = 201, body = ConnectionReport),
+    (status = 200, description = "The existing connection was changed", body = ConnectionReport),
     (status = 400),
     (status = 403),
     (status = 422, description = "The forge does not answer, or cannot be read with the credential"),
@@ -106,25 +113,25 @@ pub async fn add(
     State(forges): State<Arc<Forges>>,
     Authorized { caller, .. }: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-    JsonBody(body): JsonBody<ConnectRequest>,
-) -> Result<(StatusCode, Json<Connection>), Problem> {
+    JsonBody(body): JsonBody<ConnectionChange>,
+) -> Result<(StatusCode, Json<ConnectionReport>), Problem> {
     let ConnectOutcome { connection, is_new, listed } =
-        forges.connect(requester(&state, &caller), &body).await.map_err(problem_of)?;
+        forges.connect_with(requester(&state, &caller), &body).await.map_err(problem_of)?;
     state.access.refresh_readers().await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
     let counts = Connected::read(&state, &caller, &connection).await?.counts();
     let has_private = counts.private > 0 || finds_private(&state, &caller, &listed);
     let is_open = state.access.is_on() && has_private && !connection.by_forge;
     let notice = (is_open && body.permissions.is_none()).then(|| notice(&connection.kind));
-    Ok((
-        status,
-        Json(Connection { notice, ..described(&state, &forges, connection, counts).await? }),
-    ))
+    let mut report = described(&state, &forges, connection, counts).await?;
+    report.connection.notice = notice;
+    Ok((status, Json(report)))
 }
 
-/// Lists the first repositories that connecting a forge would add, and changes nothing.
-#[utoipa::path(post, path = "/api/v1/connections/preview", tag = "repositories", operation_id = "preview_connection", request_body = ConnectRequest, responses(
-    (status = 200, body = ConnectionPreview),
+/// Lists the first repositories that connecting a forge would add, and changes nothing. For a connected forge, missing
+/// fields have their stored values.
+#[utoipa::path(post, path = "/api/v1/connections/preview", tag = "repositories", operation_id = "preview_connection", request_body = ConnectionChange, responses(
+    (status = 200, body = PreviewReport),
     (status = 400),
     (status = 403),
     (status = 422, description = "The forge does not answer, or cannot be read with the credential"),
@@ -134,9 +141,10 @@ pub async fn preview(
     State(forges): State<Arc<Forges>>,
     Authorized { caller, .. }: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-    JsonBody(body): JsonBody<ConnectRequest>,
-) -> Result<Json<ConnectionPreview>, Problem> {
-    let (address, page) = forges.preview(&caller, &body).await.map_err(problem_of)?;
+    JsonBody(body): JsonBody<ConnectionChange>,
+) -> Result<Json<PreviewReport>, Problem> {
+    let Preview { address, page, branches, .. } =
+        forges.preview_with(&caller, &body).await.map_err(problem_of)?;
     // The forge's permissions may hide a private repository from the caller.
     let shows_private = may_widen(&state, &caller);
     let found = page.repositories.into_iter().filter(|one| would_find(&state, &caller, one));
@@ -144,14 +152,15 @@ pub async fn preview(
         public: one.shown_to == Visibility::Everyone,
         name: one.name,
     });
-    Ok(Json(ConnectionPreview {
+    let preview = ConnectionPreview {
         url: address.to_string(),
         kind: address.kind.to_string(),
         repositories: found.filter(|one| shows_private || one.public).collect(),
         has_more: shows_private && page.next.is_some(),
         shows_private,
         has_permissions: address.kind.reveals_readers(),
-    }))
+    };
+    Ok(Json(PreviewReport::new(preview, branches)))
 }
 
 /// Returns the warning that the forge's private repositories are visible to everyone whom the policies allow.
@@ -180,7 +189,7 @@ fn problem_of(error: ConnectError) -> Problem {
 /// Shows a connection.
 #[utoipa::path(get, path = "/api/v1/connections/{id}", tag = "repositories", operation_id = "show_connection",
     params(("id" = String, Path, description = "Id of the connection")), responses(
-    (status = 200, body = Connection),
+    (status = 200, body = ConnectionReport),
     (status = 404),
 ))]
 pub async fn show(
@@ -189,7 +198,7 @@ pub async fn show(
     Authorized { caller, .. }: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<Connection>, Problem> {
+) -> Result<Json<ConnectionReport>, Problem> {
     let found = find(&state, &caller, &id).await?;
     let secrets = forges.webhook_secrets(found.id).await?;
     let path = webhook_path(&found.kind, found.id);
@@ -197,11 +206,10 @@ pub async fn show(
     let webhook = secret.map(|secret| Webhook { path, secret });
     let connected = Connected::read(&state, &caller, &found).await?;
     let errors = connected.errors(&state, &found).await?;
-    Ok(Json(Connection {
-        webhook,
-        errors,
-        ..described(&state, &forges, found, connected.counts()).await?
-    }))
+    let mut report = described(&state, &forges, found, connected.counts()).await?;
+    report.connection.webhook = webhook;
+    report.connection.errors = errors;
+    Ok(Json(report))
 }
 
 /// Lists the forge's repositories again immediately.

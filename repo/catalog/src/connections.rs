@@ -407,13 +407,17 @@ impl Catalog {
         kept.map_err(CatalogError::database("recording a look at a connection"))
     }
 
-    /// Makes the changes pending again that failed, or that left a repository without its forge's name. While another poll
-    /// is requested, the entries may still reflect the filter of a former owner.
+    /// Makes the changes pending again that failed, or that left a repository without its forge's name or its connection's
+    /// branches. While another poll is requested, the entries may still reflect the filter of a former owner.
     async fn retry_changes(&self, id: Uuid) -> Result<(), CatalogError> {
         let set = on!(self, pool => sqlx::query(
             "UPDATE codesearch_connected SET pending = TRUE, failure = NULL WHERE connection_id = $1 \
              AND EXISTS (SELECT 1 FROM codesearch_connections o WHERE o.id = $1 AND NOT o.is_asked) \
              AND (failure IS NOT NULL OR wanted AND is_added \
+               AND branches <> (SELECT o.branches FROM codesearch_connections o WHERE o.id = $1) \
+               AND EXISTS (SELECT 1 FROM codesearch_repositories r WHERE r.id = codesearch_connected.repository_id \
+                 AND r.removed_at IS NULL) \
+               OR wanted AND is_added \
                AND EXISTS (SELECT 1 FROM codesearch_connections o WHERE o.id = $1 AND o.kind <> 'list') \
                AND EXISTS (SELECT 1 FROM codesearch_repositories r WHERE r.id = codesearch_connected.repository_id \
                  AND r.removed_at IS NULL AND r.name <> codesearch_connected.name) \
@@ -426,6 +430,18 @@ impl Catalog {
         .await
         .map(drop));
         set.map_err(CatalogError::database("retrying a forge's changes"))
+    }
+
+    /// Returns whether repositories that no longer pass a connection's filter still wait for their removal.
+    pub async fn has_pending_removals(&self, id: Uuid) -> Result<bool, CatalogError> {
+        let row: Result<Option<(String,)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT forge_id FROM codesearch_connected \
+             WHERE connection_id = $1 AND pending AND NOT wanted AND repository_id IS NOT NULL LIMIT 1",
+        )
+        .bind(id)
+        .fetch_optional(pool)
+        .await);
+        Ok(row.map_err(CatalogError::database("reading a forge's repositories"))?.is_some())
     }
 
     /// Removes a connection. Its repositories stay, without a connection.

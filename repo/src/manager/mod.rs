@@ -91,6 +91,7 @@ pub use types::{
     AddRepository, Added, FileContent, Health, IdleDays, NotIndexed, PartPlacer, Pause, TreeEntry,
     TreeKind,
 };
+pub use validation::check_connection_branches;
 pub use working_folder::{Candidates, GrepCaller, NoCandidates, WorkingFolder};
 
 use self::inner::Inner;

@@ -5,6 +5,7 @@ use aeterna_index::RepositoryId;
 use super::operations::{HIDDEN_REPOSITORY, Operations, branches_of};
 use super::validation::{check_globs, check_name};
 use crate::ManagerError;
+use crate::catalog::PendingRepository;
 use crate::catalog::naming::{RepositoryChanges, UpdateOutcome};
 use crate::repository::{EventKind, Repository};
 
@@ -61,5 +62,27 @@ impl Operations<'_> {
             inner.event(id, EventKind::Queued, &message).await;
         }
         self.show_description(id).await
+    }
+
+    /// Applies the branches of a connection to the repository of one of its entries, unless somebody has set the
+    /// repository's own.
+    pub async fn give_branches(
+        &self,
+        entry: &PendingRepository,
+        id: RepositoryId,
+        patterns: &[String],
+    ) -> Result<(), ManagerError> {
+        let inner = &self.manager.inner;
+        // A repository that was known before may be in the shard of another node, which then finds the job.
+        let catalog = match inner.check_owned(id) {
+            Ok(()) => inner.catalog_of(id)?,
+            Err(_) => inner.catalog.clone(),
+        };
+        if let Some(globs) = catalog.give_branches(entry, id, patterns).await? {
+            inner.scheduler.notify_one();
+            let message = format!("to be indexed with {}, by its connection", branches_of(&globs));
+            inner.event(id, EventKind::Queued, &message).await;
+        }
+        Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! `[[connections]]`: forges that are connected at the start.
 
-use aeterna_node_api::connections::{ConnectRequest, FilterChange, Permissions};
+use aeterna_node_api::connections::{ConnectionChange, FilterChange, Permissions};
+use aeterna_repo::manager::check_connection_branches;
 use serde::{Deserialize, Serialize};
 
 use super::values::{Bounds, Setting};
@@ -22,6 +23,8 @@ pub struct ConfiguredConnection {
     topics: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     exclude_paths: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    branches: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     no_forks: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -45,10 +48,13 @@ fn is_default_tenant(tenant: &str) -> bool {
 
 impl ConfiguredConnection {
     /// Returns the equivalent API request. Every filter field is set, so that an omitted field resets the stored value.
-    pub fn request(&self) -> ConnectRequest {
-        let Self { url, kind, include, exclude, topics, .. } = self.clone();
+    pub fn change(&self) -> ConnectionChange {
+        let Self { url, kind, include, exclude, topics, exclude_paths, branches, .. } =
+            self.clone();
         let Self { no_forks, no_archived, issues, max_megabytes, permissions, .. } = *self;
-        let filter = FilterChange {
+        let mut change = ConnectionChange::new(url);
+        change.kind = kind;
+        change.filter = FilterChange {
             include: Some(include),
             exclude: Some(exclude),
             topics: Some(topics),
@@ -57,8 +63,20 @@ impl ConfiguredConnection {
             issues: Some(issues),
             max_megabytes: Some(max_megabytes.unwrap_or(0)),
         };
-        let show_private = permissions == Some(Permissions::Policies);
-        let exclude_paths = Some(self.exclude_paths.clone());
+        change.exclude_paths = Some(exclude_paths);
+        change.branches = Some(branches);
+        change.permissions = permissions;
+        change.show_private = permissions == Some(Permissions::Policies);
+        change
+    }
+
+    #[deprecated(note = "use `change`, which also has the branches")]
+    #[allow(deprecated)]
+    pub fn request(&self) -> aeterna_node_api::connections::ConnectRequest {
+        use aeterna_node_api::connections::ConnectRequest;
+        let ConnectionChange {
+            url, kind, filter, exclude_paths, permissions, show_private, ..
+        } = self.change();
         ConnectRequest { url, kind, filter, exclude_paths, permissions, show_private }
     }
 }
@@ -76,9 +94,15 @@ impl Setting for Connections {
 
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
         let read: Result<Value, _> = toml::from_str(&format!("value = {text}"));
-        read.map(|read| Self(read.value)).map_err(|error| {
+        let Value { value: all } = read.map_err(|error| {
             format!("expected `[[connections]]` tables, each with a `url`: {}", error.message())
-        })
+        })?;
+        for one in &all {
+            check_connection_branches(&one.branches).map_err(|error| {
+                format!("`branches` of {}: {error}", aeterna_access::without_secrets(&one.url))
+            })?;
+        }
+        Ok(Self(all))
     }
 
     fn show(&self) -> String {
@@ -96,12 +120,15 @@ mod tests {
 
     #[test]
     fn connections_round_trip() {
-        let text = r#"[{url = "https://git.example.com/acme", include = ["api-*"], permissions = "forge"}]"#;
+        let text = r#"[{url = "https://git.example.com/acme", include = ["api-*"], branches = ["v*"], permissions = "forge"}]"#;
         let read = Connections::parse(text, None).unwrap();
-        assert_eq!(read.0[0].request().permissions, Some(Permissions::Forge));
+        assert_eq!(read.0[0].change().permissions, Some(Permissions::Forge));
+        assert_eq!(read.0[0].change().branches, Some(vec!["v*".to_owned()]));
         assert_eq!(Connections::parse(&read.show(), None).unwrap().0, read.0);
         assert_eq!(Connections::default().show(), "[]");
         let error = Connections::parse(r#"[{url = "a", forks = false}]"#, None).unwrap_err();
         assert!(error.contains("forks"), "{error}");
+        let error = Connections::parse(r#"[{url = "a", branches = ["v["]}]"#, None).unwrap_err();
+        assert!(error.contains("`branches` of a") && error.contains("not closed"), "{error}");
     }
 }

@@ -1,0 +1,2 @@
+-- The connection's globs of branches, as they were when its owner was last allowed to change this repository.
+ALTER TABLE codesearch_connected ADD COLUMN IF NOT EXISTS branches TEXT NOT NULL DEFAULT '[]';
