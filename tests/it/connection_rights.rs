@@ -1,7 +1,9 @@
 //! Tests that a connection does only what its owner may, and that policies read what the forge says.
 
+mod branches;
 mod names;
 mod owners;
+mod page;
 mod random;
 
 use std::io::{BufRead, BufReader, Write};

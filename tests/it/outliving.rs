@@ -2,7 +2,7 @@
 
 mod claims;
 mod destinations;
-mod forge_form;
+pub(crate) mod forge_form;
 mod lists;
 
 use serde_json::Value;

@@ -1,22 +1,29 @@
 //! The page that connects a forge: its address and token, a preview of its repositories, and then their progress.
+//! [`change`] and [`remove`] are the pages of one connection.
 
+pub mod change;
+mod form;
+pub mod remove;
 mod token;
 
-use aeterna_access::token::Secret;
 use aeterna_access::{Action, without_secrets};
 use aeterna_node_api::connections::{
-    ConnectRequest, Connection, ConnectionList, ConnectionPreview, FilterChange, Permissions,
+    Connection, ConnectionChange, ConnectionReport, ConnectionReports, PreviewReport,
 };
 use aeterna_node_api::repos::RepositoryList;
 use aeterna_node_request::problem::Problem;
+use aeterna_repo::ManagerError;
 use askama::Template;
 use axum::http::{HeaderValue, Method, header};
 use axum::response::{IntoResponse, Redirect, Response};
-use serde::Deserialize;
+use uuid::Uuid;
 
+use self::form::ConnectForm;
 use self::token::ForgeToken;
+use super::code::message;
 use super::draft::Draft;
-use super::frame::{Form, page, page_with_status};
+use super::frame::{Form, Html, page, page_with_status};
+use super::repositories::nothing;
 use super::visitor::Visitor;
 
 /// States of a repository whose first job has not ended.
@@ -24,44 +31,40 @@ const BUSY_STATES: [&str; 3] = ["approved", "cloning", "indexing"];
 /// Maximum number of repositories that are counted in each state.
 const MAX_COUNTED: usize = 1_000;
 
-/// Both forms of the page. The first has the token as it was typed, and the second has it encrypted.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub struct ConnectForm {
+/// A connection that the API has shown to the visitor.
+struct Connected {
+    id: Uuid,
+    report: ConnectionReport,
+    /// The URL that changes the connection. That of a list may hold a secret, so pages show `address` instead.
     url: String,
-    token: Option<Secret>,
-    sealed_token: String,
-    user: String,
-    /// The kind that the preview has found; empty before it.
-    kind: String,
-    no_forks: bool,
-    no_archived: bool,
-    by_forge: bool,
-    allow_http: bool,
+    address: String,
 }
 
-impl ConnectForm {
-    fn request(&self) -> ConnectRequest {
-        let url = self.url.trim();
-        ConnectRequest {
-            url: if url.contains("://") { url.to_owned() } else { format!("https://{url}") },
-            kind: Some(self.kind.clone()).filter(|kind| !kind.is_empty()),
-            filter: FilterChange {
-                no_forks: Some(self.no_forks),
-                no_archived: Some(self.no_archived),
-                ..FilterChange::default()
-            },
-            permissions: self.by_forge.then_some(Permissions::Forge),
-            exclude_paths: None,
-            show_private: false,
-        }
+impl Connected {
+    async fn read(visitor: &Visitor, id: &str) -> Result<Self, Problem> {
+        let id = Uuid::parse_str(id).map_err(|_| nothing())?;
+        let report: ConnectionReport = visitor.get(&format!("/api/v1/connections/{id}")).await?;
+        let stored = visitor.state.manager.catalog().connection_and_owner(id).await;
+        let (stored, _) = stored.map_err(ManagerError::from)?.ok_or_else(nothing)?;
+        Ok(Self { id, report, address: without_secrets(&stored.url), url: stored.url })
+    }
+
+    fn link(&self) -> String {
+        format!("/forges/{}", self.id)
+    }
+
+    /// Returns a request that changes no option.
+    fn request(&self) -> ConnectionChange {
+        let mut request = ConnectionChange::new(self.url.clone());
+        request.kind = Some(self.report.connection.kind.clone());
+        request
     }
 }
 
 #[derive(Template)]
 #[template(path = "forges.html")]
 struct ForgesPage {
-    connections: Vec<Connection>,
+    connections: Vec<ConnectionReport>,
     /// Number of repositories that are fetched or indexed, or wait for that.
     busy: usize,
     takes_token: bool,
@@ -73,8 +76,13 @@ struct ForgesPage {
 #[derive(Template)]
 #[template(path = "forge_preview.html")]
 struct PreviewPage<'a> {
-    preview: ConnectionPreview,
-    form: &'a ConnectForm,
+    report: PreviewReport,
+    address: String,
+    /// `None` for a new connection.
+    changed: Option<&'a Connected>,
+    /// The hidden fields that confirm the preview.
+    carried: Vec<(&'static str, String)>,
+    warnings: Vec<Html>,
     has_sign_in: bool,
     /// Empty without a token.
     sealed_token: String,
@@ -87,10 +95,10 @@ pub async fn list(visitor: Visitor) -> Result<Response, Problem> {
 }
 
 async fn shown(visitor: &Visitor, form: ConnectForm, draft: Draft) -> Result<Response, Problem> {
-    let ConnectionList { mut connections } = visitor.get("/api/v1/connections").await?;
+    let ConnectionReports { mut connections, .. } = visitor.get("/api/v1/connections").await?;
     // The URL of a list may have a token as a parameter.
     for one in &mut connections {
-        one.url = without_secrets(&one.url);
+        one.connection.url = without_secrets(&one.connection.url);
     }
     let mut busy = 0;
     for state in BUSY_STATES {
@@ -101,7 +109,8 @@ async fn shown(visitor: &Visitor, form: ConnectForm, draft: Draft) -> Result<Res
         one.last_error.is_none()
             && (one.listed_at.is_none() || one.added + one.failed < one.repositories)
     };
-    let is_live = !draft.is_refused() && (busy > 0 || connections.iter().any(is_adding));
+    let is_adding = connections.iter().any(|one| is_adding(&one.connection));
+    let is_live = !draft.is_refused() && (busy > 0 || is_adding);
     let frame = visitor.frame("Forges").at("/forges").live(is_live);
     let takes_token = visitor.may(Action::ManageCredentials);
     let takes_http = visitor.state.config.allow_http;
@@ -113,49 +122,77 @@ async fn shown(visitor: &Visitor, form: ConnectForm, draft: Draft) -> Result<Res
 }
 
 pub async fn connect(visitor: Visitor, Form(form): Form<ConnectForm>) -> Result<Response, Problem> {
+    let request = form.request();
     let sent = match form.kind.is_empty() {
-        true => preview(&visitor, &form).await,
-        false => add(&visitor, &form).await,
+        true => preview(&visitor, &form, &request, None).await,
+        false => save(&visitor, &form, &request).await,
     };
     match sent {
         Ok(response) => Ok(response),
         Err(problem) => {
-            let draft = Draft::refused(problem, &[("url", &without_secrets(&form.url))])?;
+            let url = without_secrets(&form.url);
+            let draft = Draft::refused(problem, &[("url", &url), ("branches", &form.branches)])?;
             shown(&visitor, form, draft).await
         }
     }
 }
 
-async fn preview(visitor: &Visitor, form: &ConnectForm) -> Result<Response, Problem> {
-    let request = form.request();
-    let asked = visitor.post::<ConnectionPreview>("/api/v1/connections/preview", &request);
-    let (preview, sealed_token, replaces) = match ForgeToken::typed(visitor, form)? {
+async fn preview(
+    visitor: &Visitor,
+    form: &ConnectForm,
+    request: &ConnectionChange,
+    changed: Option<&Connected>,
+) -> Result<Response, Problem> {
+    let asked = visitor.post::<PreviewReport>("/api/v1/connections/preview", request);
+    let (report, sealed_token, replaces) = match ForgeToken::typed(visitor, form, &request.url)? {
         None => (asked.await?, String::new(), None),
         Some(mut token) => {
-            let preview = token.trial(visitor)?.run(asked).await?;
+            let report = token.trial(visitor)?.run(asked).await?;
             let replaces = token.plan_replacement(visitor).await?;
-            let sealed = token.seal(visitor, &preview.url).await?;
-            (preview, sealed, replaces)
+            let url = changed.map_or(&report.preview.url, |one| &one.url);
+            let sealed = token.seal(visitor, url).await?;
+            (report, sealed, replaces)
         }
     };
-    let has_sign_in = visitor.has_sign_in();
-    let shown = PreviewPage { preview, form, has_sign_in, sealed_token, replaces };
-    let mut response = page(&visitor.frame("Connect a forge").at("/forges"), &shown)?;
+    let (title, carried, mut warnings) = match changed {
+        None => ("Connect a forge", form.carried_to_connect(&report.preview), Vec::new()),
+        Some(one) => {
+            ("Change a connection", form.carried_to_change(request), change::warnings(one, request))
+        }
+    };
+    if report.preview.has_permissions && (changed.is_none() || form.by_forge) {
+        warnings.extend(visitor.state.access.names_warning(&visitor.caller, &report.preview.url));
+    }
+    let shown = PreviewPage {
+        address: without_secrets(&report.preview.url),
+        report,
+        changed,
+        carried,
+        warnings: warnings.iter().map(|text| message(text)).collect(),
+        has_sign_in: visitor.has_sign_in(),
+        sealed_token,
+        replaces,
+    };
+    let mut response = page(&visitor.frame(title).at("/forges"), &shown)?;
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     Ok(response)
 }
 
-/// Connects the forge. A new credential stays only if that succeeds.
-async fn add(visitor: &Visitor, form: &ConnectForm) -> Result<Response, Problem> {
+/// Connects the forge, or changes its connection. A new credential stays only if that succeeds.
+async fn save(
+    visitor: &Visitor,
+    form: &ConnectForm,
+    request: &ConnectionChange,
+) -> Result<Response, Problem> {
     let token = match form.sealed_token.as_str() {
-        "" => ForgeToken::typed(visitor, form)?,
-        sealed => Some(ForgeToken::open(visitor, sealed, &form.url)?),
+        "" => ForgeToken::typed(visitor, form, &request.url)?,
+        sealed => Some(ForgeToken::open(visitor, sealed, &request.url)?),
     };
     let added = match token {
         Some(token) => token.store(visitor).await?,
         None => None,
     };
-    let connected = visitor.post::<Connection>("/api/v1/connections", &form.request()).await;
+    let connected = visitor.post::<Connection>("/api/v1/connections", request).await;
     if let (Err(_), Some(id)) = (&connected, added) {
         visitor.act(Method::DELETE, &format!("/api/v1/credentials/{id}")).await?;
     }

@@ -41,7 +41,7 @@ fn start_forge() -> String {
 }
 
 /// Returns the hidden fields of a page, as a browser sends them.
-fn hidden_fields(page: &str) -> String {
+pub(crate) fn hidden_fields(page: &str) -> String {
     let fields = page.split(r#"<input type="hidden" name=""#).skip(1).map(|field| {
         let parts: Vec<&str> = field.split('"').collect();
         format!("{}={}", parts[0], escape(parts[2]))

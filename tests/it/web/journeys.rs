@@ -85,10 +85,11 @@ fn long_lines_and_folders_are_read_in_a_browser() {
 }
 
 #[test]
-fn a_forge_is_connected_in_a_browser() {
+fn a_forge_is_connected_changed_and_removed_in_a_browser() {
     let (forge, server) = (Forge::start(), Server::start_with(&ServerOptions::set(&[PLAIN])));
     let mut fork = forge.repository(2, "acme/fork");
     fork["fork"] = true.into();
+    forge.add_branch("release/1", "hotfix");
     // The token is valid below the address of the organisation.
     forge.git.git(&["clone", "-q", "--bare", ".", "../acme/app.git"]);
     let mut app = forge.repository(1, "acme/app");

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use time::{Duration, OffsetDateTime};
 use uuid::Uuid;
 
-use super::ConnectForm;
+use super::form::ConnectForm;
 use crate::visitor::Visitor;
 
 /// How long a preview can be confirmed.
@@ -48,9 +48,31 @@ fn identities(visitor: &Visitor) -> Result<&IdentityStore, Problem> {
     visitor.state.manager.identities().ok_or_else(Problem::internal)
 }
 
+/// Returns the most specific stored token or password for a URL, without its secret.
+pub(super) async fn stored_for(
+    visitor: &Visitor,
+    url: &str,
+) -> Result<Option<Credential>, Problem> {
+    let Ok(prefix) = without_secrets(url).parse::<Prefix>() else { return Ok(None) };
+    let folder = format!("{prefix}/");
+    let CredentialList { credentials } = visitor.get(CREDENTIALS).await?;
+    let serves =
+        |one: &Credential| is_typed(one) && folder.starts_with(&format!("{}/", one.prefix));
+    Ok(credentials.into_iter().filter(serves).max_by_key(|one| one.prefix.len()))
+}
+
+/// Returns whether a credential is of a kind that the form can replace.
+fn is_typed(credential: &Credential) -> bool {
+    matches!(&*credential.kind, "token" | "password")
+}
+
 impl ForgeToken {
     /// Returns the token that was typed into the form, if any.
-    pub(super) fn typed(visitor: &Visitor, form: &ConnectForm) -> Result<Option<Self>, Problem> {
+    pub(super) fn typed(
+        visitor: &Visitor,
+        form: &ConnectForm,
+        url: &str,
+    ) -> Result<Option<Self>, Problem> {
         let Some(token) = form.token.as_ref().filter(|token| !token.expose().trim().is_empty())
         else {
             return Ok(None);
@@ -59,7 +81,7 @@ impl ForgeToken {
             return Err(forbidden(Action::ManageCredentials));
         }
         let credential = CredentialRequest {
-            prefix: without_secrets(&form.request().url),
+            prefix: without_secrets(url),
             secret: SecretSource { value: Some(token.clone()), ..SecretSource::default() },
             kind: Some("password".to_owned()),
             user: Some(form.user.trim().to_owned()).filter(|user| !user.is_empty()),
@@ -90,7 +112,7 @@ impl ForgeToken {
         let CredentialList { credentials } = visitor.get(CREDENTIALS).await?;
         let is_same = |one: &Credential| {
             one.prefix == prefix
-                && matches!(&*one.kind, "token" | "password")
+                && is_typed(one)
                 && (&one.user, one.allow_http)
                     == (&self.credential.user, self.credential.allow_http)
         };
