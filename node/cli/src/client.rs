@@ -181,15 +181,7 @@ impl Client {
         &self,
         request: RequestBuilder,
     ) -> Result<(SpooledTempFile, Option<HeaderValue>), ClientError> {
-        let again = self.session.as_ref().and_then(|_| request.try_clone());
-        let result = self.file_once(request).await;
-        if matches!(result, Err(ClientError::Broken { .. }))
-            && let Some(again) = again
-            && self.reopen().await
-        {
-            return self.file_once(again).await;
-        }
-        result
+        with_retry(request, |request| self.file_once(request), self.reopen()).await
     }
 
     async fn file_once(
@@ -206,15 +198,7 @@ impl Client {
 
     /// Sends a request, and returns the body of a successful response.
     pub async fn bytes(&self, request: RequestBuilder) -> Result<Vec<u8>, ClientError> {
-        let again = self.session.as_ref().and_then(|_| request.try_clone());
-        let result = self.bytes_once(request).await;
-        if matches!(result, Err(ClientError::Broken { .. }))
-            && let Some(again) = again
-            && self.reopen().await
-        {
-            return self.bytes_once(again).await;
-        }
-        result
+        with_retry(request, |request| self.bytes_once(request), self.reopen()).await
     }
 
     async fn bytes_once(&self, request: RequestBuilder) -> Result<Vec<u8>, ClientError> {
@@ -327,6 +311,23 @@ impl Client {
     }
 }
 
+/// Repeats a request once if its connection breaks and `reopen` then returns true.
+async fn with_retry<T, F: Future<Output = Result<T, ClientError>>>(
+    request: RequestBuilder,
+    send: impl Fn(RequestBuilder) -> F,
+    reopen: impl Future<Output = bool>,
+) -> Result<T, ClientError> {
+    let again = request.try_clone();
+    let broken = match send(request).await {
+        Err(broken @ ClientError::Broken { .. }) => broken,
+        result => return result,
+    };
+    match again {
+        Some(again) if reopen.await => send(again).await,
+        _ => Err(broken),
+    }
+}
+
 fn tls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
     let mut next = Some(error);
     while let Some(error) = next {
@@ -364,7 +365,44 @@ fn advice(error: &rustls::Error) -> &'static str {
 
 #[cfg(test)]
 mod tests {
+    use std::io::{BufRead, BufReader};
+    use std::net::TcpListener;
+
     use super::*;
+
+    /// Starts a server that gives one answer to each request, and announces a body of five bytes in each.
+    fn answering(answers: &'static [(u16, &'static str)]) -> Client {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        std::thread::spawn(move || {
+            for ((status, body), mut stream) in answers.iter().zip(listener.incoming().flatten()) {
+                let head = BufReader::new(&stream).lines().map_while(Result::ok);
+                head.take_while(|line| !line.is_empty()).for_each(drop);
+                write!(
+                    stream,
+                    "HTTP/1.1 {status} -\r\nConnection: close\r\nContent-Length: 5\r\n\r\n{body}"
+                )
+                .unwrap();
+            }
+        });
+        Client::with_token(&url, "token").unwrap()
+    }
+
+    #[tokio::test]
+    async fn only_a_broken_answer_is_requested_again_and_only_once() {
+        let ask = async |answers, reopens: bool| {
+            let client = answering(answers);
+            let send = |request| client.bytes_once(request);
+            with_retry(client.request(Method::GET, &[]), send, async { reopens }).await
+        };
+        assert_eq!(ask(&[(200, "wh"), (200, "whole")][..], true).await.unwrap(), b"whole");
+        let twice = ask(&[(200, "wh"), (200, "wh"), (200, "whole")], true).await;
+        assert!(matches!(twice, Err(ClientError::Broken { .. })), "{twice:?}");
+        let closed = ask(&[(200, "wh"), (200, "whole")], false).await;
+        assert!(matches!(closed, Err(ClientError::Broken { .. })), "{closed:?}");
+        let refused = ask(&[(500, "wrong"), (200, "whole")], true).await;
+        assert!(matches!(refused, Err(ClientError::Unexpected { .. })), "{refused:?}");
+    }
 
     #[test]
     fn names_are_escaped_into_one_segment() {
