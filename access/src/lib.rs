@@ -49,6 +49,8 @@ mod compat;
 pub mod credential;
 mod memberships;
 pub mod network;
+pub mod networks;
+pub mod oauth;
 pub mod oidc;
 pub mod policy;
 pub mod proxies;
@@ -59,7 +61,7 @@ pub mod token;
 pub mod trusted;
 
 pub use action::{Action, Scope};
-pub use caller::{Actor, AsActor, SignIn};
+pub use caller::{Actor, AsActor, SignInMethod};
 pub use compat::caller::*;
 pub use memberships::Memberships;
 pub use redact::without_secrets;

@@ -6,10 +6,17 @@ use time::{Duration, OffsetDateTime};
 use crate::audit::Digest;
 use crate::caller::Actor;
 pub use crate::compat::session::*;
+use crate::oauth::Grant;
 use crate::token::{RandomnessError, Secret, sha256};
 
 /// Lifetime of a session: a working day.
 pub const SESSION_TIME: Duration = Duration::hours(12);
+/// GitHub is asked again about a session that is used this long after its last answer.
+const RECHECK_AFTER: Duration = Duration::minutes(10);
+/// Time until the next attempt after a check that failed, or that a node did not finish.
+const RETRY_AFTER: Duration = Duration::minutes(1);
+/// How long GitHub's last answer counts while no new one can be had.
+const TRUSTED_FOR: Duration = Duration::hours(1);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -22,12 +29,70 @@ pub struct StoredSession {
     pub administrator: Option<Digest>,
     #[serde(with = "time::serde::timestamp")]
     pub expires_at: OffsetDateTime,
+    /// Only a sign-in with GitHub has this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recheck: Option<Recheck>,
+}
+
+/// The state of a session that GitHub has to confirm regularly. Times are whole seconds, as they are stored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Recheck {
+    /// GitHub's tokens, encrypted with the session's cookie.
+    sealed_grant: String,
+    #[serde(with = "time::serde::timestamp")]
+    confirmed_at: OffsetDateTime,
+    #[serde(with = "time::serde::timestamp")]
+    due_at: OffsetDateTime,
+    /// Whether a node has claimed a check and has not finished it.
+    is_running: bool,
+}
+
+impl Recheck {
+    /// Returns the state after GitHub's answer. `sealed_grant` is `grant`, encrypted.
+    pub fn confirmed(sealed_grant: String, grant: &Grant, at: OffsetDateTime) -> Self {
+        let usual = at + RECHECK_AFTER;
+        let due_at = grant.renewal_due_at().map_or(usual, |renewal| renewal.min(usual));
+        let (confirmed_at, due_at) = (at.truncate_to_second(), due_at.truncate_to_second());
+        Self { sealed_grant, confirmed_at, due_at, is_running: false }
+    }
+
+    /// Returns the state while a check runs.
+    pub fn claimed(&self, now: OffsetDateTime) -> Self {
+        Self { is_running: true, ..self.postponed(now) }
+    }
+
+    /// Returns the state after a check that got no answer.
+    pub fn postponed(&self, now: OffsetDateTime) -> Self {
+        Self { due_at: (now + RETRY_AFTER).truncate_to_second(), is_running: false, ..self.clone() }
+    }
+
+    pub fn with_sealed_grant(&self, sealed_grant: String) -> Self {
+        Self { sealed_grant, ..self.clone() }
+    }
+
+    pub fn sealed_grant(&self) -> &str {
+        &self.sealed_grant
+    }
+
+    pub fn is_due(&self, now: OffsetDateTime) -> bool {
+        self.due_at <= now
+    }
+
+    pub fn is_running(&self) -> bool {
+        self.is_running
+    }
+
+    /// Returns whether GitHub's last answer still counts without a new one.
+    pub fn is_trusted(&self, now: OffsetDateTime) -> bool {
+        now - self.confirmed_at < TRUSTED_FOR
+    }
 }
 
 impl StoredSession {
     pub fn new(caller: Actor, administrator: Option<Digest>, now: OffsetDateTime) -> Self {
         let caller = caller.in_request("");
-        Self { caller, administrator, expires_at: now + SESSION_TIME }
+        Self { caller, administrator, expires_at: now + SESSION_TIME, recheck: None }
     }
 
     /// Returns a new value for the cookie, and the hash under which the session is stored.

@@ -1,4 +1,8 @@
-//! Tests of GitHub's issues. The answers have the fields and headers of its REST API description, version 2022-11-28.
+//! Tests of GitHub's issues, and of its sign-in. The answers have the fields and headers of its REST API description,
+//! version 2022-11-28.
+
+mod model;
+mod sign_in;
 
 use aws_lc_rs::hmac;
 use serde_json::{Value, json};

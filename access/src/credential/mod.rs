@@ -30,6 +30,7 @@ pub use key_file::KeyFile;
 pub use kind::{Credential, Kind, Login, LoginSecret, NewCredential, Replacement, SecretLocation};
 pub use layout::ForgeLayout;
 pub use prefix::{Prefix, PrefixError, Protocol, Remote};
+pub(crate) use sealed::SealingKeys;
 pub use store::IdentityStore;
 pub use trial::Trial;
 

@@ -26,7 +26,7 @@ const MIN_KEY_BYTES: usize = 32;
 const MAX_KEYS: usize = 16;
 
 /// Encryption keys: the first one encrypts, and all of them decrypt.
-pub(super) struct SealingKeys(Vec<SealingKey>);
+pub(crate) struct SealingKeys(Vec<SealingKey>);
 
 struct SealingKey {
     id: [u8; KEY_ID],
@@ -36,7 +36,7 @@ struct SealingKey {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum SealingKeyError {
+pub(crate) enum SealingKeyError {
     #[error("it is empty; make a key with `openssl rand -hex 32`")]
     None,
     #[error(
@@ -51,7 +51,7 @@ pub(super) enum SealingKeyError {
 
 impl SealingKeys {
     /// Reads one key per line.
-    pub(super) fn from_lines(text: &str) -> Result<Self, SealingKeyError> {
+    pub(crate) fn from_lines(text: &str) -> Result<Self, SealingKeyError> {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
         let keys = lines.map(SealingKey::new).collect::<Result<Vec<_>, _>>()?;
         match keys.len() {
@@ -80,7 +80,7 @@ impl SealingKeys {
         })
     }
 
-    pub(super) fn seal(
+    pub(crate) fn seal(
         &self,
         number: u64,
         mut text: Zeroizing<Vec<u8>>,
@@ -98,7 +98,7 @@ impl SealingKeys {
         self.0.first().is_some_and(|key| id == Some(key.id.as_slice()))
     }
 
-    pub(super) fn open(
+    pub(crate) fn open(
         &self,
         number: u64,
         bytes: &[u8],

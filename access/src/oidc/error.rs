@@ -104,7 +104,7 @@ pub enum TokenRefusal {
 const MAX_QUOTED: usize = 200;
 
 /// Quotes text of the provider: truncated, and escaped so that it cannot forge a log line.
-pub(super) fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     text.chars().take(MAX_QUOTED).flat_map(char::escape_debug).collect()
 }
 

@@ -26,6 +26,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::OnceCell;
 
+use super::github_login;
 use super::repos::NoParameters;
 
 /// How long repeated renewal requests receive the same credential.
@@ -33,18 +34,18 @@ const RENEWAL_REUSE_TIME: Duration = Duration::from_secs(60);
 
 fn provider(state: &ServerState) -> Result<&Provider, Problem> {
     state.access.provider().ok_or_else(|| {
-        let detail = "this server has no identity provider (`openid.issuer`): set AETERNA_TOKEN to an API token, if it asks for one";
+        let detail = "this server has no identity provider (`openid.issuer` or `github.client_id`): set AETERNA_TOKEN to an API token, if it asks for one";
         Problem::new(StatusCode::CONFLICT, "no-identity-provider", detail)
     })
 }
 
 /// Encodes the sign-in state that the client sends back in its next request. The state holds only the client's own
 /// secrets.
-fn packed(step: &impl Serialize) -> String {
+pub(crate) fn packed(step: &impl Serialize) -> String {
     URL_SAFE_NO_PAD.encode(json(step))
 }
 
-fn unpacked<T: DeserializeOwned>(session: &LoginSession) -> Result<T, Problem> {
+pub(crate) fn unpacked<T: DeserializeOwned>(session: &LoginSession) -> Result<T, Problem> {
     let bytes = URL_SAFE_NO_PAD.decode(&session.session).ok();
     bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok()).ok_or_else(|| {
         Problem::parameter("session", "`session` is not from this server; sign in again")
@@ -86,6 +87,9 @@ pub async fn start(
     State(state): State<Arc<ServerState>>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<LoginStarted>, Problem> {
+    if let Some(github) = state.access.github() {
+        return github_login::start(github).await.map(Json);
+    }
     let started = provider(&state)?.start_device_sign_in().await.map_err(failed)?;
     Ok(Json(LoginStarted {
         user_code: started.user_code.clone(),
@@ -108,10 +112,17 @@ pub async fn poll(
     State(state): State<Arc<ServerState>>,
     JsonBody(session): JsonBody<LoginSession>,
 ) -> Result<Json<LoginPoll>, Problem> {
+    if let Some(github) = state.access.github() {
+        return github_login::poll(&state.access, github, &session).await.map(Json);
+    }
     let mut started: DeviceSignIn = unpacked(&session)?;
     let polled = provider(&state)?.poll_device_login(&mut started).await.map_err(failed)?;
     Ok(Json(match polled.into_result() {
-        Ok(login) => LoginPoll::SignedIn { credential: credential(&login.tokens) },
+        Ok(login) => {
+            let id_token = login.tokens.id_token.expose();
+            state.access.link_by_id_token(&login.caller, id_token).await.map_err(unavailable)?;
+            LoginPoll::SignedIn { credential: credential(&login.tokens) }
+        }
         Err(after) => {
             LoginPoll::Pending { poll_after_seconds: after.as_secs(), session: packed(&started) }
         }
@@ -128,6 +139,9 @@ pub async fn refresh(
     State(renewals): State<Arc<Renewals>>,
     JsonBody(session): JsonBody<LoginSession>,
 ) -> Result<Json<Credential>, Problem> {
+    if state.access.github().is_some() {
+        return Err(github_login::ended());
+    }
     let renewed = renewals.get(&session, || renew(&state, &session)).await?;
     Ok(Json(renewed))
 }

@@ -1,21 +1,24 @@
-//! Sign-in for browsers, through the identity provider or with an API token.
+//! Sign-in for browsers, through the identity provider or GitHub, or with an API token.
 
 use std::sync::Arc;
 
-use aeterna_access::SignIn;
+use aeterna_access::SignInMethod;
+use aeterna_access::oauth::github::GitHub;
+use aeterna_access::oauth::{OAuthError, PendingAuthorization};
 use aeterna_access::oidc::{BrowserSignIn, Callback, SignInError};
 use aeterna_access::token::Secret;
 use aeterna_node_api::json;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
-use aeterna_node_service::access::SignInFailure;
+use aeterna_node_service::access::{GitHubFailure, SignInFailure};
 use askama::Template;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
@@ -37,7 +40,7 @@ pub struct SignInParameters {
 #[derive(Template)]
 #[template(path = "sign_in.html")]
 struct SignInPage<'a> {
-    /// Host of the identity provider.
+    /// Host of the identity provider, or the name of GitHub.
     provider: Option<String>,
     to: &'a str,
     start: String,
@@ -47,13 +50,26 @@ struct SignInPage<'a> {
 
 /// The state that a cookie holds until the provider redirects the browser back.
 #[derive(Serialize, Deserialize)]
-struct Pending {
-    sign_in: BrowserSignIn,
+struct Pending<T> {
+    sign_in: T,
     to: String,
 }
 
+/// Redirects the browser to the provider's page, with the cookie for its return.
+fn redirect_to(state: &ServerState, page: &Url, sign_in: impl Serialize, to: &str) -> Response {
+    let cookie = URL_SAFE_NO_PAD.encode(json(&Pending { sign_in, to: to.to_owned() }));
+    let mut response = Redirect::to(page.as_str()).into_response();
+    cookies::keep_sign_in(&state.config, response.headers_mut(), Some(&cookie));
+    response
+}
+
+fn pending<T: DeserializeOwned>(state: &ServerState, headers: &HeaderMap) -> Option<Pending<T>> {
+    let cookie = cookies::sign_in(&state.config, headers)?;
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(cookie).ok()?).ok()
+}
+
 /// Restricts a return URL to this server, to prevent open redirects.
-fn local(to: &str) -> &str {
+pub fn local(to: &str) -> &str {
     let is_path = to.starts_with('/') && !to.starts_with("//") && !to.contains(['\\', '\r', '\n']);
     // Browsers remove tabs from URLs, so `/<tab>/host` would lead to another site.
     if is_path && !to.contains('\t') && to.len() <= MAX_RETURN { to } else { "/" }
@@ -70,6 +86,12 @@ fn shown(state: &ServerState, to: &str, failure: Option<Failure>) -> Response {
         .access
         .provider()
         .map(|_| issuer.and_then(|url| url.host_str().map(str::to_owned)).unwrap_or_default());
+    let provider = provider.or_else(|| {
+        state.access.github().map(|github| match github.server() {
+            "github.com" => "GitHub".to_owned(),
+            server => format!("GitHub at {server}"),
+        })
+    });
     let (status, failure, is_wrong_token) = match failure {
         None => (StatusCode::OK, None, false),
         Some(Failure::WrongToken) => (StatusCode::UNAUTHORIZED, None, true),
@@ -107,7 +129,7 @@ pub async fn with_token(
         Ok(caller) => caller,
         Err(failure) => return failed(&state, to, &failure),
     };
-    if !matches!(caller.sign_in, SignIn::Token(_) | SignIn::AdministratorToken) {
+    if !matches!(caller.sign_in, SignInMethod::Token(_) | SignInMethod::AdministratorToken) {
         return failed(&state, to, &SignInFailure::Invalid);
     }
     begun(&state, state.access.begin_session(&caller).await, to)
@@ -155,18 +177,18 @@ pub async fn start(
     Parameters(SignInParameters { to }): Parameters<SignInParameters>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
+    if let Some(github) = state.access.github() {
+        return Ok(match github.client().authorize(&public_url(&state, &headers, CALLBACK)?) {
+            Ok((page, sign_in)) => redirect_to(&state, &page, sign_in, local(&to)),
+            Err(error) => refused_by_github(&state, local(&to), &error.into()),
+        });
+    }
     let Some(provider) = state.access.provider() else {
         return Ok(Redirect::to(&links::sign_in(local(&to))).into_response());
     };
     let callback = public_url(&state, &headers, CALLBACK)?;
     match provider.start_browser_sign_in(&callback).await {
-        Ok((page, sign_in)) => {
-            let pending = Pending { sign_in, to: local(&to).to_owned() };
-            let cookie = URL_SAFE_NO_PAD.encode(json(&pending));
-            let mut response = Redirect::to(page.as_str()).into_response();
-            cookies::keep_sign_in(&state.config, response.headers_mut(), Some(&cookie));
-            Ok(response)
-        }
+        Ok((page, sign_in)) => Ok(redirect_to(&state, &page, sign_in, local(&to))),
         Err(error) => Ok(refused(&state, local(&to), &error)),
     }
 }
@@ -177,9 +199,10 @@ pub async fn finish(
     Parameters(callback): Parameters<Callback>,
     headers: HeaderMap,
 ) -> Response {
-    let pending = cookies::sign_in(&state.config, &headers)
-        .and_then(|cookie| URL_SAFE_NO_PAD.decode(cookie).ok())
-        .and_then(|bytes| serde_json::from_slice::<Pending>(&bytes).ok());
+    if let Some(github) = state.access.github() {
+        return finish_at_github(&state, github, &callback, &headers).await;
+    }
+    let pending = pending::<BrowserSignIn>(&state, &headers);
     let (Some(provider), Some(Pending { sign_in, to })) = (state.access.provider(), pending) else {
         return refused(&state, "/", &SignInError::StateMismatch);
     };
@@ -190,6 +213,37 @@ pub async fn finish(
     };
     cookies::keep_sign_in(&state.config, response.headers_mut(), None);
     response
+}
+
+async fn finish_at_github(
+    state: &ServerState,
+    github: &GitHub,
+    callback: &Callback,
+    headers: &HeaderMap,
+) -> Response {
+    let Some(Pending { sign_in, to }) = pending::<PendingAuthorization>(state, headers) else {
+        return refused_by_github(state, "/", &OAuthError::StateMismatch.into());
+    };
+    let cookie = match github.client().exchange(&sign_in, callback).await {
+        Ok(grant) => state.access.begin_github_session(&grant).await,
+        Err(error) => Err(error.into()),
+    };
+    let mut response = match cookie {
+        Ok(cookie) => begun(state, Ok(cookie), local(&to)),
+        Err(failure) => refused_by_github(state, local(&to), &failure),
+    };
+    cookies::keep_sign_in(&state.config, response.headers_mut(), None);
+    response
+}
+
+fn refused_by_github(state: &ServerState, to: &str, failure: &GitHubFailure) -> Response {
+    tracing::info!(error = %failure, "a sign-in with GitHub failed");
+    let status = match failure {
+        GitHubFailure::GitHub(error) if error.is_forge_failure() => StatusCode::BAD_GATEWAY,
+        GitHubFailure::GitHub(_) => StatusCode::UNAUTHORIZED,
+        _ => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    shown(state, to, Some(Failure::Other(status, failure.to_string())))
 }
 
 fn refused(state: &ServerState, to: &str, error: &SignInError) -> Response {

@@ -1,7 +1,7 @@
 //! Sessions of browsers, stored by the hashes of their cookies.
 
 use aeterna_access::audit::Digest;
-use aeterna_access::session::StoredSession;
+use aeterna_access::session::{Recheck, StoredSession};
 use aeterna_repo_boxed::boxed;
 
 use super::rows::{from_row, unreadable};
@@ -60,6 +60,40 @@ impl Catalog {
             serde_json::from_str(&row.session).map_err(|_| unreadable("a session", "its JSON"))
         };
         row.map(read).transpose()
+    }
+
+    /// Changes the state of a session's check, if it still is `old`. Returns whether it was.
+    pub async fn replace_recheck(
+        &self,
+        hash: Digest,
+        old: &Recheck,
+        new: &Recheck,
+    ) -> Result<bool, CatalogError> {
+        let before: Result<Option<String>, _> = on!(self, pool => sqlx::query_scalar(
+            "SELECT session FROM codesearch_sessions WHERE hash = $1",
+        )
+        .bind(hash.to_string())
+        .fetch_optional(pool)
+        .await);
+        let before = before.map_err(CatalogError::database("reading a session"))?;
+        let Some(before) = before else { return Ok(false) };
+        let mut session: StoredSession =
+            serde_json::from_str(&before).map_err(|_| unreadable("a session", "its JSON"))?;
+        if session.recheck.replace(new.clone()).as_ref() != Some(old) {
+            return Ok(false);
+        }
+        // All map keys are strings, so JSON serialisation cannot fail.
+        let after = serde_json::to_string(&session).unwrap_or_default();
+        let changed = on!(self, pool => sqlx::query(
+            "UPDATE codesearch_sessions SET session = $1 WHERE hash = $2 AND session = $3",
+        )
+        .bind(&after)
+        .bind(hash.to_string())
+        .bind(&before)
+        .execute(pool)
+        .await
+        .map(|done| done.rows_affected() > 0));
+        changed.map_err(CatalogError::database("changing a session"))
     }
 
     pub async fn delete_session(&self, hash: Digest) -> Result<(), CatalogError> {

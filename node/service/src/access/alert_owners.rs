@@ -5,7 +5,7 @@
 //! fail instead.
 
 use aeterna_access::audit::Digest;
-use aeterna_access::{Actor, AsActor, SignIn};
+use aeterna_access::{Actor, AsActor, SignInMethod};
 use aeterna_index::RepositoryId;
 use aeterna_repo::Repository;
 use aeterna_repo::catalog::CatalogError;
@@ -22,7 +22,8 @@ const TOKEN_ENDED: &str = "the token that created the alert was revoked or has e
     set its destinations again, and resume it";
 const ADMINISTRATOR_REPLACED: &str = "the administrator token that created the alert was replaced; \
     set its destinations again, and resume it";
-const SIGN_IN_EXPIRED: &str = "the alert's owner has not signed in within `access.sign_in_days`";
+const SIGN_IN_EXPIRED: &str = "the alert's owner has not signed in within `access.sign_in_days`, \
+    or has left the GitHub organisations that may sign in";
 const SIGNED_OUT: &str = "an administrator signed the alert's owner out";
 const SIGN_IN_UNKNOWN: &str = "the server no longer accepts the sign-in that created the alert";
 const CLAIM_UNKNOWN: &str = "the roles or groups of the alert's owner are unknown; sign in with a browser or `aeterna login`";
@@ -79,7 +80,7 @@ impl Access {
 
     pub(super) fn stored_sign_in(&self, caller: &Actor) -> StoredSignIn {
         let control =
-            self.control.as_ref().filter(|_| caller.sign_in == SignIn::AdministratorToken);
+            self.control.as_ref().filter(|_| caller.sign_in == SignInMethod::AdministratorToken);
         StoredSignIn {
             caller: caller.with_memberships(caller.memberships()).in_request(""),
             administrator: control.and_then(Control::administrator),
@@ -101,7 +102,7 @@ impl Access {
             Ended::AdministratorReplaced => ADMINISTRATOR_REPLACED,
             Ended::Inactive => SIGN_IN_EXPIRED,
             Ended::SignedOut => SIGNED_OUT,
-            Ended::Method => SIGN_IN_UNKNOWN,
+            Ended::Method | Ended::ReservedName => SIGN_IN_UNKNOWN,
             Ended::UnknownClaim => CLAIM_UNKNOWN,
         }))
     }

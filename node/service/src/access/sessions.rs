@@ -5,12 +5,13 @@ use std::sync::Arc;
 use aeterna_access::oidc::{Login, MissingClaims, issued_at};
 use aeterna_access::session::StoredSession;
 use aeterna_access::token::Secret;
-use aeterna_access::{Actor, AsActor, SignIn};
+use aeterna_access::{Actor, AsActor, SignInMethod};
 use aeterna_repo::catalog::CatalogError;
 use time::OffsetDateTime;
 
 use super::callers::Credential;
 use super::credential_cache::Freshness;
+use super::rechecks::{check_trusted, recheck};
 use super::{Access, SignInFailure};
 
 /// Prefix that distinguishes session tokens of the command line from other tokens.
@@ -22,7 +23,7 @@ impl Access {
         let caller = &*caller.as_actor();
         let control = self.control.as_ref().ok_or(SignInFailure::Invalid)?;
         let administrator = match caller.sign_in {
-            SignIn::AdministratorToken => control.administrator(),
+            SignInMethod::AdministratorToken => control.administrator(),
             _ => None,
         };
         let caller = caller.with_memberships(caller.memberships());
@@ -37,6 +38,7 @@ impl Access {
         Login { caller, tokens, .. }: &Login,
     ) -> Result<Secret, SignInFailure> {
         self.record_sign_in(caller, issued_at(tokens.id_token.expose())).await?;
+        self.link_by_id_token(caller, tokens.id_token.expose()).await?;
         self.store_session(&StoredSession::new(caller.clone(), None, OffsetDateTime::now_utc()))
             .await
     }
@@ -86,7 +88,8 @@ impl Access {
         let Some(control) = &self.control else {
             return Ok(Arc::new(Actor::local().in_request(request_id)));
         };
-        let hash = StoredSession::hash(cookie.ok_or(SignInFailure::Missing)?);
+        let cookie = cookie.ok_or(SignInFailure::Missing)?;
+        let hash = StoredSession::hash(cookie);
         let catalog = self.manager.catalog();
         let read =
             control.sessions.read(hash, Freshness::Current, catalog.stored_session(hash)).await;
@@ -98,7 +101,22 @@ impl Access {
             }
         };
         let session = session.filter(|session| session.expires_at > OffsetDateTime::now_utc());
-        let StoredSession { caller, administrator, .. } = session.ok_or(SignInFailure::Invalid)?;
+        let StoredSession { caller, administrator, recheck: state, .. } =
+            session.ok_or(SignInFailure::Invalid)?;
+        let freshness = match (state, &control.methods.github, freshness) {
+            (None, _, freshness) => freshness,
+            (Some(_), None, _) => return Err(SignInFailure::Invalid),
+            (Some(state), Some(_), outage @ Freshness::Outage(_)) => {
+                check_trusted(&state).map(|()| outage)?
+            }
+            (Some(state), Some(github), _) => {
+                let checked = Box::pin(recheck(github, catalog, cookie, state)).await;
+                if matches!(checked, Err(SignInFailure::Invalid)) {
+                    control.sessions.forget(&hash);
+                }
+                checked?
+            }
+        };
         let stored = Credential::Stored { caller: &caller, administrator, since: None };
         let current = control.current_caller(catalog, stored, freshness).await;
         let caller =
@@ -118,7 +136,7 @@ impl Access {
     }
 }
 
-fn unavailable(error: &CatalogError) -> SignInFailure {
+pub(super) fn unavailable(error: &CatalogError) -> SignInFailure {
     tracing::warn!(%error, "cannot verify or store a session");
     SignInFailure::Unavailable
 }

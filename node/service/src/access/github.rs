@@ -1,0 +1,169 @@
+//! Sign-in with GitHub: its settings, and the sessions that it begins. `rechecks.rs` keeps those current.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use aeterna_access::Actor;
+use aeterna_access::caller::DEFAULT_TENANT;
+use aeterna_access::oauth::github::{GitHub, GitHubError, GitHubSettings};
+use aeterna_access::oauth::{ClientSecret, Grant, OAuthError};
+use aeterna_access::oidc::SettingsError;
+use aeterna_access::session::{Recheck, SESSION_TIME, StoredSession};
+use aeterna_access::token::Secret;
+use aeterna_repo::catalog::{Catalog, CatalogError};
+use time::{Duration, OffsetDateTime};
+
+use super::credential_cache::Freshness;
+use super::sessions::{SESSION_PREFIX, unavailable};
+use super::settings::{group_roles, read, words};
+use super::{Access, AccessError, SignInFailure};
+use crate::config::NodeConfig;
+
+/// Lifetime of a sign-in with `aeterna login`.
+const COMMAND_SESSION_TIME: Duration = Duration::days(30);
+
+/// Reason why a sign-in with GitHub has failed. The person may read it.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum GitHubFailure {
+    #[error(transparent)]
+    GitHub(#[from] GitHubError),
+    /// This server has failed, and its log has the reason.
+    #[error(transparent)]
+    Server(#[from] SignInFailure),
+}
+
+impl From<OAuthError> for GitHubFailure {
+    fn from(error: OAuthError) -> Self {
+        Self::GitHub(error.into())
+    }
+}
+
+impl From<CatalogError> for GitHubFailure {
+    fn from(error: CatalogError) -> Self {
+        Self::Server(unavailable(&error))
+    }
+}
+
+/// A `github` setting that cannot work.
+pub(crate) struct BadSetting {
+    pub key: &'static str,
+    pub reason: String,
+}
+
+/// Returns the checked settings; `None` if signing in with GitHub is off.
+pub(crate) fn github_settings(config: &NodeConfig) -> Result<Option<GitHubSettings>, BadSetting> {
+    let bad = |key, reason: &str| BadSetting { key, reason: reason.to_owned() };
+    let (secret, organizations) =
+        (&config.github_client_secret_file.0, &config.github_organizations.0);
+    let Some(client_id) = &config.github_client_id.0 else {
+        if secret.is_some() || organizations.is_some() {
+            return Err(bad("github.client_id", "the other `github` settings need it"));
+        }
+        return Ok(None);
+    };
+    if config.openid_issuer.0.is_some() {
+        let reason = "people sign in with GitHub or with `openid.issuer`; remove one of them";
+        return Err(bad("github.client_id", reason));
+    }
+    let missing = || bad("github.client_secret_file", "`github.client_id` needs it");
+    let secret = ClientSecret::File(PathBuf::from(secret.as_ref().ok_or_else(missing)?));
+    let mut settings = GitHubSettings::new(&config.github_url, client_id, secret);
+    settings.organizations = words(organizations.as_deref().unwrap_or_default());
+    settings.roles = words(&config.github_roles).into_iter().collect();
+    settings.group_roles = group_roles(config.github_group_roles.0.as_deref().unwrap_or_default())
+        .map_err(|_| bad("github.group_roles", "expected GROUP=ROLE pairs separated by commas"))?;
+    settings.allow_private_addresses = config.github_allow_private_addresses;
+    settings.check().map_err(|error| bad(error.setting(), &error.to_string()))?;
+    Ok(Some(settings))
+}
+
+pub(super) fn open(config: &NodeConfig) -> Result<Option<Arc<GitHub>>, AccessError> {
+    // Loading the configuration has checked the settings, so what remains to fail is the client.
+    let failed = |key: &str, reason: String| SettingsError::Client(format!("`{key}`: {reason}"));
+    let settings = github_settings(config).map_err(|bad| failed(bad.key, bad.reason))?;
+    let Some(settings) = settings else { return Ok(None) };
+    // The file is read again at each use. Reading it here reports a wrong path at the start.
+    config.github_client_secret_file.0.as_deref().map(read).transpose()?;
+    let github =
+        GitHub::new(settings).map_err(|error| failed(error.setting(), error.to_string()))?;
+    Ok(Some(Arc::new(github)))
+}
+
+/// Asks GitHub for the person behind a grant and for their groups, records the answer as their last sign-in, and links
+/// them to the account. If they are no longer a member, their last sign-in ends with its sessions, tokens and alerts.
+pub(super) async fn confirm(
+    github: &GitHub,
+    catalog: &Catalog,
+    grant: &Grant,
+) -> Result<Actor, GitHubFailure> {
+    let asked_at = OffsetDateTime::now_utc();
+    let account = github.client().account(grant).await?;
+    let groups = github.groups(grant, &account).await;
+    if groups.as_ref().is_err_and(GitHubError::is_no_member)
+        && let Some(principal) = catalog.github_principal(github.server(), account.id).await?
+    {
+        catalog.forget_sign_in(DEFAULT_TENANT, &principal).await?;
+    }
+    let groups = groups?;
+    let candidates = github.possible_principals(&account);
+    let principal =
+        catalog.assign_github_principal(github.server(), account.id, &candidates).await?;
+    let caller = github.actor(principal, groups);
+    catalog.record_sign_in_issued(&caller, asked_at).await?;
+    let url = github.client().url().as_str();
+    catalog.link_signed_in(&caller, url, account.id, &account.login).await?;
+    Ok(caller)
+}
+
+impl Access {
+    pub fn github(&self) -> Option<&GitHub> {
+        self.control.as_ref()?.methods.github.as_deref()
+    }
+
+    /// Creates a session for a person who has just signed in at GitHub, and returns the cookie's value.
+    pub async fn begin_github_session(&self, grant: &Grant) -> Result<Secret, GitHubFailure> {
+        self.store_github_session(grant, OffsetDateTime::now_utc() + SESSION_TIME).await
+    }
+
+    /// Like [`Self::begin_github_session`], for the command line. Returns its token, and when that expires.
+    pub async fn begin_github_command_session(
+        &self,
+        grant: &Grant,
+    ) -> Result<(Secret, OffsetDateTime), GitHubFailure> {
+        let expires_at = OffsetDateTime::now_utc() + COMMAND_SESSION_TIME;
+        let key = self.store_github_session(grant, expires_at).await?;
+        Ok((Secret::new(format!("{SESSION_PREFIX}{}", key.expose())), expires_at))
+    }
+
+    async fn store_github_session(
+        &self,
+        grant: &Grant,
+        expires_at: OffsetDateTime,
+    ) -> Result<Secret, GitHubFailure> {
+        let (Some(control), Some(github)) = (&self.control, self.github()) else {
+            return Err(SignInFailure::Invalid.into());
+        };
+        let catalog = self.manager.catalog();
+        let caller = confirm(github, catalog, grant).await?;
+        // This node may have cached the sign-in before.
+        control.callers.person(catalog, &caller, Freshness::Current).await?;
+        if let Err(error) = self.refresh_readers().await {
+            tracing::warn!(%error, "a new link to GitHub applies only after the next reload");
+        }
+        let (key, hash) = StoredSession::key().map_err(OAuthError::from)?;
+        let now = OffsetDateTime::now_utc();
+        let mut session = StoredSession::new(caller, None, now);
+        session.expires_at = expires_at;
+        session.recheck = Some(Recheck::confirmed(seal(grant, &key)?, grant, now));
+        catalog.store_session(hash, &session).await?;
+        Ok(key)
+    }
+}
+
+pub(super) fn seal(grant: &Grant, key: &Secret) -> Result<String, SignInFailure> {
+    grant.seal(key).ok_or_else(|| {
+        tracing::error!("cannot encrypt a token of GitHub");
+        SignInFailure::Unavailable
+    })
+}
