@@ -70,6 +70,14 @@ openid:
   # Secret with the key client-secret. A public client needs none.
   existingSecret: ""
 
+# GitHub app that people sign in with instead. Its other settings, such as github.url, belong in settings.
+github:
+  clientId: ""
+  # Secret with the key client-secret.
+  existingSecret: ""
+  # Organisations whose members may sign in.
+  organizations: []
+
 # Mail server for search alerts. Its other settings, such as smtp.host, belong in settings; see docs/search-alerts.md.
 smtp:
   # Secret with the password of smtp.user, under the key password.

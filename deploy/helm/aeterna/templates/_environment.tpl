@@ -51,6 +51,16 @@
 {{- end }}
 {{- end }}
 {{- end }}
+{{- with .Values.github }}
+{{- if .clientId }}
+- name: AETERNA_GITHUB_CLIENT_ID
+  value: {{ .clientId | quote }}
+- name: AETERNA_GITHUB_CLIENT_SECRET_FILE
+  value: /etc/aeterna/github-client-secret
+- name: AETERNA_GITHUB_ORGANIZATIONS
+  value: {{ join "," .organizations | quote }}
+{{- end }}
+{{- end }}
 - name: DATABASE_URL
   valueFrom:
     secretKeyRef:

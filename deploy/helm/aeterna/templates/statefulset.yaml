@@ -137,6 +137,13 @@ spec:
                     - key: client-secret
                       path: client-secret
               {{- end }}
+              {{- if (.Values.github).clientId }}
+              - secret:
+                  name: {{ required "github.existingSecret is required: the Secret with the app's client secret" .Values.github.existingSecret }}
+                  items:
+                    - key: client-secret
+                      path: github-client-secret
+              {{- end }}
               {{- with (.Values.smtp).existingSecret }}
               - secret:
                   name: {{ . }}
