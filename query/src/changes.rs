@@ -14,6 +14,7 @@ use super::sets::{GLOBAL_SET, restricted_to, with_groups};
 use super::simplify::simplify;
 use super::structure::terms;
 use super::terms::negated;
+use super::tokens::TokenKind;
 
 /// The replacement of one part of a text.
 #[derive(Clone)]
@@ -101,6 +102,18 @@ impl Query {
             }
         }
         text
+    }
+
+    /// Puts a printed term, group or word at a position that this query has reported for one of its parts.
+    #[must_use]
+    pub fn with_term(&self, position: Range<usize>, term: &str) -> Self {
+        self.replaced(vec![(position, term)])
+    }
+
+    /// Negates the first group in parentheses. Returns `None` if the query has none.
+    pub fn with_first_group_negated(&self) -> Option<Self> {
+        let open = self.tokens().into_iter().find(|token| token.kind == TokenKind::Open)?;
+        Some(self.with_term(open.position, &negated(open.text)))
     }
 
     /// Replaces the value of the option that applies, or appends the option.

@@ -17,8 +17,8 @@ use super::tree::{
     Case, Count, Filter, Matcher, Mode, Node, Pattern, ResultType, Scope, Visibility,
 };
 
-/// A filter that every document passes.
-const EVERYTHING: &str = "(fork:yes)";
+/// A printed filter that every document passes, and that can be negated.
+pub const EVERYTHING: &str = "(fork:yes)";
 
 impl Tree {
     /// Prints a query that parses to the same simplified tree, options and mode. A slash in a regular expression may

@@ -17,6 +17,7 @@ use super::parse::{Source, Tree};
 use super::predicates::Predicate;
 use super::qualifiers::Qualifier;
 use super::question::{plain_words, question_text};
+use super::sets::is_global_set;
 use super::structure::terms;
 use super::together::{Together, together};
 use super::tokens::{Token, tokens};
@@ -189,6 +190,11 @@ impl Query {
     /// Returns the name of each set in the query, with the position of its term.
     pub fn named_sets(&self) -> Vec<(String, Range<usize>)> {
         self.0.source.named_sets(&self.parse_options())
+    }
+
+    /// Returns whether the first term is `set:global`.
+    pub fn starts_with_global_set(&self) -> bool {
+        self.named_sets().first().is_some_and(|(name, at)| at.start == 0 && is_global_set(name))
     }
 
     /// Returns the distinct predicates of a valid query, in order.

@@ -17,6 +17,11 @@ use super::tree::{Filter, Matcher, Node, Pattern};
 /// Name of the set of all repositories.
 pub const GLOBAL_SET: &str = "global";
 
+/// Returns whether a value of `set:` names [`GLOBAL_SET`].
+pub fn is_global_set(name: &str) -> bool {
+    name.eq_ignore_ascii_case(GLOBAL_SET)
+}
+
 pub(super) fn node(term: &Term) -> Result<Node, QueryError> {
     let name = &term.value.text;
     if term.value.form == Form::Slashes || name.is_empty() {
@@ -24,7 +29,7 @@ pub(super) fn node(term: &Term) -> Result<Node, QueryError> {
             "`set:` is the name of a repository set, such as `payments` or `@ann/payments`";
         return Err(QueryError::new(ErrorCode::InvalidValue, term.value.position.clone(), message));
     }
-    Ok(match name.eq_ignore_ascii_case(GLOBAL_SET) {
+    Ok(match is_global_set(name) {
         true => Node::All,
         false => Node::Filter(Filter::Set(name.clone())),
     })
