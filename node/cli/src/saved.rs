@@ -7,6 +7,7 @@ use aeterna_node_api::saved::{
     DefaultSet, RepositorySet, RepositorySets, SavedSearch, SavedSearchRequest, SavedSearches,
     SavedSummary, SetDefinition, SetRequest, Sharing,
 };
+use aeterna_query::{Qualifier, all_of};
 use reqwest::{Method, RequestBuilder};
 
 use super::client::{Client, ClientError};
@@ -136,7 +137,9 @@ fn print_searches(list: &SavedSearches) -> io::Result<()> {
 fn print_set(set: RepositorySet) -> io::Result<()> {
     let joined = |names: BTreeSet<String>| Vec::from_iter(names).join(" ");
     let SetDefinition { repositories, topics, query } = set.definition.unwrap_or_default();
-    let members = format!("aeterna search 'type:repo set:{}'", set.summary.reference);
+    let members =
+        all_of([Qualifier::Type.with("repo"), Qualifier::Set.unquoted(&set.summary.reference)]);
+    let members = format!("aeterna search '{members}'");
     let lines = vec![
         ("repositories", joined(repositories)),
         ("topics", joined(topics)),

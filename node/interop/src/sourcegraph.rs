@@ -224,7 +224,7 @@ impl Sent {
         if let Some(language) = &result.language {
             *self.languages.entry(language.clone()).or_default() += 1;
         }
-        let mut found = Found::new((result, &files), in_chunks, |result| {
+        let mut found = Found::new(result, &files, in_chunks, |result| {
             page_of(result).trim_start_matches('/').to_owned()
         });
         let matches = found.shorten(self.left);

@@ -6,14 +6,14 @@ use std::ops::RangeInclusive;
 use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::search::{SearchResult, Symbol};
 use aeterna_query::regex::escaped;
-use aeterna_query::{Qualifier, Query};
+use aeterna_query::{Qualifier, Query, any_of};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
 use super::listing::{Listing, View, write};
-use super::query::{any_of, filtered, split_name, symbol, tool_query};
+use super::query::{filtered, split_name, symbol, tool_query};
 use super::results::{Content, Page, Results};
 use super::rows::{self, indentation, one_line, pieces};
 use super::source::Source;

@@ -7,7 +7,7 @@ use aeterna_query::Qualifier;
 
 use super::answer::Answer;
 use super::api::{Api, Call, Failure, ask};
-use super::query::{at_path, repository_qualifiers, restricted, tool_query};
+use super::query::{at_path, restricted, tool_query};
 use super::results::{Page, sample};
 use super::rows::one_line;
 
@@ -82,7 +82,7 @@ async fn name_files(
     if !(1..=MAX_NAMED).contains(&count) {
         return Ok(None);
     }
-    let selection = tool_query(repository_qualifiers(&page.query)).with_type("repo");
+    let selection = tool_query(page.query.required_repository_filters()).with_type("repo");
     let repositories = sample(api, &selection, MAX_REPOSITORIES).await?;
     let mut names = Vec::new();
     let mut tested = 0;

@@ -3,9 +3,7 @@
 use aeterna_index::search::new_query;
 use aeterna_query::regex::escaped;
 use aeterna_query::tree::{Matcher, Node, ResultType, Scope};
-use aeterna_query::{
-    About, AnyLanguage, ConditionOn, Qualifier, Query, Token, TokenKind, quoted, simplify,
-};
+use aeterna_query::{About, AnyLanguage, ConditionOn, Qualifier, Query, simplify};
 
 use super::api::Failure;
 
@@ -56,41 +54,6 @@ pub fn restricted(query: &Query, qualifiers: &str) -> Option<Query> {
     (!query.is_literal() && restricted.tree().is_ok()).then_some(restricted)
 }
 
-/// Returns the query with its first group in parentheses negated.
-pub fn with_first_group_negated(query: &Query) -> Option<Query> {
-    let open = query.tokens().into_iter().find(|token| token.kind == TokenKind::Open)?;
-    let (before, group) = query.text().split_at_checked(open.position.start)?;
-    Some(tool_query(format!("{before}-{group}")))
-}
-
-/// Returns the qualifiers of a query that select repositories.
-pub fn repository_qualifiers(query: &Query) -> String {
-    let all = query.conditions().into_iter();
-    let selecting =
-        all.filter(|one| matches!(one.on, ConditionOn::Repository | ConditionOn::Organisation));
-    selecting.filter_map(|one| query.text().get(one.position)).collect::<Vec<_>>().join(" ")
-}
-
-/// Returns the qualifiers of a query that select or exclude repositories, revisions, languages and paths.
-pub fn file_qualifiers(query: &Query) -> String {
-    use Qualifier::{File, Language, Organisation, Path, Repository, Revision};
-    let required = match simplified(query) {
-        Some(Node::And(all)) => all,
-        _ => Vec::new(),
-    };
-    let exclusion = |token: Token<'_>| {
-        let is_of_files = matches!(
-            token.qualifier?,
-            Repository | Organisation | Revision | Language | Path | File
-        );
-        let text = (is_of_files && token.is_negated).then(|| format!("-{}", token.text))?;
-        required.contains(&simplified(&tool_query(text.as_str()))?).then_some(text)
-    };
-    let selecting = query.conditions().into_iter().filter_map(|one| query.text().get(one.position));
-    let exclusions = query.tokens().into_iter().filter_map(exclusion);
-    selecting.map(str::to_owned).chain(exclusions).collect::<Vec<_>>().join(" ")
-}
-
 /// Returns `owner/name:` if the query names exactly one repository in full. Titles can then omit this prefix.
 pub fn known_prefix(query: &Query) -> Option<String> {
     let mut all = query.conditions().into_iter();
@@ -119,13 +82,10 @@ pub fn filtered(terms: &Query, filter: Option<&str>) -> Result<Query, Failure> {
 pub fn symbol(name: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "_$:.#~\\<>-".contains(c);
     // Quote only if necessary: the parser does not recognise the qualifier in a quoted name.
-    let name = if name.chars().all(is_plain) { name.to_owned() } else { quoted(name) };
-    format!("{}:{name}", Qualifier::Symbol.name())
-}
-
-/// Returns the group of alternatives.
-pub fn any_of(terms: impl IntoIterator<Item = String>) -> String {
-    format!("({})", Vec::from_iter(terms).join(" OR "))
+    match name.chars().all(is_plain) {
+        true => Qualifier::Symbol.unquoted(name),
+        false => Qualifier::Symbol.quoting(name),
+    }
 }
 
 /// Splits `module::Type::method` into `Type` and `method`, as the parser of queries does.
@@ -192,20 +152,6 @@ mod tests {
         }
         assert_eq!(word("$b"), r"\$b\b");
         assert_eq!(word("::"), "::");
-    }
-
-    #[test]
-    fn qualifiers_of_files_are_kept_without_the_patterns() {
-        let query = "no space -path:_test.go repo:a/b -content:x lang:go (y OR -path:z)";
-        assert_eq!(file_qualifiers(&tool_query(query)), "repo:a/b lang:go -path:_test.go");
-        let query = r#"x NOT f:a -path:"b c" "d -path:e f""#;
-        assert_eq!(file_qualifiers(&tool_query(query)), r#"-f:a -path:"b c""#);
-    }
-
-    #[test]
-    fn a_parenthesis_in_a_pattern_starts_no_group() {
-        let negated = with_first_group_negated(&tool_query("content:/(a)/ (b OR c) (d)")).unwrap();
-        assert_eq!(negated.text(), "content:/(a)/ -(b OR c) (d)");
     }
 
     #[test]

@@ -6,7 +6,7 @@
 use aeterna_index::search::GapReason;
 use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::search::{Chunk, Range, SearchResult, Skipped};
-use aeterna_query::{Qualifier, Query};
+use aeterna_query::{Qualifier, Query, any_of};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
@@ -14,10 +14,7 @@ use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
 use super::definitions::{Names, exact_query};
 use super::listing::{View, describe, write};
-use super::query::{
-    any_of, filtered, is_word_character, repository_qualifiers, split_name, tool_query,
-    with_first_group_negated, word,
-};
+use super::query::{filtered, is_word_character, split_name, tool_query, word};
 use super::results::{Content, Page, Results, sample};
 use super::rows;
 
@@ -81,7 +78,7 @@ pub async fn find(
     };
     // The first group is the mention, also if the query was corrected.
     if let Some(Owner::Type(name_of_type)) = &qualifier
-        && let Some(others) = with_first_group_negated(&page.query)
+        && let Some(others) = page.query.with_first_group_negated()
     {
         let files = sample(api, &others, 1).await?.stats.document_count;
         if files.value > 0 {
@@ -112,7 +109,7 @@ async fn classify(
     qualifier: String,
     query: &Query,
 ) -> Result<Owner, Failure> {
-    let query = exact_query(&[typed.to_owned()]).with_filter(&repository_qualifiers(query));
+    let query = exact_query(&[typed.to_owned()]).with_filter(&query.required_repository_filters());
     let page = Page::first(api, &query, Content::Lines(0)).await?;
     let names = Names::exactly(vec![name.to_owned()]);
     let mut files = Vec::new();

@@ -8,7 +8,7 @@ use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::search::{
     Count, Relation, ResultType, SearchAnswer, SearchParameters, SearchResult,
 };
-use aeterna_query::Query;
+use aeterna_query::{Qualifier, Query, negated};
 
 use super::answer::Answer;
 use super::api::{Api, Call, Failure, ask};
@@ -225,9 +225,11 @@ impl Results {
         if is_single || !lists_files(&self.query) {
             return Ok(None);
         }
-        let (Some(written), Some(generated)) =
-            (restricted(&self.query, "-is:generated"), restricted(&self.query, "is:generated"))
-        else {
+        let is_generated = Qualifier::Is.with("generated");
+        let (Some(written), Some(generated)) = (
+            restricted(&self.query, &negated(&is_generated)),
+            restricted(&self.query, &is_generated),
+        ) else {
             return Ok(None);
         };
         let generated = Page::first(api, &generated, self.content).await?;

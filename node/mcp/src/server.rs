@@ -23,7 +23,7 @@ use super::listing::View;
 use super::locate::{Written, all_repositories, locate, normal, repository_of};
 use super::mistyped::{similar_repository, suggestions};
 use super::positions;
-use super::query::{file_qualifiers, tool_query};
+use super::query::tool_query;
 use super::references::references;
 use super::rows::Context;
 use super::search::{list, search};
@@ -77,7 +77,7 @@ impl<A: Api> Tools<A> {
                 let listing = search(api, &query, context, &view, answer, from).await?;
                 match view {
                     View::Matches { with_owners: true, .. } => {
-                        let filter = file_qualifiers(&listing.query);
+                        let filter = listing.query.required_file_filters();
                         with_owners_uses(api, listing, &filter).await
                     }
                     _ => Ok(listing.text()),

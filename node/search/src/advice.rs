@@ -12,10 +12,8 @@ use aeterna_access::Actor;
 use aeterna_index::search::{GapReason, SearchOutcome};
 use aeterna_node_api::search::{Corrected, SearchAnswer, SearchNotice, SearchResult, Span};
 use aeterna_node_api::similar::{nearest, nearest_repository};
-use aeterna_query::past::is_commit_id;
 use aeterna_query::{About, Condition, ConditionOn, Interpretations, Qualifier, Query};
 
-use self::offers::Word;
 use super::answer::Collected;
 use crate::execute::uncounted_page;
 use crate::parsed::ParsedRequest;
@@ -44,8 +42,8 @@ pub fn advise(
     let spent = Duration::from_secs_f64(stats.duration_ms.max(0.0) / 1e3);
     let left = request.limits.deadline.saturating_sub(spent).min(TIME_LIMIT);
     let advisor = Advisor { state, caller, request, until: Instant::now() + left };
-    let has_id = || request.query.split(|c: char| !c.is_ascii_hexdigit()).any(is_commit_id);
-    let word = (is_empty || has_id()).then(|| Word::find_in(&request.query())).flatten();
+    let typed = request.query();
+    let word = (is_empty || typed.may_have_commit_id()).then(|| typed.only_word()).flatten();
     if let Some(word) = &word {
         advisor.offer_commit(word, is_empty, answer);
     }
@@ -132,11 +130,9 @@ impl Advisor<'_> {
             if is_path_explained && matches!(condition.on, ConditionOn::Path) {
                 continue;
             }
-            let alone = typed.for_text(&typed.text()[condition.position.clone()]);
+            let alone = typed.only(&condition);
             let query = match condition.on {
-                ConditionOn::Repository | ConditionOn::Organisation => {
-                    without_revision(alone, &condition).with_type("repo")
-                }
+                ConditionOn::Repository | ConditionOn::Organisation => alone.with_type("repo"),
                 // The history also has the files that were deleted.
                 ConditionOn::Language | ConditionOn::Path if typed.history_kind().is_some() => {
                     alone.with_type("diff")
@@ -157,7 +153,7 @@ impl Advisor<'_> {
 
     fn alert(&self, condition: &Condition) -> Option<SearchNotice> {
         let value = condition.value.as_str();
-        let name = name_in(condition);
+        let name = condition.name();
         let (message, instead) = match condition.on {
             ConditionOn::Repository if self.request.query().is_predicate(condition) => {
                 (format!("no repository has a file that satisfies `{value}`"), None)
@@ -195,12 +191,9 @@ impl Advisor<'_> {
                 .unknown_owner(value)
                 .unwrap_or_else(|| (format!("no path matches `{value}`"), None)),
         };
-        let query = &self.request.query;
-        let rewrite = instead.map(|instead| {
-            let (before, after) =
-                (&query[..condition.position.start], &query[condition.position.end..]);
-            [before, &instead, after].concat()
-        });
+        let typed = self.request.query();
+        let rewrite =
+            instead.map(|term| typed.with_term(condition.position.clone(), &term).to_string());
         let finds = |rewrite: &String| {
             let found = self.search(self.request.with_text(rewrite), 1, false);
             found.is_some_and(|(results, _)| !results.is_empty())
@@ -215,11 +208,8 @@ impl Advisor<'_> {
 
     /// Lists the repositories that the caller may find, and returns the names that `names` extracts from them.
     fn repositories(&self, names: impl Fn(SearchResult) -> Vec<String>) -> Vec<String> {
-        let found = self.search(
-            self.everywhere(self.request.query().for_text("type:repo")),
-            MAX_NAMES,
-            false,
-        );
+        let all = self.request.query().for_text(&Qualifier::Type.with("repo"));
+        let found = self.search(self.everywhere(all), MAX_NAMES, false);
         let results = found.map(|(results, _)| results).unwrap_or_default();
         let mut names: Vec<String> = results.into_iter().flat_map(names).collect();
         names.sort_unstable();
@@ -228,43 +218,10 @@ impl Advisor<'_> {
     }
 }
 
-/// Turns `repo:a/b@main` into `repo:a/b`.
-fn without_revision(alone: Query, condition: &Condition) -> Query {
-    match alone.names_revision() {
-        true => alone.for_text(&Qualifier::Repository.with(name_in(condition))),
-        false => alone,
-    }
-}
-
-fn name_in(condition: &Condition) -> &str {
-    condition.value.split('@').next().unwrap_or_default()
-}
-
 /// Returns whether the search covered everything that could match.
 fn is_certain(response: &SearchOutcome) -> bool {
     let is_no_loss =
         |reason| matches!(reason, GapReason::FileNotIndexed | GapReason::RevisionNotIndexed);
     response.archived.is_empty()
         && response.skipped.iter().all(|one| is_no_loss(one.reason.broad()))
-}
-
-#[cfg(test)]
-mod tests {
-    use aeterna_index::search::new_query;
-
-    use super::*;
-
-    #[test]
-    fn the_revision_is_stripped_from_a_repo_qualifier() {
-        for (written, expected) in [
-            ("repo:a/b@main", "repo:a/b"),
-            ("r:x", "r:x"),
-            ("repo:/a@b/", "repo:/a@b/"),
-            ("repo:\"a b\"", "repo:\"a b\""),
-        ] {
-            let alone = new_query(written);
-            let condition = alone.conditions().remove(0);
-            assert_eq!(without_revision(alone, &condition).text(), expected);
-        }
-    }
 }

@@ -203,14 +203,12 @@ pub(crate) fn is_sentence_with_colon(
     mode: SearchMode,
     problem: &Problem,
 ) -> bool {
-    let (query, body) = (&request.query, problem.body());
-    let other_words = body.position.and_then(|Span { start, end }| {
-        Some([query.get(..start as usize)?, query.get(end as usize..)?].join(" "))
-    });
+    let body = problem.body();
     body.code == ErrorCode::UnknownQualifier.as_str()
         && request.cursor.is_none()
-        && other_words.is_some_and(|words| {
-            mode.intent_for(&request.query().for_text(&words)) == Intent::Either
+        && body.position.is_some_and(|Span { start, end }| {
+            let other_words = request.query().with_term(start as usize..end as usize, " ");
+            mode.intent_for(&other_words) == Intent::Either
         })
 }
 

@@ -103,7 +103,7 @@ impl PastedText {
     /// if there is no such term. Use this when the set that it names does not exist.
     pub fn with_inner_sets(query: &Query) -> Option<Self> {
         let sets = query.named_sets();
-        let is_inside = |(_, place): &(String, Range<usize>)| is_among_words(query, place);
+        let is_inside = |(_, place): &(String, Range<usize>)| query.is_among_words(place);
         let pasted =
             (!sets.is_empty()).then(|| Self::read(query, Query::text_with_inner_sets))??;
         let is_pasted = pasted.certainty != Certainty::Plain || sets.iter().any(is_inside);
@@ -178,19 +178,12 @@ impl PastedText {
 
     /// Returns the query for the whole text, if `typed` is invalid only because text was pasted into it.
     pub fn literal_for(&self, typed: &Query) -> Option<Query> {
-        let place = typed.tree().err()?.position;
-        let term = typed.text().get(place.clone())?;
-        let is_inside = is_among_words(typed, &place);
-        let has_value = term.contains(':') && term.contains(|c: char| c.is_ascii_digit());
-        let is_pasted = self.certainty != Certainty::Plain || is_inside || has_value;
+        let is_pasted = match self.certainty {
+            Certainty::Plain => typed.is_invalid_within_text(),
+            Certainty::Marked | Certainty::Log => typed.tree().is_err(),
+        };
         is_pasted.then(|| self.literal())
     }
-}
-
-/// Returns whether a term has several words on each side. A mistyped qualifier stands before or behind the words.
-fn is_among_words(query: &Query, place: &Range<usize>) -> bool {
-    let sides = [query.text().get(..place.start), query.text().get(place.end..)];
-    sides.iter().all(|side| side.is_some_and(|side| side.trim().contains(char::is_whitespace)))
 }
 
 fn is_marked(text: &str, message: &LogMessage) -> bool {

@@ -118,7 +118,7 @@ async fn run(
     let shown: Vec<Value> = groups
         .map(|(result, others)| {
             let content = contents.nth(others.len()).and_then(Option::as_deref);
-            in_graphql((result, others), &page_of(result), content)
+            in_graphql(result, others, &page_of(result), content)
         })
         .collect();
     let is_cut =

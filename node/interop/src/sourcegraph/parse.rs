@@ -3,7 +3,7 @@
 use std::iter::Peekable;
 use std::vec::IntoIter;
 
-use aeterna_index::search::new_query;
+use aeterna_index::search::Linguist;
 use aeterna_query::{Qualifier, QueryError, Tree, tree};
 
 use super::qualifiers::{Meaning, Setting, meaning};
@@ -65,11 +65,8 @@ pub struct Search {
 impl Search {
     /// Translates the search, with a limit on documents. Fails if its options exclude each other.
     pub fn tree(&self, documents: u64) -> Result<Tree, QueryError> {
-        // The options have the same syntax in both languages.
-        let options: Vec<String> =
-            self.options.iter().map(|one| one.qualifier.with(&one.value)).collect();
-        let mut tree = new_query(options.join(" ")).tree()?.clone();
-        tree.root = self.query.node();
+        let options = self.options.iter().map(|one| (one.qualifier, one.value.as_str()));
+        let mut tree = Tree::with_options(self.query.node(), options, &Linguist)?;
         tree.options.count = Some(match self.count {
             Some(Count::All) => tree::Count::All,
             Some(Count::Matches(_)) | None => {
@@ -305,6 +302,8 @@ pub fn pattern(scope: Scope, text: &str, is_regex: bool) -> Query {
 
 #[cfg(test)]
 mod tests {
+    use aeterna_index::search::new_query;
+
     use std::collections::HashSet;
 
     use aeterna_index::search::Linguist;

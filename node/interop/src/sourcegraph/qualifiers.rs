@@ -1,9 +1,9 @@
 //! Translates each Sourcegraph qualifier into a condition on repositories, revisions, documents or commits, or into
 //! a search option.
 
-use aeterna_index::search::new_query;
+use aeterna_index::search::Linguist;
 use aeterna_query::tree::{self, Filter, Matcher, Node};
-use aeterna_query::{Field, NameMatch, Qualifier, file_conditions, quoted};
+use aeterna_query::{Field, NameMatch, Qualifier, file_conditions, foreign_qualifier_error};
 
 use super::parse::{Count, PatternType, pattern};
 use crate::zoekt::query::{Query, Scope, all_of, any_of, filter, repositories_like, revision};
@@ -74,6 +74,7 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
     let is_regex = kind == PatternType::Regexp;
     let lower = value.to_ascii_lowercase();
     let option = |qualifier| Meaning::Option(Setting { qualifier, value: lower.clone() });
+    let checked_option = |qualifier| shared(qualifier, value).map(|_| option(qualifier));
     match (name, lower.as_str()) {
         ("repo", _) => repository(value),
         ("rev", _) => revisions(value).map(Meaning::OfRevisions),
@@ -82,7 +83,7 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
             let file = pattern(Scope::Path, value, true);
             Ok(Meaning::OfRepositories(Query::Repositories(Box::new(file))))
         }
-        ("lang", _) => shared(name, value).map(Meaning::OfDocuments),
+        ("lang", _) => shared(Qualifier::Language, value).map(Meaning::OfDocuments),
         ("content", _) => Ok(Meaning::OfDocuments(pattern(Scope::Content, value, is_regex))),
         ("case", "yes" | "y" | "true" | "t" | "1") => Ok(Meaning::Case(true)),
         ("case", "no" | "n" | "false" | "f" | "0") => Ok(Meaning::Case(false)),
@@ -92,24 +93,28 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
             Ok(count) if count > 0 => Ok(Meaning::Count(Count::Matches(count))),
             _ => Err(format!("`count:` must be a positive number or `all`, not `{value}`")),
         },
-        ("archived" | "fork", "yes" | "no" | "only") => {
-            shared(name, value).map(Meaning::OfRepositories)
+        ("archived", "yes" | "no" | "only") => {
+            shared(Qualifier::Archived, value).map(Meaning::OfRepositories)
+        }
+        ("fork", "yes" | "no" | "only") => {
+            shared(Qualifier::Fork, value).map(Meaning::OfRepositories)
         }
         ("archived" | "fork", _) => {
             Err(format!("`{name}:` is `yes`, `no` or `only`, not `{value}`"))
         }
         ("visibility", "any") => Ok(all),
         ("visibility", "public" | "private") => {
-            shared(Qualifier::Is.name(), value).map(Meaning::OfRepositories)
+            shared(Qualifier::Is, value).map(Meaning::OfRepositories)
         }
         ("context", _) => Ok(Meaning::OfRepositories(filter(Filter::Set(value.to_owned())))),
         // These have no effect here: everything is indexed, and the order is always stable.
         ("index", "yes" | "only") | ("stable", _) | ("patterntype", _) => Ok(all),
         ("type", "diff" | "commit") => Ok(option(Qualifier::Type)),
-        ("type", _) => shared(name, value).map(|_| option(Qualifier::Type)),
-        ("select", _) => shared(name, value).map(|_| option(Qualifier::Select)),
-        ("timeout", _) => shared(name, value).map(|_| option(Qualifier::Timeout)),
-        ("before" | "after", _) => shared(name, value).map(Meaning::OfCommits),
+        ("type", _) => checked_option(Qualifier::Type),
+        ("select", _) => checked_option(Qualifier::Select),
+        ("timeout", _) => checked_option(Qualifier::Timeout),
+        ("before", _) => shared(Qualifier::Before, value).map(Meaning::OfCommits),
+        ("after", _) => shared(Qualifier::After, value).map(Meaning::OfCommits),
         ("author", _) => Ok(field(Field::Author, value)),
         ("committer", _) => Ok(field(Field::Committer, value)),
         ("message", _) => Ok(field(Field::Message, value)),
@@ -124,18 +129,15 @@ fn field(field: Field, source: &str) -> Meaning {
 }
 
 /// Reads a qualifier whose values are the same in both languages.
-fn shared(name: &str, value: &str) -> Result<Query, String> {
-    read(&format!("{name}:{}", quoted(value))).map(Query::Filter)
+fn shared(qualifier: Qualifier, value: &str) -> Result<Query, String> {
+    qualifier.node(value, &Linguist).map(Query::Filter).map_err(|error| error.to_string())
 }
 
-fn read(term: &str) -> Result<Node, String> {
-    new_query(term).tree().map(|tree| tree.root.clone()).map_err(|error| error.to_string())
-}
-
-/// Returns the parser's advice on an unknown qualifier.
 fn advice(name: &str, value: &str) -> String {
-    let term = format!("{name}:{value}");
-    read(&term).err().unwrap_or_else(|| format!("`{term}` is not supported here"))
+    match foreign_qualifier_error(name, value, &Linguist) {
+        Some(error) => error.to_string(),
+        None => format!("`{name}:{value}` is not supported here"),
+    }
 }
 
 fn repository(value: &str) -> Result<Meaning, String> {
@@ -185,7 +187,7 @@ fn without_host(name: &str) -> String {
 /// Translates `at.time(…)`, or a list of alternative branches, tags or commits, separated by `:`.
 fn revisions(value: &str) -> Result<Query, String> {
     if value.starts_with("at.time(") {
-        return shared(Qualifier::Revision.name(), value);
+        return shared(Qualifier::Revision, value);
     }
     let mut any = Vec::new();
     for name in value.split(':').filter(|name| !name.is_empty()) {

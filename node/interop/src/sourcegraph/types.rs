@@ -128,13 +128,14 @@ impl Found {
     /// Converts a result, with its content in chunks or in lines. `page` is the URL of the file's
     /// page. `others` are further files that the same commit changed.
     pub fn new(
-        (result, others): (SearchResult, &[SearchResult]),
+        result: SearchResult,
+        others: &[SearchResult],
         in_chunks: bool,
         page: impl FnOnce(&SearchResult) -> String,
     ) -> Self {
         if let Some(change) = &result.change {
             let page = format!("/{}", page(&result));
-            return Self::Commit { commit: FoundCommit::new((&result, others), change, &page) };
+            return Self::Commit { commit: FoundCommit::new(&result, others, change, &page) };
         }
         match result.kind {
             ResultType::Repository => Self::Repo { repository: result.repository },
@@ -339,12 +340,13 @@ pub fn is_of_same_diff(one: &SearchResult, other: &SearchResult) -> bool {
 /// Converts a result to GraphQL's `FileMatch` or `Repository`, with the fields that `src search`
 /// selects.
 pub fn in_graphql(
-    (result, others): (&SearchResult, &[SearchResult]),
+    result: &SearchResult,
+    others: &[SearchResult],
     page: &str,
     content: Option<&str>,
 ) -> Value {
     if let Some(change) = &result.change {
-        return commits::in_graphql((result, others), change, page);
+        return commits::in_graphql(result, others, change, page);
     }
     let repository = json!({"name": result.repository, "url": repository_page(page)});
     if result.kind == ResultType::Repository {

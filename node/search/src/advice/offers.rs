@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use aeterna_node_api::search::{Chunk, Corrected, SearchAnswer, SearchNotice, SearchResult, Span};
 use aeterna_node_api::similar::{COMMIT_ID, OTHER_SPELLING};
 use aeterna_query::past::is_commit_id;
-use aeterna_query::{About, PatternType, Qualifier, Query, TokenKind};
+use aeterna_query::{OnlyWord, Qualifier, any_of};
 
 use super::Advisor;
 
@@ -24,56 +24,12 @@ const MAX_OFFERS: usize = 3;
 /// Limits of the search for spellings. On a large index, the definitions of the best files are compared first.
 const TIME_LIMIT: Duration = Duration::from_secs(1);
 const MAX_BYTES: u64 = 64 << 20;
+/// The start of a definition's name. It has a limited length, so that the engine can look the name up in its table.
+const NAME_START: &str = "^_?_?_?";
 
-/// The only word of a search for code, apart from filters.
-pub(super) struct Word {
-    text: String,
-    position: Range<usize>,
-    /// Start of its term, which may begin with `sym:`.
-    start: usize,
-    is_symbol: bool,
-}
-
-impl Word {
-    pub(super) fn find_in(query: &Query) -> Option<Self> {
-        let mode = query.mode();
-        let is_plain = mode.about == About::Code
-            && mode.history.is_none()
-            && mode.pattern_type == PatternType::Literal;
-        let mut word = None;
-        for token in query.tokens().into_iter().filter(|_| is_plain) {
-            let is_symbol = token.qualifier == Some(Qualifier::Symbol);
-            match (token.kind, token.qualifier) {
-                (_, Some(Qualifier::Content | Qualifier::PatternType | Qualifier::In)) => {
-                    return None;
-                }
-                (TokenKind::Quoted | TokenKind::Regex, _) => return None,
-                (kind, _) if kind == TokenKind::Word || is_symbol => {
-                    if word.is_some() || token.is_negated || !token.text.ends_with(&token.value) {
-                        return None;
-                    }
-                    let position = token.position.end - token.value.len()..token.position.end;
-                    word = Some(Self {
-                        text: token.value,
-                        position,
-                        start: token.position.start,
-                        is_symbol,
-                    });
-                }
-                _ => {}
-            }
-        }
-        word
-    }
-
-    fn replaced(&self, query: &str, instead: &str) -> String {
-        [&query[..self.position.start], instead, &query[self.position.end..]].concat()
-    }
-
-    fn offer(&self, code: &str, message: String, rewrite: String) -> SearchNotice {
-        let position = Some(Span::from((self.position.start, self.position.end)));
-        SearchNotice { code: code.to_owned(), message, rewrite: Some(rewrite), position }
-    }
+fn offer(word: &OnlyWord, code: &str, message: String, rewrite: String) -> SearchNotice {
+    let position = Some(Span::from((word.position.start, word.position.end)));
+    SearchNotice { code: code.to_owned(), message, rewrite: Some(rewrite), position }
 }
 
 /// Finds the id in `3f5d5b6`, `acme/api@3f5d5b6`, a forge's link to a commit, `v1.2-4-g3f5d5b6` and a version of Go.
@@ -92,13 +48,13 @@ fn commit_id(word: &str) -> Option<&str> {
 
 impl Advisor<'_> {
     /// Adds the commit that a word names: as the results of an empty answer, and else as an alert.
-    pub(super) fn offer_commit(&self, word: &Word, is_empty: bool, answer: &mut SearchAnswer) {
+    pub(super) fn offer_commit(&self, word: &OnlyWord, is_empty: bool, answer: &mut SearchAnswer) {
         let Some(id) = commit_id(&word.text).filter(|_| !word.is_symbol) else { return };
         let typed = self.request.query();
         if typed.has(Qualifier::Type) || typed.has(Qualifier::Select) {
             return;
         }
-        let query = typed.for_text(&word.replaced(typed.text(), id)).with_type("commit");
+        let query = typed.with_term(word.position.clone(), id).with_type("commit");
         let request = self.request.with_query(query.clone());
         let found = self.search(request, self.request.page_size, self.request.chunks);
         let Some((mut results, response)) = found else { return };
@@ -114,12 +70,12 @@ impl Advisor<'_> {
             answer.corrected = Some(Box::new(Corrected { query, results, stats, next_cursor }));
         } else {
             let message = format!("`{id}` is the id of a commit in `{}`", commit.repository);
-            answer.alerts.push(word.offer(COMMIT_ID, message, query));
+            answer.alerts.push(offer(word, COMMIT_ID, message, query));
         }
     }
 
     /// Adds an alert for each of the nearest names: those with the same words, or else definitions with a typo less.
-    pub(super) fn offer_spellings(&self, word: &Word, answer: &mut SearchAnswer) {
+    pub(super) fn offer_spellings(&self, word: &OnlyWord, answer: &mut SearchAnswer) {
         let Some(name) = Name::new(&word.text) else { return };
         let typed = self.request.query();
         // An empty answer must stay cheap for programs.
@@ -130,20 +86,20 @@ impl Advisor<'_> {
         let advisor = Advisor { until: self.until.min(Instant::now() + TIME_LIMIT), ..*self };
         let whole = name.pattern(0..name.letters.len());
         let same_words = match word.is_symbol {
-            true => Qualifier::Symbol.matching(&format!("^_*{whole}$")),
+            true => Qualifier::Symbol.matching(&format!("{NAME_START}{whole}$")),
             false => Qualifier::Content.matching(&format!(r"\b_*{whole}\b")),
         };
         let same_words = name.has_several_words().then_some(same_words);
         for terms in same_words.into_iter().chain([name.typos()]) {
-            let (before, after) = (&typed.text()[..word.start], &typed.text()[word.position.end..]);
-            let mut request = self.request.with_text(&format!("{before}{terms}{after}"));
+            let mut request = self.request.with_query(typed.with_term(word.term.clone(), &terms));
             request.context_lines = 0;
             (request.limits.ranges_per_document, request.limits.bytes) = (MATCHES, MAX_BYTES);
             let Some((results, _)) = advisor.search(request, FILES, true) else { return };
             let names = name.nearest(results.iter().flat_map(matched_names), &word.text);
             for near in &names {
-                let rewrite = word.replaced(typed.text(), near);
-                answer.alerts.push(word.offer(
+                let rewrite = typed.with_term(word.position.clone(), near).to_string();
+                answer.alerts.push(offer(
+                    word,
                     OTHER_SPELLING,
                     format!("did you mean `{near}`?"),
                     rewrite,
@@ -220,8 +176,9 @@ impl Name {
         let around = |gap: Range<usize>, inside: &str| {
             let (before, after) = (self.pattern(0..gap.start), self.pattern(gap.end..count));
             // Without three letters in a row, every definition would be read.
-            (gap.start.max(count - gap.end) >= 3 || inside.chars().all(char::is_alphanumeric))
-                .then(|| Qualifier::Symbol.matching(&format!("^_*{before}{inside}{after}$")))
+            (gap.start.max(count - gap.end) >= 3 || inside.chars().all(char::is_alphanumeric)).then(
+                || Qualifier::Symbol.matching(&format!("{NAME_START}{before}{inside}{after}$")),
+            )
         };
         let mut terms = Vec::new();
         for start in (0..count).step_by(width.max(2) - 1) {
@@ -234,7 +191,7 @@ impl Name {
                 terms.extend(around(start..end + 1, &swapped));
             }
         }
-        format!("({})", terms.join(" OR "))
+        any_of(terms)
     }
 
     /// Returns the distinct names that are nearest, the most frequent first. Numbers are never typos.
@@ -276,17 +233,6 @@ mod tests {
     use aeterna_query::tree::Node;
 
     use super::*;
-
-    #[test]
-    fn only_a_single_word_gets_offers() {
-        let word =
-            |text: &str| Word::find_in(&new_query(text)).map(|word| word.replaced(text, "X"));
-        assert_eq!(word("lang:go retry -path:test").as_deref(), Some("lang:go X -path:test"));
-        assert_eq!(word("sym:retry").as_deref(), Some("sym:X"));
-        for text in ["a b", "\"retry\"", "/retry/", "-retry", "type:diff a", "lang:go"] {
-            assert_eq!(word(text), None, "{text}");
-        }
-    }
 
     #[test]
     fn commit_ids_are_found_in_links_and_versions() {

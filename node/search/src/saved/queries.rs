@@ -12,7 +12,7 @@ use aeterna_node_api::saved::DEFAULT_SET;
 use aeterna_node_api::search::Span;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_service::sets::definition::filter_of;
-use aeterna_query::{GLOBAL_SET, Qualifier, Query};
+use aeterna_query::{EVERYTHING, GLOBAL_SET, Qualifier, Query, is_global_set};
 use aeterna_repo::catalog::saved::{SavedItem, SavedKind};
 use axum::http::StatusCode;
 
@@ -21,9 +21,6 @@ use super::items::{candidates, choose};
 use crate::parsed::ParsedRequest;
 use crate::resolved::search_resolved;
 use crate::state::ServerState;
-
-/// A filter that every repository satisfies, and that can be negated.
-const EVERY_REPOSITORY: &str = "(fork:yes)";
 
 /// Returns a query with the same meaning for the caller, without sets. The default set does not
 /// apply.
@@ -41,12 +38,12 @@ pub async fn resolve_sets(
         return Ok(plain);
     }
     let names: Vec<&str> =
-        written.iter().map(|(name, _)| &**name).filter(|name| !is_global(name)).collect();
+        written.iter().map(|(name, _)| &**name).filter(|name| !is_global_set(name)).collect();
     let stored = candidates(state.manager.catalog(), SavedKind::Set, &names).await?;
     let mut filters = Vec::new();
     for (name, position) in &written {
-        filters.push(match is_global(name) {
-            true => EVERY_REPOSITORY.to_owned(),
+        filters.push(match is_global_set(name) {
+            true => EVERYTHING.to_owned(),
             false => {
                 let chosen = choose(SavedKind::Set, caller, name, &stored);
                 stored_filter(chosen.map_err(|problem| in_query(&problem, position))?)?
@@ -61,16 +58,12 @@ pub async fn resolve_sets(
 pub fn unknown_set(state: &ServerState, caller: &Actor, query: &Query) -> Option<Problem> {
     let written = query.named_sets();
     let names: Vec<&str> =
-        written.iter().map(|(name, _)| &**name).filter(|name| !is_global(name)).collect();
+        written.iter().map(|(name, _)| &**name).filter(|name| !is_global_set(name)).collect();
     let stored = candidates(state.manager.catalog(), SavedKind::Set, &names);
     let stored = state.default_sets.runtime.block_on(stored).ok()?;
     let mut problems =
         names.iter().filter_map(|name| choose(SavedKind::Set, caller, name, &stored).err());
     problems.find(|problem| problem.status() == StatusCode::NOT_FOUND)
-}
-
-fn is_global(name: &str) -> bool {
-    name.eq_ignore_ascii_case(GLOBAL_SET)
 }
 
 /// Converts the error of a set lookup to a query error at the set's position.
@@ -176,8 +169,7 @@ pub fn search_in_sets(
 ) -> Result<SearchOutcome, Problem> {
     let Some(query) = query_in_sets(state, caller, request)? else { return search(request) };
     // The alert about a default set suggests a query that begins so.
-    let sets = request.query().named_sets();
-    if !sets.first().is_some_and(|(name, position)| position.start == 0 && is_global(name)) {
+    if !request.query().starts_with_global_set() {
         state.metrics.usage(&caller.tenant, "set_search");
     }
     search_resolved(request, request.with_query(query), search)

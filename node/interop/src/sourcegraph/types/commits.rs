@@ -43,7 +43,7 @@ struct Preview {
 }
 
 impl Preview {
-    fn of((result, others): (&SearchResult, &[SearchResult]), change: &Change) -> Self {
+    fn new(result: &SearchResult, others: &[SearchResult], change: &Change) -> Self {
         let mut preview = Self::default();
         if result.kind == ResultType::Diff {
             for file in [result].into_iter().chain(others) {
@@ -110,11 +110,12 @@ impl Preview {
 impl FoundCommit {
     /// `others` are the commit's further changed files.
     pub(super) fn new(
-        (result, others): (&SearchResult, &[SearchResult]),
+        result: &SearchResult,
+        others: &[SearchResult],
         change: &Change,
         page: &str,
     ) -> Self {
-        let preview = Preview::of((result, others), change);
+        let preview = Preview::new(result, others, change);
         let [repository, author, subject] =
             [&*result.repository, name_of(&change.author), &change.subject].map(escaped);
         let home = super::repository_page(page);
@@ -137,11 +138,12 @@ impl FoundCommit {
 
 /// Converts a result to GraphQL's `CommitSearchResult`, with the fields that `src search` selects.
 pub(super) fn in_graphql(
-    (result, others): (&SearchResult, &[SearchResult]),
+    result: &SearchResult,
+    others: &[SearchResult],
     change: &Change,
     page: &str,
 ) -> Value {
-    let preview = Preview::of((result, others), change);
+    let preview = Preview::new(result, others, change);
     let highlight = |[line, character, length]: &[u32; 3]| json!({"line": line, "character": character, "length": length});
     let highlights: Vec<Value> = preview.ranges.iter().map(highlight).collect();
     let shown = json!({"value": preview.text, "highlights": highlights});
