@@ -6,20 +6,21 @@ const list = $('#suggestions');
 
 // Highlighting. An input cannot style parts of its text, so a coloured copy is laid over it.
 
-/** The server replaces this text by a regular expression for the names of all qualifiers. */
-const QUALIFIERS = '<qualifiers>';
+/** The server fills in the regular expressions for the parts of a query; `search_box.rs` lists them.
+ * @type {any} */
+const PATTERNS = { /* patterns */ };
 /** Each group is named after the class that colours it in code. */
 const TOKENS = new RegExp([
-  `(?<f>(?<=^|[\\s(])-?(?:${QUALIFIERS}):)`,
-  String.raw`(?<s>"(?:\\.|[^"\\])*"?)`,
-  String.raw`(?<n>(?<=^|[\s(:-])/(?:\\.|[^/\\])+/(?=$|[\s)]))`,
+  `(?<f>${PATTERNS.qualifier})`,
+  `(?<s>${PATTERNS.quoted})`,
+  `(?<n>${PATTERNS.regex})`,
   String.raw`(?<c>↵\u00a0)`,
-  String.raw`(?<k>(?<=^|[\s()])(?:AND|OR|NOT)(?=$|[\s(]))`,
-].join('|'), 'gi');
+  `(?<k>${PATTERNS.operator})`,
+].join('|'), 'g');
 const colours = make('div', { id: 'colours', ariaHidden: 'true' });
 
-/** The terms that the buttons in the box stand for. */
-const TERMS = { case: /(?<!\S)case:yes(?!\S)/i, regex: /(?<!\S)patterntype:regexp(?!\S)/i };
+const fits = (text, pattern) => new RegExp(pattern, 'u').test(text);
+const isOn = (toggle) => [...box.value.matchAll(new RegExp(PATTERNS.toggles[toggle], 'g'))].some(([, term]) => term);
 
 function follow() {
   colours.scrollLeft = box.scrollLeft;
@@ -29,16 +30,13 @@ function paint() {
   const parts = [];
   let end = 0;
   for (const { 0: text, index, groups } of box.value.matchAll(TOKENS)) {
-    // Only upper-case operators are highlighted.
-    if (groups.k && text !== text.toUpperCase()) continue;
     const className = Object.keys(groups).find((name) => groups[name]);
     parts.push(box.value.slice(end, index), make('span', { className }, text));
     end = index + text.length;
   }
   colours.replaceChildren(...parts, box.value.slice(end));
   follow();
-  const unquoted = box.value.replace(/"(?:\\.|[^"\\])*"/g, '""');
-  for (const button of $$('[name=toggle]')) button.ariaPressed = String(TERMS[button.value].test(unquoted));
+  for (const button of $$('[name=toggle]')) button.ariaPressed = String(isOn(button.value));
 }
 
 box.after(colours);
@@ -199,7 +197,7 @@ function show(found) {
   box.setAttribute('aria-expanded', String(options.length > 0));
   choose(options.findIndex((option) => option.text === text && option.about === about));
   // results.js holds back errors while the value of a qualifier is being completed.
-  const isCompleting = completes(options[0]) && word().includes(':');
+  const isCompleting = completes(options[0]) && fits(word(), PATTERNS.qualified);
   box.dispatchEvent(new CustomEvent('completing', { detail: isCompleting }));
 }
 
@@ -217,7 +215,7 @@ function recentOptions() {
 async function suggest() {
   const [current, caret] = [word(), box.selectionStart];
   const q = box.value.slice(0, caret - current.length) + box.value.slice(caret).replace(/^\S+/, '');
-  const isName = isWanted && !queryInBox().includes('\n') && /^[-(]*[\p{L}_]/u.test(current);
+  const isName = isWanted && !queryInBox().includes('\n') && fits(current, PATTERNS.completable);
   const found = isName ? JSON.parse(await fetchSuggestions(`${home}suggest?${new URLSearchParams({ word: current, q })}`)) : [];
   if (isWanted && current === word()) show([...found, ...recentOptions()]);
 }
@@ -230,7 +228,7 @@ function open() {
 function insert({ text, isRecent }) {
   const end = box.selectionStart;
   if (isRecent) putInBox(text);
-  else box.setRangeText(text.endsWith(':') ? text : `${text} `, end - word().length, end, 'end');
+  else box.setRangeText(fits(text, PATTERNS.lacksValue) ? text : `${text} `, end - word().length, end, 'end');
   show([]);
   box.dispatchEvent(new Event('input'));
 }

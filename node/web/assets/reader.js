@@ -1,5 +1,5 @@
 // The pages of files and folders: tree, pickers, lines, matches, names and keys. No page needs this script.
-/* global $, $$, around, pageOf, setting -- from app.js */
+/* global $, $$, around, home, setting -- from app.js */
 export {};
 
 /** Milliseconds that the pointer rests on a name before its definition is looked up. */
@@ -226,8 +226,8 @@ function linkHistory(line) {
   const text = numbers && $('.text', number.parentNode.parentNode).textContent.split('\n')[numbers.indexOf(number)]?.trim();
   link.hidden = !text;
   if (!text) return link.removeAttribute('href');
-  const quoted = (value) => `"${value.replace(/["\\]/g, '\\$&')}"`;
-  link.href = pageOf(`type:diff case:yes repo:${quoted(link.dataset.repository)} ${quoted([...text].slice(0, SEARCHED_CHARACTERS).join(''))}`);
+  const changed = [...text].slice(0, SEARCHED_CHARACTERS).join('');
+  link.href = `${home}search?${new URLSearchParams({ repository: link.dataset.repository, changed })}`;
 }
 
 function markLines() {

@@ -9,9 +9,9 @@ use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::suggest::qualifier_regex;
+use super::search_box;
 
-const QUALIFIERS_PLACEHOLDER: &str = "<qualifiers>";
+const PATTERNS_PLACEHOLDER: &str = "{ /* patterns */ }";
 
 pub struct Asset {
     name: &'static str,
@@ -31,8 +31,8 @@ pub static COMMITS_STYLE: LazyLock<Asset> = asset!("commits.css", "text/css; cha
 pub static COMMITS_SCRIPT: LazyLock<Asset> = asset!("commits.js", "text/javascript; charset=utf-8");
 pub static SCRIPT: LazyLock<Asset> = asset!("app.js", "text/javascript; charset=utf-8");
 pub static BOX_SCRIPT: LazyLock<Asset> = LazyLock::new(|| {
-    let script =
-        include_str!("../assets/box.js").replace(QUALIFIERS_PLACEHOLDER, &qualifier_regex());
+    let patterns = search_box::patterns().to_string();
+    let script = include_str!("../assets/box.js").replace(PATTERNS_PLACEHOLDER, &patterns);
     Asset::new("box.js", "text/javascript; charset=utf-8", script)
 });
 pub static RESULTS_SCRIPT: LazyLock<Asset> = asset!("results.js", "text/javascript; charset=utf-8");
@@ -90,13 +90,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_search_box_gets_the_names_of_qualifiers() {
+    fn the_search_box_gets_the_patterns_of_the_query_language() {
         let script = &BOX_SCRIPT.content;
-        assert!(!script.contains(QUALIFIERS_PLACEHOLDER));
-        for part in
-            ["QUALIFIERS = 'repo|r|", "|context|", "|added|", "|in(?=:(?:code|comment|string))';"]
-        {
-            assert!(script.contains(part), "{part}");
-        }
+        assert!(!script.contains(PATTERNS_PLACEHOLDER));
+        assert!(script.contains(&format!("const PATTERNS = {};", search_box::patterns())));
     }
 }

@@ -3,7 +3,7 @@
 use aeterna_node_api::change_lines::{name_of, short_commit};
 use aeterna_node_api::changes::{Change, LineChange};
 use aeterna_node_api::search::{ResultType, SearchResult};
-use aeterna_query::{Qualifier, Query};
+use aeterna_query::{Qualifier, Query, all_of, quoted};
 
 use super::code::marked;
 use super::frame::Html;
@@ -41,6 +41,16 @@ pub fn in_history(query: &Query) -> Option<Query> {
     let is_for_files = !query.has(Qualifier::Type) && !query.has(Qualifier::Select);
     let history = is_for_files.then(|| query.with_filter(&Qualifier::Type.with("diff")))?;
     history.history_kind().map(|_| history)
+}
+
+/// Prints the search for the commits of a repository that added or removed exactly this text.
+pub fn changing(repository: &str, text: &str) -> String {
+    all_of([
+        Qualifier::Type.with("diff"),
+        Qualifier::Case.with("yes"),
+        Qualifier::Repository.quoting(repository),
+        quoted(text),
+    ])
 }
 
 /// Appends a result to the last entry if both have the same commit, and otherwise starts a new entry.

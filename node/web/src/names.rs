@@ -13,7 +13,7 @@ use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchResult, Skipped};
 use aeterna_node_navigation::{family, symbol, word};
 use aeterna_node_request::problem::Problem;
-use aeterna_query::{Qualifier, Query};
+use aeterna_query::{Qualifier, Query, any_of};
 use axum::response::Response;
 
 use super::code::plain;
@@ -232,7 +232,7 @@ impl Lookup<'_> {
             self.languages.iter().map(|one| Qualifier::Language.with(one)).collect();
         let elsewhere = (!languages.is_empty()).then(|| {
             let at_heads = self.defined().with_filter(&Qualifier::Revision.with("HEAD"));
-            at_heads.with_filter(&format!("({})", languages.join(" OR ")))
+            at_heads.with_filter(&any_of(&languages))
         });
         let queries = self.widening(&self.defined()).map(|query| (query, enough));
         let (mut found, mut gaps) = (Vec::<(bool, Definition)>::new(), Vec::new());

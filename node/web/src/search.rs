@@ -23,7 +23,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::stream;
 use serde::Deserialize;
 
-use super::changes::in_history;
+use super::changes::{changing, in_history};
 use super::chosen::removable;
 use super::counts::{facets, others};
 use super::facets::{documents_of, nouns_of};
@@ -65,6 +65,9 @@ pub struct Search {
     /// An option of the box to turn on or off.
     toggle: Option<Toggle>,
     counts: Option<Accuracy>,
+    /// The text of a line. With `repository`, it replaces `q` by the search for the commits that changed it.
+    changed: Option<String>,
+    repository: Option<String>,
 }
 
 /// Replaces the estimates in the facets.
@@ -156,6 +159,9 @@ pub async fn search(
     visitor: Visitor,
     Parameters(search): Parameters<Search>,
 ) -> Result<Response, Problem> {
+    if let (Some(repository), Some(text)) = (&search.repository, &search.changed) {
+        return Ok(Redirect::to(&links::search(&changing(repository, text))).into_response());
+    }
     let (query, cursor) = (new_query(search_box::read(&search.q)), search.cursor.as_deref());
     if let Some(toggle) = search.toggle {
         let toggled = toggle.toggled(&query);

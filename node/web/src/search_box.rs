@@ -1,8 +1,9 @@
 //! The text of the search box, and the two options inside it.
 
 use aeterna_index::search::new_query;
-use aeterna_query::{PatternType, Qualifier, Query};
+use aeterna_query::{PatternType, Qualifier, Query, TypingPatterns};
 use serde::Deserialize;
+use serde_json::{Value, json};
 
 /// Stands for a line break, which an `input` element cannot hold. The no-break space tells it from a typed arrow.
 /// `app.js` has the same constant.
@@ -50,6 +51,25 @@ impl Toggle {
             Self::Case | Self::Regex => query.with_option(qualifier, value),
         })
     }
+}
+
+/// Returns the regular expressions with which `box.js` colours and completes the text, and sets its buttons.
+pub fn patterns() -> Value {
+    let patterns = TypingPatterns::default();
+    let setting = |toggle: Toggle| {
+        let (qualifier, value) = toggle.term();
+        TypingPatterns::setting(qualifier, value)
+    };
+    json!({
+        "qualifier": patterns.qualifier,
+        "quoted": patterns.quoted,
+        "regex": patterns.regex,
+        "operator": patterns.operator,
+        "completable": patterns.completable,
+        "qualified": patterns.qualified,
+        "lacksValue": patterns.lacks_value,
+        "toggles": {"case": setting(Toggle::Case), "regex": setting(Toggle::Regex)},
+    })
 }
 
 /// Returns whether the box has nothing but its options.

@@ -15,7 +15,9 @@ use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::Collected;
 use aeterna_node_search::execute::find_one_kind;
-use aeterna_query::{About, Field, FilePlace, GLOBAL_SET, Qualifier, Query, quoted, term};
+use aeterna_query::{
+    About, Field, FilePlace, GLOBAL_SET, PartialTerm, Qualifier, Query, quoted, term,
+};
 use axum::Json;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
@@ -140,22 +142,23 @@ pub async fn suggest(
     visitor: Visitor,
     Parameters(typed): Parameters<SuggestParameters>,
 ) -> Result<impl IntoResponse, Problem> {
-    let word = typed.word.trim_start_matches(['-', '(']);
-    let before = &typed.word[..typed.word.len() - word.len()];
+    let PartialTerm { before, text: word, name, .. } = PartialTerm::read(&typed.word);
     let query = new_query(typed.q.as_str());
     let is_first = before.is_empty() && query.words().is_empty();
     let names = Names { visitor: &visitor, scope: query.repository_scope() };
     let place = FilePlace::find(word).filter(|_| is_first);
     let mut found = match qualified(word) {
         _ if let Some(place) = &place => names.of_place(word, place).await?,
-        Some((qualifier, value)) => names.of_qualifier(word, qualifier, &value).await?,
+        Some((qualifier, value)) => {
+            names.of_qualifier(name.unwrap_or_default(), qualifier, &value).await?
+        }
         None if query.history_kind().is_some() => {
             qualifiers(&[OF_HISTORY, QUALIFIERS].concat(), word)
         }
         None => qualifiers(QUALIFIERS, word),
     };
     // Names are suggested only for the first word; later, the list would cover the results while a sentence is typed.
-    if is_first && !word.contains(':') {
+    if is_first && name.is_none() {
         found.extend(names.of_plain_word(word).await?);
     }
     found.truncate(MAX_SUGGESTIONS);
@@ -167,18 +170,11 @@ fn qualifiers(all: &[(Qualifier, &str)], word: &str) -> Vec<Suggestion> {
     let word = word.to_ascii_lowercase();
     let found = all.iter().filter(|(one, _)| !word.is_empty() && one.name().starts_with(&word));
     let suggestion = |(qualifier, about): &(Qualifier, &str)| Suggestion {
-        text: format!("{}:", qualifier.name()),
+        text: qualifier.unquoted(""),
         about: (*about).to_owned(),
         target: None,
     };
     found.map(suggestion).collect()
-}
-
-/// Returns a regular expression for the names of all qualifiers, with which the search box colours them.
-pub fn qualifier_regex() -> String {
-    let names: Vec<&str> = Qualifier::all_names().collect();
-    let regions = fixed_values(Qualifier::In).join("|");
-    format!("{}|{}(?=:(?:{regions}))", names.join("|"), Qualifier::In.name())
 }
 
 fn fixed_values(qualifier: Qualifier) -> &'static [&'static str] {
@@ -224,13 +220,13 @@ struct Names<'a> {
 impl Names<'_> {
     async fn of_qualifier(
         &self,
-        word: &str,
+        typed_name: &str,
         qualifier: Qualifier,
         value: &str,
     ) -> Result<Vec<Suggestion>, Problem> {
         let found = match qualifier {
             Qualifier::Repository => self.repositories(value).await?,
-            Qualifier::Set => self.sets(word, value).await?,
+            Qualifier::Set => self.sets(typed_name, value).await?,
             Qualifier::Revision => self.branches(value).await,
             Qualifier::Symbol => self.definitions(value).await?,
             Qualifier::Path => self.files(value).await?,
@@ -272,9 +268,9 @@ impl Names<'_> {
         Ok(Vec::new())
     }
 
-    /// The suggestions keep the qualifier's name from `word`, since each of its names is some tool's usual one.
-    async fn sets(&self, word: &str, typed: &str) -> Result<Vec<Suggestion>, Problem> {
-        let qualifier = word.split(':').next().unwrap_or_default().to_ascii_lowercase();
+    /// The suggestions keep the qualifier's typed name, since each of its names is some tool's usual one.
+    async fn sets(&self, typed_name: &str, typed: &str) -> Result<Vec<Suggestion>, Problem> {
+        let qualifier = typed_name.to_ascii_lowercase();
         let (sets, _) = repository_sets(self.visitor).await?;
         let names = sets.iter().map(|set| (&*set.summary.reference, &*set.summary.description));
         let typed = typed.to_lowercase();

@@ -90,6 +90,9 @@ fn what_is_indexed_is_suggested_counted_and_filtered() {
     assert_has(&one, &["aria-label=\"Match case\" aria-pressed=\"true\""]);
     let toggled = server.get("/search?q=l:rust+needle+case:yes&toggle=case&part=query");
     assert_eq!(toggled.text(), "l:rust needle");
+    let history = server.get("/search?repository=a/b&changed=x+%22y%22+OR+z");
+    let expected = "/search?q=type%3Adiff%20case%3Ayes%20repo%3A%22a%2Fb%22%20%22x%20%5C%22y%5C%22%20OR%20z%22";
+    assert_eq!(history.header("location"), Some(expected));
     let two = search(&server, "needle (lang:Rust OR lang:Ruby)");
     assert_has(&two, &[">4 files in "]);
     assert_eq!(query_of(&two, "\"Remove lang:Rust\""), "needle lang:Ruby");
