@@ -5,6 +5,16 @@ use super::snapshot::Loaded;
 use crate::document::RepositoryId;
 
 impl Shard {
+    /// Returns whether a repository's default branch is one of its
+    /// [working folders](crate::BranchKind::WorkingFolders).
+    pub fn has_working_folders(&self, id: RepositoryId) -> bool {
+        self.snapshot()
+            .manifest
+            .repositories
+            .get(&id)
+            .is_some_and(|state| state.has_working_folders())
+    }
+
     /// Returns whether a repository of [working folders](crate::BranchKind::WorkingFolders) waits for
     /// [`Shard::expect_queries`]. Until then, [`Shard::maintain`] neither extracts its symbols nor recompresses it.
     pub fn is_text_only(&self, id: RepositoryId) -> bool {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
+use aeterna_index::RepositoryId;
 use aeterna_index::search::{Gap, GapReason, Ranked, SearchOutcome};
 use aeterna_node_api::counts::add_skipped;
 use aeterna_node_api::search::{
@@ -117,6 +118,13 @@ impl<'a> Counter<'a> {
 
     pub(super) fn is_late(&self) -> bool {
         Instant::now() >= self.until
+    }
+
+    /// Returns whether the branches of a result's repository are folders on disk. Only a server without a cluster has
+    /// such repositories, so its own index knows them.
+    pub(super) fn is_of_working_folders(&self, result: &SearchResult) -> bool {
+        let Ok(id) = result.repository_id.parse().map(RepositoryId) else { return false };
+        self.state.manager.index().shard_of(id).is_ok_and(|shard| shard.has_working_folders(id))
     }
 
     /// Returns the kind of the results if they are repositories or definitions, which list no values.

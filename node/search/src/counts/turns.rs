@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use aeterna_index::RepositoryInfo;
 use aeterna_index::search::{Gap, GapReason, new_query};
 use aeterna_node_api::counts::add_skipped;
 use aeterna_node_api::search::{FacetValue, LISTED_ITEMS, SearchNotice, SearchResult, Skipped};
@@ -66,16 +65,18 @@ impl Past {
     }
 
     fn add(&mut self, other: Self) {
-        for (day, more) in self.days.iter_mut().zip(other.days) {
-            add_day(day, more);
+        for (day, (sum, is_exact)) in other.days.into_iter().enumerate() {
+            self.add_to_day(day, sum, is_exact);
         }
         other.skipped.into_iter().for_each(|one| add_skipped(&mut self.skipped, one));
     }
-}
 
-fn add_day((sum, is_exact): &mut (Sum, bool), (more, is_more_exact): (Sum, bool)) {
-    (sum.matches, sum.files) = (sum.matches + more.matches, sum.files + more.files);
-    *is_exact &= is_more_exact;
+    fn add_to_day(&mut self, day: usize, more: Sum, is_more_exact: bool) {
+        if let Some((sum, is_exact)) = self.days.get_mut(day) {
+            (sum.matches, sum.files) = (sum.matches + more.matches, sum.files + more.files);
+            *is_exact &= is_more_exact;
+        }
+    }
 }
 
 /// The repositories that a search has listed.
@@ -90,10 +91,10 @@ impl Listed {
     fn read(counter: &Counter<'_>, query: Query) -> Result<Self, Problem> {
         let (mut names, mut has_several_branches) = (BTreeSet::new(), false);
         let tally = counter.count_resolved(query, &mut |result: SearchResult| {
-            if let [first, others @ ..] = result.branches.as_slice() {
+            if let [_, others @ ..] = result.branches.as_slice() {
                 // A search of working folders covers only one of them.
-                has_several_branches |=
-                    !others.is_empty() && !first.starts_with(RepositoryInfo::ON_DISK);
+                has_several_branches = has_several_branches
+                    || !others.is_empty() && !counter.is_of_working_folders(&result);
                 names.insert(result.repository.to_ascii_lowercase());
             }
             Some(Vec::new())
@@ -247,7 +248,7 @@ impl<'a> Turns<'a> {
         }
         for day in days {
             let sum = tally.sums.get(&self.revisions[day]).copied().unwrap_or_default();
-            add_day(&mut past.days[day], (sum, is_exact));
+            past.add_to_day(day, sum, is_exact);
         }
         past.is_late |= is_late;
         add_gaps(&mut past.skipped, tally.gaps);
