@@ -146,7 +146,7 @@ impl<'a> Lookup<'a> {
             fold_in_place(question, paths, &mut folded);
             for (number, term) in question.terms.iter().enumerate() {
                 if of_terms[number].contains(run.start / PATH_BLOCK) {
-                    self.find_in_paths((number, term), run.start, paths, &folded);
+                    self.find_in_paths(number, term, run.start, paths, &folded);
                 }
             }
         }
@@ -155,7 +155,8 @@ impl<'a> Lookup<'a> {
     /// Searches the paths of adjacent documents, which follow each other without a separator.
     fn find_in_paths(
         &mut self,
-        (number, term): (usize, &Term),
+        number: usize,
+        term: &Term,
         first: u32,
         paths: &[u8],
         folded: &[u8],

@@ -136,20 +136,15 @@ impl Reading {
             if !occurrences.is_empty() {
                 let symbols = within(&symbols, offset, &piece);
                 let first = reading.occurrences.len();
-                reading.add_occurrences(text, (offset, piece.line), occurrences);
+                reading.add_occurrences(text, offset, piece.line, occurrences);
                 reading.add_passages(text, offset, symbols, first);
-                reading.add_definitions(question, (text, offset), symbols, first);
+                reading.add_definitions(question, text, offset, symbols, first);
             }
         }
         Ok(Some(reading))
     }
 
-    fn add_occurrences(
-        &mut self,
-        text: &[u8],
-        (offset, mut line): (u32, u32),
-        found: Vec<Occurrence>,
-    ) {
+    fn add_occurrences(&mut self, text: &[u8], offset: u32, mut line: u32, found: Vec<Occurrence>) {
         let mut counted = 0;
         self.occurrences.extend(found.into_iter().map(|one| {
             line += count_line_feeds(&text[counted..one.start as usize]);
@@ -189,7 +184,8 @@ impl Reading {
     fn add_definitions(
         &mut self,
         question: &Question,
-        (text, offset): (&[u8], u32),
+        text: &[u8],
+        offset: u32,
         symbols: &[StoredSymbol],
         mut next: usize,
     ) {

@@ -65,7 +65,7 @@ impl Simulation {
                 }
             }
             if found.is_none() {
-                follower.follow((nfa.start_anchored(), at), at, now)?;
+                follower.follow(nfa.start_anchored(), at, at, now)?;
             }
             *follower.round += 1;
             for (state, start) in now.iter().copied() {
@@ -82,7 +82,7 @@ impl Simulation {
                     _ => None,
                 };
                 if let Some(after) = after {
-                    follower.follow((after, start), at + 1, next)?;
+                    follower.follow(after, start, at + 1, next)?;
                 }
             }
             std::mem::swap(now, next);
@@ -97,7 +97,8 @@ impl Follower<'_, '_> {
     /// Adds a state and all states that it reaches by empty transitions, unless they were reached in this round.
     fn follow(
         &mut self,
-        (state, start): Thread,
+        state: StateID,
+        start: usize,
         at: usize,
         into: &mut Vec<Thread>,
     ) -> Result<(), Stopped> {
