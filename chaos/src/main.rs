@@ -5,6 +5,7 @@
 
 mod check;
 mod clients;
+mod compat;
 mod disks;
 mod faults;
 mod final_requests;

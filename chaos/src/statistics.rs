@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use aeterna_index::search::{Gap, GapReason};
+use aeterna_index::search::GapReason;
 
 use crate::check::JUDGE;
+use crate::compat::gap_reason;
 use crate::history::{Answer, Ending, Entry, Micros, Operation, Outage, Span};
 
 /// Gaps that the clients' own additions and pushes cause, also without a fault.
@@ -87,11 +88,8 @@ pub(crate) fn recoveries(entries: &[Entry]) -> Vec<Recovery> {
 
 fn is_unharmed(answer: &Answer) -> bool {
     let Answer::Found { complete, skipped, .. } = answer else { return false };
-    let is_usual = |recorded: &String| {
-        let gap =
-            recorded.split_once(": ").and_then(|(code, message)| Gap::decode(code, message, &[]));
-        gap.is_some_and(|gap| USUAL_GAPS.contains(&gap.reason))
-    };
+    let is_usual =
+        |recorded: &String| gap_reason(recorded).is_some_and(|reason| USUAL_GAPS.contains(&reason));
     *complete || (!skipped.is_empty() && skipped.iter().all(is_usual))
 }
 
