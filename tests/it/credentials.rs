@@ -1,14 +1,15 @@
 //! Tests of private repositories over HTTP and SSH, with secrets in the encrypted file, Vault and AWS Secrets Manager.
 
 use std::io::Write;
+use std::net::ToSocketAddrs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
 use crate::harness::{
-    AWS, ApiHost, Cluster, Collector, Git, GitHost, Ran, Server, ServerOptions, SshHost, VAULT,
-    files_with, server,
+    AWS, ApiHost, Cluster, Collector, Git, GitHost, Ran, Request, Server, ServerOptions, SshHost,
+    VAULT, files_with, server,
 };
 
 /// `bot:s3cret-of-the-first-day` and `bot:s3cret-of-the-second-day` in base64.
@@ -172,35 +173,34 @@ fn secrets_stay_in_vault_and_aws() {
     let (_git, host) = private("app");
     let [_, token, vault, _] = server(VAULT);
     let [key, secret, aws, region] = server(AWS);
-    let keep = |url: String, headers: &[&str], body: &str| {
-        let mut curl = Command::new("curl");
-        curl.args(["--silent", "--show-error", "--fail", "--data", body, &url]);
-        curl.args(headers.iter().flat_map(|header| ["--header", header]));
-        assert!(curl.stdout(Stdio::null()).status().unwrap().success());
+    let post = |host: &str, request: Request| {
+        let reply = request.send(host.to_socket_addrs().unwrap().next().unwrap());
+        assert!(reply.status < 300, "{}", reply.text());
+    };
+    let keep = |path: String, body: &str| {
+        let request = Request::new("POST", &path).header("X-Vault-Token", &token);
+        post(&vault, request.body("application/json", body.as_bytes()));
     };
     let name = format!("ci-{}", std::process::id());
     let object = format!(r#"{{"data": {{"password": "{}"}}}}"#, SECRETS[0]);
-    let with_token = format!("X-Vault-Token: {token}");
-    keep(format!("http://{vault}/v1/secret/data/{name}/git"), &[&with_token], &object);
+    keep(format!("/v1/secret/data/{name}/git"), &object);
     // Creates mounts with slashes, for both versions of the KV engine.
     let mounts = ["2", "1"].map(|version| (format!("teams/{name}/kv{version}"), version));
     for (mount, version) in &mounts {
         let engine = format!(r#"{{"type": "kv", "options": {{"version": "{version}"}}}}"#);
-        keep(format!("http://{vault}/v1/sys/mounts/{mount}"), &[&with_token], &engine);
+        keep(format!("/v1/sys/mounts/{mount}"), &engine);
         let (part, body) = match *version {
             "2" => ("data/", object.clone()),
             _ => ("", format!(r#"{{"password": "{}"}}"#, SECRETS[0])),
         };
-        keep(format!("http://{vault}/v1/{mount}/{part}{name}/git"), &[&with_token], &body);
+        keep(format!("/v1/{mount}/{part}{name}/git"), &body);
     }
     let credential = format!("Credential={key}/20260101/{region}/secretsmanager/aws4_request");
-    let signed = format!(
-        "Authorization: AWS4-HMAC-SHA256 {credential}, SignedHeaders=host, Signature=unchecked"
-    );
-    let target = "X-Amz-Target: secretsmanager.CreateSecret";
+    let signed = format!("AWS4-HMAC-SHA256 {credential}, SignedHeaders=host, Signature=unchecked");
     let object = format!(r#"{{"Name": "{name}", "SecretString": "{}"}}"#, SECRETS[0]);
-    let content = "Content-Type: application/x-amz-json-1.1";
-    keep(format!("http://{aws}/"), &[target, content, &signed], &object);
+    let create = Request::new("POST", "/").header("X-Amz-Target", "secretsmanager.CreateSecret");
+    let create = create.header("Authorization", &signed);
+    post(&aws, create.body("application/x-amz-json-1.1", object.as_bytes()));
 
     let variables = [
         ("VAULT_ADDR", format!("http://{vault}")),

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
-use crate::harness::{Cluster, Git, Ran, Server, ServerOptions, aeterna, run};
+use crate::harness::{Git, Ran, Server, ServerOptions, aeterna, run};
 
 const MARK: &str = "aeterna-owner.json";
 
@@ -139,16 +139,6 @@ fn a_server_with_another_database_removes_nothing() {
     fs::remove_dir_all(git.path()).unwrap();
     let server = Server::start_in(data.path(), &ServerOptions::default());
     assert_eq!(server.paths("needle"), ["owner/shop:a.txt"]);
-}
-
-#[test]
-fn a_second_cluster_in_the_same_folder_leaves_the_first_alone() {
-    let folder = tempfile::tempdir().unwrap();
-    let cluster = Cluster::start_in(folder.path().to_owned(), 1, &[]);
-    let second = run(aeterna(&["cluster", "dev", "--nodes", "1", "--dir"]).arg(folder.path()));
-    assert_eq!(second.code, 2, "{second:?}");
-    assert!(second.stderr.contains("is in use") && second.stderr.contains("--dir"), "{second:?}");
-    assert!(cluster.data(0).join("server.json").exists());
 }
 
 #[test]

@@ -3,6 +3,7 @@
 mod database;
 mod database_slots;
 mod departures;
+mod dev;
 mod disks;
 mod forges;
 mod forwards;

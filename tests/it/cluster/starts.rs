@@ -20,7 +20,7 @@ fn founder(cluster: &Cluster, http: SocketAddr, s3: &TcpProxy, database: &str) -
         "cold_storage.region=us-east-1".to_owned(),
         format!("database_url={database}"),
     ];
-    ExtraNode::begin(cluster, 0, &settings.each_ref().map(String::as_str), (&key, &secret))
+    ExtraNode::begin(cluster, 0, &settings.each_ref().map(String::as_str), &key, &secret)
 }
 
 /// Waits until a node reports that it is not ready, with this reason.
@@ -45,7 +45,7 @@ fn a_node_that_waits_for_cold_storage_says_so_and_stops_when_it_is_asked_to() {
         &endpoint,
     ];
     for signal in ["-TERM", "call"] {
-        let mut extra_node = ExtraNode::begin(&cluster, 0, &settings, ("some", "one"));
+        let mut extra_node = ExtraNode::begin(&cluster, 0, &settings, "some", "one");
         let get = |path: &str| Request::new("GET", path).try_send(http);
         let waits = "waits for cold storage, to read the cluster id";
         cluster.wait_until("waiting", || {

@@ -1,11 +1,9 @@
-//! Clusters that the tests start with `aeterna cluster dev`, as a user would.
+//! Clusters whose nodes are child processes of the test, and share a folder with the catalog and cold storage.
 
-use std::io::{BufRead, BufReader};
+use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
-use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
-use std::sync::Mutex;
-use std::sync::mpsc::{Receiver, channel};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use aeterna_testkit::cluster::{NodeProcess, configure, node_settings, storage_settings};
@@ -14,10 +12,11 @@ use tempfile::TempDir;
 
 use super::http::escape;
 use super::server::wait_until_whole;
-use super::{Ran, Reply, Request, aeterna, back_off, run, send_signal};
+use super::{Ran, Reply, Request, aeterna, back_off, free_address, run, send_signal};
 
 const START: Duration = Duration::from_secs(120);
 pub(super) const SETTLE: Duration = Duration::from_secs(120);
+const KEY_FILE: &str = "cluster.key";
 const NOT_UPLOADED: &str = "code_search_shards_not_uploaded";
 
 #[derive(Clone, Debug)]
@@ -25,21 +24,17 @@ pub struct ClusterNode {
     pub name: String,
     pub pid: u64,
     pub http: SocketAddr,
-    pub gossip: String,
+    gossip: SocketAddr,
 }
 
 pub struct Cluster {
-    child: Child,
+    /// Every start of a node has an entry. This is declared first, so that the nodes are killed before their folder is
+    /// removed.
+    processes: Vec<NodeProcess>,
     pub nodes: Vec<ClusterNode>,
     folder: Option<TempDir>,
     path: PathBuf,
     settings: Vec<String>,
-    /// Nodes that were restarted separately from `cluster dev`.
-    again: Vec<NodeProcess>,
-    /// Output lines of `cluster dev` that have not been read yet.
-    lines: Mutex<Receiver<String>>,
-    /// Output lines about exited nodes that [`Self::ended`] has not consumed yet.
-    endings: Vec<String>,
 }
 
 impl Cluster {
@@ -51,50 +46,23 @@ impl Cluster {
     }
 
     pub fn start_in(path: PathBuf, nodes: usize, settings: &[&str]) -> Self {
-        let mut command = aeterna(&["cluster", "dev", "--shards", "12", "--nodes"]);
-        command.arg(nodes.to_string()).arg("--dir").arg(&path);
-        for setting in settings {
-            command.args(["--set", setting]);
-        }
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::inherit()).spawn().unwrap();
-        let stdout = child.stdout.take().unwrap();
-        let (sender, lines) = channel();
-        std::thread::spawn(move || {
-            for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-                // At the end of a test, the receiver may be gone.
-                let _ = sender.send(line);
-            }
-        });
-        let settings = settings.iter().map(|setting| (*setting).to_owned()).collect();
+        std::fs::create_dir_all(&path).unwrap();
+        create_key(&path.join(KEY_FILE));
+        let node = |number| ClusterNode {
+            name: format!("node-{number}"),
+            pid: 0,
+            http: ([127, 0, 0, 1], 0).into(),
+            gossip: free_address(),
+        };
         let mut cluster = Self {
-            child,
-            nodes: Vec::new(),
+            processes: Vec::new(),
+            nodes: (1..=nodes).map(node).collect(),
             folder: None,
             path,
-            settings,
-            again: Vec::new(),
-            lines: Mutex::new(lines),
-            endings: Vec::new(),
+            settings: settings.iter().map(|setting| (*setting).to_owned()).collect(),
         };
-        let deadline = Instant::now() + START;
-        while cluster.nodes.len() < nodes {
-            let left = deadline.saturating_duration_since(Instant::now());
-            let line = cluster.lines.lock().unwrap().recv_timeout(left);
-            let line = line.unwrap_or_else(|_| {
-                panic!("the cluster did not start:\n{}", cluster.logs(nodes));
-            });
-            let Ok(node) = serde_json::from_str::<Value>(&line) else { continue };
-            let address = |key: &str| {
-                let text = node[key].as_str().unwrap().trim_start_matches("http://").to_owned();
-                text.parse().unwrap_or_else(|_| panic!("{text} is no address: {line}"))
-            };
-            cluster.nodes.push(ClusterNode {
-                name: node["name"].as_str().unwrap().to_owned(),
-                pid: node["pid"].as_u64().unwrap(),
-                http: address("http"),
-                gossip: node["gossip"].as_str().unwrap().to_owned(),
-            });
-        }
+        (0..nodes).for_each(|node| cluster.begin_again(node, "127.0.0.1:0"));
+        (0..nodes).for_each(|node| cluster.opened(node));
         cluster
     }
 
@@ -102,14 +70,13 @@ impl Cluster {
         self.path.join(format!("node-{}", node + 1))
     }
 
-    /// Returns a command with the same configuration that `cluster dev` gives to a node.
+    /// Returns a command with the configuration of a node.
     pub fn command_of(&self, node: usize, arguments: &[&str]) -> Command {
-        let gossip: Vec<SocketAddr> =
-            self.nodes.iter().map(|node| node.gossip.parse().unwrap()).collect();
+        let gossip: Vec<SocketAddr> = self.nodes.iter().map(|node| node.gossip).collect();
         let mut own = node_settings(&format!("node-{}", node + 1), gossip[node], &gossip, 12);
         own.extend(storage_settings(&self.path));
         own.push("listen=127.0.0.1:0".to_owned());
-        own.push(format!("cluster.key_file={}", self.path.join("cluster.key").display()));
+        own.push(format!("cluster.key_file={}", self.path.join(KEY_FILE).display()));
         let mut command = aeterna(arguments);
         configure(&mut command, &self.data(node), own.iter().chain(&self.settings));
         command
@@ -136,21 +103,24 @@ impl Cluster {
         child.start(command.stdin(Stdio::piped())).unwrap();
         self.nodes[node].pid = u64::from(child.id().unwrap());
         self.nodes[node].http = http.parse().unwrap();
-        self.again.push(child);
+        self.processes.push(child);
     }
 
-    /// Waits until a restarted node listens.
+    fn process(&self, node: usize) -> &NodeProcess {
+        let pid = self.nodes[node].pid;
+        let has_pid = |child: &&NodeProcess| child.id().is_ok_and(|id| u64::from(id) == pid);
+        self.processes.iter().find(has_pid).expect("the end of the node was seen already")
+    }
+
+    /// Waits until a started node listens.
     pub fn opened(&mut self, node: usize) {
-        let facts = self.data(node).join("server.json");
-        let deadline = Instant::now() + START;
-        let facts = loop {
-            let text = std::fs::read(&facts).unwrap_or_default();
-            match serde_json::from_slice::<Value>(&text) {
-                Ok(facts) if facts["pid"] == self.nodes[node].pid => break facts,
-                _ => assert!(Instant::now() < deadline, "{}", self.logs(self.nodes.len())),
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        };
+        let (file, mut facts) = (self.data(node).join("server.json"), Value::Null);
+        let listens = self.process(node).wait_until(START, || {
+            facts = serde_json::from_slice(&std::fs::read(&file).unwrap_or_default())
+                .unwrap_or_default();
+            facts["pid"] == self.nodes[node].pid
+        });
+        listens.unwrap_or_else(|error| panic!("{error}:\n{}", self.logs(self.nodes.len())));
         self.nodes[node].http = facts["address"].as_str().unwrap().parse().unwrap();
     }
 
@@ -163,25 +133,19 @@ impl Cluster {
     /// Waits until a node has exited, and returns its exit status.
     #[track_caller]
     pub fn ended(&mut self, node: usize) -> String {
-        let (name, pid) = (self.nodes[node].name.clone(), self.nodes[node].pid);
-        let has_pid = |child: &&NodeProcess| child.id().is_ok_and(|id| u64::from(id) == pid);
-        if let Some(child) = self.again.iter().find(has_pid) {
-            let status = child.wait(SETTLE).unwrap();
-            return status.unwrap_or_else(|| panic!("{name} has not ended")).to_string();
-        }
-        let (deadline, ended) = (Instant::now() + SETTLE, format!("{name} ended: "));
+        let (process, begun) = (self.process(node), Instant::now());
         loop {
-            if let Some(at) = self.endings.iter().position(|line| line.starts_with(&ended)) {
-                return self.endings.remove(at)[ended.len()..].to_owned();
+            // `wait` would close the node's standard input, and so stop a node that does not end by itself.
+            if let Some(status) = process.unexpected_end() {
+                return status.to_string();
             }
-            let left = deadline.saturating_duration_since(Instant::now());
-            let line = self.lines.lock().unwrap().recv_timeout(left);
-            let line = line.unwrap_or_else(|error| {
-                panic!("{name} has not ended ({error}):\n{}", self.logs(self.nodes.len()))
-            });
-            if line.contains(" ended: ") {
-                self.endings.push(line);
-            }
+            let name = &self.nodes[node].name;
+            assert!(
+                begun.elapsed() < SETTLE,
+                "{name} has not ended:\n{}",
+                self.logs(self.nodes.len())
+            );
+            back_off(begun);
         }
     }
 
@@ -363,23 +327,28 @@ impl Cluster {
         self.nodes.iter().position(|node| node.name == owner).expect(text)
     }
 
-    /// Returns the exit code of `cluster dev`.
+    /// Stops all nodes at once, and returns the first exit code that is not 0.
     pub fn stop(&mut self) -> i32 {
-        send_signal(self.child.id(), "-INT");
-        self.child.wait().unwrap().code().unwrap_or(-1)
+        let stop = |node| {
+            let status = self.process(node).wait(SETTLE).unwrap();
+            let status =
+                status.unwrap_or_else(|| panic!("a node has not ended:\n{}", self.log(node)));
+            status.code().unwrap_or(-1)
+        };
+        std::thread::scope(|scope| {
+            let stopping =
+                Vec::from_iter((0..self.nodes.len()).map(|node| scope.spawn(move || stop(node))));
+            let mut codes = stopping.into_iter().map(|thread| thread.join().unwrap());
+            codes.find(|code| *code != 0).unwrap_or(0)
+        })
     }
 }
 
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        self.again.clear();
-        // Otherwise the nodes would drain when `cluster dev` ends, which takes processor time from the next tests.
-        if matches!(self.child.try_wait(), Ok(None)) {
-            let _ =
-                Command::new("pkill").args(["-KILL", "-P", &self.child.id().to_string()]).status();
-        }
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+/// Each cluster gets a key of its own, so that it ignores the gossip of one that used its ports before.
+fn create_key(path: &Path) {
+    if !path.exists() {
+        let random = |part: u8| format!("{:016x}", RandomState::new().hash_one(part));
+        std::fs::write(path, (0..4).map(random).collect::<String>()).unwrap();
     }
 }
 

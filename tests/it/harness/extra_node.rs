@@ -1,4 +1,4 @@
-//! Additional nodes beside those that `aeterna cluster dev` has started.
+//! Additional nodes that are not among those of a [`Cluster`].
 
 use std::process::Stdio;
 
@@ -20,7 +20,7 @@ impl ExtraNode {
     /// until it listens.
     pub fn start(cluster: &Cluster, node: usize, settings: &[&str]) -> Self {
         // Without a key, the node would send no requests to cold storage.
-        let extra_node = Self::begin(cluster, node, settings, ("some", "one"));
+        let extra_node = Self::begin(cluster, node, settings, "some", "one");
         cluster.wait_until("open", || !extra_node.facts().is_null());
         extra_node
     }
@@ -30,7 +30,8 @@ impl ExtraNode {
         cluster: &Cluster,
         node: usize,
         settings: &[&str],
-        (key, secret): (&str, &str),
+        key: &str,
+        secret: &str,
     ) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let mut command = cluster.command_of(node, &["serve", "--stop-with-stdin"]);
