@@ -153,7 +153,7 @@ impl Home {
     /// may have left already.
     pub fn note_answer(&self, took: Duration) {
         if took < SELECT_TIMEOUT {
-            // The file seldom exists.
+            // The removal usually fails, because only a missed time limit creates the file.
             let _ = fs::remove_file(self.0.join(STUCK_FILE));
         }
     }

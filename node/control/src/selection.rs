@@ -22,7 +22,7 @@ pub struct Select {
     pub mounts: Option<String>,
     /// Whether flags may select files that are skipped by default.
     pub wants_excluded: bool,
-    /// A file whose name ends with one of these is a candidate, whatever it contains.
+    /// Files with these endings are always candidates: the caller decompresses them, so the index lacks their text.
     pub suffixes: Vec<String>,
     /// Asks for the names of all files of one directory, instead of for those that may match.
     pub lists_files: bool,

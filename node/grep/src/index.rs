@@ -29,7 +29,7 @@ pub struct Answer {
     pub visits: Option<Arc<Visits>>,
     /// Files that the walk does not visit, but which are to be searched or printed.
     pub listed: Vec<Listed>,
-    /// The directories of which the server has said nothing.
+    /// These directories were walked without an index, so a slow search may have them indexed afterwards.
     unindexed: Vec<PathBuf>,
     has_server: bool,
 }

@@ -19,7 +19,7 @@ pub fn required(pattern: &str, ignores_case: bool) -> Option<String> {
     (reader.rest.is_empty() && shortest >= MIN_BYTES).then(|| sources.join("|"))
 }
 
-/// Texts of which a file contains at least one. The default requires nothing.
+/// A matching file contains at least one of these texts. An empty list rules out no file.
 #[derive(Default)]
 struct Required {
     /// Each text as an expression.

@@ -1,4 +1,4 @@
-//! The standard output of several threads, each of which prints the matches of a file at once.
+//! Lets several threads share the standard output without mixing the lines of their files.
 
 use std::io::{self, BufWriter, Stdout, Write};
 use std::time::{Duration, Instant};

@@ -61,7 +61,7 @@ pub async fn with_context(
     traces::answered(&span, method.as_str(), route, status);
     let duration_ms = elapsed.as_secs_f64() * 1e3;
     let log = || tracing::info!(target: ACCESS_LOG, status, duration_ms, "answered");
-    // A caller who has named the request or gets an error may look for the line as soon as the response arrives.
+    // A caller who sent a request id or gets an error may read the log at once, so these lines are not queued.
     span.in_scope(|| if is_named || status >= 400 { log() } else { stderr::queued(log) });
     response
 }

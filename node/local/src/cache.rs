@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_index::RepositoryId;
+use aeterna_index::{RepositoryId, Sharing};
 use aeterna_node_control::{FolderSize, IndexedFolder};
 use aeterna_repo::manager::{UpdateError, WorkingFolder};
 use aeterna_repo::{DEFAULT_TENANT, ListFilter, ManagerError, Repository};
@@ -26,10 +26,10 @@ const MAX_LISTED: usize = 10_000;
 /// Time limit for the removal of one repository, and the interval at which its end is checked.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 const REMOVAL_CHECK: Duration = Duration::from_millis(20);
-/// Time limit for finding the deleted folders, of which some may be on a file system that hangs.
+/// The check for deleted folders gives up after this time, because a file system may hang.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
-/// When one of its folders is deleted, a repository of up to this size is made anew for the others. A larger one loses
-/// the folder's files with its later updates.
+/// A repository of up to this size is rebuilt when one of its folders is deleted, which erases that folder's files. A
+/// larger one keeps them until later updates replace them.
 const MAX_REMADE_BYTES: u64 = 64 << 20;
 
 pub(crate) struct Cache {
@@ -161,11 +161,12 @@ impl LocalServer {
             *self.cache.listed.lock() = Arc::clone(&kept);
             self.store_list(&kept)?;
         }
-        let (state, sharing) = (Arc::clone(&self.state), self.state.config.sharing());
+        let state = Arc::clone(&self.state);
         let erased = blocking(move || {
             let (shards, is_stopping) =
                 (state.manager.index().shards(), || state.stop.asked.is_cancelled());
-            shards.iter().try_for_each(|shard| shard.erase_removed(sharing, &is_stopping))
+            // A local server has no access control, so all its repositories share contents.
+            shards.iter().try_for_each(|shard| shard.erase_removed(Sharing::All, &is_stopping))
         });
         Ok(erased.await?.map_err(ManagerError::from)?)
     }

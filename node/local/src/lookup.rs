@@ -28,7 +28,7 @@ struct Answer<'a> {
 }
 
 impl LocalServer {
-    /// This blocks.
+    /// This reads the disk and the index, so it must run on a blocking thread.
     pub(crate) fn select(self: &Arc<Self>, select: &Select) -> Selected {
         let mut selected = Selected::default();
         for Directory { path, identity } in &select.directories {

@@ -63,13 +63,13 @@ pub(super) struct Version {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct GrepCaller<'a> {
-    /// Its working directory.
+    /// ripgrep applies the global ignore rules relative to this working directory.
     pub start: &'a Path,
-    /// Its [`mount_table`].
+    /// The caller's [`mount_table`] differs from the server's if a container or sandbox shows it other files.
     pub mounts: Option<&'a str>,
-    /// Its file of rules for all repositories.
+    /// This file has the caller's ignore rules for all repositories.
     pub global_rules: Option<&'a Path>,
-    /// It reads the files whose names end with one of these, whatever they contain.
+    /// Files with these endings are always candidates, because the caller decompresses them.
     pub suffixes: &'a [String],
 }
 
