@@ -32,13 +32,17 @@ const MIN_ROOM: u64 = ROOM / 4;
 const GROUP_ROOM: u64 = 8 * MAX_COST;
 /// Repositories have samples of their own if the filters leave at most this many.
 const MAX_REPOSITORIES: usize = 32;
-/// An unrestricted estimate ends after it has read this many bytes, if it has [`MIN_DOCUMENTS`].
-const MAX_READ_BYTES: u64 = 12 << 20;
+/// An unrestricted estimate ends its sample of all documents after it has read this many bytes, if it has
+/// [`MIN_DOCUMENTS`]. It then reads up to half as much again for the groups that have at most [`RARE_MATCHES`].
+const MAX_READ_BYTES: u64 = 10 << 20;
 const MIN_DOCUMENTS: usize = 50;
+const RARE_MATCHES: usize = 3;
 /// Number of candidates that are verified first, and bounds of each later batch.
 const FIRST_BATCH: usize = 128;
 const MIN_BATCH: usize = 64;
 const MAX_GROWTH: usize = 4;
+/// Size of the batches for rare groups. They are small, because each group soon has enough matches.
+const RARE_BATCH: usize = 32;
 
 /// All priorities are below this number, which is the limit of a group that still has room.
 const OPEN: u64 = 1 << 48;
@@ -66,17 +70,26 @@ struct Entry {
 struct Group {
     room: u64,
     limit: u64,
+    /// Number of its matches so far, and the most that it keeps.
+    matches: usize,
+    max_matches: usize,
+}
+
+impl Group {
+    fn new(room: u64, limit: u64) -> Self {
+        Self { room, limit, matches: 0, max_matches: usize::MAX }
+    }
 }
 
 struct Groups(Vec<Group>);
 
 impl Groups {
     fn new(room: u64) -> Self {
-        Self(vec![Group { room, limit: OPEN }, Group { room: 0, limit: 0 }])
+        Self(vec![Group::new(room, OPEN), Group::new(0, 0)])
     }
 
     fn add_group(&mut self) -> u32 {
-        self.0.push(Group { room: GROUP_ROOM, limit: OPEN });
+        self.0.push(Group::new(GROUP_ROOM, OPEN));
         self.0.len() as u32 - 1
     }
 
@@ -93,9 +106,20 @@ impl Groups {
     fn add_match(&mut self, entry: &Entry, cost: u64) {
         for group in [ALL, entry.groups[0] as usize, entry.groups[1] as usize] {
             let group = &mut self.0[group];
-            match group.room.checked_sub(cost) {
+            group.matches += 1;
+            match group.room.checked_sub(cost).filter(|_| group.matches <= group.max_matches) {
                 Some(room) => group.room = room,
                 None => group.limit = group.limit.min(entry.priority),
+            }
+        }
+    }
+
+    /// Ends each group before a priority, or as soon after it as the group exceeds [`RARE_MATCHES`].
+    fn close_common(&mut self, priority: u64) {
+        for group in &mut self.0 {
+            group.max_matches = RARE_MATCHES;
+            if group.matches > RARE_MATCHES {
+                group.limit = group.limit.min(priority);
             }
         }
     }
@@ -142,7 +166,7 @@ pub(super) fn draw(
         let (found_before, read_before) = (matches.len(), running.budget.bytes());
         let mut spent = 0;
         for (entry, verified) in matching(&batch, verify)? {
-            let cost = searched_bytes(running, entry.candidate).clamp(MIN_COST, MAX_COST);
+            let cost = cost_of(running, &entry);
             groups.add_match(&entry, cost);
             spent += cost;
             matches.push((entry, verified));
@@ -152,7 +176,8 @@ pub(super) fn draw(
         }
         let read = running.budget.bytes();
         if read >= max_read && matches.len() >= MIN_DOCUMENTS {
-            groups.close(rest.iter().map(|entry| entry.priority).min().unwrap_or(OPEN));
+            let until = read.saturating_add(max_read / 2);
+            matches.extend(draw_rare(running, rest, &mut groups, until, verify)?);
             break;
         }
         // The next batch is expected to be like this one.
@@ -170,6 +195,37 @@ pub(super) fn draw(
         found: matches.into_iter().map(|(_, verified)| verified).collect(),
         is_partial: groups.0[ALL].limit < OPEN,
     })
+}
+
+/// Continues only the samples of rare groups, until the search has read `max_read` bytes. Returns their matches.
+fn draw_rare(
+    running: Running,
+    mut rest: Vec<Entry>,
+    groups: &mut Groups,
+    max_read: u64,
+    verify: &mut Verify<'_>,
+) -> Result<Vec<(Entry, Verified)>, IndexError> {
+    groups.close_common(lowest_priority(&rest));
+    let mut matches = Vec::new();
+    loop {
+        rest.retain(|entry| groups.keeps(entry));
+        if rest.is_empty() || running.budget.bytes() >= max_read || !running.budget.go_on() {
+            groups.close(lowest_priority(&rest));
+            return Ok(matches);
+        }
+        for (entry, verified) in matching(&take_lowest(&mut rest, RARE_BATCH), verify)? {
+            groups.add_match(&entry, cost_of(running, &entry));
+            matches.push((entry, verified));
+        }
+    }
+}
+
+fn lowest_priority(entries: &[Entry]) -> u64 {
+    entries.iter().map(|entry| entry.priority).min().unwrap_or(OPEN)
+}
+
+fn cost_of(running: Running, entry: &Entry) -> u64 {
+    searched_bytes(running, entry.candidate).clamp(MIN_COST, MAX_COST)
 }
 
 fn room(running: Running, method: CountMethod) -> u64 {
@@ -271,8 +327,9 @@ fn repository_groups<'a>(running: Running<'a>, groups: &mut Groups) -> HashMap<&
 mod tests {
     use super::*;
 
-    /// Returns the estimated sizes of groups with these numbers of matches.
-    fn estimated(sizes: &[u32], seed: u64) -> Vec<u64> {
+    /// Returns the estimated sizes of groups with these numbers of matches. If the sample `is_cut`, only rare groups
+    /// continue after the first batch.
+    fn estimated(sizes: &[u32], seed: u64, is_cut: bool) -> Vec<u64> {
         let (mut groups, mut entries) = (Groups::new(ROOM), Vec::new());
         for (segment, size) in (0..).zip(sizes) {
             let own = [groups.add_group(), NO_GROUP];
@@ -287,6 +344,9 @@ mod tests {
             let batch = take_lowest(&mut entries, 300);
             batch.iter().for_each(|entry| groups.add_match(entry, MAX_COST));
             kept.extend(batch);
+            if is_cut && kept.len() == 300 {
+                groups.close_common(lowest_priority(&entries));
+            }
             entries.retain(|entry| groups.keeps(entry));
         }
         kept.retain(|entry| groups.keeps(entry));
@@ -300,10 +360,10 @@ mod tests {
 
     #[test]
     fn estimates_have_no_bias_and_small_groups_are_exact() {
-        assert_eq!(estimated(&[500, 12], 0), [500, 12]);
+        assert_eq!(estimated(&[500, 12], 0, false), [500, 12]);
         let (sizes, mut sums) = ([4_000, 1_000, 100, 3], [0; 4]);
         for seed in 0..50 {
-            let estimates = estimated(&sizes, seed);
+            let estimates = estimated(&sizes, seed, false);
             assert!(estimates[0].abs_diff(4_000) < 1_000 && estimates[2] > 0, "{estimates:?}");
             assert_eq!(estimates[3], 3);
             sums.iter_mut().zip(estimates).for_each(|(sum, estimate)| *sum += estimate);
@@ -311,5 +371,16 @@ mod tests {
         for (sum, (size, error)) in sums.into_iter().zip([(4_000, 140), (1_000, 70), (100, 25)]) {
             assert!((sum / 50).abs_diff(size) < error, "{sums:?}");
         }
+    }
+
+    #[test]
+    fn a_sample_that_is_cut_has_every_rare_group() {
+        let mut sum = 0;
+        for seed in 0..100 {
+            let estimates = estimated(&[5_000, 30, 3, 1], seed, true);
+            assert!(estimates[1] > 0 && estimates[2..] == [3, 1], "{estimates:?}");
+            sum += estimates[1];
+        }
+        assert!((sum / 100).abs_diff(30) < 9, "{sum}");
     }
 }
