@@ -14,6 +14,8 @@ const MAX_LISTED: usize = 16;
 const BORDER: usize = 3;
 /// More copies of a repeated text add no sequence of four.
 const MAX_COPIES: u32 = 4;
+/// Maximum number of texts that [`beginnings`] returns.
+const MAX_BEGINNINGS: usize = 16;
 
 /// A folded byte of a pattern, with the original ASCII character if that is certain.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,6 +44,50 @@ pub(super) fn literals(syntax: &Hir) -> Literals {
         rows: RowExpr::and(reader.conditions).limited(MAX_TREE_ROWS),
         longest: reader.longest.iter().map(folded).collect(),
     }
+}
+
+/// Returns a condition that also has the sequences around a repeated text, such as `me (` for `name *\(`. Returns `None`
+/// if the pattern has no such repetition.
+pub(crate) fn rows_across_repetitions(syntax: &Hir) -> Option<RowExpr> {
+    let HirKind::Concat(parts) = syntax.kind() else { return None };
+    parts.iter().find_map(few_copies)?;
+    let parts = parts.iter().map(|part| few_copies(part).unwrap_or_else(|| part.clone()));
+    Some(literals(&Hir::concat(parts.collect())).rows)
+}
+
+/// Limits an unbounded repetition of a text to [`BORDER`] copies. A match with more copies has all sequences of four that
+/// the shortened match has.
+fn few_copies(part: &Hir) -> Option<Hir> {
+    let HirKind::Repetition(Repetition { min, max: None, sub, .. }) = part.kind() else {
+        return None;
+    };
+    let HirKind::Literal(text) = sub.kind() else { return None };
+    let copies =
+        (BORDER.min(*min as usize)..=BORDER).map(|count| Hir::literal(text.0.repeat(count)));
+    text.0.is_ascii().then(|| Hir::alternation(copies.collect()))
+}
+
+/// Returns printable ASCII texts in lower case, of which one begins each folded match. They may be empty.
+pub(super) fn beginnings(syntax: &Hir) -> Vec<Vec<u8>> {
+    let mut texts = unknown();
+    if let HirKind::Concat(parts) = syntax.kind() {
+        for ends in parts.iter().map_while(listed) {
+            if texts.len() * ends.len() > MAX_BEGINNINGS {
+                break;
+            }
+            extend(&mut texts, &ends);
+            texts.sort_unstable();
+            texts.dedup();
+        }
+    }
+    // Bytes beyond ASCII are folded to upper-case letters and control characters.
+    let is_plain = |byte: &u8| byte.is_ascii_graphic() && !byte.is_ascii_uppercase();
+    let plain =
+        |text: &Vec<Slot>| text.iter().map(|slot| slot.folded).take_while(is_plain).collect();
+    let mut beginnings: Vec<Vec<u8>> = texts.iter().map(plain).collect();
+    beginnings.sort_unstable();
+    beginnings.dedup_by(|longer, shorter| longer.starts_with(shorter));
+    beginnings
 }
 
 /// Reads a pattern from left to right.
@@ -280,6 +326,17 @@ mod tests {
         assert_eq!(rows(r"name\w+|other.*"), either("name", "other"));
         assert_eq!(rows("(get|set)_id").required(), rows("et_id").required());
         assert_eq!(rows("ab[0-9]cd").least_rows(), 2);
+    }
+
+    #[test]
+    fn a_repeated_text_has_rows_for_each_number_of_copies() {
+        let across = |pattern: &str| rows_across_repetitions(&parse(pattern).unwrap());
+        assert_eq!(across(r"name *\("), Some(rows(r"name(| |  |   )\(")));
+        assert_eq!(across("ab0{9,}cd"), Some(rows("ab000cd")));
+        assert!(across(r"name *\(").unwrap().least_rows() > rows(r"name *\(").least_rows());
+        for pattern in ["name", "name {1,9}x", "name[ab]*x", "é+name"] {
+            assert_eq!(across(pattern), None, "{pattern}");
+        }
     }
 
     #[test]

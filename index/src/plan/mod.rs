@@ -10,6 +10,7 @@ mod compat;
 mod expr;
 mod fours;
 mod lines;
+mod names;
 mod rows;
 mod runs;
 mod strings;
@@ -22,6 +23,8 @@ use regex_syntax::hir::Hir;
 pub(crate) use borders::{Borders, States};
 pub use compat::*;
 pub use expr::{GramExpr, MAX_GRAMS};
+pub(crate) use fours::rows_across_repetitions;
+pub(crate) use names::name_prefixes;
 pub(crate) use rows::RowExpr;
 pub(crate) use runs::{RunExpr, RunSet, Runs};
 

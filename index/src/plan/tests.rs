@@ -68,6 +68,9 @@ fn assert_sifted_soundly(pattern: &Pattern, text: &[u8], found: std::ops::Range<
     let syntax = syntax(pattern).unwrap();
     let shown = format!("{pattern} in {:?}", String::from_utf8_lossy(text));
     assert!(passes(&plan_with_rows(pattern, &syntax).1, text), "rows of {shown}");
+    if let Some(rows) = rows_across_repetitions(&syntax) {
+        assert!(passes(&rows, text), "rows across repetitions of {shown}");
+    }
     if let Some(runs) = Runs::new(&syntax) {
         assert!(has_runs(&runs, &runs.needed, text), "runs of {shown}");
     }
@@ -121,6 +124,18 @@ fn all_of(text: &str) -> String {
 #[track_caller]
 fn assert_expression(source: &str, expected: &str) {
     assert_eq!(plan_regex(source).expr.to_string(), expected, "{source}");
+}
+
+#[test]
+fn any_number_of_copies_passes_the_rows_across_repetitions() {
+    let regex = Matcher::Regex(r"Name *\((?:ab)+0{2,}X".into());
+    let pattern = pattern(regex, Case::Sensitive);
+    for number in 0..6 * 6 * 6 {
+        let [spaces, pairs, zeros] = [1, 6, 36].map(|digit| number / digit % 6);
+        let (pairs, zeros) = ("ab".repeat(pairs + 1), "0".repeat(zeros + 2));
+        let text = format!("Name{}({pairs}{zeros}X", " ".repeat(spaces));
+        assert_sifted_soundly(&pattern, text.as_bytes(), 0..text.len());
+    }
 }
 
 #[test]

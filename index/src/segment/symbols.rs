@@ -49,6 +49,8 @@ const NAME_TABLE: &str = "names";
 const GRAM_TABLE: &str = "grams";
 /// Longer names are not indexed, since nobody types them. Text searches still find them.
 const MAX_NAME_BYTES: usize = 256;
+/// Maximum size of the names that are compared with one pattern. That takes a few milliseconds.
+const MAX_COMPARED_BYTES: usize = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StoredSymbol {
@@ -408,6 +410,37 @@ impl SymbolFile {
         for ((first, _), found) in self.parts.iter().zip(rounds::all(lookups).await) {
             all.extend(found?.iter().map(|blob| first + blob));
         }
+        Ok(Some(all))
+    }
+
+    /// Returns the ascending blobs that define an accepted folded name with one of the prefixes. Returns `None` if too
+    /// many names have them, or if the file has no tables of names.
+    pub(crate) async fn defining_any(
+        &self,
+        prefixes: &[Vec<u8>],
+        accepts: impl Fn(&[u8]) -> bool,
+    ) -> Result<Option<Vec<u32>>, IndexError> {
+        let (mut asked, mut lookups) = (Vec::new(), Vec::new());
+        for (first, part) in &self.parts {
+            let Part::Table(table) = part else { return Ok(None) };
+            for prefix in prefixes {
+                asked.push((*first, prefix));
+                lookups.push(names::leaves_with_prefix(&self.file, table.clone(), prefix));
+            }
+        }
+        let found = rounds::all(lookups).await;
+        let leaves = found.into_iter().collect::<Result<Vec<Range<usize>>, _>>()?;
+        if leaves.iter().map(ExactSizeIterator::len).sum::<usize>() > MAX_COMPARED_BYTES {
+            return Ok(None);
+        }
+        fetch(&self.file, leaves.clone()).await;
+        let mut all = Vec::new();
+        for ((first, prefix), leaves) in asked.into_iter().zip(leaves) {
+            let blobs = names::defining_any(self.file.bytes(leaves)?, prefix, &accepts);
+            all.extend(blobs.into_iter().map(|blob| first + blob));
+        }
+        all.sort_unstable();
+        all.dedup();
         Ok(Some(all))
     }
 

@@ -1,7 +1,7 @@
 //! Tests that definitions are found by name once they are extracted, and ranked before their uses.
 
 use aeterna_index::ShardSet;
-use aeterna_index::search::{GapReason, MatchKind, SymbolHit};
+use aeterna_index::search::{GapReason, MatchKind, SearchRequest, SymbolHit};
 
 use crate::support::{
     Memory, all, index, indexed, info, open, path, paths, replace, request, search, settle, skips,
@@ -192,6 +192,26 @@ fn a_result_with_too_many_matches_keeps_its_definition() {
             assert!(result.ranges_cut && result.match_count == 202);
         }
     }
+}
+
+#[test]
+fn a_pattern_for_whole_names_reads_only_the_files_that_define_one() {
+    let filler = "# The scheduler is called here.\n".repeat(400);
+    let others = (0..60).map(|number| (format!("{number}.py"), format!("schedule_task_{number}")));
+    let wanted = [("a", "Schedule"), ("b", "__schedule"), ("c", "schedüle"), ("d", "ſchedule")];
+    let wanted = wanted.map(|(path, name)| (format!("{path}.py"), name.to_owned()));
+    let text = |name: String| format!("def {name}():\n    pass\n{filler}");
+    let files = Vec::from_iter(others.chain(wanted).map(|(path, name)| (path, text(name))));
+    let files = Vec::from_iter(files.iter().map(|(path, text)| (path.as_str(), text.as_bytes())));
+    let (_folder, set) = indexed(&files);
+    settle(&set);
+    let query = "sym:/^_?_?sched.{1,3}e$/ count:all";
+    let found = search(&set, &SearchRequest { explain: true, ..request(query) }).unwrap();
+    assert_eq!(paths(&found), ["a.py", "b.py", "c.py", "d.py"]);
+    let read = found.explain.unwrap().bytes_read;
+    assert!(read < 20 * (16 << 10), "{read} bytes");
+    assert_eq!(paths(&all(&set, "sym:/^Sched.{1,3}e$/ case:yes")), ["a.py"]);
+    assert_eq!(all(&set, "-sym:/^_?_?sched.{1,3}e$/ lang:python").results.len(), 60);
 }
 
 #[test]

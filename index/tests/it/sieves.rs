@@ -62,6 +62,26 @@ fn the_joined_sieves_of_several_blocks_keep_each_unit_in_its_place() {
 }
 
 #[test]
+fn the_characters_around_a_repetition_save_reading_units() {
+    let other = |number| (format!("other{number}"), with(number, "state y; e (z)"));
+    let mut files = Vec::from_iter((0..400).map(other));
+    for spaces in 0..6 {
+        let call = format!("state{}(", " ".repeat(spaces));
+        files.push((format!("call{spaces}"), with(spaces, &call)));
+    }
+    let cut = format!("{}state ({}", "y".repeat(UNIT - 5), "y".repeat(UNIT / 2));
+    files.push(("cut".to_owned(), cut.into_bytes()));
+    let files: Vec<(&str, &[u8])> = files.iter().map(|(path, text)| (&**path, &**text)).collect();
+    let (_folder, set) = indexed(&files);
+    let explained = SearchRequest { explain: true, ..request(r"/state *\(/ count:all") };
+    let found = search(&set, &explained).unwrap();
+    assert_eq!(paths(&found), ["call0", "call1", "call2", "call3", "call4", "call5", "cut"]);
+    let explain = found.explain.unwrap();
+    assert!(explain.candidates > 400, "cursors of earlier releases count all candidates");
+    assert!((explain.bytes_read as usize) < 60 * UNIT, "{} bytes", explain.bytes_read);
+}
+
+#[test]
 fn a_regular_expression_reads_only_the_units_near_its_matches() {
     // Every unit is full, and has `struct` and all trigrams of the rarer words.
     let unit = |start: &str, end: &str| {

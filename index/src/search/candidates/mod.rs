@@ -9,4 +9,5 @@ pub(super) mod order;
 pub(super) mod owners;
 pub(super) mod possible;
 pub(super) mod segment;
+mod shortcuts;
 pub(super) mod units;

@@ -13,6 +13,7 @@ use aeterna_syntax::structure::Unparsed;
 use parking_lot::Mutex;
 
 use super::deferred::{Deferred, can_defer, is_common};
+use super::shortcuts::Shortcuts;
 use super::units::{AtomUnits, blocks_of_paths, units_of, units_of_text, visible_units};
 use crate::IndexError;
 use crate::bits::Bits;
@@ -81,6 +82,8 @@ pub(crate) struct Read {
     pub(crate) may: Bits,
     /// Units to search, by atom.
     pub(super) units: Vec<AtomUnits>,
+    /// By atom; empty if there are no candidates.
+    shortcuts: Vec<Shortcuts>,
     pub(super) deferred: Option<Deferred>,
     /// Number of documents to verify that lack definitions, by reason, if the query asks for definitions.
     pub(crate) undefined: Vec<(OmitReason, u64)>,
@@ -122,6 +125,7 @@ impl SegmentCandidates<'_> {
         let mut read = Read {
             may: left.clone(),
             units: Vec::new(),
+            shortcuts: Vec::new(),
             deferred: None,
             undefined: Vec::new(),
             bytes: 0,
@@ -152,6 +156,14 @@ impl SegmentCandidates<'_> {
         }
         read.deferred = Deferred::new(deferred);
         read.may.and(&finder.evaluate(&query.expr, filters, &texts, paths).may);
+        if !read.may.is_empty() {
+            let mut lookups = Vec::with_capacity(query.atoms.len());
+            for (number, atom) in query.atoms.iter().enumerate() {
+                lookups.push(finder.shortcuts(atom, &read.units[number].units, &texts[number]));
+            }
+            let found = rounds::all(lookups).await;
+            read.shortcuts = found.into_iter().collect::<Result<_, _>>()?;
+        }
         read.undefined = finder.undefined(&read.may).await;
         finder.view.check()?;
         Ok(self.read.get_or_init(|| read))
@@ -169,6 +181,16 @@ impl SegmentCandidates<'_> {
     /// line of its content is cut.
     pub(crate) fn may_hold(&self, atom: usize, unit: u32) -> bool {
         self.read().is_some_and(|read| read.units[atom].units.contains(unit))
+            && self.shortcuts(atom).is_none_or(|shortcuts| shortcuts.may_hold(unit))
+    }
+
+    /// Returns whether a blob may define a name that an atom matches.
+    pub(crate) fn may_define(&self, atom: usize, blob: u32) -> bool {
+        self.shortcuts(atom).is_none_or(|shortcuts| shortcuts.may_define(blob))
+    }
+
+    fn shortcuts(&self, atom: usize) -> Option<&Shortcuts> {
+        self.read()?.shortcuts.get(atom)
     }
 
     /// Returns the runs by which the units of an atom were selected.

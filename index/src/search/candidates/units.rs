@@ -30,6 +30,9 @@ const FEW_LISTS: usize = 3;
 /// With more anchors than this, it pays to read the lists of the grams between the runs of a pattern.
 const MANY_ANCHORS: u32 = 64;
 
+/// With more units than this, it pays to read further rows of the sieve.
+const MANY_UNITS: u32 = 256;
+
 /// Looking up the range of one unit takes as long as testing this many ranges.
 const LOOKUP_COST: usize = 8;
 
@@ -190,6 +193,25 @@ pub(crate) async fn units_of(
         found.units.and(&reader.read(&plan.expr, None).await?);
     }
     Ok((found, reader.bytes))
+}
+
+/// Returns those of an atom's `units` that pass its stricter rows, or `None` if it is not worth reading them.
+pub(crate) async fn sifted_again(
+    view: &View<'_>,
+    atom: &Atom,
+    units: &Bits,
+) -> Result<Option<Bits>, IndexError> {
+    let is_worth = |_: &&RowExpr| !atom.plan.crosses_lines && units.count() > MANY_UNITS;
+    let Some(rows) = atom.stricter_rows.as_ref().filter(is_worth) else { return Ok(None) };
+    let mut sifted = units.clone();
+    view.sift(rows, &mut sifted).await?;
+    // The sieve applies neither to units without lists nor to lines that span several units.
+    (0..view.unlisted.len()).for_each(|at| sifted.insert(view.unlisted.get(at)));
+    for (first, end) in touched(view.segment.wide(view, false), units) {
+        sifted.insert_range(first, end);
+    }
+    sifted.and(units);
+    Ok(Some(sifted))
 }
 
 /// Returns the blocks of paths that may have a match, and the number of bytes read from lists.

@@ -13,7 +13,7 @@ use memchr::memmem::Finder;
 use regex_syntax::hir::Hir;
 
 use crate::languages::Language;
-use crate::plan::{GramExpr, Plan, RowExpr, Runs, plan_with_rows};
+use crate::plan::{GramExpr, Plan, RowExpr, Runs, plan_with_rows, rows_across_repetitions};
 use crate::symbols::SymbolKind;
 use crate::symbols::package::components;
 use crate::ticket::Test;
@@ -104,6 +104,8 @@ pub(crate) struct Atom {
     pub(crate) plan: Plan,
     /// Condition on the sieve of a text with a whole match.
     pub(crate) rows: RowExpr,
+    /// A stricter condition, which saves reading units but does not select candidates.
+    pub(crate) stricter_rows: Option<RowExpr>,
     /// The parts within lines of a pattern that crosses lines, if they narrow the search.
     pub(crate) runs: Option<Runs>,
     pub(crate) finds: Finds,
@@ -392,6 +394,7 @@ impl Compiled {
         };
         let (plan, rows) = plan_with_rows(&pattern, &syntax);
         let runs = if plan.crosses_lines { Runs::new(&syntax) } else { None };
+        let stricter_rows = rows_across_repetitions(&syntax).filter(|stricter| *stricter != rows);
         let finds = match &plan.literal {
             Some(text) => Finds::Needle(Box::new(Finder::new(text).into_owned())),
             None => Finds::Regex(Box::new(Expression::new(&pattern, syntax)?)),
@@ -431,6 +434,7 @@ impl Compiled {
         Ok(Atom {
             plan,
             rows,
+            stricter_rows,
             runs,
             finds,
             in_content,

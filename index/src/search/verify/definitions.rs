@@ -20,6 +20,9 @@ impl Verifier<'_> {
         let atom = &self.query.atoms[number];
         let view = &self.segments[segment as usize].view;
         let blob = view.documents.get(document).blob;
+        if !self.segments[segment as usize].may_define(number, blob) {
+            return Ok(found);
+        }
         let record = view.blobs.get(blob);
         let pieces = self.candidate_pieces(number, segment, &record);
         let Some((offset, last)) = pieces.last() else { return Ok(found) };

@@ -11,6 +11,7 @@ use regex_syntax::hir::{Hir, HirKind};
 
 use super::caseless::Caseless;
 use super::interruptible::Interruptible;
+use crate::plan::name_prefixes;
 use crate::search::compile::ascii::for_ascii_texts;
 use crate::search::running::pace::{Pace, Stopped};
 
@@ -21,9 +22,12 @@ const UNCHECKED_WORK: usize = 1 << 24;
 const SHORTEST_STEP: usize = 4 << 10;
 /// Usual speed of a search, relative to the worst case.
 const USUAL_SPEED: usize = 64;
+/// Maximum [`weight`] of an expression that is compared with a table of names, which does not check the clock.
+const MAX_NAMES_WEIGHT: usize = 128;
 
 pub(crate) struct Expression {
-    /// Searches for ASCII texts, of which at most one is set. `regex` is then compiled only for the first other text.
+    /// `ascii` and `caseless` search ASCII texts faster, and at most one of them is set. If one is, `regex` is compiled
+    /// only when another text needs it.
     ascii: Option<Regex>,
     caseless: Option<Caseless>,
     regex: OnceLock<Option<Regex>>,
@@ -106,6 +110,16 @@ impl Expression {
             Some(caseless) if is_ascii => Ok(caseless.find(text, 0).is_some()),
             _ => Ok(self.regex(is_ascii)?.is_match(text)),
         }
+    }
+
+    /// Returns the beginnings of the folded names for which [`Self::may_match_folded`] must be asked, if it applies.
+    pub(crate) fn name_prefixes(&self) -> Option<Vec<Vec<u8>>> {
+        (self.weight <= MAX_NAMES_WEIGHT).then(|| name_prefixes(&self.syntax))?
+    }
+
+    /// Returns `false` if no name with this folded form matches.
+    pub(crate) fn may_match_folded(&self, name: &[u8]) -> bool {
+        !name.is_ascii() || self.regex(true).ok().is_none_or(|regex| regex.is_match(name))
     }
 
     /// Returns the slower, interruptible search for texts in which an ordinary one could take long.

@@ -9,7 +9,7 @@
 use std::ops::Range;
 
 use crate::IndexError;
-use crate::rounds::fetch;
+use crate::rounds::{self, fetch};
 use crate::segment::file::SectionFile;
 use crate::segment::grams::{read_varint, write_varint};
 
@@ -104,6 +104,58 @@ pub(super) async fn look_up(
     name: &[u8],
     wants_longer: bool,
 ) -> Result<Named, IndexError> {
+    let (mut block, inner) = find_leaf(file, table, name).await?;
+    if block.is_empty() {
+        return Ok(Named::default());
+    }
+    loop {
+        let (named, is_whole) = read_leaves(file.bytes(block.clone())?, name, wants_longer);
+        if is_whole || block.end >= inner {
+            return Ok(named);
+        }
+        block.end = inner.min(block.end + block.len().max(FURTHER_BYTES));
+        fetch(file, Some(block.clone())).await;
+    }
+}
+
+/// Returns the range of the leaves that have all names with a prefix.
+pub(super) async fn leaves_with_prefix(
+    file: &SectionFile,
+    table: Range<usize>,
+    prefix: &[u8],
+) -> Result<Range<usize>, IndexError> {
+    // Names are UTF-8, so none has this byte.
+    let after = [prefix, &[u8::MAX]].concat();
+    let (first, last) =
+        rounds::both(find_leaf(file, table.clone(), prefix), find_leaf(file, table, &after)).await;
+    let start = first?.0.start;
+    Ok(start..last?.0.end.max(start))
+}
+
+/// Returns the blobs that define an accepted name with a prefix in some leaves, unsorted and with duplicates.
+pub(super) fn defining_any(
+    leaves: &[u8],
+    prefix: &[u8],
+    accepts: impl Fn(&[u8]) -> bool,
+) -> Vec<u32> {
+    let (mut entries, mut blobs) = (Entries::new(leaves), Vec::new());
+    let mut next = entries.seek(prefix);
+    while let Some(value) = next.filter(|_| entries.name.starts_with(prefix)) {
+        if accepts(&entries.name) {
+            add_blobs(value, &mut blobs);
+        }
+        next = entries.advance();
+    }
+    blobs
+}
+
+/// Fetches the leaf with the first name that is not before `name`. Returns its range and the end of all leaves. If there
+/// is no such name, the range is empty and lies at that end.
+async fn find_leaf(
+    file: &SectionFile,
+    table: Range<usize>,
+    name: &[u8],
+) -> Result<(Range<usize>, usize), IndexError> {
     let invalid = || file.damaged("its table of names is invalid");
     if table.len() < TRAILER_BYTES {
         return Err(invalid());
@@ -115,7 +167,7 @@ pub(super) async fn look_up(
     let mut block = root..end;
     while block.start >= inner {
         let mut entries = Entries::new(file.bytes(block.clone())?);
-        let Some(mut child) = entries.seek(name) else { return Ok(Named::default()) };
+        let Some(mut child) = entries.seek(name) else { return Ok((inner..inner, inner)) };
         let start = table.start + read_varint(&mut child) as usize;
         if start >= block.start {
             return Err(invalid());
@@ -123,14 +175,7 @@ pub(super) async fn look_up(
         block = start..start + read_varint(&mut child) as usize;
         fetch(file, Some(block.clone())).await;
     }
-    loop {
-        let (named, is_whole) = read_leaves(file.bytes(block.clone())?, name, wants_longer);
-        if is_whole || block.end >= inner {
-            return Ok(named);
-        }
-        block.end = inner.min(block.end + block.len().max(FURTHER_BYTES));
-        fetch(file, Some(block.clone())).await;
-    }
+    Ok((block, inner))
 }
 
 /// Reads adjacent leaves, the last of which may be cut. Also returns whether later leaves cannot add anything.
@@ -238,6 +283,13 @@ mod tests {
             let find = |wants_longer| {
                 complete(look_up(&file, file.range(2), name.as_bytes(), wants_longer)).unwrap()
             };
+            let leaves = complete(leaves_with_prefix(&file, file.range(2), name.as_bytes()));
+            let is_even = |name: &[u8]| name.len().is_multiple_of(2);
+            let from = names.range(name.clone()..).take_while(|(one, _)| one.starts_with(&name));
+            let even = from.filter(|(one, _)| is_even(one.as_bytes())).flat_map(|one| one.1);
+            let found =
+                defining_any(file.bytes(leaves.unwrap()).unwrap(), name.as_bytes(), is_even);
+            assert!(found.iter().eq(even), "{name}");
             assert_eq!(find(false).exact, exact, "{name}");
             assert_eq!(find(true), Named { exact, longer, is_common }, "{name}");
         }

@@ -1,0 +1,80 @@
+//! Decides whether the definitions that a pattern matches can be found in the sorted table of folded names.
+
+use regex_syntax::hir::{Class, Hir, HirKind, Look};
+
+use super::fours::beginnings;
+
+/// Too many names begin with a shorter text.
+const MIN_PREFIX_BYTES: usize = 3;
+/// The table lacks names of more than 256 bytes, and folding can make a name half as long again.
+const MAX_MATCH_BYTES: usize = 170;
+
+/// Returns folded texts of which one begins each name that a pattern matches. If a folded name is ASCII, the pattern then
+/// matches it too. Returns `None` for all other patterns, and for those that can match a part of a name.
+pub(crate) fn name_prefixes(syntax: &Hir) -> Option<Vec<Vec<u8>>> {
+    let properties = syntax.properties();
+    let suits = properties.look_set_prefix().contains(Look::StartCRLF)
+        && properties.look_set_suffix().contains(Look::EndCRLF)
+        && !properties.look_set().contains_word()
+        && properties.maximum_len().is_some_and(|length| length <= MAX_MATCH_BYTES)
+        && survives_folding(syntax);
+    let is_selective =
+        |all: &Vec<Vec<u8>>| all.iter().all(|prefix| prefix.len() >= MIN_PREFIX_BYTES);
+    suits.then(|| beginnings(syntax)).filter(is_selective)
+}
+
+/// Returns whether each part that accepts a form of an ASCII letter also accepts that letter in lower case.
+fn survives_folding(syntax: &Hir) -> bool {
+    match syntax.kind() {
+        HirKind::Literal(literal) => {
+            literal.0.is_ascii() && !literal.0.iter().any(u8::is_ascii_uppercase)
+        }
+        HirKind::Class(Class::Bytes(_)) => false,
+        HirKind::Class(Class::Unicode(class)) => {
+            let has =
+                |c: char| class.iter().any(|range| (range.start()..=range.end()).contains(&c));
+            let forms = ('A'..='Z').zip('a'..='z').chain([('\u{212a}', 'k'), ('\u{17f}', 's')]);
+            forms.filter(|(form, _)| has(*form)).all(|(_, lower)| has(lower))
+        }
+        kind => kind.subs().iter().all(survives_folding),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn prefixes(source: &str) -> Option<Vec<String>> {
+        let mut parser = regex_syntax::ParserBuilder::new().utf8(false).build();
+        let syntax = parser.parse(&format!("(?imR){source}")).unwrap();
+        let text = |prefix: Vec<u8>| String::from_utf8(prefix).unwrap();
+        name_prefixes(&syntax).map(|all| all.into_iter().map(text).collect())
+    }
+
+    #[test]
+    fn patterns_for_whole_names_have_folded_prefixes() {
+        assert_eq!(prefixes("^Task.{1,3}e$").unwrap(), ["task"]);
+        assert_eq!(prefixes("^_?_?get.$").unwrap(), ["__get", "_get", "get"]);
+        assert_eq!(prefixes("^mut[_-]?l.$").unwrap(), ["mut-l", "mut_l", "mutl"]);
+        assert_eq!(prefixes("^stra[ßé]e$").unwrap(), ["stra"]);
+    }
+
+    #[test]
+    fn other_patterns_have_none() {
+        for source in [
+            "task.e$",
+            "^task.e",
+            "^ta.ke$",
+            "^task.*e$",
+            "^task.{50}$",
+            "^task.$|other",
+            "^task(?-i:E).$",
+            "^task(?-i:[A-Z])$",
+            r"^task(?-i:[a\x{212a}])$",
+            "^task(?-u:.)$",
+            r"^task.(?-u:\b).$",
+        ] {
+            assert_eq!(prefixes(source), None, "{source}");
+        }
+    }
+}

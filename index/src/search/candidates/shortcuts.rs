@@ -1,0 +1,60 @@
+//! Finds the units and contents that verification can skip, although their documents are candidates.
+//!
+//! They are not removed from the candidates, because windows and cursors count candidates. The order of the results would
+//! then change, and a cursor would mean another place to a node of an earlier release.
+
+use super::segment::Finder;
+use super::units::sifted_again;
+use crate::IndexError;
+use crate::bits::Bits;
+use crate::search::compile::query::{Atom, Finds};
+
+/// With more candidates than this, it pays to compare a pattern with the table of names.
+const MANY_DOCUMENTS: u32 = 16;
+
+/// Where the matches of one atom can be. `None` rules nothing out.
+pub(super) struct Shortcuts {
+    units: Option<Bits>,
+    /// Ascending blobs that may define a name which the atom matches.
+    blobs: Option<Vec<u32>>,
+}
+
+impl Shortcuts {
+    pub(super) fn may_hold(&self, unit: u32) -> bool {
+        self.units.as_ref().is_none_or(|units| units.contains(unit))
+    }
+
+    pub(super) fn may_define(&self, blob: u32) -> bool {
+        self.blobs.as_ref().is_none_or(|blobs| blobs.binary_search(&blob).is_ok())
+    }
+}
+
+impl Finder<'_, '_> {
+    /// `units` and `documents` are the candidates of the atom.
+    pub(super) async fn shortcuts(
+        &self,
+        atom: &Atom,
+        units: &Bits,
+        documents: &Bits,
+    ) -> Result<Shortcuts, IndexError> {
+        let units = sifted_again(&self.view, atom, units).await?;
+        Ok(Shortcuts { units, blobs: self.blobs_by_names(atom, documents).await? })
+    }
+
+    async fn blobs_by_names(
+        &self,
+        atom: &Atom,
+        documents: &Bits,
+    ) -> Result<Option<Vec<u32>>, IndexError> {
+        let (Some(scope), Finds::Regex(expression), Some(symbols)) =
+            (&atom.symbol, &atom.finds, &self.loaded.symbols)
+        else {
+            return Ok(None);
+        };
+        if scope.name.is_some() || documents.count() <= MANY_DOCUMENTS {
+            return Ok(None);
+        }
+        let Some(prefixes) = expression.name_prefixes() else { return Ok(None) };
+        symbols.defining_any(&prefixes, |name| expression.may_match_folded(name)).await
+    }
+}
