@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::ops::BitOr;
 
 use cedar_policy::pst::{BinaryOp, Clause, Expr, Literal, Var};
-use cedar_policy::{Policy, PolicySet, ResourceConstraint};
+use cedar_policy::{Policy, ResourceConstraint};
 use uuid::Uuid;
 
 use super::resource::RepositoryAttributes;
@@ -116,17 +116,9 @@ pub(super) struct AttributeView {
 }
 
 impl AttributeView {
-    /// Creates the view of policies that read the same attributes.
-    pub(super) fn new(reads: Reads, policies: &PolicySet) -> Self {
-        let text = |expression: &Expr| match expression {
-            Expr::Literal(Literal::String(text)) => Some(vec![text.to_string()]),
-            _ => None,
-        };
-        let names = policies.policies().flat_map(|policy| {
-            reduce(policy, &text, &|one, other| [one, other].concat(), Vec::new())
-                .unwrap_or_default()
-        });
-        Self { reads, names: names.collect(), membership: None }
+    /// Creates the view of policies that read the same attributes, and have these string literals.
+    pub(super) fn new(reads: Reads, names: HashSet<String>) -> Self {
+        Self { reads, names, membership: None }
     }
 
     #[cfg(test)]
@@ -169,6 +161,14 @@ impl AttributeView {
             default_branch: reads(Reads::DEFAULT_BRANCH).then_some(repository.default_branch),
         }
     }
+}
+
+pub(super) fn string_literals(policy: &Policy) -> Vec<String> {
+    let text = |expression: &Expr| match expression {
+        Expr::Literal(Literal::String(text)) => Some(vec![text.to_string()]),
+        _ => None,
+    };
+    reduce(policy, &text, &|one, other| [one, other].concat(), Vec::new()).unwrap_or_default()
 }
 
 /// Placeholder for the name of any repository that no policy mentions.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
+use std::sync::LazyLock;
 
 use aws_lc_rs::digest::{Context, SHA256};
 use cedar_policy::ffi::DetailedError;
@@ -23,6 +24,11 @@ pub const MAX_DEPTH: usize = 64;
 /// for a pair of parentheses.
 pub(super) const STACK_BYTES: usize = 32 * 1024 * 1024;
 
+static VALIDATOR: LazyLock<Result<Validator, String>> = LazyLock::new(|| {
+    let (schema, _) = Schema::from_cedarschema_str(SCHEMA).map_err(|error| error.to_string())?;
+    Ok(Validator::new(schema))
+});
+
 #[derive(Debug)]
 pub(super) struct Documents {
     /// The id of each policy is its position: `document:line:column`.
@@ -43,8 +49,7 @@ impl Documents {
         if bytes > MAX_BYTES {
             return Err(PolicyError::TooLarge(bytes));
         }
-        let (schema, _) = Schema::from_cedarschema_str(SCHEMA).map_err(PolicyError::internal)?;
-        let validator = Validator::new(schema);
+        let validator = VALIDATOR.as_ref().map_err(PolicyError::internal)?;
         let mut documents = Self {
             policies: Vec::new(),
             warnings: Vec::new(),
@@ -52,7 +57,7 @@ impl Documents {
             sets: BTreeSet::new(),
         };
         for (id, text) in texts {
-            documents.add(id, text, &validator)?;
+            documents.add(id, text, validator)?;
         }
         if documents.policies.len() > MAX_POLICIES {
             return Err(PolicyError::TooManyPolicies(documents.policies.len()));

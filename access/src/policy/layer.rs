@@ -1,7 +1,7 @@
 //! Groups the policies of an action into layers. Only some layers apply to a given caller, and a layer is evaluated
 //! once for all repositories that it cannot distinguish.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use cedar_policy::{
@@ -9,7 +9,7 @@ use cedar_policy::{
     PolicySet, PrincipalConstraint,
 };
 
-use super::class::{AttributeView, Reads};
+use super::class::{AttributeView, Reads, string_literals};
 use super::entities::{DecisionInput, EntityTypes};
 use super::error::PolicyError;
 use crate::action::{Action, ResourceKind};
@@ -62,42 +62,57 @@ pub(super) struct Verdict {
     pub(super) errors: Vec<String>,
 }
 
+/// A policy with what its conditions read. Cedar parses a policy again for each look at its tree, so all actions share
+/// one analysis.
+pub(super) struct AnalysedPolicy<'a> {
+    policy: &'a Policy,
+    reads: Reads,
+    literals: Vec<String>,
+}
+
+impl<'a> AnalysedPolicy<'a> {
+    pub(super) fn new(policy: &'a Policy) -> Self {
+        Self { policy, reads: Reads::of(policy), literals: string_literals(policy) }
+    }
+}
+
 impl ActionPolicies {
     pub(super) fn new(
         action: Action,
-        policies: &[Policy],
+        policies: &[AnalysedPolicy<'_>],
         types: &EntityTypes,
     ) -> Result<Self, PolicyError> {
         let uid = types.action(action);
-        let applies = |policy: &&Policy| match policy.action_constraint() {
+        let applies = |one: &&AnalysedPolicy<'_>| match one.policy.action_constraint() {
             ActionConstraint::Any => true,
             ActionConstraint::Eq(one) => one == uid,
             // Comparing ids is enough, because the schema has no groups of actions.
             ActionConstraint::In(several) => several.contains(&uid),
         };
         let mut permits = Vec::new();
-        let mut layers = BTreeMap::<_, PolicySet>::new();
-        for policy in policies.iter().filter(applies) {
+        let mut layers = BTreeMap::<_, (PolicySet, HashSet<String>)>::new();
+        for AnalysedPolicy { policy, reads, literals } in policies.iter().filter(applies) {
             let reads = match action.resource() {
-                ResourceKind::Repository => Reads::of(policy),
+                ResourceKind::Repository => *reads,
                 ResourceKind::Request | ResourceKind::Tenant | ResourceKind::Cluster => {
                     Reads::NOTHING
                 }
             };
-            let layer = layers.entry((reads, Subject::of(policy))).or_default();
-            layer.add(policy.clone()).map_err(PolicyError::internal)?;
+            let (layer, names) = layers.entry((reads, Subject::of(policy))).or_default();
+            names.extend(literals.iter().cloned());
+            layer.add((*policy).clone()).map_err(PolicyError::internal)?;
             if policy.effect() == Effect::Permit {
                 permits.push(name(policy));
             }
         }
         let layers = layers
             .into_iter()
-            .map(|((reads, subject), policies)| {
+            .map(|((reads, subject), (policies, literals))| {
                 let forbids = policies.policies().any(|policy| policy.effect() == Effect::Forbid);
                 let strongest = if forbids { Outcome::Forbidden } else { Outcome::Permitted };
                 let names =
                     policies.policies().map(|policy| (policy.id().clone(), name(policy))).collect();
-                let view = AttributeView::new(reads, &policies);
+                let view = AttributeView::new(reads, literals);
                 Layer { subject, view, strongest, policies, names }
             })
             .collect();
