@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use aeterna_access::policy::{
     DEFAULT_DOCUMENT, DEFAULT_POLICIES, PerActor, PolicyEvaluator, RepositoryAttributes, Resource,
 };
-use aeterna_access::{Action, Actor, SignIn};
+use aeterna_access::{Action, Actor, SignInMethod};
 use serde_json::json;
 use uuid::Uuid;
 
@@ -21,7 +21,7 @@ const POLICIES: usize = 50;
 const TIME: Duration = Duration::from_secs(1);
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let caller = Actor::new("tenant-7", "ada", SignIn::OpenId)
+    let caller = Actor::new("tenant-7", "ada", SignInMethod::OpenId)
         .with_roles(["developer".to_owned()].into())
         .with_groups(["owner-3".to_owned(), "owner-4".to_owned()].into());
     let names: Vec<_> = (0..REPOSITORIES)

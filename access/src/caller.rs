@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -22,6 +23,8 @@ pub const LEAD: &str = "lead";
 pub const ADMINISTRATOR: &str = "administrator";
 /// Role that runs the cluster and reads no code.
 pub const OPERATOR: &str = "operator";
+/// Principal of all callers who have not signed in. Nobody can sign in with this name.
+pub const VISITOR: &str = "(visitor)";
 
 /// The caller of an operation. Created when a request arrives, and passed to every operation that the request causes.
 ///
@@ -35,18 +38,22 @@ pub struct Actor {
     /// For a narrowed token, only the roles that it shares with its owner. The same holds for the groups.
     pub roles: BTreeSet<String>,
     pub groups: BTreeSet<String>,
-    pub sign_in: SignIn,
+    pub sign_in: SignInMethod,
     /// Scopes that restrict what the roles allow; `None` for no restriction.
     pub scopes: Option<BTreeSet<Scope>>,
     /// Id of the request; empty for the node's own work.
     pub request_id: String,
     /// See [`Self::required_memberships`].
     pub(crate) restrictions: Option<Vec<Memberships>>,
+    /// See [`Self::address`].
+    pub(crate) address: Option<IpAddr>,
 }
 
+/// Earlier releases cannot read the methods after `OpenId`, and therefore refuse such callers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum SignIn {
+#[non_exhaustive]
+pub enum SignInMethod {
     /// No sign-in: the server has no access control and only serves its own machine.
     Local,
     /// The node itself, for its own work.
@@ -55,11 +62,42 @@ pub enum SignIn {
     AdministratorToken,
     Token(Uuid),
     OpenId,
+    /// A proxy in front of the server has signed the person in.
+    Proxy,
+    #[serde(rename = "github")]
+    GitHub,
+    /// No sign-in, on a server with access control that lets visitors read.
+    Visitor,
+}
+
+impl SignInMethod {
+    /// Returns the name in the API, and the value of `context.signIn` in policies.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Local => "local",
+            Self::Node => "node",
+            Self::AdministratorToken => "administratorToken",
+            Self::Token(_) => "token",
+            Self::OpenId => "openId",
+            Self::Proxy => "proxy",
+            Self::GitHub => "github",
+            Self::Visitor => "visitor",
+        }
+    }
+
+    /// Returns whether another service vouches for a person, whose last sign-in the catalog then records.
+    pub fn is_person(self) -> bool {
+        matches!(self, Self::OpenId | Self::Proxy | Self::GitHub)
+    }
 }
 
 impl Actor {
     /// Returns a caller without roles and groups.
-    pub fn new(tenant: impl Into<String>, principal: impl Into<String>, sign_in: SignIn) -> Self {
+    pub fn new(
+        tenant: impl Into<String>,
+        principal: impl Into<String>,
+        sign_in: SignInMethod,
+    ) -> Self {
         Self {
             principal: principal.into(),
             tenant: tenant.into(),
@@ -69,13 +107,29 @@ impl Actor {
             scopes: None,
             request_id: String::new(),
             restrictions: None,
+            address: None,
         }
     }
 
     /// Returns the caller for a server without access control, with every role.
     pub fn local() -> Self {
         let roles = [DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR].map(str::to_owned);
-        Self::new(DEFAULT_TENANT, "local", SignIn::Local).with_roles(roles.into())
+        Self::new(DEFAULT_TENANT, "local", SignInMethod::Local).with_roles(roles.into())
+    }
+
+    /// Returns a caller who has not signed in. Its scope keeps every policy from allowing more than reading.
+    pub fn visitor(address: Option<IpAddr>) -> Self {
+        let visitor = Self::new(DEFAULT_TENANT, VISITOR, SignInMethod::Visitor);
+        Self { address, scopes: Some([Scope::Search].into()), ..visitor }
+    }
+
+    pub fn is_visitor(&self) -> bool {
+        self.sign_in == SignInMethod::Visitor
+    }
+
+    /// Returns the address by which a visitor's requests are limited. It is not stored, and not sent to other nodes.
+    pub fn address(&self) -> Option<IpAddr> {
+        self.address
     }
 
     pub fn in_request(self, request_id: impl Into<String>) -> Self {
@@ -90,7 +144,7 @@ impl Actor {
         Self { tenant: tenant.into(), ..self }
     }
 
-    pub fn with_sign_in(self, sign_in: SignIn) -> Self {
+    pub fn with_sign_in(self, sign_in: SignInMethod) -> Self {
         Self { sign_in, ..self }
     }
 

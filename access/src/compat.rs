@@ -7,26 +7,23 @@ pub mod audit {
     use super::caller::Caller;
     pub use crate::audit::Entitlements as Standing;
     use crate::audit::{AuditEvent, Entitlements};
-    use crate::caller::{Actor, SignIn};
+    use crate::caller::{Actor, SignInMethod};
 
     const TOKEN: &str = "token:";
 
     impl AuditEvent {
         /// Returns the text of the field `sign_in`, which the chain's hashes cover.
-        pub(crate) fn encode_sign_in(sign_in: &SignIn) -> String {
+        pub(crate) fn encode_sign_in(sign_in: &SignInMethod) -> String {
             match sign_in {
-                SignIn::Local => "local".to_owned(),
-                SignIn::Node => "node".to_owned(),
-                SignIn::AdministratorToken => "administratorToken".to_owned(),
-                SignIn::Token(id) => format!("{TOKEN}{id}"),
-                SignIn::OpenId => "openId".to_owned(),
+                SignInMethod::Token(id) => format!("{TOKEN}{id}"),
+                other => other.name().to_owned(),
             }
         }
 
         /// Returns `None` for a sign-in that this version does not know.
-        pub(crate) fn decode_sign_in(&self) -> Option<SignIn> {
+        pub(crate) fn decode_sign_in(&self) -> Option<SignInMethod> {
             match self.sign_in.strip_prefix(TOKEN) {
-                Some(id) => id.parse().ok().map(SignIn::Token),
+                Some(id) => id.parse().ok().map(SignInMethod::Token),
                 None => serde_json::from_value(self.sign_in.clone().into()).ok(),
             }
         }
@@ -44,25 +41,36 @@ pub mod audit {
     }
 }
 
-/// [`Caller`](crate::Caller) also defines the JSON of an [`Actor`](crate::Actor), in the catalog and between nodes.
+/// An [`Actor`](crate::Actor) has the JSON of a [`Caller`](crate::Caller), in the catalog and between nodes.
 /// Earlier releases ignore unknown fields, so they would lose a token's restrictions in any other format.
 pub mod caller {
     use std::borrow::Cow;
     use std::collections::BTreeSet;
 
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
+    use uuid::Uuid;
 
     use crate::action::Scope;
-    use crate::caller::{Actor, AsActor, SignIn};
+    use crate::caller::{Actor, AsActor, SignInMethod};
     use crate::memberships::Memberships;
 
     /// First character of the entry of [`Caller::roles`] that holds a token's restrictions. JSON follows it.
     const RESERVED: char = '\0';
 
+    #[deprecated(note = "use `SignInMethod`")]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    pub enum SignIn {
+        Local,
+        Node,
+        AdministratorToken,
+        Token(Uuid),
+        OpenId,
+    }
+
     #[deprecated(note = "use `Actor`")]
     #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
     pub struct Caller {
-        // The catalog finds a principal's sessions by the start of their JSON: the first two fields keep their order.
         pub principal: String,
         pub tenant: String,
         /// A narrowed token has a reserved entry here; [`Self::memberships`] returns only the names.
@@ -96,45 +104,98 @@ pub mod caller {
         }
     }
 
+    impl From<SignIn> for SignInMethod {
+        fn from(sign_in: SignIn) -> Self {
+            match sign_in {
+                SignIn::Local => Self::Local,
+                SignIn::Node => Self::Node,
+                SignIn::AdministratorToken => Self::AdministratorToken,
+                SignIn::Token(id) => Self::Token(id),
+                SignIn::OpenId => Self::OpenId,
+            }
+        }
+    }
+
     impl From<Caller> for Actor {
         fn from(caller: Caller) -> Self {
-            let Caller { principal, tenant, mut roles, groups, sign_in, scopes, request_id } =
-                caller;
-            let entry = roles.iter().find_map(|role| role.strip_prefix(RESERVED));
-            let entry = entry.filter(|_| matches!(sign_in, SignIn::Token(_)));
-            // An unreadable entry becomes the empty list, which allows nothing.
-            let restrictions = entry.map(|json| serde_json::from_str(json).unwrap_or_default());
-            roles.retain(|role| !role.starts_with(RESERVED));
-            Self { principal, tenant, roles, groups, sign_in, scopes, request_id, restrictions }
+            let Caller { principal, tenant, roles, groups, sign_in, scopes, request_id } = caller;
+            let sign_in = sign_in.into();
+            EncodedActor { principal, tenant, roles, groups, sign_in, scopes, request_id }.into()
         }
     }
 
     impl From<Actor> for Caller {
         fn from(actor: Actor) -> Self {
+            let EncodedActor { principal, tenant, roles, groups, sign_in, scopes, request_id } =
+                actor.into();
+            let (sign_in, scopes) = match sign_in {
+                SignInMethod::Local => (SignIn::Local, scopes),
+                SignInMethod::Node => (SignIn::Node, scopes),
+                SignInMethod::AdministratorToken => (SignIn::AdministratorToken, scopes),
+                SignInMethod::Token(id) => (SignIn::Token(id), scopes),
+                SignInMethod::OpenId => (SignIn::OpenId, scopes),
+                // The rules for these methods would be lost. An empty set of scopes allows nothing.
+                SignInMethod::Proxy | SignInMethod::GitHub | SignInMethod::Visitor => {
+                    (SignIn::OpenId, Some(BTreeSet::new()))
+                }
+            };
+            Self { principal, tenant, roles, groups, sign_in, scopes, request_id }
+        }
+    }
+
+    /// The fields of [`Caller`], with all sign-in methods.
+    #[derive(Serialize, Deserialize)]
+    struct EncodedActor {
+        // The catalog finds a principal's sessions by the start of their JSON: the first two fields keep their order.
+        principal: String,
+        tenant: String,
+        roles: BTreeSet<String>,
+        groups: BTreeSet<String>,
+        sign_in: SignInMethod,
+        scopes: Option<BTreeSet<Scope>>,
+        request_id: String,
+    }
+
+    impl From<EncodedActor> for Actor {
+        fn from(encoded: EncodedActor) -> Self {
+            let EncodedActor { principal, tenant, mut roles, groups, sign_in, scopes, request_id } =
+                encoded;
+            let entry = roles.iter().find_map(|role| role.strip_prefix(RESERVED));
+            let entry = entry.filter(|_| matches!(sign_in, SignInMethod::Token(_)));
+            // An unreadable entry becomes the empty list, which allows nothing.
+            let restrictions = entry.map(|json| serde_json::from_str(json).unwrap_or_default());
+            roles.retain(|role| !role.starts_with(RESERVED));
+            let actor = Self::new(tenant, principal, sign_in);
+            Self { roles, groups, scopes, request_id, restrictions, ..actor }
+        }
+    }
+
+    impl From<Actor> for EncodedActor {
+        fn from(actor: Actor) -> Self {
             let Actor {
                 principal,
                 tenant,
-                roles,
+                mut roles,
                 groups,
                 sign_in,
-                scopes,
+                mut scopes,
                 request_id,
                 restrictions,
+                address: _,
             } = actor;
-            let mut caller = Self { principal, tenant, roles, groups, sign_in, scopes, request_id };
             // A role with such a name would be read as the restrictions.
-            caller.roles.retain(|role| !role.starts_with(RESERVED));
+            roles.retain(|role| !role.starts_with(RESERVED));
             match (restrictions, sign_in) {
                 (None, _) => {}
-                (Some(restrictions), SignIn::Token(_)) => {
+                (Some(restrictions), SignInMethod::Token(_)) => {
                     // Serialisation cannot fail: all map keys are strings.
                     let json = serde_json::to_string(&restrictions).unwrap_or_default();
-                    caller.roles.insert(format!("{RESERVED}{json}"));
+                    roles.insert(format!("{RESERVED}{json}"));
                 }
                 // The entry counts only for tokens. An empty set of scopes allows nothing.
-                (Some(_), _) => caller.scopes = Some(BTreeSet::new()),
+                (Some(_), _) => scopes = Some(BTreeSet::new()),
             }
-            caller
+            Self { principal, tenant, roles, groups, sign_in, scopes, request_id }
         }
     }
 
@@ -166,13 +227,13 @@ pub mod caller {
 
     impl Serialize for Actor {
         fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-            Caller::from(self).serialize(serializer)
+            EncodedActor::from(self.clone()).serialize(serializer)
         }
     }
 
     impl<'de> Deserialize<'de> for Actor {
         fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-            Caller::deserialize(deserializer).map(Self::from)
+            EncodedActor::deserialize(deserializer).map(Self::from)
         }
     }
 }
@@ -318,14 +379,14 @@ pub mod session {
     }
 
     impl From<StoredSession> for Session {
-        fn from(StoredSession { caller, administrator, expires_at }: StoredSession) -> Self {
+        fn from(StoredSession { caller, administrator, expires_at, .. }: StoredSession) -> Self {
             Self { caller: caller.into(), administrator, expires_at }
         }
     }
 
     impl From<Session> for StoredSession {
         fn from(Session { caller, administrator, expires_at }: Session) -> Self {
-            Self { caller: caller.into(), administrator, expires_at }
+            Self { caller: caller.into(), administrator, expires_at, recheck: None }
         }
     }
 }

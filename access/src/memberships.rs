@@ -40,6 +40,7 @@ impl Actor {
             scopes: self.scopes.clone(),
             request_id: self.request_id.clone(),
             restrictions: None,
+            address: self.address,
         }
     }
 

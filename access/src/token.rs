@@ -19,7 +19,7 @@ pub use secret::{RandomnessError, Secret};
 use secret::{SECRET_BYTES, random};
 
 use crate::action::Scope;
-use crate::caller::{Actor, SignIn};
+use crate::caller::{Actor, SignInMethod};
 use crate::memberships::Memberships;
 
 /// Prefix of every API token, which scanners for leaked secrets can find.
@@ -188,7 +188,7 @@ impl TokenRecord {
     }
 
     fn actor(&self) -> Actor {
-        Actor::new(&self.tenant, &self.principal, SignIn::Token(self.id))
+        Actor::new(&self.tenant, &self.principal, SignInMethod::Token(self.id))
             .with_roles(self.roles.clone())
             .with_groups(self.groups.clone())
             .with_scopes(self.scopes.clone())

@@ -21,7 +21,7 @@ pub struct AuditEvent {
     #[serde(with = "time::serde::rfc3339")]
     pub at: OffsetDateTime,
     pub principal: String,
-    /// `token:` and the id of an API token, or the name of another [`SignIn`](crate::SignIn).
+    /// `token:` and the id of an API token, or the name of another [`SignInMethod`](crate::SignInMethod).
     pub sign_in: String,
     /// Name of the [`Action`]. It is text so that records of other versions stay readable.
     pub action: String,
@@ -182,12 +182,12 @@ impl fmt::Display for Entitlements {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::caller::SignIn;
+    use crate::caller::SignInMethod;
 
     #[test]
     fn an_event_records_the_callers_roles_groups_and_scopes() {
-        let token = SignIn::Token(uuid::Uuid::from_u128(7));
-        for sign_in in [SignIn::OpenId, token, SignIn::AdministratorToken] {
+        let token = SignInMethod::Token(uuid::Uuid::from_u128(7));
+        for sign_in in [SignInMethod::OpenId, token, SignInMethod::AdministratorToken] {
             let caller = Actor {
                 groups: ["payments, refunds".to_owned()].into(),
                 scopes: Some([Scope::Search].into()),

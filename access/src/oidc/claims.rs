@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::error::TokenRefusal;
 use super::settings::Settings;
 use super::verify::Claims;
-use crate::caller::{Actor, DEFAULT_TENANT, SignIn};
+use crate::caller::{Actor, DEFAULT_TENANT, SignInMethod};
 
 /// Longest name of a principal, tenant, role or group, in characters.
 const MAX_NAME: usize = 256;
@@ -22,7 +22,11 @@ impl Settings {
         roles.extend(self.default_roles.iter().cloned());
         roles.extend(self.roles_of(&groups));
         let principal = self.principal(claims)?;
-        Ok(Actor { roles, groups, ..Actor::new(self.tenant(claims)?, principal, SignIn::OpenId) })
+        Ok(Actor {
+            roles,
+            groups,
+            ..Actor::new(self.tenant(claims)?, principal, SignInMethod::OpenId)
+        })
     }
 
     fn principal(&self, claims: &Claims) -> Result<String, TokenRefusal> {
@@ -138,7 +142,7 @@ mod tests {
         let caller = caller(|_| {}, json!({"sub": "a1"})).unwrap();
         assert_eq!((caller.principal.as_str(), caller.tenant.as_str()), ("a1", DEFAULT_TENANT));
         assert!(caller.roles.is_empty() && caller.groups.is_empty());
-        assert_eq!(caller.sign_in, SignIn::OpenId);
+        assert_eq!(caller.sign_in, SignInMethod::OpenId);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use super::class::{AttributeView, Class};
 use super::error::PolicyError;
 use super::resource::{RequestAttributes, Resource};
 use crate::action::Action;
-use crate::caller::{Actor, SignIn};
+use crate::caller::Actor;
 
 /// Id of the only `CodeSearch::Cluster`.
 const CLUSTER: &str = "cluster";
@@ -79,7 +79,7 @@ impl EntityTypes {
             entities: Entities::empty()
                 .add_entities([entity], None)
                 .map_err(PolicyError::internal)?,
-            context: Context::from_pairs([text("signIn", sign_in(caller.sign_in))])
+            context: Context::from_pairs([text("signIn", caller.sign_in.name())])
                 .map_err(PolicyError::internal)?,
         })
     }
@@ -166,17 +166,6 @@ fn entity(
     attributes: impl IntoIterator<Item = (String, RestrictedExpression)>,
 ) -> Result<Entity, PolicyError> {
     Entity::new_with_tags(uid, attributes, [], []).map_err(PolicyError::internal)
-}
-
-/// Returns the value of `context.signIn`.
-fn sign_in(method: SignIn) -> &'static str {
-    match method {
-        SignIn::Local => "local",
-        SignIn::Node => "node",
-        SignIn::AdministratorToken => "administratorToken",
-        SignIn::Token(_) => "token",
-        SignIn::OpenId => "openId",
-    }
 }
 
 #[cfg(test)]

@@ -8,7 +8,8 @@ use uuid::Uuid;
 use super::class::reduce;
 
 /// All values of `context.signIn`.
-const SIGN_INS: [&str; 5] = ["local", "node", "administratorToken", "token", "openId"];
+const SIGN_INS: [&str; 8] =
+    ["local", "node", "administratorToken", "token", "openId", "proxy", "github", "visitor"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ImpossibleValue {

@@ -13,7 +13,8 @@ pub struct PerActor<B, V>(Mutex<HashMap<Actor, (B, V)>>);
 impl<B: PartialEq, V: Clone> PerActor<B, V> {
     /// Returns the cached value if it has the same basis, or computes it with `find`.
     pub fn get(&self, caller: &Actor, basis: B, find: impl FnOnce(&Actor, &B) -> V) -> V {
-        let caller = caller.clone().in_request("");
+        // All visitors share one entry.
+        let caller = Actor { address: None, ..caller.clone().in_request("") };
         if let Some((_, value)) = self.0.lock().get(&caller).filter(|(known, _)| *known == basis) {
             return value.clone();
         }

@@ -31,7 +31,7 @@ fn a_token_gives_its_principal_roles_groups_and_scopes() {
     assert_eq!(caller.roles, record.roles);
     assert_eq!(caller.groups, record.groups);
     assert_eq!(caller.scopes, Some([Scope::Search].into()));
-    assert_eq!(caller.sign_in, SignIn::Token(record.id));
+    assert_eq!(caller.sign_in, SignInMethod::Token(record.id));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use aeterna_access::audit::{AuditEvent, Object};
 use aeterna_access::policy::{PerCaller, PolicyEvaluator, RepositoryAttributes, Resource};
 use aeterna_access::session::{Session, StoredSession};
 use aeterna_access::token::{self, Lineage, NewToken, Origin, Ownership};
-use aeterna_access::{Action, Actor, AsActor, Caller, Memberships, SignIn};
+use aeterna_access::{Action, Actor, AsActor, Caller, Memberships, SignIn, SignInMethod};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -106,7 +106,7 @@ fn a_narrowed_token_keeps_its_restrictions_in_the_former_types() {
 
 #[test]
 fn a_caller_has_the_json_of_earlier_releases() {
-    let actor = narrowed_actor().with_sign_in(SignIn::Token(Uuid::nil()));
+    let actor = narrowed_actor().with_sign_in(SignInMethod::Token(Uuid::nil()));
     let released = format!(
         r#"{{"principal":"ann","tenant":"acme","roles":{},"groups":["web"],"sign_in":{},"scopes":null,"request_id":""}}"#,
         json!([ENTRY, "developer"]),
@@ -129,8 +129,20 @@ fn restrictions_that_the_former_format_cannot_hold_allow_nothing() {
     damaged["roles"] = Value::from(vec!["\0[{", "developer"]);
     assert!(!may_search(&serde_json::from_value::<Actor>(damaged).unwrap()));
 
-    let of_person = narrowed_actor().with_sign_in(SignIn::OpenId);
+    let of_person = narrowed_actor().with_sign_in(SignInMethod::OpenId);
     assert!(!may_search(&of_person) && !may_search(&Caller::from(&of_person)));
+}
+
+#[test]
+fn earlier_releases_refuse_callers_with_newer_sign_in_methods() {
+    for method in [SignInMethod::Proxy, SignInMethod::GitHub, SignInMethod::Visitor] {
+        let actor = Actor::new("acme", "ann", method);
+        let sent = serde_json::to_value(&actor).unwrap();
+        assert_eq!(sent["sign_in"], method.name());
+        assert_eq!(serde_json::from_value::<Actor>(sent.clone()).unwrap(), actor);
+        assert!(serde_json::from_value::<Caller>(sent).is_err());
+        assert!(may_search(&actor) && !may_search(&Caller::from(&actor)));
+    }
 }
 
 #[test]

@@ -9,7 +9,7 @@ mod matrix;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
-use aeterna_access::SignIn;
+use aeterna_access::SignInMethod;
 use aeterna_access::oidc::{
     BrowserSignIn, Callback, DeviceLogin, Login, Provider, Settings, SignInError,
 };
@@ -68,7 +68,7 @@ async fn a_person_signs_in_through_a_browser() {
     assert_eq!(ann.caller.principal, "ann@example.com");
     assert_eq!(ann.caller.groups, names(&["backend", "leads"]));
     assert_eq!(ann.caller.roles, names(&["lead"]));
-    assert_eq!(ann.caller.sign_in, SignIn::OpenId);
+    assert_eq!(ann.caller.sign_in, SignInMethod::OpenId);
     let presented = provider.identify(ann.tokens.id_token.expose()).await.unwrap();
     assert_eq!(presented.caller, ann.caller);
     let refreshed = provider.refresh_login(&ann.tokens).await.unwrap();

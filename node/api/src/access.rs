@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use aeterna_access::audit::{AuditRecord, BrokenLog, Detail};
 use aeterna_access::token::TokenRecord;
-use aeterna_access::{Actor, Scope, SignIn};
+use aeterna_access::{Actor, Scope};
 use aeterna_repo::catalog::{PolicySet, PolicyVersion as StoredVersion, UnreadableRecord};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -24,26 +24,19 @@ pub struct Me {
     pub groups: BTreeSet<String>,
     /// Scopes of the token; null allows everything that the roles allow.
     pub scopes: Option<BTreeSet<String>>,
-    /// Sign-in method: `local`, `administratorToken`, `token` or `openId`.
+    /// Sign-in method: `local`, `administratorToken`, `token`, `openId`, `proxy`, `github`, or `visitor` for none.
     pub sign_in: String,
 }
 
 impl From<&Actor> for Me {
     fn from(caller: &Actor) -> Self {
-        let sign_in = match caller.sign_in {
-            SignIn::Local => "local",
-            SignIn::Node => "node",
-            SignIn::AdministratorToken => "administratorToken",
-            SignIn::Token(_) => "token",
-            SignIn::OpenId => "openId",
-        };
         Self {
             principal: caller.principal.clone(),
             tenant: caller.tenant.clone(),
             roles: caller.memberships().roles,
             groups: caller.groups.clone(),
             scopes: caller.scopes.as_ref().map(names),
-            sign_in: sign_in.to_owned(),
+            sign_in: caller.sign_in.name().to_owned(),
         }
     }
 }
@@ -287,7 +280,7 @@ pub struct PolicyPreview {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PermissionChange {
-    /// `role` or `group`.
+    /// `role`, `group`, or `user` for visitors.
     pub kind: String,
     /// Name of the role or group.
     pub name: String,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aeterna_access::policy::Resource;
-use aeterna_access::{Action, Actor, Scope, SignIn};
+use aeterna_access::{Action, Actor, Scope, SignInMethod};
 use aeterna_node_service::access::{Access, PermissionsUnavailable};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{Connection, TokenFilter};
@@ -30,7 +30,7 @@ impl Forges {
     /// Returns the text under which a caller is stored as the owner of a connection.
     pub(super) fn owner_text(&self, caller: &Actor) -> String {
         let owner = match &self.access {
-            Some(access) if !matches!(caller.sign_in, SignIn::Local | SignIn::Node) => {
+            Some(access) if !matches!(caller.sign_in, SignInMethod::Local | SignInMethod::Node) => {
                 let principal = caller.principal.clone();
                 Owner::SignIn { principal, credential: access.alert_credential(caller) }
             }
@@ -123,7 +123,7 @@ impl Forges {
             .tokens(&filter)
             .await?
             .into_iter()
-            .map(|token| Actor::new(tenant, principal, SignIn::Token(token.id)));
+            .map(|token| Actor::new(tenant, principal, SignInMethod::Token(token.id)));
         let mut callers: Vec<Actor> = tokens.collect();
         if let Some((person, _)) = person.last_sign_in {
             callers.insert(0, person);

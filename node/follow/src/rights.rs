@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use aeterna_access::policy::{RepositoryAttributes, Resource};
-use aeterna_access::{Action, Actor, SignIn};
+use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_forge::Kind;
 use aeterna_index::RepositoryId;
 use aeterna_node_service::access::{Access, attributes_of};
@@ -108,8 +108,10 @@ fn attributes_of_listing<'a>(tenant: &'a str, listed: &'a Listing) -> Repository
 
 impl Forges {
     pub(super) fn rights_of_caller(&self, caller: &Actor) -> Rights {
-        let is_server =
-            matches!(caller.sign_in, SignIn::Local | SignIn::Node | SignIn::AdministratorToken);
+        let is_server = matches!(
+            caller.sign_in,
+            SignInMethod::Local | SignInMethod::Node | SignInMethod::AdministratorToken
+        );
         match &self.access {
             Some(access) if !is_server => Rights::Of(Arc::clone(access), caller.clone()),
             _ => Rights::All,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use aeterna_access::audit::{AuditEvent, Object};
-use aeterna_access::{Action, AsActor, SignIn, without_secrets};
+use aeterna_access::{Action, AsActor, SignInMethod, without_secrets};
 use aeterna_repo::ManagerError;
 
 use super::{ConnectError, Forges};
@@ -73,7 +73,7 @@ impl Forges {
         repositories: &BTreeSet<String>,
     ) -> Result<(), ConnectError> {
         // A server without access control keeps no audit log.
-        if caller.as_actor().sign_in != SignIn::Local {
+        if caller.as_actor().sign_in != SignInMethod::Local {
             let url = without_secrets(url);
             let mut lists = lists_of(repositories);
             if lists.is_empty() {

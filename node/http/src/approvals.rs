@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::{Actor, AsActor, SignIn};
+use aeterna_access::{Actor, AsActor, SignInMethod};
 use aeterna_index::RepositoryId;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::{Cluster, Location};
@@ -100,7 +100,7 @@ async fn finish(
 ) -> Result<(), ManagerError> {
     let mut outcome = Ok(());
     for request in manager.catalog().unfulfilled_requests(MAX_AT_ONCE).await? {
-        let node = Actor::local().with_tenant(&request.tenant).with_sign_in(SignIn::Node);
+        let node = Actor::local().with_tenant(&request.tenant).with_sign_in(SignInMethod::Node);
         let may_find = |repository: &Repository| may_be_added_by(&request, repository);
         // The approver's rights are unknown here, so only what is public may affect the shard.
         let is_public = |repository: &Repository| repository.public;

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::{Action, Actor, SignIn};
+use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_index::RepositoryId;
 use aeterna_node_request::access::resource_of;
 use aeterna_node_search::state::ServerState;
@@ -295,7 +295,7 @@ async fn check(case: &Case, repositories: &Path) {
         .with_principal("ann")
         .with_roles(["developer".to_owned()].into())
         .with_groups(case.groups.iter().map(|group| (*group).to_owned()).collect())
-        .with_sign_in(SignIn::OpenId);
+        .with_sign_in(SignInMethod::OpenId);
     let Server { state, .. } = &server;
     let ids = ids(state);
     let mut visible: Vec<usize> = Vec::new();

@@ -1,6 +1,6 @@
 //! Tests of the joined routes and their layers.
 
-use aeterna_access::{Actor, SignIn};
+use aeterna_access::{Actor, SignInMethod};
 use aeterna_node_request::access::{self, ForwardedActor};
 use aeterna_node_search::first_pages::FirstPages;
 use aeterna_node_service::access::{Access, SignInFailure};
@@ -28,7 +28,10 @@ pub(super) async fn open(config: Config) -> Arc<ServerState> {
     let manager = RepoManager::open(settings).await.unwrap();
     let metrics = Arc::new(Metrics::default());
     let cache = Cache::open(&config, Arc::clone(&metrics));
-    let access = Access::open(&config, Arc::clone(&manager), Arc::clone(&cache)).await.unwrap();
+    let access =
+        Access::open_node(&config.clone().into(), Arc::clone(&manager), Arc::clone(&cache))
+            .await
+            .unwrap();
     let pages = FirstPages::new(manager, cache);
     let address = "127.0.0.1:8080".parse().unwrap();
     Arc::new(ServerState::new(access, pages, None, config, metrics, address, Stop::default()))
@@ -172,7 +175,7 @@ async fn a_renewal_without_an_id_token_signs_in_until_it_expires() {
     config.openid_issuer.0 = Some("https://login.example.com".to_owned());
     config.openid_client_id.0 = Some("aeterna".to_owned());
     let state = open(config).await;
-    let ann = Actor::local().with_principal("ann").with_sign_in(SignIn::OpenId);
+    let ann = Actor::local().with_principal("ann").with_sign_in(SignInMethod::OpenId);
     let now = OffsetDateTime::now_utc();
     let begin = async |expires_at| {
         let token = state.access.begin_command_session(&ann, expires_at).await.unwrap();

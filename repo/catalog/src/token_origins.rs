@@ -2,7 +2,7 @@
 
 use aeterna_access::audit::AuditEvent;
 use aeterna_access::token::{Lineage, MAX_LINEAGE, Origin, Ownership, TokenRecord};
-use aeterna_access::{Action, Memberships, SignIn};
+use aeterna_access::{Action, Memberships, SignInMethod};
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
@@ -90,12 +90,12 @@ impl Catalog {
     ) -> Result<Origin, CatalogError> {
         let Some(creator) = creation.actor() else { return self.probable_origin(token).await };
         let made_with = match creator.sign_in {
-            SignIn::Token(id) => Some(id),
-            SignIn::OpenId => {
+            SignInMethod::Token(id) => Some(id),
+            method if method.is_person() => {
                 self.record_first_sign_in(&creator, creation.at).await?;
                 None
             }
-            SignIn::AdministratorToken | SignIn::Local | SignIn::Node => {
+            _ => {
                 return Ok(Origin { made_with: None, ownership: Ownership::Issued });
             }
         };

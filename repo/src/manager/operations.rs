@@ -1,6 +1,6 @@
 //! Operations on repositories on behalf of a caller. Repositories of other tenants count as missing.
 
-use aeterna_access::{AsActor, SignIn};
+use aeterna_access::{AsActor, SignInMethod};
 use aeterna_index::search::Visible;
 use aeterna_index::{OmittedChange, RepositoryId};
 use aeterna_repo_boxed::boxed;
@@ -59,7 +59,8 @@ pub struct Operations<'a> {
 #[boxed]
 impl<'a> Operations<'a> {
     pub(super) fn new(manager: &'a RepoManager, caller: &'a dyn AsActor) -> Self {
-        let is_known = !matches!(caller.as_actor().sign_in, SignIn::Local | SignIn::Node);
+        let is_known =
+            !matches!(caller.as_actor().sign_in, SignInMethod::Local | SignInMethod::Node);
         Self { manager, tenant: caller.tenant(), by: is_known.then_some(caller.principal()) }
     }
 

@@ -4,7 +4,7 @@ use uuid::Uuid;
 
 use super::{ada, evaluator, repository};
 use crate::action::{Action, ResourceKind, Scope};
-use crate::caller::{DEVELOPER, SignIn};
+use crate::caller::{DEVELOPER, SignInMethod};
 use crate::policy::{Decision, PolicyEvaluator, Reason, RepositoryAttributes, Resource};
 
 /// Decides with `policies` whether Ada, a developer, may read a repository of her tenant.
@@ -145,6 +145,6 @@ fn policies_can_ask_how_a_caller_signed_in() {
     let mut caller = ada(&[]);
     let resource = Resource::Repository(repository("acme"));
     assert!(!policies.decide(&caller, Action::ReadRepository, &resource).allowed);
-    caller.sign_in = SignIn::Token(Uuid::nil());
+    caller.sign_in = SignInMethod::Token(Uuid::nil());
     assert!(policies.decide(&caller, Action::ReadRepository, &resource).allowed);
 }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 
 use super::{PolicyError, PolicyEvaluator, RepositoryAttributes};
-use crate::caller::{Actor, SignIn};
+use crate::caller::{Actor, SignInMethod};
 
 /// Creates an evaluator from a single document, `test.cedar`.
 fn evaluator(policies: &str) -> Result<PolicyEvaluator, PolicyError> {
@@ -29,10 +29,11 @@ fn ada(roles: &[&str]) -> Actor {
         tenant: "acme".to_owned(),
         roles: roles.iter().map(|role| (*role).to_owned()).collect(),
         groups: ["payments".to_owned()].into(),
-        sign_in: SignIn::OpenId,
+        sign_in: SignInMethod::OpenId,
         scopes: None,
         request_id: String::new(),
         restrictions: None,
+        address: None,
     }
 }
 

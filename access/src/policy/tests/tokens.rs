@@ -13,7 +13,7 @@ use super::visible::{by_cedar, caller, policy, repositories};
 use crate::audit::{AuditEvent, Object};
 use crate::policy::{RepositoryAttributes, Resource};
 use crate::token::{self, Lineage, NewToken, Origin, Ownership, TokenRecord};
-use crate::{Action, Actor, Memberships, SignIn};
+use crate::{Action, Actor, Memberships, SignInMethod};
 
 const MEMBERSHIPS: [&str; 6] = [
     r#"principal in Aeterna::Role::"developer""#,
@@ -62,7 +62,7 @@ fn record(of: &Actor, Memberships { roles, groups }: Memberships) -> TokenRecord
 /// holds one that an administrator issued.
 fn last_token(owner: &Actor, all_named: &[Named]) -> Actor {
     let mut chain: Vec<(TokenRecord, Origin)> = Vec::new();
-    if owner.sign_in != SignIn::OpenId {
+    if owner.sign_in != SignInMethod::OpenId {
         let origin = Origin { made_with: None, ownership: Ownership::Issued };
         chain.push((record(owner, owner.memberships()), origin));
     }
@@ -77,7 +77,7 @@ fn last_token(owner: &Actor, all_named: &[Named]) -> Actor {
             (roles.clone().unwrap_or_default(), groups.clone().unwrap_or_default());
         chain.insert(0, (record(owner, Memberships { roles, groups }), origin));
     }
-    let person = (owner.sign_in == SignIn::OpenId).then_some(owner);
+    let person = (owner.sign_in == SignInMethod::OpenId).then_some(owner);
     Lineage::new(chain).unwrap().actor(person).unwrap()
 }
 
@@ -108,7 +108,7 @@ proptest! {
         };
 
         // `context.signIn` describes the request, so the owner is compared in a request with a token.
-        let mut narrowed = Actor { sign_in: SignIn::Token(Uuid::nil()), ..owner.clone() };
+        let mut narrowed = Actor { sign_in: SignInMethod::Token(Uuid::nil()), ..owner.clone() };
         let of_owner = decided(&narrowed);
         let mut expected = allowed(&|one| by_cedar(&plain, &narrowed, action, one));
         for (made, (roles, groups)) in all_named.iter().enumerate() {

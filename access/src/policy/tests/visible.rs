@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::{ada, evaluator, repository};
 use crate::action::Action;
-use crate::caller::{Actor, SignIn};
+use crate::caller::{Actor, SignInMethod};
 use crate::policy::{PolicyEvaluator, RepositoryAttributes, Resource};
 
 const TENANTS: [&str; 2] = ["acme", "globex"];
@@ -102,7 +102,7 @@ pub(super) fn policy() -> impl Strategy<Value = String> {
 }
 
 pub(super) fn caller() -> impl Strategy<Value = Actor> {
-    let sign_in = select(vec![SignIn::OpenId, SignIn::Token(Uuid::nil())]);
+    let sign_in = select(vec![SignInMethod::OpenId, SignInMethod::Token(Uuid::nil())]);
     let roles = subsequence(&ROLES[..], 0..=ROLES.len());
     let groups = subsequence(&GROUPS[..], 0..=GROUPS.len());
     (select(vec!["ada", "bob"]), select(&TENANTS[..]), roles, groups, sign_in).prop_map(
@@ -174,7 +174,7 @@ pub(super) fn by_cedar(
             "parents": [],
         },
     ]);
-    let sign_in = if caller.sign_in == SignIn::OpenId { "openId" } else { "token" };
+    let sign_in = if caller.sign_in == SignInMethod::OpenId { "openId" } else { "token" };
     let request = Request::new(
         parse(principal),
         parse(uid("CodeSearch::Action", action.name())),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use aeterna_access::{Actor, SignIn};
+use aeterna_access::{Actor, SignInMethod};
 use aeterna_cluster::name::NodeName;
 use aeterna_cluster::peers::NodeClient;
 use aeterna_index::search::{Place, Progress, RankKey, Ranked, SearchRequest, SourceEnd};
@@ -62,7 +62,7 @@ pub fn start(
     let client = cluster.client(&assignment.node, &assignment.address);
     let left = until.saturating_duration_since(Instant::now());
     let message = message(caller, &request, assignment, left);
-    let has_signed_in = caller.sign_in != SignIn::Local;
+    let has_signed_in = caller.sign_in != SignInMethod::Local;
     let responded = Arc::new(AtomicBool::new(false));
     let timer = LatencyTimer {
         cluster: Arc::clone(cluster),

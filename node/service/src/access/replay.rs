@@ -8,7 +8,7 @@ use aeterna_access::audit::{AuditEvent, Chain};
 use aeterna_access::policy::{
     PermissionChange, PolicyError, PolicyEvaluator, RequestAttributes, Resource, host_of,
 };
-use aeterna_access::{Action, Actor, AsActor, SignIn};
+use aeterna_access::{Action, Actor, AsActor, SignInMethod};
 use aeterna_repo::Repository;
 use aeterna_repo::catalog::{Catalog, CatalogError};
 use time::OffsetDateTime;
@@ -82,7 +82,7 @@ impl Access {
         let others = self.with_sets(others).await?;
         let (policies, catalog) = (control.policies.now(), self.manager.catalog());
         let mut chains = catalog.audit_chains().await?;
-        if caller.sign_in != SignIn::AdministratorToken {
+        if caller.sign_in != SignInMethod::AdministratorToken {
             chains.retain(|tenant, _| *tenant == caller.tenant);
         }
         let since = OffsetDateTime::now_utc() - REPLAY_PERIOD;
@@ -168,7 +168,7 @@ async fn reconstruct(
         return Ok(None);
     };
     // The administrator token is not subject to policies.
-    if caller.sign_in == SignIn::AdministratorToken {
+    if caller.sign_in == SignInMethod::AdministratorToken {
         return Ok(None);
     }
     let subject = match action.resource() {

@@ -1,7 +1,7 @@
 use aeterna_access::audit::AuditEvent;
 use aeterna_access::session::StoredSession;
 use aeterna_access::token::{Origin, Ownership, TokenRecord};
-use aeterna_access::{Action, Actor, SignIn};
+use aeterna_access::{Action, Actor, SignInMethod};
 use time::{Duration, OffsetDateTime};
 
 use super::token;
@@ -9,7 +9,7 @@ use crate::catalog::Databases;
 
 fn person(name: &str, group: &str) -> Actor {
     let person = Actor::local().with_tenant("a").with_principal(name);
-    person.with_groups([group.to_owned()].into()).with_sign_in(SignIn::OpenId)
+    person.with_groups([group.to_owned()].into()).with_sign_in(SignInMethod::OpenId)
 }
 
 #[tokio::test]
