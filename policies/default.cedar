@@ -30,7 +30,19 @@ permit (
 )
 when { resource.requestedBy == principal.name };
 
-// Leads do the same, see every request, and manage repositories.
+// Visitors, who have not signed in, search and read if `access.visitors` is on. No policy can allow them more, or
+// show them a private repository.
+@id("visitor")
+permit (
+    principal == Aeterna::User::"(visitor)",
+    action in [
+        CodeSearch::Action::"SearchRepository",
+        CodeSearch::Action::"ReadRepository"
+    ],
+    resource
+);
+
+// Leads do the same as developers, see every request, and manage repositories.
 @id("lead")
 permit (
     principal in Aeterna::Role::"lead",

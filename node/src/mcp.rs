@@ -9,8 +9,10 @@ use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_mcp::Tools;
 use aeterna_node_mcp::api::{Api, Call, Failure, HistoryCall};
 use aeterna_node_request::access::{authenticate, refused};
+use aeterna_node_request::client::or_visitor;
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::proxy;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::config::Config;
 use aeterna_node_service::telemetry::request::{Ids, current, with_ids};
@@ -105,7 +107,15 @@ async fn answer(
     mut request: Request,
 ) -> Response {
     accept_events(request.headers_mut());
-    let caller = match authenticate(&state.access, request.headers()).await {
+    let signed_in = match proxy::api_caller(&state.access, request.headers(), request.extensions())
+        .await
+    {
+        Ok(Some(caller)) => Ok(caller),
+        Ok(None) => authenticate(&state.access, request.headers()).await,
+        Err(failure) => return with_challenge(proxy::refused(&failure), &state.config, &request),
+    };
+    let caller = match or_visitor(signed_in, &state.access, request.headers(), request.extensions())
+    {
         Ok(caller) => caller,
         Err(failure) => return with_challenge(refused(&failure), &state.config, &request),
     };

@@ -368,7 +368,8 @@ fn changes_and_refusals_are_in_the_audit_log() {
 fn every_node_of_a_cluster_knows_the_caller_and_the_policies() {
     let folder = tempfile::tempdir().unwrap();
     let git = Git::with_files("shop", &[("a.txt", b"needle\n")]);
-    let cluster = Cluster::start(3, &[&token_file(folder.path()), LOCAL_PATHS]);
+    let cluster =
+        Cluster::start(3, &[&token_file(folder.path()), LOCAL_PATHS, "access.visitors=true"]);
     let cli = |node: usize, token: &str, arguments: &[&str]| {
         run(cluster.client(node, arguments).env("AETERNA_TOKEN", token))
     };
@@ -387,6 +388,11 @@ fn every_node_of_a_cluster_knows_the_caller_and_the_policies() {
         // The node that owns the repository checks permissions too, whichever node forwards the request.
         assert_eq!(cli(node, ann, &["repo", "sync", "owner/shop"]).code, 2);
         assert_eq!(cli(node, "aet_0_0", &["search", "needle"]).code, 2);
+        cluster.wait_until("a visitor searches and reads through each node", || {
+            let targets = ["/api/v1/search?q=needle", "/api/v1/repos/owner%2Fshop/file?path=a.txt"];
+            let replies = targets.map(|target| cluster.get(node, target));
+            replies.iter().all(|reply| reply.status == 200 && reply.text().contains("a.txt"))
+        });
     }
 
     let bob = cli(

@@ -15,6 +15,8 @@ use crate::credentials::{FIRST, PLAIN, SECRETS};
 use crate::forges::{Forge, soon, succeeded};
 use crate::harness::{Git, GitHost, Reply, Request, escape, wait_until_whole};
 
+/// The token of a caller who has not signed in.
+const VISITOR: &str = "";
 const PATIENCE: Duration = Duration::from_secs(120);
 /// Number of small segments that are merged into one.
 const MERGED: usize = 8;
@@ -57,7 +59,8 @@ struct World {
 
 impl World {
     fn start(settings: &[&str]) -> Self {
-        let settings = [&["git.allow_local_paths=true"], settings].concat();
+        let visitors = ["access.visitors=true", "access.visitor_requests_per_second=0"];
+        let settings = [&["git.allow_local_paths=true"], &visitors[..], settings].concat();
         let guarded = Guarded::start_with(&settings);
         guarded.with_policy(POLICY);
         let set = ["set", "save", "mixed", "secret/plans", "open/v0", "--share-everyone"];
@@ -135,7 +138,10 @@ impl World {
     }
 
     fn send(&self, method: &str, target: &str, body: &str, token: &str) -> Reply {
-        let request = signed(method, target, token);
+        let request = match token {
+            VISITOR => Request::new(method, target),
+            token => signed(method, target, token),
+        };
         let request = match body {
             "" => request,
             body => request.body("application/json", body.as_bytes()),
@@ -158,8 +164,19 @@ impl World {
         }
     }
 
-    /// Sends every request of `routes::ASKED` as Ann and as Lea, and returns the responses.
+    /// Waits until visitors find as many repositories as Ann. A node hears of open repositories a moment after they are
+    /// added.
+    fn wait_for_visitors(&self) {
+        let count = |token: &str| {
+            let listed = self.send("GET", "/api/v1/repos", "", token).json();
+            listed["repositories"].as_array().unwrap().len()
+        };
+        soon("visitors find the open repositories", || count(VISITOR) == count(&self.ann));
+    }
+
+    /// Sends every request of `routes::ASKED` as Ann, as Lea and as a visitor, and returns the responses.
     fn answers(&self) -> Vec<(String, String)> {
+        self.wait_for_visitors();
         let mut answers = Vec::new();
         for (method, route, rest, body) in ASKED {
             let (forge, connection) = &self.connected;
@@ -167,7 +184,9 @@ impl World {
                 .replace("/connections/{id}", &format!("/connections/{connection}"));
             let body = body.replace("{forge}", forge);
             for (target, body) in variants(&target, &body, &self.secret.url()) {
-                for (name, token) in [("ann", &self.ann), ("lea", &self.lea)] {
+                for (name, token) in
+                    [("ann", &*self.ann), ("lea", &*self.lea), ("visitor", VISITOR)]
+                {
                     let reply = self.send(method, &target, &body, token);
                     assert!(reply.status < 500 || target.contains("requireComplete"), "{target}");
                     answers.push((format!("{name}: {method} {target} {body}"), comparable(&reply)));
@@ -223,7 +242,7 @@ fn comparable(reply: &Reply) -> String {
             Some(("", data)) => ("data: ", data),
             _ => ("", line),
         };
-        match serde_json::from_str::<Value>(data) {
+        match data.parse::<Value>() {
             Ok(mut value) => {
                 forget(&mut value);
                 text.push_str(&format!("{name}{value}\n"));
@@ -297,7 +316,10 @@ fn answers_do_not_depend_on_a_hidden_repository() {
         world.add(git, &format!("open/v{number}"));
     }
     let without = world.answers();
-    assert!(without.iter().any(|(_, answer)| answer.contains("\"estimated\":true")));
+    for caller in ["ann", "visitor"] {
+        let mut own = without.iter().filter(|(request, _)| request.starts_with(caller));
+        assert!(own.any(|(_, answer)| answer.contains("\"estimated\":true")), "{caller}");
+    }
     world.hide_on(&forge);
     world.add(&world.secret, "secret/plans");
     // After the merge, the hidden repository shares a segment with all other repositories.

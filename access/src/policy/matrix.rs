@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use cedar_policy::Policy;
 use cedar_policy::pst::{Clause, Expr, Literal, PatternElem};
+use cedar_policy::{Effect, Policy};
 use uuid::Uuid;
 
 use super::PolicyEvaluator;
 use super::layer::Subject;
 use super::resource::{RepositoryAttributes, RequestAttributes, Resource};
 use crate::action::{Action, ResourceKind};
-use crate::caller::{ADMINISTRATOR, Actor, DEVELOPER, LEAD, OPERATOR, SignIn};
+use crate::caller::{ADMINISTRATOR, Actor, DEVELOPER, LEAD, OPERATOR, SignInMethod, VISITOR};
 
 /// Maximum number of roles and groups that are compared.
 const MAX_HOLDERS: usize = 50;
@@ -50,11 +50,23 @@ pub struct PermissionChange {
     pub example: Option<String>,
 }
 
+/// Like [`PermissionChange`], for callers who have not signed in.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct VisitorChange {
+    pub action: Action,
+    pub before: Permission,
+    pub after: Permission,
+    pub example: Option<String>,
+}
+
 /// Roles, groups and string literals in policies. Decisions can depend on no other names.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Vocabulary {
     holders: BTreeSet<Holder>,
     texts: BTreeSet<String>,
+    /// Whether the scope of a `permit` names the visitor.
+    has_visitor: bool,
 }
 
 impl Vocabulary {
@@ -64,7 +76,10 @@ impl Vocabulary {
             match Subject::of(policy) {
                 Subject::Role(name) => _ = all.holders.insert(Holder::Role(name)),
                 Subject::Group(name) => _ = all.holders.insert(Holder::Group(name)),
-                Subject::Everyone | Subject::User(_) => {}
+                Subject::User(name) => {
+                    all.has_visitor |= name == VISITOR && policy.effect() == Effect::Permit;
+                }
+                Subject::Everyone => {}
             }
             let Ok(tree) = policy.to_pst() else { continue };
             for clause in tree.body().clauses() {
@@ -104,6 +119,7 @@ impl Vocabulary {
     fn and(mut self, other: Self) -> Self {
         self.holders.extend(other.holders);
         self.texts.extend(other.texts);
+        self.has_visitor |= other.has_visitor;
         self
     }
 }
@@ -143,17 +159,21 @@ impl<'a> Samples<'a> {
             principal: CALLER.to_owned(),
             tenant: self.tenant.to_owned(),
             roles: BTreeSet::new(),
-            sign_in: SignIn::OpenId,
+            sign_in: SignInMethod::OpenId,
             ..Actor::local()
         };
         match holder.clone() {
             Holder::Role(name) => caller.roles.insert(name),
             Holder::Group(name) => caller.groups.insert(name),
         };
-        let allows = |resource| policies.decide(&caller, action, &resource).allowed;
+        self.decide_for(policies, &caller, action)
+    }
+
+    fn decide_for(&self, policies: &PolicyEvaluator, caller: &Actor, action: Action) -> Vec<bool> {
+        let allows = |resource| policies.decide(caller, action, &resource).allowed;
         match action.resource() {
             ResourceKind::Repository => {
-                let found = policies.visible(&caller, action, self.attributes());
+                let found = policies.visible(caller, action, self.attributes());
                 let found: HashSet<_> = found.ids.into_iter().collect();
                 self.attributes().map(|repository| found.contains(&repository.id)).collect()
             }
@@ -222,6 +242,39 @@ impl PolicyEvaluator {
             Holder::Group(_) => None,
         });
         named.chain([DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR]).collect()
+    }
+
+    /// Returns whether a `permit` names the visitor, or lets visitors find one of the sample repositories.
+    pub fn permits_visitors(&self) -> bool {
+        *self.permits_visitors.get_or_init(|| {
+            let visitor = Actor::visitor(None);
+            let samples = Samples::new(&visitor.tenant, &self.vocabulary.texts);
+            let public =
+                samples.attributes().map(|one| RepositoryAttributes { public: true, ..one });
+            let all = samples.attributes().chain(public);
+            self.vocabulary.has_visitor
+                || !self.visible(&visitor, Action::SearchRepository, all).ids.is_empty()
+        })
+    }
+
+    /// Returns the permissions of visitors that differ under `other` policies.
+    pub fn visitor_changes(&self, other: &Self) -> Vec<VisitorChange> {
+        let visitor = Actor::visitor(None);
+        let both = self.vocabulary.clone().and(other.vocabulary.clone());
+        let (samples, kind) =
+            (Samples::new(&visitor.tenant, &both.texts), ResourceKind::Repository);
+        let change = |action| {
+            let before = samples.decide_for(self, &visitor, action);
+            let after = samples.decide_for(other, &visitor, action);
+            let at = before.iter().zip(&after).position(|(before, after)| before != after)?;
+            Some(VisitorChange {
+                action,
+                before: Permission::of(kind, &before),
+                after: Permission::of(kind, &after),
+                example: samples.name(kind, at),
+            })
+        };
+        [Action::SearchRepository, Action::ReadRepository].into_iter().filter_map(change).collect()
     }
 
     /// Estimates on which of a tenant's resources a role or group may perform an action.

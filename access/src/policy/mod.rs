@@ -20,6 +20,7 @@ mod tests;
 mod verdict_cache;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::OnceLock;
 use std::{fmt, thread};
 
 use cedar_policy::Authorizer;
@@ -28,7 +29,7 @@ use uuid::Uuid;
 pub use self::decision::{Decision, Reason};
 pub use self::documents::{MAX_BYTES, MAX_DEPTH, MAX_DOCUMENTS, MAX_POLICIES};
 pub use self::error::{Finding, PolicyError};
-pub use self::matrix::{Holder, Permission, PermissionChange};
+pub use self::matrix::{Holder, Permission, PermissionChange, VisitorChange};
 pub use self::per_caller::PerActor;
 pub use self::resource::{RepositoryAttributes, RequestAttributes, Resource, host_of};
 pub use self::sets::{MAX_SETS, Membership};
@@ -36,7 +37,7 @@ pub use crate::compat::policy::*;
 
 use self::documents::{Documents, STACK_BYTES};
 use self::entities::EntityTypes;
-use self::layer::{ActionPolicies, Outcome, Verdict};
+use self::layer::{ActionPolicies, AnalysedPolicy, Outcome, Verdict};
 use self::matrix::Vocabulary;
 use self::restricting::Restricting;
 use self::verdict_cache::{VerdictCache, VerdictKey};
@@ -63,6 +64,7 @@ pub struct PolicyEvaluator {
     restricting: Restricting,
     known: VerdictCache,
     sets_revision: Option<u128>,
+    permits_visitors: OnceLock<bool>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -90,8 +92,9 @@ impl PolicyEvaluator {
         let Documents { policies, warnings, impossible, sets } = Documents::read(documents)?;
         let mut types = EntityTypes::new()?;
         types.sets = sets.into_iter().collect();
+        let analysed = Vec::from_iter(policies.iter().map(AnalysedPolicy::new));
         let of_action =
-            |action: &Action| Ok((*action, ActionPolicies::new(*action, &policies, &types)?));
+            |action: &Action| Ok((*action, ActionPolicies::new(*action, &analysed, &types)?));
         Ok(Self {
             fingerprint: documents::fingerprint(documents),
             warnings,
@@ -103,6 +106,7 @@ impl PolicyEvaluator {
             restricting: Restricting::find_in(&policies),
             known: VerdictCache::default(),
             sets_revision: None,
+            permits_visitors: OnceLock::new(),
         })
     }
 
@@ -128,6 +132,7 @@ impl PolicyEvaluator {
         }
         self.fingerprint = format!("{}-{revision:032x}", self.fingerprint);
         self.known = VerdictCache::default();
+        self.permits_visitors = OnceLock::new();
         self.sets_revision = Some(revision);
         self
     }

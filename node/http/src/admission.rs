@@ -3,6 +3,7 @@
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
+use aeterna_node_request::client::Client;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use axum::body::Body;
@@ -15,6 +16,7 @@ use tower_http::timeout::TimeoutBody;
 
 use crate::context::panicked;
 use crate::guard::Guard;
+use crate::listener::Peer;
 use crate::overflow::{self, OverLimit};
 
 /// Runs the handler, unless the request is refused. A panic becomes a 500.
@@ -26,7 +28,8 @@ pub async fn run(state: &ServerState, request: Request, next: Next) -> Response 
     let is_over_limit = request.extensions().get::<OverLimit>().is_some();
     let mut response = match check(state, &request, is_over_limit) {
         Ok(()) => {
-            let answer = AssertUnwindSafe(next.run(with_body_limits(state, request)));
+            let request = with_body_limits(state, with_client(state, request));
+            let answer = AssertUnwindSafe(next.run(request));
             answer.catch_unwind().await.unwrap_or_else(panicked)
         }
         Err(problem) => problem.into_response(),
@@ -41,7 +44,20 @@ fn check(state: &ServerState, request: &Request, is_over_limit: bool) -> Result<
     if is_over_limit {
         overflow::check(request.uri().path())?;
     }
-    Guard { listen: state.address.ip(), is_signed_in: state.access.is_on() }.admit(request)
+    // A visitor needs no token. So only a certificate keeps another site from reading through a rebound host name.
+    let has_tls = state.config.behind_proxy || state.config.tls_certificate.0.is_some();
+    let is_signed_in = state.access.is_on() && (has_tls || !state.access.has_visitors());
+    Guard { listen: state.address.ip(), is_signed_in }.admit(request)
+}
+
+fn with_client(state: &ServerState, mut request: Request) -> Request {
+    if let Some(proxies) = state.access.trusted_proxies()
+        && let Some(Peer(peer)) = request.extensions().get::<Peer>().copied()
+    {
+        let client = Client::new(peer.ip(), request.headers(), proxies);
+        request.extensions_mut().insert(client);
+    }
+    request
 }
 
 /// A route may replace the limit of the size.

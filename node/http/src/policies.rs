@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aeterna_access::action::ResourceKind;
+use aeterna_access::caller::VISITOR;
 use aeterna_access::policy::{
-    self, DEFAULT_DOCUMENT, DEFAULT_POLICIES, Holder, Permission, PolicyEvaluator,
-    RequestAttributes, Resource, host_of,
+    self, DEFAULT_DOCUMENT, DEFAULT_POLICIES, Decision, Holder, Permission, PolicyEvaluator,
+    Reason, RequestAttributes, Resource, host_of,
 };
-use aeterna_access::{Action, Actor, SignIn};
+use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_node_api::access::{
     CheckRequest, Checked, DecisionChange, PermissionChange, Policies, PolicyChanged,
     PolicyPreview, PolicyRequest, PolicyVersion, PolicyVersionList,
@@ -100,10 +101,14 @@ pub async fn replace(
     let warnings = policy_warnings(&state, &caller, &new).await?;
     if request.dry_run {
         let version = state.access.policy_version().unwrap_or(0);
-        let preview = match state.access.is_on() {
+        let of_visitors = visitor_changes(&state, &new);
+        let mut preview = match state.access.is_on() {
             true => Some(shown_preview(state.access.preview(&caller, new).await?)),
             false => None,
         };
+        if let Some(preview) = &mut preview {
+            preview.permissions.extend(of_visitors);
+        }
         return Ok(Json(PolicyChanged { version, warnings, preview }));
     }
     let change = PolicyChange {
@@ -141,12 +146,6 @@ fn permission_change(change: policy::PermissionChange) -> PermissionChange {
         Holder::Role(name) => ("role", name),
         Holder::Group(name) => ("group", name),
     };
-    let word = |permission| match permission {
-        Permission::None => "none",
-        Permission::Own => "own",
-        Permission::Some => "some",
-        Permission::All => "all",
-    };
     PermissionChange {
         kind: kind.to_owned(),
         name,
@@ -154,6 +153,29 @@ fn permission_change(change: policy::PermissionChange) -> PermissionChange {
         before: word(change.before).to_owned(),
         after: word(change.after).to_owned(),
         example: change.example,
+    }
+}
+
+fn visitor_changes(state: &ServerState, new: &PolicyEvaluator) -> Vec<PermissionChange> {
+    let in_force = state.access.policies_in_force().filter(|_| state.access.has_visitors());
+    let changes = in_force.map(|in_force| in_force.visitor_changes(new)).unwrap_or_default();
+    let shown = changes.into_iter().map(|change| PermissionChange {
+        kind: "user".to_owned(),
+        name: VISITOR.to_owned(),
+        action: change.action.name().to_owned(),
+        before: word(change.before).to_owned(),
+        after: word(change.after).to_owned(),
+        example: change.example,
+    });
+    shown.collect()
+}
+
+fn word(permission: Permission) -> &'static str {
+    match permission {
+        Permission::None => "none",
+        Permission::Own => "own",
+        Permission::Some => "some",
+        Permission::All => "all",
     }
 }
 
@@ -184,9 +206,15 @@ pub async fn check(
 ) -> Result<Json<Checked>, Problem> {
     let action: Action =
         request.action.parse().map_err(|error| Problem::parameter("action", format!("{error}")))?;
-    let caller = Actor::new(&checks.tenant, request.principal, SignIn::OpenId)
-        .with_roles(request.roles)
-        .with_groups(request.groups);
+    let caller = if request.principal != VISITOR {
+        Actor::new(&checks.tenant, request.principal, SignInMethod::OpenId)
+            .with_roles(request.roles)
+            .with_groups(request.groups)
+    } else if request.roles.is_empty() && request.groups.is_empty() {
+        Actor::visitor(None).with_tenant(&checks.tenant)
+    } else {
+        return Err(Problem::parameter("principal", "visitors have no roles and no groups"));
+    };
     let others = match request.documents.as_ref().map(evaluator).transpose()? {
         Some(others) if may_resolve_sets(&state, &checks, &others) => {
             Some(state.access.with_sets(others).await?)
@@ -222,7 +250,22 @@ pub async fn check(
     };
     Ok(Json(Checked {
         allowed: decision.allowed,
-        explanation: decision.explain(),
+        explanation: explain(&state, &caller, &decision),
         policies: decision.policies,
     }))
+}
+
+/// Names the rules for visitors that come before the policies.
+fn explain(state: &ServerState, caller: &Actor, decision: &Decision) -> String {
+    let reason = match decision.reason {
+        _ if !caller.is_visitor() => return decision.explain(),
+        Reason::OutOfScope(_) => "visitors can only search and read",
+        Reason::Hidden if !state.access.has_visitors() => "`access.visitors` is off",
+        Reason::Hidden => {
+            "visitors only find repositories of the default tenant that a connected forge calls public, or whose \
+             last fetch used no credential"
+        }
+        _ => return decision.explain(),
+    };
+    format!("{} is denied: {reason}.", decision.action.name())
 }

@@ -9,12 +9,14 @@
 pub mod access;
 pub mod blocking;
 pub mod checked;
+pub mod client;
 pub mod compat;
 pub mod extract;
 pub mod in_process;
 pub mod limits;
 pub mod objects;
 pub mod problem;
+pub mod proxy;
 mod server;
 pub mod visible;
 

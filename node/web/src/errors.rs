@@ -17,6 +17,8 @@ struct ErrorPage<'a> {
     title: &'a str,
     detail: Html,
     request_id: &'a str,
+    /// The link to the sign-in, if the page may exist for those who sign in.
+    sign_in: Option<&'a str>,
 }
 
 /// Renders the problems of all routes outside the API as error pages.
@@ -43,6 +45,7 @@ fn shown(problem: Problem, mut response: Response) -> Response {
         title: &body.title,
         detail: message(&body.detail),
         request_id: &body.request_id,
+        sign_in: frame.sign_in.as_deref().filter(|_| body.status == 404),
     };
     let Ok(page) = page_with_status(problem.status(), &frame, &page) else { return response };
     let (mut parts, _) = response.into_parts();

@@ -247,6 +247,7 @@ struct Overview {
     revisions: Vec<(String, String, String)>,
     folder: Option<super::files::Folder>,
     readme: Option<Readme>,
+    may_see_events: bool,
     may_sync: bool,
     may_archive: bool,
     /// When the repository is archived if nobody uses it.
@@ -319,6 +320,7 @@ impl Overview {
         });
         Self {
             revisions: revisions.collect(),
+            may_see_events: !visitor.caller.is_visitor(),
             may_sync: visitor.may_with(Action::SyncRepository, &repository),
             may_archive: visitor.may_with(Action::ArchiveRepository, &repository),
             idle_time: match visitor.state.config.idle_days().of(&visitor.caller.tenant) {

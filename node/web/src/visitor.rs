@@ -1,4 +1,4 @@
-//! The signed-in user of a page, on whose behalf the page calls the API.
+//! The user of a page, on whose behalf the page calls the API.
 
 use std::sync::Arc;
 
@@ -9,15 +9,17 @@ use aeterna_node_api::json;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::requests::RepositoryRequest;
 use aeterna_node_request::access::SignedInActor;
+use aeterna_node_request::client;
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::proxy::person;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::SignInFailure;
 use aeterna_node_service::telemetry::request::current;
 use axum::Router;
-use axum::extract::{FromRequestParts, Request, State};
-use axum::http::Method;
+use axum::extract::{FromRequestParts, MatchedPath, Request, State};
 use axum::http::request::Parts;
+use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Serialize;
@@ -25,8 +27,23 @@ use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
 use super::overview::Overviews;
-use super::{cookies, links};
+use super::{cookies, links, proxy};
 use crate::manual::Page;
+
+/// The pages that need no sign-in if `access.visitors` is on.
+const OPEN_PAGES: [&str; 11] = [
+    "/",
+    "/search",
+    "/search.csv",
+    "/counts",
+    "/counts.csv",
+    "/excerpt/{*file}",
+    "/suggest",
+    "/help",
+    "/help/{*page}",
+    "/repositories",
+    "/r/{*path}",
+];
 
 #[derive(Clone)]
 pub struct PageState {
@@ -45,6 +62,8 @@ pub struct Visitor {
     api: InProcess,
     /// Whether the local server has admitted the visitor, who then searches folders on disk and can manage nothing.
     pub is_local: bool,
+    /// For a visitor who has not signed in, the link to the sign-in, which returns to this page.
+    pub sign_in: Option<String>,
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for Visitor {
@@ -56,7 +75,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Visitor {
     }
 }
 
-/// Identifies the visitor by the session cookie. Without a session, redirects to the sign-in.
+/// Identifies the visitor by the session cookie. Without a session, redirects to the sign-in unless the page is open.
 pub async fn admit(
     State(PageState { api, state, manual, overviews }): State<PageState>,
     mut request: Request,
@@ -69,6 +88,16 @@ pub async fn admit(
         Some(caller) => Ok(caller),
         None => state.access.authenticate_session(cookie, current().request).await,
     };
+    // A session comes first, so that an administrator can sign in with a token behind the proxy.
+    let signed_in = match signed_in {
+        Err(failure @ (SignInFailure::Missing | SignInFailure::Invalid)) => {
+            match person(&state.access, request.headers(), request.extensions()).await {
+                Ok(found) => found.ok_or(failure),
+                Err(failure) => return proxy::refusal(&state.access, &failure),
+            }
+        }
+        decided => decided,
+    };
     let caller = match signed_in {
         Ok(caller) => caller,
         Err(failure @ SignInFailure::Unavailable) => {
@@ -76,21 +105,36 @@ pub async fn admit(
                 .into_response();
         }
         Err(SignInFailure::Missing | SignInFailure::Invalid) => {
-            let is_read = request.method().is_safe();
-            let page = request.uri().path_and_query().filter(|_| is_read);
-            return Redirect::to(&links::sign_in(page.map_or("/", |page| page.as_str())))
-                .into_response();
+            match client::visitor(&state.access, request.extensions()).filter(|_| is_open(&request))
+            {
+                Some(caller) => caller,
+                None => return Redirect::to(&sign_in_link(&request)).into_response(),
+            }
         }
     };
+    let sign_in = caller.is_visitor().then(|| sign_in_link(&request));
     let api = InProcess::new(api, Arc::clone(&caller));
-    let visitor = Visitor { caller, state, manual, overviews, api, is_local };
+    let visitor = Visitor { caller, state, manual, overviews, api, is_local, sign_in };
     request.extensions_mut().insert(visitor.clone());
     let mut response = next.run(request).await;
+    if let (Some(sign_in), StatusCode::UNAUTHORIZED) = (&visitor.sign_in, response.status()) {
+        return Redirect::to(sign_in).into_response();
+    }
     if response.status().is_client_error() || response.status().is_server_error() {
         // Keep the visitor's frame with the response, in case an error page is rendered.
         response.extensions_mut().insert(visitor.frame(""));
     }
     response
+}
+
+fn is_open(request: &Request) -> bool {
+    let page = request.extensions().get::<MatchedPath>();
+    request.method().is_safe() && page.is_some_and(|page| OPEN_PAGES.contains(&page.as_str()))
+}
+
+fn sign_in_link(request: &Request) -> String {
+    let page = request.uri().path_and_query().filter(|_| request.method().is_safe());
+    links::sign_in(page.map_or("/", |page| page.as_str()))
 }
 
 impl Visitor {

@@ -51,6 +51,7 @@ impl GitHost {
         Self { address, state }
     }
 
+    /// With an empty account, the host needs no sign-in.
     pub fn change_account(&self, account: &str) {
         self.state.lock().unwrap().account = account.to_owned();
     }
@@ -121,7 +122,7 @@ fn answer(mut stream: TcpStream, root: &Path, state: &Mutex<State>) -> Option<()
         if !given.is_empty() {
             state.seen.push(given.clone());
         }
-        given.strip_prefix("Basic ") == Some(state.account.as_str())
+        state.account.is_empty() || given.strip_prefix("Basic ") == Some(state.account.as_str())
     };
     if !accepted {
         let refusal = "HTTP/1.1 401 Unauthorized\r\nWWW-Authenticate: Basic realm=\"git\"\r\n\
@@ -137,7 +138,7 @@ fn answer(mut stream: TcpStream, root: &Path, state: &Mutex<State>) -> Option<()
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     // The API can also be below a base path.
     if path.contains("/api/") || path.contains("/_apis/") || path.ends_with("/projects/") {
-        return answer_api(stream, (path, query), state);
+        return answer_api(stream, path, query, state);
     }
     if state.lock().unwrap().is_cut {
         return None;
@@ -174,11 +175,7 @@ fn answer(mut stream: TcpStream, root: &Path, state: &Mutex<State>) -> Option<()
 }
 
 /// Answers a request to the API. Lists have one page, unless further ones were set.
-fn answer_api(
-    mut stream: TcpStream,
-    (path, query): (&str, &str),
-    state: &Mutex<State>,
-) -> Option<()> {
+fn answer_api(mut stream: TcpStream, path: &str, query: &str, state: &Mutex<State>) -> Option<()> {
     let page = query.split('&').find(|one| one.starts_with("page=")).unwrap_or("page=1");
     let state = state.lock().unwrap();
     let documents = &state.documents;

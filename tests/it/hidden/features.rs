@@ -6,7 +6,7 @@
 mod requests;
 
 use self::requests::Outsider;
-use super::{World, comparable};
+use super::{VISITOR, World, comparable};
 use crate::access::ADMINISTRATOR;
 use crate::harness::Git;
 use crate::requests::wait_until;
@@ -127,11 +127,14 @@ fn features_and_pages_do_not_depend_on_a_hidden_repository() {
     guarded.output(&world.lea, &["set", "default", "mixed"]);
     // Ina asks first, so that the others would get whatever is cached for her.
     let ina = guarded.token("default", "ina", "developer");
-    let people = [("ina", ina), ("ann", world.ann.clone()), ("lea", world.lea.clone())]
+    let [ina, ann, lea] = [("ina", ina), ("ann", world.ann.clone()), ("lea", world.lea.clone())]
         .map(|(name, token)| Person { name, cookie: guarded.sign_in(&token), token });
+    let visitor = Person { name: "visitor", token: VISITOR.to_owned(), cookie: String::new() };
+    let people = [ina, ann, lea, visitor];
     let ((open, own), (hidden, old)) = (open(), hidden());
     let requests = requests::all(&old, &own);
-    let answers = || -> Vec<[(u16, String); 3]> {
+    let answers = || -> Vec<[(u16, String); 4]> {
+        world.wait_for_visitors();
         let ask = |target: &str| people.each_ref().map(|person| world.answer(person, target));
         requests.iter().map(|(_, target)| ask(target)).collect()
     };
@@ -154,6 +157,10 @@ fn features_and_pages_do_not_depend_on_a_hidden_repository() {
         {
             let name = person.name;
             let is_expected = match outsider {
+                // Visitors have no sets.
+                _ if person.token == VISITOR && target.contains("set%3A") => {
+                    (400..500).contains(status)
+                }
                 Outsider::Finds => *status == 200 && with.contains("open/v0"),
                 Outsider::Empty => *status == 200,
                 Outsider::NotFound => *status == 404,

@@ -141,6 +141,44 @@ fn no_role_reaches_into_another_tenant() {
 }
 
 #[test]
+fn no_policy_lets_a_visitor_do_more_than_read() {
+    let visitor = Actor::visitor(None).with_tenant("acme");
+    let reading = [Action::SearchRepository, Action::ReadRepository];
+    assert_eq!(allowed(&visitor, "acme", "bob"), reading.into());
+    assert_eq!(allowed(&visitor, "globex", "bob"), BTreeSet::new());
+    let everything = evaluator("permit (principal, action, resource);").unwrap();
+    for action in Action::ALL.iter().copied() {
+        let decision = everything.decide(&visitor, action, &resource(action, "acme", "bob"));
+        assert_eq!(decision.allowed, reading.contains(&action), "{action:?}");
+    }
+    // A role or a name that resembles the visitor's gives a person nothing.
+    let person = ada(&["visitor", "(visitor)"]).with_principal("visitor");
+    assert_eq!(allowed(&person, "acme", "bob"), BTreeSet::new());
+}
+
+#[test]
+fn policies_without_a_permit_for_visitors_are_recognised() {
+    assert!(PolicyEvaluator::builtin().unwrap().permits_visitors());
+    let when = |condition: &str| {
+        format!(
+            "permit (principal, action, resource is CodeSearch::Repository) when {{ {condition} }};"
+        )
+    };
+    for (policies, expected) in [
+        (LEAD_APPROVAL.to_owned(), false),
+        (when("principal.groups.contains(resource.owner)"), false),
+        (
+            r#"forbid (principal == Aeterna::User::"(visitor)", action, resource);"#.to_owned(),
+            false,
+        ),
+        (when(r#"context.signIn == "visitor""#), true),
+        (when(r#"resource.public && resource.owner == "acme""#), true),
+    ] {
+        assert_eq!(evaluator(&policies).unwrap().permits_visitors(), expected, "{policies}");
+    }
+}
+
+#[test]
 fn the_local_caller_may_do_everything() {
     let everything = Action::ALL.iter().copied().collect();
     assert_eq!(allowed(&Actor::local(), crate::caller::DEFAULT_TENANT, "local"), everything);

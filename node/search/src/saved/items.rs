@@ -60,7 +60,11 @@ fn sharing_of(item: &SavedItem) -> Sharing {
     serde_json::from_str(&item.sharing).unwrap_or_default()
 }
 
+/// "Everyone" does not include visitors: an item names its owner, and may name private repositories.
 fn may_use(caller: &Actor, item: &SavedItem) -> bool {
+    if caller.is_visitor() {
+        return false;
+    }
     let is_shared = || {
         let Sharing { everyone, people, groups } = sharing_of(item);
         everyone || people.contains(&caller.principal) || !groups.is_disjoint(&caller.groups)

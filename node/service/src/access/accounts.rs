@@ -12,6 +12,7 @@ use aeterna_repo::catalog::{AccountSource, Readers};
 use uuid::Uuid;
 
 use super::readers::forges_allow;
+use super::visitors::Ceiling;
 
 /// Visible accounts, cached for recent callers.
 #[derive(Default)]
@@ -22,6 +23,7 @@ struct CacheInputs {
     policies: Arc<PolicyEvaluator>,
     /// Changed readers get a new address while this exists. An `Arc` would make each change copy them.
     readers: Option<Weak<Readers>>,
+    ceiling: Ceiling,
     /// The repositories that contain the tenant's account documents.
     of_tenant: Arc<HashSet<RepositoryId>>,
 }
@@ -31,22 +33,28 @@ impl PartialEq for CacheInputs {
         let readers = |basis: &Self| basis.readers.as_ref().map(Weak::as_ptr);
         self.policies.fingerprint() == other.policies.fingerprint()
             && readers(self) == readers(other)
+            && self.ceiling == other.ceiling
             && Arc::ptr_eq(&self.of_tenant, &other.of_tenant)
     }
 }
 
 impl VisibleAccounts {
-    pub fn of(
+    pub(super) fn of(
         &self,
         (policies, readers): (Arc<PolicyEvaluator>, Option<Arc<Readers>>),
         caller: &Actor,
+        ceiling: Ceiling,
         of_tenant: Visible,
     ) -> Visible {
         let Visible::Only(of_tenant) = of_tenant else { return Visible::Only(Arc::default()) };
-        let basis =
-            CacheInputs { policies, readers: readers.as_ref().map(Arc::downgrade), of_tenant };
+        let basis = CacheInputs {
+            policies,
+            readers: readers.as_ref().map(Arc::downgrade),
+            ceiling,
+            of_tenant,
+        };
         Visible::Only(self.0.get(caller, basis, |caller, basis| {
-            let mut visible = find(&basis.policies, readers.as_deref(), caller);
+            let mut visible = find(&basis.policies, readers.as_deref(), &basis.ceiling, caller);
             if !visible.is_empty() {
                 visible.extend(basis.of_tenant.iter().copied());
             }
@@ -58,13 +66,15 @@ impl VisibleAccounts {
 fn find(
     policies: &PolicyEvaluator,
     readers: Option<&Readers>,
+    ceiling: &Ceiling,
     caller: &Actor,
 ) -> HashSet<RepositoryId> {
     let Some(readers) = readers else { return HashSet::new() };
     let is_allowed = |id| forges_allow(Some(readers), caller, id);
     let sources = readers.accounts.iter().filter(|source| source.tenant == caller.tenant);
-    let shown: Vec<&AccountSource> =
-        sources.filter(|source| is_allowed(source.repository)).collect();
+    let shown: Vec<&AccountSource> = sources
+        .filter(|source| is_allowed(source.repository) && ceiling.allows(source.repository))
+        .collect();
     let attributes = shown.iter().map(|source| RepositoryAttributes {
         id: source.repository.0,
         tenant: &source.tenant,

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use aeterna_access::audit::Digest;
-use aeterna_access::oidc::{Identity, MissingClaims};
+use aeterna_access::caller::VISITOR;
+use aeterna_access::oidc::{Identity, MissingClaims, Proxied};
 use aeterna_access::token::{Lineage, PresentedToken, TokenRecord};
-use aeterna_access::{Actor, SignIn};
+use aeterna_access::{Actor, SignInMethod};
 use aeterna_repo::catalog::{Catalog, CatalogError, PersonRecord};
 use time::{Duration, OffsetDateTime};
 use uuid::Uuid;
@@ -16,13 +17,15 @@ use super::Control;
 use super::credential_cache::{CredentialCache, Freshness};
 
 /// An unchanged sign-in is recorded again after this time.
-const RECORD_EVERY: Duration = Duration::minutes(10);
+pub const RECORD_EVERY: Duration = Duration::minutes(10);
 
 pub enum Credential<'a> {
     /// An API token whose secret is not checked yet.
     ApiToken(&'a PresentedToken),
     /// A verified token of the identity provider.
     ProviderToken { identity: &'a Identity, issued_at: OffsetDateTime },
+    /// A person whom the proxy in front of the server names.
+    Proxied(&'a Proxied),
     /// A sign-in that a session or an alert has stored.
     Stored {
         caller: &'a Actor,
@@ -51,6 +54,8 @@ pub enum Ended {
          sign in with a browser or `aeterna login`, or the provider must add the claim"
     )]
     UnknownClaim,
+    #[error("the name `{VISITOR}` is reserved for callers who have not signed in")]
+    ReservedName,
 }
 
 /// Recent answers of the catalog.
@@ -154,7 +159,7 @@ impl Control {
         freshness: Freshness,
     ) -> Result<Result<Actor, Ended>, CatalogError> {
         let callers = &self.callers;
-        Ok(match credential {
+        let current = match credential {
             Credential::ApiToken(presented) => {
                 let known = callers.token(catalog, presented.id(), freshness).await?;
                 known.ok_or(Ended::Token).and_then(|known| {
@@ -171,23 +176,30 @@ impl Control {
             Credential::ProviderToken { identity, issued_at } => {
                 self.accept_provider_token(catalog, identity, issued_at, freshness).await?
             }
+            Credential::Proxied(proxied) => {
+                self.accept_proxied(catalog, proxied, freshness).await?
+            }
             Credential::Stored { caller, administrator, since } => match caller.sign_in {
-                SignIn::Token(id) => {
+                SignInMethod::Token(id) => {
                     let known = callers.token(catalog, id, freshness).await?;
                     known.ok_or(Ended::Token).and_then(|known| self.caller_of_token(&known))
                 }
-                SignIn::AdministratorToken => {
+                SignInMethod::AdministratorToken => {
                     let is_same = administrator.is_some() && administrator == self.administrator();
                     is_same.then(|| caller.clone()).ok_or(Ended::AdministratorReplaced)
                 }
-                SignIn::OpenId => {
+                method if method.is_person() => {
                     let person = callers.person(catalog, caller, freshness).await?;
                     let person = person.ok_or(Ended::Method);
                     person.and_then(|person| self.caller_of_person(&person, caller, since))
                 }
-                SignIn::Local | SignIn::Node => Err(Ended::Method),
+                _ => Err(Ended::Method),
             },
-        })
+        };
+        Ok(current.and_then(|caller| match caller.principal == VISITOR {
+            true => Err(Ended::ReservedName),
+            false => Ok(caller),
+        }))
     }
 
     /// A provider's token has its own claims until it expires. Those that it leaves unknown come from the person's last
@@ -215,7 +227,8 @@ impl Control {
         if is_signed_out(&person, issued_at) {
             return Ok(Err(Ended::SignedOut));
         }
-        let last = person.last_sign_in.as_ref().filter(|(_, at)| self.check_sign_in(*at).is_ok());
+        let last =
+            person.last_sign_in.as_ref().filter(|(last, at)| self.check_sign_in(last, *at).is_ok());
         let (caller, unknown) = match last {
             Some((last, _)) => provider.complete(own, (last, person.unknown)),
             None => (own.0.clone(), own.1),
@@ -247,12 +260,20 @@ impl Control {
     }
 
     /// Checks that a caller gains nothing by the claims that are unknown.
-    fn check_known(&self, (caller, unknown): (&Actor, MissingClaims)) -> Result<(), Ended> {
+    pub(super) fn check_known(
+        &self,
+        (caller, unknown): (&Actor, MissingClaims),
+    ) -> Result<(), Ended> {
         if unknown.is_empty() {
             return Ok(());
         }
-        let provider = self.methods.provider.as_ref().ok_or(Ended::Method)?;
-        match provider.needed_claim((caller, unknown), &self.policies.now()) {
+        let policies = self.policies.now();
+        let needed = match (&self.methods.provider, &self.methods.proxy) {
+            (Some(provider), _) => provider.needed_claim((caller, unknown), &policies),
+            (None, Some(trusted)) => trusted.proxy.needed_claim(caller, unknown, &policies),
+            (None, None) => return Err(Ended::Method),
+        };
+        match needed {
             Some(claim) => {
                 tracing::debug!(principal = caller.principal, claim, "a claim is unknown");
                 Err(Ended::UnknownClaim)
@@ -290,7 +311,7 @@ impl Control {
         }
         let mut owner = None;
         if let Some(PersonRecord { last_sign_in: Some((last, at)), unknown, .. }) = &known.person {
-            self.check_sign_in(*at)?;
+            self.check_sign_in(last, *at)?;
             self.check_known((last, *unknown))?;
             owner = Some(last);
         }
@@ -308,17 +329,19 @@ impl Control {
         }
         let (caller, at) = match &person.last_sign_in {
             Some((last, at)) => (last, *at),
+            // The last sign-in is deleted when GitHub says that the person has left.
+            None if stored.sign_in == SignInMethod::GitHub => return Err(Ended::Inactive),
             None => (stored, since.unwrap_or_else(OffsetDateTime::now_utc)),
         };
-        self.check_sign_in(at)?;
+        self.check_sign_in(caller, at)?;
         self.check_known((caller, person.unknown))?;
         Ok(caller.clone())
     }
 
-    /// Checks that a person's last sign-in at the identity provider still counts.
-    fn check_sign_in(&self, at: OffsetDateTime) -> Result<(), Ended> {
+    /// Checks that a person's last sign-in still counts.
+    pub(super) fn check_sign_in(&self, last: &Actor, at: OffsetDateTime) -> Result<(), Ended> {
         let age = OffsetDateTime::now_utc() - at;
-        if self.methods.provider.is_none() {
+        if !self.methods.accepts(last.sign_in) {
             Err(Ended::Method)
         } else if self.callers.sign_in_lifetime.is_some_and(|lifetime| age >= lifetime) {
             Err(Ended::Inactive)

@@ -1,39 +1,67 @@
-//! Rate and concurrency limits for principals and tenants. Each node counts separately.
+//! Rate and concurrency limits for principals, tenants and visitors. Each node counts separately.
 
 use std::collections::HashMap;
 use std::fmt;
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::{Actor, SignIn};
+use aeterna_access::{Actor, SignInMethod};
 use parking_lot::Mutex;
 
-use crate::config::Config;
+use crate::config::NodeConfig;
 
 /// Period over which a rate is averaged. An idle client may send the requests of a whole period in
 /// one burst.
 const AVERAGED_OVER: Duration = Duration::from_secs(10);
-/// Number of principals and tenants to remember, besides those with requests in progress.
+/// Number of principals, tenants and addresses to remember, besides those with requests in progress.
 const MAX_ENTRIES: usize = 10_000;
 
 pub struct Limits {
     principal: Allowance,
     tenant: Allowance,
+    address: Allowance,
     used: Mutex<HashMap<Consumer, Usage>>,
 }
 
-/// The limits of a principal or a tenant; 0 is unlimited.
+/// The limits of a consumer; 0 is unlimited.
 #[derive(Clone, Copy, Debug)]
 struct Allowance {
     per_second: u64,
     concurrent: u64,
 }
 
-/// A principal, or a whole tenant if `principal` is `None`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Consumer {
-    tenant: String,
-    principal: Option<String>,
+enum Consumer {
+    Principal {
+        tenant: String,
+        name: String,
+    },
+    Tenant(String),
+    /// The visitors in one [`network`]; `None` for those without an address.
+    Address(Option<IpAddr>),
+    /// All visitors. They count as a tenant of their own, so that they cannot use up the limits of those who sign in.
+    Visitors,
+}
+
+impl Consumer {
+    /// Returns how a refusal names the consumer, and the word in the names of its settings.
+    fn words(&self) -> (&'static str, &'static str) {
+        match self {
+            Self::Principal { .. } => ("you", "principal"),
+            Self::Tenant(_) => ("your tenant", "tenant"),
+            Self::Address(_) => ("without a sign-in, your address", "visitor"),
+            Self::Visitors => ("all visitors together", "tenant"),
+        }
+    }
+}
+
+/// Returns an IPv4 address itself, and the /64 network of an IPv6 address, since one subscriber has all of that.
+fn network(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << 64)).into(),
+        address => address,
+    }
 }
 
 struct Usage {
@@ -52,8 +80,8 @@ pub struct InProgress {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exceeded {
-    /// Whether the tenant's limit was exceeded, as opposed to the principal's.
-    of_tenant: bool,
+    /// See [`Consumer::words`].
+    words: (&'static str, &'static str),
     kind: LimitKind,
     limit: u64,
     pub retry_after: Duration,
@@ -66,7 +94,7 @@ enum LimitKind {
 }
 
 impl Limits {
-    pub fn new(config: &Config) -> Self {
+    pub fn new(config: &NodeConfig) -> Self {
         Self {
             principal: Allowance {
                 per_second: config.principal_requests_per_second,
@@ -76,6 +104,10 @@ impl Limits {
                 per_second: config.tenant_requests_per_second,
                 concurrent: config.tenant_concurrent_requests,
             },
+            address: Allowance {
+                per_second: config.visitor_requests_per_second,
+                concurrent: config.visitor_concurrent_requests,
+            },
             used: Mutex::default(),
         }
     }
@@ -83,18 +115,25 @@ impl Limits {
     /// Counts a request, unless it exceeds a limit. The administrator token has no limits, so that
     /// administrators can act while a client exhausts them.
     pub fn begin(&self, caller: &Actor, now: Instant) -> Result<Option<InProgress>, Exceeded> {
-        if caller.sign_in == SignIn::AdministratorToken {
+        if caller.sign_in == SignInMethod::AdministratorToken {
             return Ok(None);
         }
-        let of = |principal| Consumer { tenant: caller.tenant.clone(), principal };
-        let consumers =
-            [(of(Some(caller.principal.clone())), self.principal), (of(None), self.tenant)];
+        let consumers = if caller.is_visitor() {
+            let address = Consumer::Address(caller.address().map(network));
+            [(address, self.address), (Consumer::Visitors, self.tenant)]
+        } else {
+            let (tenant, name) = (caller.tenant.clone(), caller.principal.clone());
+            let whole = Consumer::Tenant(tenant.clone());
+            [(Consumer::Principal { tenant, name }, self.principal), (whole, self.tenant)]
+        };
         let mut used = self.used.lock();
         for (consumer, allowance) in &consumers {
             if let Some(usage) = used.get(consumer) {
-                let exceeded = |(kind, limit, retry_after)| {
-                    let of_tenant = consumer.principal.is_none();
-                    Exceeded { of_tenant, kind, limit, retry_after }
+                let exceeded = |(kind, limit, retry_after)| Exceeded {
+                    words: consumer.words(),
+                    kind,
+                    limit,
+                    retry_after,
                 };
                 usage.check(*allowance, now).map_err(exceeded)?;
             }
@@ -171,8 +210,7 @@ impl Exceeded {
 
 impl fmt::Display for Exceeded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (who, whose) =
-            if self.of_tenant { ("your tenant", "tenant") } else { ("you", "principal") };
+        let (who, whose) = self.words;
         let limit = self.limit;
         match self.kind {
             LimitKind::Rate => write!(
@@ -192,19 +230,23 @@ impl fmt::Display for Exceeded {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::Config;
 
     fn limits(principal: (u64, u64), tenant: (u64, u64)) -> Limits {
-        Limits::new(&Config {
+        Limits::new(&NodeConfig::from(Config {
             principal_requests_per_second: principal.0,
             principal_concurrent_requests: principal.1,
             tenant_requests_per_second: tenant.0,
             tenant_concurrent_requests: tenant.1,
             ..Config::default()
-        })
+        }))
     }
 
     fn caller(tenant: &str, principal: &str) -> Actor {
-        Actor::local().with_tenant(tenant).with_principal(principal).with_sign_in(SignIn::OpenId)
+        Actor::local()
+            .with_tenant(tenant)
+            .with_principal(principal)
+            .with_sign_in(SignInMethod::OpenId)
     }
 
     /// Returns how many requests are allowed at the same instant.
@@ -253,10 +295,36 @@ mod tests {
     }
 
     #[test]
+    fn visitors_are_limited_by_address_and_leave_the_tenants_limit_alone() {
+        let limits = Limits::new(&NodeConfig {
+            visitor_requests_per_second: 1,
+            base: Config { tenant_requests_per_second: 4, ..Config::default() },
+            ..NodeConfig::default()
+        });
+        let now = Instant::now();
+        let from = |address: &str| Actor::visitor(Some(address.parse().unwrap()));
+        for (address, expected) in [
+            ("192.0.2.1", 10),
+            ("::ffff:192.0.2.1", 0),
+            ("192.0.2.2", 10),
+            ("2001:db8:0:1::1", 10),
+            ("2001:db8:0:1:ffff::2", 0),
+            ("2001:db8:0:2::1", 10),
+            ("192.0.2.3", 0),
+        ] {
+            assert_eq!(allowed(&limits, &from(address), now), expected, "{address}");
+        }
+        let refusal = |address| limits.begin(&from(address), now).unwrap_err().to_string();
+        assert!(refusal("192.0.2.1").contains("`access.visitor_requests_per_second`"));
+        assert!(refusal("192.0.2.3").starts_with("all visitors together"));
+        assert_eq!(allowed(&limits, &caller("default", "ann"), now), 40);
+    }
+
+    #[test]
     fn the_administrator_token_has_no_limits() {
         let limits = limits((1, 1), (1, 1));
         let administrator =
-            caller("acme", "administrator").with_sign_in(SignIn::AdministratorToken);
+            caller("acme", "administrator").with_sign_in(SignInMethod::AdministratorToken);
         assert_eq!(allowed(&limits, &administrator, Instant::now()), 100_000);
     }
 

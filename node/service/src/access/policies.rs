@@ -245,7 +245,11 @@ impl Control {
             // The statement reads many tables. The separate queries report the failure if it concerns them.
             Err(_) => (self.policies.refresh(catalog).await, self.readers.refresh(catalog).await),
         };
-        policies.and(readers.map_err(LoadError::from))
+        let open = match &self.visitors {
+            Some(visitors) => visitors.refresh(catalog).await,
+            None => Ok(()),
+        };
+        policies.and(readers.and(open).map_err(LoadError::from))
     }
 }
 

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use aeterna_access::caller::{ADMINISTRATOR, DEFAULT_TENANT, DEVELOPER, LEAD, OPERATOR};
+use aeterna_access::oauth::github::GitHub;
 use aeterna_access::oidc::{self, Provider};
 use aeterna_access::token::{PresentedToken, TOKEN_PREFIX, TokenRecord};
-use aeterna_access::{Actor, AsActor, SignIn};
+use aeterna_access::{Actor, AsActor, SignInMethod};
 use aeterna_node_api::json;
 use aeterna_repo::catalog::{Catalog, CatalogError, SignedOut};
 use serde::{Deserialize, Serialize};
@@ -17,12 +18,27 @@ use uuid::Uuid;
 use super::administrator::AdministratorFile;
 use super::callers::{Credential, is_signed_out};
 use super::credential_cache::{CONFIRMED_FOR, Freshness};
+use super::proxy::TrustedProxy;
 use super::sessions::SESSION_PREFIX;
 use super::{Access, Control};
 
 pub struct SignInMethods {
     pub administrator: Option<AdministratorFile>,
     pub provider: Option<Provider>,
+    pub github: Option<Arc<GitHub>>,
+    pub proxy: Option<TrustedProxy>,
+}
+
+impl SignInMethods {
+    /// Returns whether people can sign in with a method.
+    pub fn accepts(&self, method: SignInMethod) -> bool {
+        match method {
+            SignInMethod::OpenId => self.provider.is_some(),
+            SignInMethod::GitHub => self.github.is_some(),
+            SignInMethod::Proxy => self.proxy.is_some(),
+            _ => false,
+        }
+    }
 }
 
 /// Reasons why a request has no caller. Clients do not learn why a token is invalid; the log has
@@ -106,7 +122,8 @@ fn refused_by_provider(error: oidc::SignInError) -> SignInFailure {
 /// Returns the caller for the administrator token, which has every role.
 fn administrator() -> Actor {
     let roles = [DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR].map(str::to_owned);
-    Actor::new(DEFAULT_TENANT, "administrator", SignIn::AdministratorToken).with_roles(roles.into())
+    Actor::new(DEFAULT_TENANT, "administrator", SignInMethod::AdministratorToken)
+        .with_roles(roles.into())
 }
 
 impl Access {
@@ -231,6 +248,11 @@ impl Access {
                 .map(|sent| sent.narrowed.unwrap_or(sent.caller))
                 .map_err(|_| Status::invalid_argument("the caller cannot be read"))?,
         };
+        if caller.is_visitor() && !self.has_visitors() {
+            return Err(Status::unauthenticated(
+                "this node admits no visitors: set `access.visitors` alike on all nodes",
+            ));
+        }
         Ok(Arc::new(caller))
     }
 }
@@ -245,7 +267,7 @@ mod tests {
     #[test]
     fn earlier_releases_read_a_narrowed_token_as_its_owner() {
         let groups = ["contractors", "web"].map(str::to_owned).into();
-        let owner = Actor::local().with_groups(groups).with_sign_in(SignIn::OpenId);
+        let owner = Actor::local().with_groups(groups).with_sign_in(SignInMethod::OpenId);
         let new = NewToken {
             tenant: owner.tenant.clone(),
             principal: owner.principal.clone(),

@@ -1,8 +1,8 @@
 //! Computes which repositories a caller may find, by the policies and the forges' permissions.
 //!
 //! The result is kept for each caller. Each input that describes single repositories has a [`ChangeLog`], and only the
-//! logged repositories are decided again. A push logs nothing. All are decided again if the policies or the open shards
-//! change, or if a log no longer reaches back to the caller's last request.
+//! logged repositories are decided again. A push logs nothing. All are decided again if the policies, the open shards or
+//! a visitor's [`Ceiling`] change, or if a log no longer reaches back to the caller's last request.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -23,6 +23,7 @@ use uuid::Uuid;
 
 use super::Control;
 use super::readers::forges_allow;
+use super::visitors::Ceiling;
 use crate::cache::{Cache, Digester, Key, Kind, Lookup};
 
 /// How long to wait for another thread that computes the same set.
@@ -44,6 +45,7 @@ struct VisibleSet {
     ids: Ids,
     /// Fingerprint of the policies.
     policies: String,
+    ceiling: Ceiling,
     readers: LogPosition,
     repositories: LogPosition,
     shards: Vec<LogPosition>,
@@ -52,6 +54,7 @@ struct VisibleSet {
 /// Everything besides the caller and [`Descriptions`] that the result depends on.
 pub(super) struct Inputs {
     policies: Arc<PolicyEvaluator>,
+    ceiling: Ceiling,
     readers: Option<Arc<Readers>>,
     reader_changes: ChangeLog,
     of_tenant: Ids,
@@ -61,11 +64,13 @@ pub(super) struct Inputs {
 }
 
 impl Inputs {
-    pub(super) fn now(manager: &RepoManager, control: &Control, collection: &str) -> Self {
-        let (of_tenant, repository_changes) = manager.visible_with_changes(collection);
+    /// The tenant of `known_as` is the collection.
+    pub(super) fn now(manager: &RepoManager, control: &Control, known_as: &Actor) -> Self {
+        let (of_tenant, repository_changes) = manager.visible_with_changes(&known_as.tenant);
         let (readers, reader_changes) = control.readers.with_changes();
         let (policies, shards) = (control.policies.now(), with_changes(manager.index().shards()));
-        Self { policies, readers, reader_changes, of_tenant, repository_changes, shards }
+        let ceiling = control.ceiling(known_as);
+        Self { policies, ceiling, readers, reader_changes, of_tenant, repository_changes, shards }
     }
 
     /// Returns the repositories that have changed since a set was computed, and those whose readers have. `None` if any
@@ -74,7 +79,10 @@ impl Inputs {
         &self,
         set: &VisibleSet,
     ) -> Option<(HashSet<RepositoryId>, HashSet<RepositoryId>)> {
-        if set.policies != self.policies.fingerprint() || set.shards.len() != self.shards.len() {
+        if set.policies != self.policies.fingerprint()
+            || set.ceiling != self.ceiling
+            || set.shards.len() != self.shards.len()
+        {
             return None;
         }
         let mut changed: HashSet<_> = self.repository_changes.since(set.repositories)?.collect();
@@ -90,6 +98,7 @@ impl Inputs {
         VisibleSet {
             ids,
             policies: self.policies.fingerprint().to_owned(),
+            ceiling: self.ceiling.clone(),
             readers: self.reader_changes.end(),
             repositories: self.repository_changes.end(),
             shards: self.shards.iter().map(|(_, changes)| changes.end()).collect(),
@@ -241,10 +250,10 @@ impl VisibleSets {
         }
     }
 
-    /// Returns the key in Redis, which covers all inputs of [`find`]. `None` if forges restrict
-    /// access, as their permissions have no digest.
+    /// Returns the key in Redis, which covers all inputs of [`find`]. `None` for visitors and if
+    /// forges restrict access, as these permissions have no digest.
     fn key(&self, known_as: &Actor, inputs: &Inputs, described: &Descriptions) -> Option<Key> {
-        if !self.cache.is_shared() || inputs.readers.is_some() {
+        if !self.cache.is_shared() || inputs.readers.is_some() || inputs.ceiling.is_limited() {
             return None;
         }
         let states = described.snapshots.iter().map(|(shard, snapshot)| (shard, snapshot.state()));
@@ -262,7 +271,7 @@ impl VisibleSets {
 /// Returns the candidates that a caller may find. The decision for one does not depend on the others.
 fn find<'a>(
     candidates: impl Iterator<Item = Description<'a>>,
-    Inputs { policies, readers, of_tenant, .. }: &Inputs,
+    Inputs { policies, ceiling, readers, of_tenant, .. }: &Inputs,
     caller: &Actor,
 ) -> HashSet<RepositoryId> {
     let readers = readers.as_deref();
@@ -273,7 +282,8 @@ fn find<'a>(
         tests::count_decision();
         let Some(about) = governing_repository(info, readers) else { continue };
         // On some forges, people may read a repository's code and not its issues.
-        if !forges_allow(readers, caller, about)
+        if !ceiling.allows(about)
+            || !forges_allow(readers, caller, about)
             || is_of_issues(&info.tenant) && !forges_allow(readers, caller, info.id)
         {
             continue;

@@ -1,6 +1,6 @@
 use std::cell::Cell;
 
-use aeterna_access::SignIn;
+use aeterna_access::SignInMethod;
 use aeterna_index::search::NotInIndex;
 use aeterna_index::{
     ContentId, ContentReader, ContentSource, IndexError, NoProgress, Part, ReadError,
@@ -73,7 +73,7 @@ fn policies(text: &str) -> Arc<PolicyEvaluator> {
 }
 
 fn caller(name: &str) -> Actor {
-    Actor::local().with_principal(name).with_sign_in(SignIn::OpenId)
+    Actor::local().with_principal(name).with_sign_in(SignInMethod::OpenId)
 }
 
 /// The inputs of one node.
@@ -141,6 +141,7 @@ impl Node {
     fn inputs(&self) -> Inputs {
         Inputs {
             policies: Arc::clone(&self.policies),
+            ceiling: Ceiling::default(),
             readers: Some(Arc::new(self.readers.clone())),
             reader_changes: self.reader_changes.clone(),
             of_tenant: Arc::clone(&self.of_tenant),
