@@ -7,6 +7,7 @@ use jsonwebtoken::jwk::{Jwk, JwkSet, KeyAlgorithm, PublicKeyUse};
 use jsonwebtoken::{AlgorithmFamily, DecodingKey, Header};
 use parking_lot::RwLock;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use tokio::sync::{Mutex, MutexGuard};
 use url::Url;
 
@@ -32,8 +33,21 @@ pub(super) struct Endpoints {
     jwks_uri: Url,
 }
 
-pub(super) struct Metadata {
-    pub(super) endpoints: Endpoints,
+/// Finds the key set of an issuer, and the endpoints that are cached with it.
+pub(super) trait KeySource: Sync {
+    type Endpoints: Send + Sync;
+
+    fn locate(
+        &self,
+        http: &Http,
+    ) -> impl Future<Output = Result<(Self::Endpoints, Url), ProviderError>> + Send;
+}
+
+/// The discovery document of the provider with this issuer.
+pub(super) struct Discovery(pub(super) String);
+
+pub(super) struct Metadata<S: KeySource> {
+    pub(super) endpoints: S::Endpoints,
     keys: Vec<SigningKey>,
     fetched: Instant,
 }
@@ -46,11 +60,11 @@ struct SigningKey {
 
 /// Cache of the newest metadata. It is fetched again for an unknown key id and at [`MAX_AGE`]. While the provider is
 /// unavailable, the cached metadata stays in use.
-pub(super) struct MetadataCache {
+pub(super) struct MetadataCache<S: KeySource> {
     http: Arc<Http>,
-    issuer: String,
+    source: S,
     interval: Duration,
-    newest: RwLock<Option<Arc<Metadata>>>,
+    newest: RwLock<Option<Arc<Metadata<S>>>>,
     /// Locked during a fetch, so that concurrent requests share one fetch.
     last_fetch: Mutex<LastFetch>,
 }
@@ -61,13 +75,13 @@ struct LastFetch {
     failure: Option<ProviderError>,
 }
 
-impl MetadataCache {
-    pub(super) fn new(http: Arc<Http>, issuer: String, interval: Duration) -> Self {
+impl<S: KeySource> MetadataCache<S> {
+    pub(super) fn new(http: Arc<Http>, source: S, interval: Duration) -> Self {
         let (newest, last_fetch) = (RwLock::default(), Mutex::default());
-        Self { http, issuer, interval, newest, last_fetch }
+        Self { http, source, interval, newest, last_fetch }
     }
 
-    pub(super) async fn get(&self) -> Result<Arc<Metadata>, ProviderError> {
+    pub(super) async fn get(&self) -> Result<Arc<Metadata<S>>, ProviderError> {
         let Some(cached) = self.cached() else {
             return self.refresh(self.last_fetch.lock().await, None).await;
         };
@@ -91,7 +105,7 @@ impl MetadataCache {
         newer.key(header).ok_or_else(|| TokenRefusal::UnknownKey.into())
     }
 
-    fn cached(&self) -> Option<Arc<Metadata>> {
+    fn cached(&self) -> Option<Arc<Metadata<S>>> {
         self.newest.read().clone()
     }
 
@@ -99,8 +113,8 @@ impl MetadataCache {
     async fn refresh(
         &self,
         mut last: MutexGuard<'_, LastFetch>,
-        old: Option<&Arc<Metadata>>,
-    ) -> Result<Arc<Metadata>, ProviderError> {
+        old: Option<&Arc<Metadata<S>>>,
+    ) -> Result<Arc<Metadata<S>>, ProviderError> {
         let cached = self.cached();
         if let Some(cached) = &cached
             && !old.is_some_and(|old| Arc::ptr_eq(old, cached))
@@ -134,28 +148,52 @@ impl MetadataCache {
         }
     }
 
-    async fn fetch(&self) -> Result<Metadata, ProviderError> {
-        let unusable = |url: &str, reason: &str| ProviderError::Unexpected {
-            url: url.to_owned(),
-            reason: reason.to_owned(),
-        };
-        let discovery = format!("{}{DISCOVERY_PATH}", self.issuer.trim_end_matches('/'));
-        let url =
-            Url::parse(&discovery).map_err(|error| unusable(&discovery, &error.to_string()))?;
-        let endpoints: Endpoints = self.http.get(&url).await?;
-        if endpoints.issuer != self.issuer {
-            let (configured, found) = (self.issuer.clone(), quoted(&endpoints.issuer));
-            return Err(ProviderError::Issuer { configured, found });
-        }
-        // Only browsers use this endpoint, so it is checked here. The other endpoints are checked with each request.
-        self.http.check(&endpoints.authorization_endpoint)?;
-        let set: JwkSet = self.http.get(&endpoints.jwks_uri).await?;
+    async fn fetch(&self) -> Result<Metadata<S>, ProviderError> {
+        let (endpoints, url) = self.source.locate(&self.http).await?;
+        let set: JwkSet = self.http.get(&url).await?;
         let keys: Vec<SigningKey> = set.keys.into_iter().filter_map(SigningKey::new).collect();
         if keys.is_empty() {
-            return Err(unusable(endpoints.jwks_uri.as_str(), "no public signature key"));
+            return Err(unusable(url.as_str(), "no public signature key"));
         }
         Ok(Metadata { endpoints, keys, fetched: Instant::now() })
     }
+}
+
+impl KeySource for Discovery {
+    type Endpoints = Endpoints;
+
+    async fn locate(&self, http: &Http) -> Result<(Endpoints, Url), ProviderError> {
+        let endpoints: Endpoints = discover(http, &self.0).await?;
+        check_issuer(&self.0, &endpoints.issuer)?;
+        // Only browsers use this endpoint, so it is checked here. The other endpoints are checked with each request.
+        http.check(&endpoints.authorization_endpoint)?;
+        let keys = endpoints.jwks_uri.clone();
+        Ok((endpoints, keys))
+    }
+}
+
+/// Fetches the discovery document of an issuer.
+pub(super) async fn discover<T: DeserializeOwned>(
+    http: &Http,
+    issuer: &str,
+) -> Result<T, ProviderError> {
+    let discovery = format!("{}{DISCOVERY_PATH}", issuer.trim_end_matches('/'));
+    let url = Url::parse(&discovery).map_err(|error| unusable(&discovery, &error.to_string()))?;
+    http.get(&url).await
+}
+
+pub(super) fn check_issuer(configured: &str, found: &str) -> Result<(), ProviderError> {
+    if found != configured {
+        return Err(ProviderError::Issuer {
+            configured: configured.to_owned(),
+            found: quoted(found),
+        });
+    }
+    Ok(())
+}
+
+fn unusable(url: &str, reason: &str) -> ProviderError {
+    ProviderError::Unexpected { url: url.to_owned(), reason: reason.to_owned() }
 }
 
 impl Endpoints {
@@ -175,7 +213,7 @@ impl Endpoints {
     }
 }
 
-impl Metadata {
+impl<S: KeySource> Metadata<S> {
     /// Returns the key with the header's key id or, without an id, the only suitable key.
     fn key(&self, header: &Header) -> Option<DecodingKey> {
         let mut keys = self.keys.iter().filter(|key| key.is_suitable(header));

@@ -4,6 +4,8 @@
 //! ([`Provider::start_device_sign_in`]) and then present their ID token. Services present an access token whose
 //! audience is this server. So do the clients of people, such as coding agents. [`Provider::identify`] verifies either,
 //! and returns its [`Actor`](crate::Actor) with the claims that are unknown.
+//!
+//! A [`Proxy`] in front of the server can sign people in instead. Its tokens and claims pass the same checks.
 
 mod browser;
 mod claims;
@@ -13,6 +15,7 @@ mod http;
 mod identity;
 mod issued;
 mod metadata;
+mod proxy;
 mod settings;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -29,9 +32,11 @@ pub use crate::compat::oidc::*;
 pub use crate::network::{AddressPolicy, AddressRange, RefusedUrl};
 pub use browser::{BROWSER_DEADLINE, BrowserSignIn, Callback};
 pub use device::{DeviceLogin, DeviceSignIn};
+pub(crate) use error::quoted;
 pub use error::{ProviderError, SignInError, TokenRefusal};
 pub use identity::{Identity, MissingClaims};
 pub use issued::issued_at;
+pub use proxy::{Proxied, Proxy, ProxyError, is_jwt};
 pub use settings::{
     CLOCK_SKEW, ClaimNames, ClientAuthentication, KEY_REFRESH_INTERVAL, MAX_CLOCK_SKEW, Settings,
     SettingsError,
@@ -41,12 +46,12 @@ pub use verify::MAX_TOKEN;
 
 use crate::network::SystemResolver;
 use http::Http;
-use metadata::MetadataCache;
+use metadata::{Discovery, MetadataCache};
 
 pub struct Provider {
     settings: Settings,
     http: Arc<Http>,
-    metadata: MetadataCache,
+    metadata: MetadataCache<Discovery>,
 }
 
 impl Provider {
@@ -62,7 +67,7 @@ impl Provider {
         let policy = settings.check()?;
         let http = Arc::new(Http::new(policy, resolver).map_err(SettingsError::Client)?);
         let (issuer, interval) = (settings.issuer.clone(), settings.key_refresh_interval);
-        let metadata = MetadataCache::new(http.clone(), issuer, interval);
+        let metadata = MetadataCache::new(http.clone(), Discovery(issuer), interval);
         Ok(Self { settings, http, metadata })
     }
 }

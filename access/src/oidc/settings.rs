@@ -141,6 +141,11 @@ impl Settings {
         }
         let policy = AddressPolicy::of_provider(&issuer, self.allow_private_addresses);
         policy.check_url(&issuer).map_err(|error| refused(error.to_string()))?;
+        self.check_rules().map(|()| policy)
+    }
+
+    /// Validates the settings by which tokens are verified, except for the issuer.
+    pub(super) fn check_rules(&self) -> Result<(), SettingsError> {
         if self.client_id.is_empty() {
             return Err(SettingsError::ClientId);
         }
@@ -154,7 +159,7 @@ impl Settings {
         if self.clock_skew > MAX_CLOCK_SKEW {
             return Err(SettingsError::ClockSkew);
         }
-        Ok(policy)
+        Ok(())
     }
 
     /// Returns the value of the `scope` parameter. `supported` lists the scopes that the provider publishes.

@@ -6,6 +6,8 @@ use serde_json::{Map, Value};
 
 use super::Provider;
 use super::error::{SignInError, TokenRefusal};
+use super::metadata::{KeySource, MetadataCache};
+use super::settings::Settings;
 
 /// Largest token, in bytes; several hundred groups fit.
 pub const MAX_TOKEN: usize = 16 << 10;
@@ -21,8 +23,9 @@ impl Provider {
         token: &str,
         nonce: Option<&str>,
     ) -> Result<Claims, SignInError> {
-        let claims = self.verify(token, &[&self.settings.client_id], true).await?;
-        self.check_authorized_party(&claims)?;
+        let claims =
+            self.settings.verify(&self.metadata, token, &[&self.settings.client_id], true).await?;
+        self.settings.check_authorized_party(&claims)?;
         if nonce.is_some() && claims.get("nonce").and_then(Value::as_str) != nonce {
             return Err(TokenRefusal::Nonce.into());
         }
@@ -35,22 +38,26 @@ impl Provider {
         let Some(service) = self.settings.audience.as_deref() else {
             return self.verify_id_token(token, None).await;
         };
-        let claims = self.verify(token, &[own, service], true).await?;
+        let claims = self.settings.verify(&self.metadata, token, &[own, service], true).await?;
         if !contains(claims.get("aud"), service) {
-            self.check_authorized_party(&claims)?;
+            self.settings.check_authorized_party(&claims)?;
         }
         Ok(claims)
     }
 
     /// Verifies an ID token for this client, except for its expiry.
     pub(super) async fn verify_expired(&self, token: &str) -> Result<Claims, SignInError> {
-        let claims = self.verify(token, &[&self.settings.client_id], false).await?;
-        self.check_authorized_party(&claims)?;
+        let claims =
+            self.settings.verify(&self.metadata, token, &[&self.settings.client_id], false).await?;
+        self.settings.check_authorized_party(&claims)?;
         Ok(claims)
     }
+}
 
-    async fn verify(
+impl Settings {
+    pub(super) async fn verify<S: KeySource>(
         &self,
+        keys: &MetadataCache<S>,
         token: &str,
         audiences: &[&str],
         expires: bool,
@@ -65,15 +72,15 @@ impl Provider {
         if !header.typ.as_ref().is_none_or(type_is_known) {
             return Err(TokenRefusal::Type.into());
         }
-        if !self.settings.algorithms.contains(&header.alg) {
+        if !self.algorithms.contains(&header.alg) {
             return Err(TokenRefusal::Algorithm.into());
         }
-        let key = self.metadata.key(&header).await?;
+        let key = keys.key(&header).await?;
         let mut rules = Validation::new(header.alg);
-        rules.leeway = self.settings.clock_skew.as_secs();
+        rules.leeway = self.clock_skew.as_secs();
         rules.validate_nbf = true;
         rules.validate_exp = expires;
-        rules.set_issuer(&[&self.settings.issuer]);
+        rules.set_issuer(&[&self.issuer]);
         rules.set_audience(audiences);
         rules.set_required_spec_claims(&["iss", "sub", "aud", "exp"]);
         let decoded = decode::<Claims>(token, &key, &rules);
@@ -81,11 +88,9 @@ impl Provider {
     }
 
     /// Refuses ID tokens that another client requested.
-    fn check_authorized_party(&self, claims: &Claims) -> Result<(), TokenRefusal> {
+    pub(super) fn check_authorized_party(&self, claims: &Claims) -> Result<(), TokenRefusal> {
         match claims.get("azp") {
-            Some(party) if party.as_str() != Some(&self.settings.client_id) => {
-                Err(TokenRefusal::Audience)
-            }
+            Some(party) if party.as_str() != Some(&self.client_id) => Err(TokenRefusal::Audience),
             _ => Ok(()),
         }
     }

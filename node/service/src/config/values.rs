@@ -5,6 +5,7 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
+use aeterna_access::networks::Networks;
 use aeterna_repo::{DatabaseUrl, mask_password};
 use url::Url;
 
@@ -50,6 +51,16 @@ impl Setting for String {
 
     fn show(&self) -> String {
         self.clone()
+    }
+}
+
+impl Setting for Networks {
+    fn parse(text: &str, _: Bounds) -> Result<Self, String> {
+        text.parse()
+    }
+
+    fn show(&self) -> String {
+        self.to_string()
     }
 }
 
