@@ -1,0 +1,60 @@
+//! Identifies the caller of a request by the headers of a proxy that has signed them in.
+
+use std::sync::Arc;
+
+use aeterna_access::Actor;
+use aeterna_access::oidc::is_jwt;
+use aeterna_node_service::access::{Access, ProxyFailure};
+use aeterna_node_service::telemetry::request::current;
+use axum::http::{Extensions, HeaderMap, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+
+use crate::access::bearer_token;
+use crate::client::Client;
+use crate::problem::Problem;
+
+/// Returns the person whom the proxy names, if any.
+pub async fn person(
+    access: &Access,
+    headers: &HeaderMap,
+    extensions: &Extensions,
+) -> Result<Option<Arc<Actor>>, ProxyFailure> {
+    // A request that another node has forwarded has no client here, so its headers name nobody.
+    let Some(client) = extensions.get::<Client>().filter(|_| access.has_proxy()) else {
+        return Ok(None);
+    };
+    // The future is large, and without the box every request would copy it.
+    Box::pin(access.authenticate_proxied(headers, client.peer, current().request)).await
+}
+
+/// Like [`person`], but returns `None` if the request's bearer token decides. A token of this server always does, so
+/// that a narrowed or revoked one never gets the permissions of the person who sends it.
+pub async fn api_caller(
+    access: &Access,
+    headers: &HeaderMap,
+    extensions: &Extensions,
+) -> Result<Option<Arc<Actor>>, ProxyFailure> {
+    if !access.has_proxy() {
+        return Ok(None);
+    }
+    let token = bearer_token(headers);
+    if token.as_deref().is_some_and(|token| !is_jwt(token)) {
+        return Ok(None);
+    }
+    match person(access, headers, extensions).await {
+        Err(failure) if token.is_some() && access.provider().is_some() => {
+            tracing::debug!(%failure, "the token may be from the identity provider instead");
+            Ok(None)
+        }
+        found => found,
+    }
+}
+
+pub fn refused(failure: &ProxyFailure) -> Response {
+    tracing::info!(%failure, "a request through the proxy is refused");
+    if let ProxyFailure::Unavailable = failure {
+        return Problem::unavailable("sign-in-unavailable", failure.to_string()).into_response();
+    }
+    let problem = Problem::new(StatusCode::UNAUTHORIZED, "not-signed-in", failure.to_string());
+    ([(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"))], problem).into_response()
+}

@@ -1,0 +1,239 @@
+//! Accepts the people whom a proxy in front of the server has signed in.
+//!
+//! They have no session here. Each request is a sign-in, which is recorded if it has changed or the record is old, so
+//! that their tokens, alerts and connections follow it.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use aeterna_access::networks::Networks;
+use aeterna_access::oidc::{MissingClaims, Proxied, Proxy, ProxyError, Settings, SignInError};
+use aeterna_access::{Actor, SignInMethod};
+use aeterna_repo::catalog::{Catalog, CatalogError, PersonRecord};
+use axum::http::HeaderMap;
+use time::OffsetDateTime;
+use url::Url;
+
+use super::callers::{Credential, Ended, RECORD_EVERY, is_signed_out};
+use super::credential_cache::Freshness;
+use super::settings::claim_settings;
+use super::{Access, AccessError, Control};
+use crate::config::NodeConfig;
+
+pub struct TrustedProxy {
+    pub proxy: Proxy,
+    /// The peers whose headers count; `None` if a signature makes that unnecessary.
+    addresses: Option<Networks>,
+    sign_out_url: Option<String>,
+}
+
+/// Reasons why the person whom a proxy names is not signed in.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ProxyFailure {
+    #[error("the proxy's sign-in is refused: {0}")]
+    Refused(String),
+    /// The source of the proxy's keys or the catalog does not respond.
+    #[error("the sign-in cannot be verified now; try again in a moment")]
+    Unavailable,
+}
+
+impl TrustedProxy {
+    pub fn open(config: &NodeConfig) -> Result<Option<Self>, AccessError> {
+        let (addresses, sign_out_url) = (config.proxy_addresses.clone(), sign_out_url(config));
+        if let Some(user) = &config.proxy_user_header.0 {
+            let settings = claim_settings(config, Settings::new("", ""))?;
+            let separator = config.proxy_groups_separator.chars().next().unwrap_or(',');
+            let groups = config.proxy_groups_header.0.as_deref();
+            let proxy = Proxy::plain(settings, user, groups, separator);
+            return Ok(Some(Self { proxy, addresses: Some(addresses), sign_out_url }));
+        }
+        let (Some(header), Some(issuer), Some(audience)) =
+            (&config.proxy_token_header.0, &config.proxy_issuer.0, &config.proxy_audience.0)
+        else {
+            return Ok(None);
+        };
+        let settings = claim_settings(config, Settings::new(issuer, audience))?;
+        let proxy = Proxy::signed(settings, header, config.proxy_keys_url.0.clone())?;
+        let addresses = (!addresses.is_empty()).then_some(addresses);
+        Ok(Some(Self { proxy, addresses, sign_out_url }))
+    }
+}
+
+/// A path is relative to the host, also if the server has a base path.
+fn sign_out_url(config: &NodeConfig) -> Option<String> {
+    let link = config.proxy_sign_out_url.0.as_deref()?;
+    let public = config.public_url.0.as_deref().and_then(|url| Url::parse(url).ok());
+    Some(public.and_then(|url| url.join(link).ok()).map_or_else(|| link.to_owned(), String::from))
+}
+
+impl Access {
+    /// Returns the person whom the proxy names in a request's headers, if any. `peer` is the other end of the
+    /// connection, never an address from a header.
+    pub async fn authenticate_proxied(
+        &self,
+        headers: &HeaderMap,
+        peer: IpAddr,
+        request_id: String,
+    ) -> Result<Option<Arc<Actor>>, ProxyFailure> {
+        let Some(control) = &self.control else { return Ok(None) };
+        let Some(TrustedProxy { proxy, addresses, .. }) = &control.methods.proxy else {
+            return Ok(None);
+        };
+        if addresses.as_ref().is_some_and(|addresses| !addresses.contains(peer)) {
+            tracing::debug!(%peer, "not in `proxy.addresses`, so the proxy's headers are ignored");
+            return Ok(None);
+        }
+        let Some(proxied) = proxy.identify(headers).await.map_err(unverified)? else {
+            return Ok(None);
+        };
+        let (catalog, credential) = (self.manager.catalog(), Credential::Proxied(&proxied));
+        let current = control.current_caller(catalog, credential, Freshness::Recent).await;
+        let current = current.map_err(|error| {
+            tracing::warn!(%error, "cannot look up the last sign-in of a person");
+            ProxyFailure::Unavailable
+        })?;
+        // A person who is refused for lack of groups may have lost them, so their tokens must not keep them.
+        let counts = matches!(current, Ok(_) | Err(Ended::UnknownClaim)) && !proxied.unknown.tenant;
+        if counts && let Err(error) = self.record_proxied(control, &proxied).await {
+            tracing::warn!(%error, "cannot record a sign-in or its links; a later request tries again");
+        }
+        Ok(Some(Arc::new(current.map_err(refused)?.in_request(request_id))))
+    }
+
+    pub fn has_proxy(&self) -> bool {
+        self.control.as_ref().is_some_and(|control| control.methods.proxy.is_some())
+    }
+
+    pub fn proxy_sign_out_url(&self) -> Option<String> {
+        self.control.as_ref()?.methods.proxy.as_ref()?.sign_out_url.clone()
+    }
+
+    async fn record_proxied(
+        &self,
+        control: &Control,
+        proxied: &Proxied,
+    ) -> Result<(), CatalogError> {
+        let (catalog, caller) = (self.manager.catalog(), &proxied.caller);
+        let Some(person) = control.callers.person(catalog, caller, Freshness::Recent).await? else {
+            return Ok(());
+        };
+        let now = OffsetDateTime::now_utc();
+        let issued_at = proxied.issued_at.unwrap_or_else(|| now.truncate_to_second());
+        // Recording what was taken from the provider's sign-in would keep it valid forever.
+        if control.completed(proxied, &person).is_some()
+            || !is_news(&person, caller, proxied.unknown, issued_at, now)
+        {
+            return Ok(());
+        }
+        let linked = self.link_by_claims(caller, &|name: &str| proxied.claim(name)).await;
+        control.callers.record(catalog, (caller, proxied.unknown), issued_at).await?;
+        linked
+    }
+}
+
+impl Control {
+    pub(super) async fn accept_proxied(
+        &self,
+        catalog: &Catalog,
+        proxied: &Proxied,
+        freshness: Freshness,
+    ) -> Result<Result<Actor, Ended>, CatalogError> {
+        let own = (&proxied.caller, proxied.unknown);
+        let person = match self.callers.person(catalog, &proxied.caller, freshness).await {
+            Ok(person) => person,
+            Err(error) if self.check_known(own).is_err() => return Err(error),
+            // The proxy vouches for the person, so they can search during an outage of the catalog.
+            Err(error) => {
+                tracing::warn!(%error, "cannot look up a sign-in");
+                None
+            }
+        };
+        // Plain headers do not say when the person signed in, so only the proxy can sign them out.
+        if let (Some(person), Some(issued_at)) = (&person, proxied.issued_at)
+            && is_signed_out(person, issued_at)
+        {
+            return Ok(Err(Ended::SignedOut));
+        }
+        let completed = person.and_then(|person| self.completed(proxied, &person));
+        let (caller, unknown) = completed.unwrap_or_else(|| (own.0.clone(), own.1));
+        Ok(self.check_known((&caller, unknown)).map(|()| caller))
+    }
+
+    /// Fills in unknown claims if the person's last sign-in was at the identity provider. An earlier sign-in through
+    /// the proxy does not serve: oauth2-proxy omits the groups of a person who has left the last one.
+    fn completed(
+        &self,
+        proxied: &Proxied,
+        person: &PersonRecord,
+    ) -> Option<(Actor, MissingClaims)> {
+        let provider = self.methods.provider.as_ref()?;
+        let (last, at) = person.last_sign_in.as_ref()?;
+        let serves = !proxied.unknown.is_empty()
+            && last.sign_in == SignInMethod::OpenId
+            && self.check_sign_in(last, *at).is_ok();
+        let own = (&proxied.caller, proxied.unknown);
+        serves.then(|| provider.complete(own, (last, person.unknown)))
+    }
+}
+
+/// A newer token alone is no news, because some proxies issue one for each request.
+fn is_news(
+    person: &PersonRecord,
+    caller: &Actor,
+    unknown: MissingClaims,
+    issued_at: OffsetDateTime,
+    now: OffsetDateTime,
+) -> bool {
+    let is_recorded = person.last_sign_in.as_ref().is_some_and(|(last, at)| {
+        last == caller && person.unknown == unknown && now - *at < RECORD_EVERY
+    });
+    !is_recorded && person.issued_at.is_none_or(|last| issued_at >= last)
+}
+
+fn unverified(error: ProxyError) -> ProxyFailure {
+    if let ProxyError::Token(SignInError::Provider(error)) = &error {
+        tracing::warn!(%error, "cannot get the keys of the proxy");
+        return ProxyFailure::Unavailable;
+    }
+    ProxyFailure::Refused(error.to_string())
+}
+
+fn refused(reason: Ended) -> ProxyFailure {
+    ProxyFailure::Refused(match reason {
+        Ended::UnknownClaim => "it lacks groups, roles or a tenant on which permissions depend; \
+             the proxy must send them, also if the list is empty"
+            .to_owned(),
+        Ended::SignedOut => format!("{reason}; sign in at the proxy again"),
+        _ => reason.to_string(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_repo::DatabaseUrl;
+    use time::Duration;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn only_changed_and_old_sign_ins_are_recorded() {
+        let folder = tempfile::tempdir().unwrap();
+        let url = DatabaseUrl::sqlite(&folder.path().join("catalog.db"));
+        let catalog = Catalog::open(&url, 1, 100).await.unwrap();
+        let (ann, known) =
+            (Actor::new("acme", "ann", SignInMethod::Proxy), MissingClaims::default());
+        let start = OffsetDateTime::now_utc().truncate_to_second();
+        let stranger = catalog.person_record("acme", "ann").await.unwrap();
+        assert!(is_news(&stranger, &ann, known, start, start));
+
+        catalog.record_partial_sign_in(&ann, known, start).await.unwrap();
+        let person = catalog.person_record("acme", "ann").await.unwrap();
+        let (soon, late) = (start + Duration::MINUTE, start + Duration::HOUR);
+        assert!(!is_news(&person, &ann, known, soon, soon));
+        assert!(is_news(&person, &ann, known, start, late));
+        let moved = ann.clone().with_groups(["web".to_owned()].into());
+        assert!(is_news(&person, &moved, known, start, soon));
+        assert!(!is_news(&person, &moved, known, start - Duration::MINUTE, soon));
+    }
+}
