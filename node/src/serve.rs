@@ -26,7 +26,7 @@ use aeterna_node_service::cache::Cache;
 use aeterna_node_service::certificates;
 use aeterna_node_service::cluster::metrics::ClusterMetrics;
 use aeterna_node_service::cluster::{Cluster, Opening, StartError, cold_config};
-use aeterna_node_service::config::{self, Config, ConfigError, FlagValue, Loaded};
+use aeterna_node_service::config::{self, Config, ConfigError, FlagValue, Loaded, NodeConfig};
 use aeterna_node_service::starting::Starting;
 use aeterna_node_service::stop::Stop;
 use aeterna_node_service::telemetry::{self, Metrics};
@@ -61,7 +61,7 @@ pub enum ServeError {
     /// Without access control, anyone on the network could read everything.
     #[error(
         "refusing to listen on {0}: without access control, only loopback addresses such as 127.0.0.1:8080 are \
-         served; set `access.administrator_token_file` or `openid.issuer` (`aeterna docs access`)"
+         served; set `access.administrator_token_file`, `openid.issuer` or `github.client_id` (`aeterna docs access`)"
     )]
     NotLoopback(SocketAddr),
     /// Without TLS, tokens would cross the network in clear text.
@@ -123,7 +123,7 @@ pub fn run<F: Future<Output = ()> + Send + 'static>(
     options: ServeOptions,
     index: impl FnOnce(Arc<RepoManager>, Vec<String>, String) -> F,
 ) -> Result<(), ServeError> {
-    let loaded = config::load(options.config.as_deref(), &options.flags)?;
+    let loaded = config::load_node(options.config.as_deref(), &options.flags)?;
     let address = loaded.config.listen.0;
     if !address.ip().is_loopback() && !loaded.config.has_access_control() {
         return Err(ServeError::NotLoopback(address));
@@ -141,7 +141,7 @@ pub fn run<F: Future<Output = ()> + Send + 'static>(
 }
 
 fn run_with<F: Future<Output = ()> + Send + 'static>(
-    loaded: Loaded,
+    loaded: Loaded<NodeConfig>,
     tls: Option<Arc<Tls>>,
     options: ServeOptions,
     index: impl FnOnce(Arc<RepoManager>, Vec<String>, String) -> F,
@@ -167,7 +167,7 @@ fn io_threads() -> usize {
 }
 
 async fn serve<F: Future<Output = ()> + Send + 'static>(
-    loaded: Loaded,
+    loaded: Loaded<NodeConfig>,
     tls: Option<Arc<Tls>>,
     options: ServeOptions,
     index: impl FnOnce(Arc<RepoManager>, Vec<String>, String) -> F,
@@ -215,7 +215,7 @@ struct OpenedNode {
 
 /// Locks the folders and the database, then runs the node until it is asked to stop.
 async fn run_node<F: Future<Output = ()> + Send + 'static>(
-    (config, own_files, local): (Config, OwnFiles, Option<Local>),
+    (config, own_files, local): (NodeConfig, OwnFiles, Option<Local>),
     starting: &Starting,
     ports: Ports,
     index: impl FnOnce(Arc<RepoManager>, String) -> F,
@@ -234,7 +234,7 @@ async fn run_node<F: Future<Output = ()> + Send + 'static>(
 }
 
 async fn run_opened<F: Future<Output = ()> + Send + 'static>(
-    (config, own_files, local): (Config, OwnFiles, Option<Local>),
+    (config, own_files, local): (NodeConfig, OwnFiles, Option<Local>),
     starting: &Starting,
     ports: Ports,
     index: impl FnOnce(Arc<RepoManager>, String) -> F,
@@ -268,7 +268,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
         None => (None, None),
     };
     let cache = Cache::open(&config, Arc::clone(&metrics));
-    let access = Access::open(&config, Arc::clone(&manager), Arc::clone(&cache)).await?;
+    let access = Access::open_node(&config, Arc::clone(&manager), Arc::clone(&cache)).await?;
     let mut tasks = JoinSet::new();
     tasks.spawn(Arc::clone(&access).follow());
     tasks.spawn(Arc::clone(&access).expire_audit());
@@ -282,7 +282,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
         access,
         FirstPages::new(Arc::clone(&manager), cache),
         cluster.clone(),
-        config,
+        config.base,
         metrics,
         ports.address,
         stop.clone(),
@@ -334,7 +334,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
 
 /// Opens the repositories, and prepares to join the cluster if one is configured.
 async fn open(
-    config: &Config,
+    config: &NodeConfig,
     own_files: OwnFiles,
     starting: &Starting,
     issues: Arc<Issues>,

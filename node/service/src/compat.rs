@@ -7,11 +7,14 @@ use std::sync::Arc;
 use aeterna_access::Caller;
 use aeterna_access::oidc::{Login, SignedIn};
 use aeterna_access::token::Secret;
+use aeterna_repo::RepoManager;
 use aeterna_repo::catalog::PolicyVersion;
 use tonic::Status;
 use uuid::Uuid;
 
-use crate::access::{Access, PermissionsUnavailable, SignInFailure};
+use crate::access::{Access, AccessError, PermissionsUnavailable, SignInFailure};
+use crate::cache::Cache;
+use crate::config::Config;
 
 /// Begins the comment of each version of the policies that a client of a Cedar Agent has made.
 const AGENT_COMMENT: &str = "Cedar Agent API: ";
@@ -40,6 +43,15 @@ pub(crate) fn read_request_resource(resource: &str) -> Option<(&str, Option<Uuid
 }
 
 impl Access {
+    #[deprecated(note = "use `open_node`, which knows every way to sign in")]
+    pub async fn open(
+        config: &Config,
+        manager: Arc<RepoManager>,
+        cache: Arc<Cache>,
+    ) -> Result<Arc<Self>, AccessError> {
+        Self::open_node(&config.clone().into(), manager, cache).await
+    }
+
     #[deprecated(note = "use `authenticate`")]
     pub async fn sign_in(
         &self,

@@ -54,8 +54,9 @@ pub async fn stop(args: &ConfigArgs) -> Result<Exit, CommandError> {
 fn running_server(
     args: &ConfigArgs,
 ) -> Result<Result<(ServerFacts, Duration), String>, CommandError> {
-    let config =
-        config::load(args.config.as_deref(), &args.values()).map_err(CommandError::other)?.config;
+    let config = config::load_node(args.config.as_deref(), &args.values())
+        .map_err(CommandError::other)?
+        .config;
     let file = config.data.join(SERVER_FILE);
     let found = std::fs::read(&file).ok().and_then(|text| serde_json::from_slice(&text).ok());
     let limit = Duration::from_secs(config.shutdown_timeout_seconds);

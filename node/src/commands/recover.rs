@@ -17,7 +17,7 @@ pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
     if !args.lost.is_empty() {
         return recover_running_node(args).await;
     }
-    let loaded = config::load(args.config.config.as_deref(), &args.config.values())
+    let loaded = config::load_node(args.config.config.as_deref(), &args.config.values())
         .map_err(CommandError::other)?;
     for warning in &loaded.warnings {
         eprintln!("warning: {warning}");

@@ -55,7 +55,7 @@ pub async fn run(args: &StorageArgs) -> Result<Exit, CommandError> {
 /// Opens the cold storage that a node's configuration names.
 pub(super) fn open(args: &ConfigArgs) -> Result<ColdStorage, CommandError> {
     let loaded =
-        config::load(args.config.as_deref(), &args.values()).map_err(CommandError::other)?;
+        config::load_node(args.config.as_deref(), &args.values()).map_err(CommandError::other)?;
     for warning in &loaded.warnings {
         eprintln!("warning: {warning}");
     }

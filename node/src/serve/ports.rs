@@ -11,7 +11,7 @@ use aeterna_node_http::{self as http, operations};
 use aeterna_node_local::Claim;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::Cluster;
-use aeterna_node_service::config::{Config, ListenAddress};
+use aeterna_node_service::config::{Config, ListenAddress, NodeConfig};
 use aeterna_node_service::starting::Starting;
 use aeterna_node_service::stop::Stop;
 use axum::Router;
@@ -42,7 +42,7 @@ impl Ports {
     /// Starts to listen. Until [`Self::serve`] is called, requests are answered with the startup
     /// status.
     pub async fn open(
-        config: &Config,
+        config: &NodeConfig,
         tls: Option<Arc<Tls>>,
         starting: &Arc<Starting>,
     ) -> Result<(Self, Listening), ServeError> {
@@ -84,7 +84,7 @@ impl Ports {
     /// Like [`Self::open`] for the local server, whose commands use a socket. No port is open before
     /// [`Self::serve_later`] gets one.
     pub fn open_socket(
-        config: &Config,
+        config: &NodeConfig,
         claim: &Claim,
         starting: &Arc<Starting>,
     ) -> Result<(Self, Listening), ServeError> {

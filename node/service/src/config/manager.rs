@@ -10,7 +10,17 @@ use aeterna_repo::cold_storage::{ColdLimits, ColdStorage};
 use aeterna_repo::{ClusterShards, DatabaseUrl, IdleDays, ManagerConfig};
 use uuid::Uuid;
 
-use super::Config;
+use super::{Config, NodeConfig};
+
+impl NodeConfig {
+    pub fn sharing(&self) -> Sharing {
+        if self.share_private_files || !self.has_access_control() {
+            Sharing::All
+        } else {
+            Sharing::Public
+        }
+    }
+}
 
 impl Config {
     pub fn manager(&self) -> ManagerConfig {
@@ -40,14 +50,6 @@ impl Config {
         git.max_files = size(self.max_files);
         git.max_file_bytes = self.max_file_response_bytes;
         config
-    }
-
-    pub fn sharing(&self) -> Sharing {
-        if self.share_private_files || !self.has_access_control() {
-            Sharing::All
-        } else {
-            Sharing::Public
-        }
     }
 
     pub fn database(&self) -> DatabaseUrl {

@@ -4,42 +4,44 @@ use std::fmt::Write;
 
 use serde_json::{Value, json};
 
-use super::{KEYS, Loaded};
+use super::{Loaded, NODE_KEYS, NodeConfig};
 
-/// Formats the effective values as TOML, with the source of each in a comment.
-pub fn show_text(loaded: &Loaded) -> String {
-    let rows: Vec<(String, String)> = KEYS
-        .iter()
-        .map(|key| {
-            let shown = (key.show)(&loaded.config);
-            let value = if key.bare { shown } else { Value::from(shown).to_string() };
-            (format!("{} = {value}", key.name), loaded.source(key.name).to_string())
+impl Loaded<NodeConfig> {
+    /// Formats the effective values as TOML, with the source of each in a comment.
+    pub fn to_toml(&self) -> String {
+        let rows: Vec<(String, String)> = NODE_KEYS
+            .iter()
+            .map(|key| {
+                let shown = (key.show)(&self.config);
+                let value = if key.bare { shown } else { Value::from(shown).to_string() };
+                (format!("{} = {value}", key.name), self.source(key.name).to_string())
+            })
+            .collect();
+        let width = rows.iter().map(|(left, _)| left.chars().count()).max().unwrap_or(0);
+        rows.iter().fold(String::new(), |mut text, (left, source)| {
+            let padding = width - left.chars().count();
+            // Writing to a String cannot fail.
+            let _ = writeln!(text, "{left}{:padding$}  # {source}", "");
+            text
         })
-        .collect();
-    let width = rows.iter().map(|(left, _)| left.chars().count()).max().unwrap_or(0);
-    rows.iter().fold(String::new(), |mut text, (left, source)| {
-        let padding = width - left.chars().count();
-        // Writing to a String cannot fail.
-        let _ = writeln!(text, "{left}{:padding$}  # {source}", "");
-        text
-    })
-}
+    }
 
-/// Returns an object with the value, source and description of each setting.
-pub fn show_json(loaded: &Loaded) -> Value {
-    let settings: serde_json::Map<String, Value> = KEYS
+    /// Returns an object with the value, source and description of each setting.
+    pub fn to_json(&self) -> Value {
+        let settings: serde_json::Map<String, Value> = NODE_KEYS
         .iter()
         .map(|key| {
-            let shown = (key.show)(&loaded.config);
+            let shown = (key.show)(&self.config);
             // Numbers and booleans are valid JSON already.
             let bare = key.bare.then(|| shown.parse::<Value>().ok()).flatten();
             let value = bare.unwrap_or(Value::from(shown));
-            let source = loaded.source(key.name).to_string();
+            let source = self.source(key.name).to_string();
             (
                 key.name.to_owned(),
                 json!({"value": value, "source": source, "env": key.env, "description": key.doc.trim()}),
             )
         })
         .collect();
-    Value::Object(settings)
+        Value::Object(settings)
+    }
 }

@@ -25,7 +25,7 @@ fn later_layers_win_and_sources_are_known() {
     let flags = [flag("--listen", "listen", "127.0.0.1:3")];
     let loaded = load_from(Some(&path), &environment, &flags).unwrap();
     let shown = |name: &str| {
-        let key = KEYS.iter().find(|key| key.name == name).unwrap();
+        let key = NODE_KEYS.iter().find(|key| key.name == name).unwrap();
         ((key.show)(&loaded.config), loaded.source(name).to_string())
     };
     assert_eq!(shown("listen"), ("127.0.0.1:3".into(), "flag --listen".into()));
@@ -97,7 +97,7 @@ fn secrets_are_masked_wherever_the_configuration_is_shown() {
     let all = environment(&[("DATABASE_URL", "postgres://me:hunter2@host/db")]);
     let loaded = load_from(None, &all, &[]).unwrap();
     assert_eq!(loaded.config.database_url.expose(), "postgres://me:hunter2@host/db");
-    for shown in [show_text(&loaded), show_json(&loaded).to_string()] {
+    for shown in [loaded.to_toml(), loaded.to_json().to_string()] {
         assert!(shown.contains("postgres://me:***@host/db"), "{shown}");
         assert!(!shown.contains("hunter2"), "{shown}");
     }
@@ -106,10 +106,12 @@ fn secrets_are_masked_wherever_the_configuration_is_shown() {
 
 #[test]
 fn names_and_variables_are_unique_and_documented() {
-    for (index, key) in KEYS.iter().enumerate() {
+    for (index, key) in NODE_KEYS.iter().enumerate() {
         assert!(!key.doc.trim().is_empty(), "{}", key.name);
         assert!(
-            KEYS[index + 1..].iter().all(|other| other.name != key.name && other.env != key.env)
+            NODE_KEYS[index + 1..]
+                .iter()
+                .all(|other| other.name != key.name && other.env != key.env)
         );
     }
 }
@@ -117,7 +119,7 @@ fn names_and_variables_are_unique_and_documented() {
 #[test]
 fn the_reference_has_every_setting_and_is_current() {
     let page = reference();
-    for key in KEYS {
+    for key in NODE_KEYS {
         assert_eq!(
             page.matches(&format!("| `{}` | `{}` |", key.name, key.env)).count(),
             1,
@@ -180,7 +182,7 @@ fn a_wrong_variable_of_opentelemetry_is_ignored_with_a_warning() {
 
 #[test]
 fn numbers_outside_of_their_range_are_refused_with_the_range() {
-    for key in KEYS {
+    for key in NODE_KEYS {
         let Some((smallest, largest)) = key.bounds else { continue };
         let with =
             |value: u64| load_from(None, &[], &[flag("--set", key.name, &value.to_string())]);
