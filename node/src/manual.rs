@@ -32,6 +32,7 @@ pub static PAGES: &[Page] = pages![
         "repositories"
         "forges"
         "access"
+        "sign-in"
         "observability"
         "upgrades"
     ];
