@@ -164,11 +164,11 @@ impl World {
         }
     }
 
-    /// Waits until visitors find as many repositories as Ann. A node hears of open repositories a moment after they are
-    /// added.
+    /// Waits until visitors find Ann's local repositories, of which a node hears a moment after they are added. The
+    /// forge requires a sign-in, so visitors never find its repository.
     fn wait_for_visitors(&self) {
         let count = |token: &str| {
-            let listed = self.send("GET", "/api/v1/repos", "", token).json();
+            let listed = self.send("GET", "/api/v1/repos?name=open/v", "", token).json();
             listed["repositories"].as_array().unwrap().len()
         };
         soon("visitors find the open repositories", || count(VISITOR) == count(&self.ann));
