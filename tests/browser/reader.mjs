@@ -45,7 +45,7 @@ async function withKeys(page) {
   await page.keyboard.type('210-212\n');
   await waitInView(page, '#L210');
   assert.equal(await page.locator('.numbers a.on').count(), 3);
-  const history = await page.request.get(await page.getAttribute('#line-history', 'href'));
+  const history = await page.request.get(await page.locator('#line-history').evaluate((link) => link.href));
   assert.match(new URL(history.url()).searchParams.get('q'), /^type:diff case:yes repo:"[^"]+" ".+"$/);
   await press(page, 'y');
   await page.waitForURL(/long\.rs\?rev=[0-9a-f]{40}#L210-L212$/);
