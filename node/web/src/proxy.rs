@@ -32,20 +32,23 @@ pub fn refusal(access: &Access, failure: &ProxyFailure) -> Response {
         .into_response()
 }
 
-/// Sends people whom the proxy has signed in from the sign-in page to the page that they wanted. Without such a page,
-/// they can sign in with a token.
+/// Sends people whom the proxy has signed in from the sign-in page to the page that they wanted. With `?with=token`,
+/// they get the form, such as for the administrator token.
 pub async fn skip_sign_in(
     State(state): State<Arc<ServerState>>,
     request: Request,
     next: Next,
 ) -> Response {
     let query = request.uri().query().unwrap_or_default();
-    let to = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "to");
-    let to = to.map(|(_, to)| to.into_owned());
-    if let Some(to) = to {
+    let parameter = |wanted: &str| {
+        let mut all = form_urlencoded::parse(query.as_bytes());
+        all.find(|(name, _)| name == wanted).map(|(_, value)| value.into_owned())
+    };
+    let (wants_form, to) = (parameter("with").is_some_and(|way| way == "token"), parameter("to"));
+    if !wants_form {
         let found = person(&state.access, request.headers(), request.extensions()).await;
         if matches!(found, Ok(Some(_))) {
-            return Redirect::to(local(&to)).into_response();
+            return Redirect::to(local(&to.unwrap_or_default())).into_response();
         }
     }
     next.run(request).await

@@ -137,6 +137,7 @@ fn a_persons_tokens_follow_the_headers_of_the_proxy() {
     assert_eq!(from_ann("POST", "/mcp", Some("")).json(&tools).send(address).status, 200);
     let skipped = from_ann("GET", "/sign-in?to=%2Fsaved", Some("")).send(address);
     assert_eq!(skipped.header("location"), Some("/saved"));
+    assert_has(&from_ann("GET", "/sign-in?with=token", Some("")).send(address), &["API token"]);
     assert_has(&from_ann("POST", "/sign-out", Some("")).send(address), &["still signed in"]);
     let session = guarded.sign_in(ADMINISTRATOR);
     let audit = from_ann("GET", "/audit", Some("")).header("Cookie", &session).send(address);
@@ -164,7 +165,7 @@ fn headers_from_other_addresses_are_ignored() {
     };
     forged("GET", "/api/v1/me").assert_problem(401, "not-signed-in");
     forged("POST", "/mcp").assert_problem(401, "not-signed-in");
-    assert_eq!(forged("GET", "/").header("location"), Some("/sign-in?to=%2F"));
+    assert_eq!(forged("GET", "/").header("location"), Some("/sign-in"));
 
     let refused = run(&mut aeterna(&["config", "show", "--set", PLAIN[0]]));
     assert!(refused.code != 0 && refused.stderr.contains("`proxy.addresses`"), "{refused:?}");
