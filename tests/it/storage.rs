@@ -6,7 +6,9 @@ use std::process::{Child, Command};
 
 use serde_json::Value;
 
-use crate::harness::{Cluster, Git, Ran, Request, aeterna, free_address, run, send_signal};
+use crate::harness::{
+    Cluster, Git, Ran, Request, aeterna, folder_on_used_disk, free_address, run, send_signal,
+};
 
 fn repository() -> Git {
     Git::with_files("repository", &[("src/lib.rs", b"fn needle() {} // haystack\n".as_slice())])
@@ -142,9 +144,7 @@ fn a_cold_storage_outage_is_reported_and_pending_uploads_follow_it() {
 
 #[test]
 fn a_node_whose_disk_is_nearly_full_answers_and_fetches_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let git = repository();
-    // More than 1 % of the disk is certainly in use.
+    let (folder, git) = (folder_on_used_disk(), repository());
     let setting = "indexing.disk_critical_percent=1";
     let mut cluster = Cluster::start_in(folder.path().to_owned(), 1, &[setting]);
     let status = cluster.wait_for(0, "out of disk space", |status| {

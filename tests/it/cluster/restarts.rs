@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{NEVER_DEAD, PATIENT_PEERS, repositories, results};
-use crate::harness::{Cluster, Git, comparable_answer};
+use crate::harness::{Cluster, Git, comparable_answer, folder_on_used_disk};
 
 const QUERY: &str = "haystack count:all";
 
@@ -92,15 +92,15 @@ fn a_restart_downloads_nothing_and_ends_with_the_same_placement() {
 
 #[test]
 fn a_node_that_cannot_write_hands_over_its_shards_and_replicas() {
-    let git = &repositories(1)[0];
-    let mut cluster = Cluster::start(3, &[NEVER_DEAD, PATIENT_PEERS, "cluster.replicas=2"]);
+    let (git, folder) = (&repositories(1)[0], folder_on_used_disk());
+    let settings = [NEVER_DEAD, PATIENT_PEERS, "cluster.replicas=2"];
+    let mut cluster = Cluster::start_in(folder.path().to_owned(), 3, &settings);
     cluster.settled(0, 3);
     cluster.add_whole(0, &git.url());
     cluster.copied(12);
     let full = cluster.owner_of(0, "owner/repository0");
     let via = (full + 1) % 3;
     cluster.kill(full);
-    // Any disk that holds a build is fuller than this.
     cluster.set_for_restarts("indexing.disk_critical_percent=1");
     cluster.start_again(full);
 

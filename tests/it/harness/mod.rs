@@ -91,6 +91,13 @@ pub fn run(command: &mut Command) -> Ran {
     }
 }
 
+/// Returns a folder on the disk of the build, of which more than 1 % is in use. The usual temporary folder may be in
+/// memory, and nearly empty.
+pub fn folder_on_used_disk() -> tempfile::TempDir {
+    std::fs::create_dir_all(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap()
+}
+
 /// Returns all files below a folder that contain the text.
 pub fn files_with(folder: &Path, text: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
