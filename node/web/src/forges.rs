@@ -56,7 +56,10 @@ impl Connected {
     /// Returns a request that changes no option.
     fn request(&self) -> ConnectionChange {
         let mut request = ConnectionChange::new(self.url.clone());
-        request.kind = Some(self.report.connection.kind.clone());
+        let Connection { kind, permissions, .. } = &self.report.connection;
+        request.kind = Some(kind.clone());
+        // If the connection has just been removed, the request creates it again, and must not open its repositories.
+        request.permissions = Some(*permissions).filter(|source| !source.is_default());
         request
     }
 }

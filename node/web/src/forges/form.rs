@@ -112,9 +112,9 @@ impl ConnectForm {
         request.exclude_paths = LINES.edited(&self.excluded, &stored.exclude_paths);
         request.branches = WORDS.edited(&self.branches, &connected.report.branches);
         request.permissions = match (stored.permissions, self.by_forge) {
-            (Permissions::Policies, true) => Some(Permissions::Forge),
+            (_, true) => Some(Permissions::Forge),
             (Permissions::Forge, false) => Some(Permissions::Policies),
-            (Permissions::Policies, false) | (Permissions::Forge, true) => None,
+            (Permissions::Policies, false) => None,
         };
         request.show_private = self.show_private;
         Ok(request)

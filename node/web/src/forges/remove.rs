@@ -51,7 +51,8 @@ pub async fn ask(visitor: Visitor, Path(id): Path<String>) -> Result<Response, P
 
 async fn shown(visitor: &Visitor, connected: Connected, draft: Draft) -> Result<Response, Problem> {
     let connection = &connected.report.connection;
-    // A repository leaves the count when its removal begins, so this is read after the count.
+    // A repository leaves the count when its removal begins, so this is read after the count. It includes hidden
+    // repositories, whose existence the refusal to remove the connection reveals too.
     let is_removing = visitor.state.manager.catalog().has_pending_removals(connected.id).await;
     let is_removing = is_removing.map_err(ManagerError::from)?;
     let has_repositories = connection.repositories > 0 || is_removing;
