@@ -83,7 +83,7 @@ pub struct AddForgeArgs {
 pub struct ConnectOptions {
     /// Glob of branches to index besides the default branch (`tags/…` for tags, `!…` to exclude); repeatable. A
     /// repository with globs of its own keeps them.
-    #[arg(long = "branch", value_name = "GLOB", display_order = 3)]
+    #[arg(long = "branch", value_name = "GLOB", display_order = 7)]
     pub(crate) branches: Vec<String>,
 }
 

@@ -101,7 +101,7 @@ fn the_configuration_sets_branches_and_the_page_points_to_it() {
         assert!(
             shown.contains("[[connections]]")
                 && !shown.contains(">Preview<")
-                && !shown.contains(">Remove the"),
+                && !shown.contains(r#"name="remove""#),
             "{shown}"
         );
         assert_eq!(guarded.send("POST", &page, &cookie, form).status, 303);
