@@ -176,6 +176,9 @@ fn an_administrator_links_people_who_are_told_until_then() {
         let text = guarded.send("GET", page, &cookie, "").text();
         assert!(text.contains(advice) && !text.contains("acme/app"), "{text}");
     }
+    let form = format!("url={}", escape(&github.api.url("acme")));
+    let preview = guarded.send("POST", "/forges", &cookie, &form).text();
+    assert!(preview.contains("which the forge does not know as logins"), "{preview}");
 
     let refusal = |token: &str, arguments: &[&str]| {
         let ran = guarded.cli(token, &[&["account"], arguments].concat());
@@ -291,5 +294,7 @@ fn a_claim_links_the_account_that_first_has_its_name() {
     sign_in(json!("anna"));
     assert_eq!(guarded.found(&ann, "plan"), APP);
     sign_in(Value::Null);
+    assert_eq!(guarded.found(&ann, "plan"), APP);
+    sign_in(json!("unknown"));
     assert!(guarded.found(&ann, "plan").is_empty());
 }

@@ -236,6 +236,7 @@ impl<'a> Counter<'a> {
             alert.position = as_typed(&query, alert.position);
             alert.rewrite = alert.rewrite.take().and_then(|rewrite| query.typed_rewrite(&rewrite));
         }
+        answer.alerts.extend(crate::entry::missing_links(self.state, self.caller, true));
         answer.alerts
     }
 }

@@ -137,7 +137,8 @@ impl Access {
         ))
     }
 
-    /// Makes a person's links follow the claims of a sign-in. A link of an administrator stays.
+    /// Makes a person's links follow the claims of a sign-in. A link of an administrator stays. So does one whose claim
+    /// is missing: people can decline a scope, and would be matched by name without the link.
     pub async fn link_by_claims(
         &self,
         caller: &Actor,
@@ -147,22 +148,16 @@ impl Access {
         let catalog = self.manager.catalog();
         for (forge, settings) in &control.links.by_forge {
             let Some(name) = &settings.claim else { continue };
-            if let Some(login) = claim(name).filter(|login| is_valid_login(login)) {
-                let link = AccountLink::new(caller, forge, &login, LinkSource::Claim);
-                catalog.link_account(caller, &link).await?;
-            } else {
+            let Some(login) = claim(name).filter(|login| is_valid_login(login)) else {
                 tracing::info!(
                     claim = name,
                     principal = caller.principal,
                     "a sign-in names no account on a forge"
                 );
-                let links = catalog.account_links(&caller.tenant, &caller.principal).await?;
-                let is_claimed =
-                    |one: &AccountLink| one.forge == *forge && one.source == LinkSource::Claim;
-                if let Some(link) = links.into_iter().find(is_claimed) {
-                    catalog.unlink_account(caller, LinkSource::Claim, &link).await?;
-                }
-            }
+                continue;
+            };
+            let link = AccountLink::new(caller, forge, &login, LinkSource::Claim);
+            catalog.link_account(caller, &link).await?;
             control.readers.refresh(catalog).await?;
         }
         Ok(())
@@ -200,7 +195,10 @@ impl Access {
                 catalog.unlink_account(by, LinkSource::Administrator, &link).await?;
             }
         }
-        Ok(())
+        match &self.control {
+            Some(control) => control.readers.refresh(catalog).await,
+            None => Ok(()),
+        }
     }
 }
 
