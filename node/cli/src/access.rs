@@ -105,6 +105,12 @@ pub async fn token(args: &TokenArgs) -> Result<Exit, CommandError> {
                     printable(principal.as_bytes())
                 )?,
             }
+            if [sessions, tokens, alerts] == [0; 3] {
+                eprintln!(
+                    "warning: this principal had no sessions, tokens or alerts; check its name, which is \
+                     `github:LOGIN` for people who sign in with GitHub"
+                );
+            }
         }
     }
     Ok(Exit::Success)

@@ -223,6 +223,8 @@ fn sessions_tokens_and_alerts_follow_the_membership() {
 
     let again = fixture.sign_in(7, "Ann", &["Acme"]);
     soon("the token works again", || fixture.me(&token).status == 200);
+    let by_login = guarded.cli(ADMINISTRATOR, &["token", "revoke-all", "ann"]);
+    assert!(by_login.stderr.contains("`github:LOGIN`"), "{by_login:?}");
     guarded.output(ADMINISTRATOR, &["token", "revoke-all", "github:ann"]);
     assert_eq!([&session, &again, &token].map(|one| fixture.me(one).status), [401; 3]);
     fixture.assert_no_secret_is_stored();
