@@ -38,8 +38,59 @@ impl Caseless {
         !self.has_other_forms || memchr::memchr2(0xaa, 0xbf, text).is_none()
     }
 
-    /// Returns the start and the end of the first match at or after `from`. It tests eight places at a time.
+    /// Returns the start and the end of the first match at or after `from`.
     pub(crate) fn find(&self, text: &[u8], from: usize) -> Option<(usize, usize)> {
+        #[cfg(target_arch = "x86_64")]
+        // SAFETY: every processor of this architecture has SSE2.
+        let from = match unsafe { self.find_with_sse2(text, from) } {
+            Ok(at) => return Some((at, at + self.word.len())),
+            Err(untested) => untested,
+        };
+        self.find_by_eights(text, from)
+    }
+
+    /// Tests 32 places at a time. Returns the start of the first match, or else the first place that it has not tested.
+    #[cfg(target_arch = "x86_64")]
+    #[target_feature(enable = "sse2")]
+    fn find_with_sse2(&self, text: &[u8], from: usize) -> Result<usize, usize> {
+        use std::arch::x86_64::{
+            _mm_and_si128, _mm_cmpeq_epi8, _mm_loadu_si128, _mm_movemask_epi8, _mm_or_si128,
+            _mm_set1_epi8,
+        };
+
+        let length = self.word.len();
+        let last = text.len().checked_sub(length).filter(|last| from <= *last).ok_or(from)?;
+        let [first, second] = self.rare;
+        let firsts = text[from + first..=last + first].as_chunks::<32>().0;
+        let seconds = text[from + second..=last + second].as_chunks::<32>().0;
+        let case = _mm_set1_epi8(CASE_BIT.cast_signed());
+        let first = _mm_set1_epi8((self.word[first] | CASE_BIT).cast_signed());
+        let second = _mm_set1_epi8((self.word[second] | CASE_BIT).cast_signed());
+        for (number, (one, other)) in firsts.iter().zip(seconds).enumerate() {
+            let mut places = 0_u32;
+            for half in [0_usize, 16] {
+                // SAFETY: each load reads the 16 bytes of its slice.
+                let (one, other) = unsafe {
+                    let one = _mm_loadu_si128(one[half..half + 16].as_ptr().cast());
+                    (one, _mm_loadu_si128(other[half..half + 16].as_ptr().cast()))
+                };
+                let one = _mm_cmpeq_epi8(_mm_or_si128(one, case), first);
+                let other = _mm_cmpeq_epi8(_mm_or_si128(other, case), second);
+                places |= _mm_movemask_epi8(_mm_and_si128(one, other)).cast_unsigned() << half;
+            }
+            while places != 0 {
+                let at = from + 32 * number + places.trailing_zeros() as usize;
+                if text[at..at + length].eq_ignore_ascii_case(&self.word) {
+                    return Ok(at);
+                }
+                places &= places - 1;
+            }
+        }
+        Err(from + 32 * firsts.len())
+    }
+
+    /// Like [`Self::find`], on any processor. It tests eight places at a time.
+    fn find_by_eights(&self, text: &[u8], from: usize) -> Option<(usize, usize)> {
         let length = self.word.len();
         let last = text.len().checked_sub(length).filter(|last| from <= *last)?;
         let is_at = |at: usize| text[at..at + length].eq_ignore_ascii_case(&self.word);
@@ -77,7 +128,7 @@ mod tests {
         #[test]
         fn matches_equal_those_of_the_regular_expression(
             word in "[aAkS@`]{1,3}",
-            text in prop_oneof!["[aAkKsS@`\né]{0,60}", "[aks\u{212a}\u{17f}]{0,20}"],
+            text in prop_oneof!["[aAkKsS@`\né]{0,60}", "(x{0,70}[aAkKsS@`]{1,4}){0,4}", "[aks\u{212a}\u{17f}]{0,20}"],
         ) {
             let pattern = Pattern::new(Matcher::Literal(word), Case::Insensitive, Scope::Content, 0..0);
             let (caseless, regex) = (Caseless::new(&pattern).unwrap(), compile(&pattern).unwrap());
@@ -86,6 +137,7 @@ mod tests {
             for from in (0..=text.len()).filter(|_| caseless.suits(text)) {
                 let expected = regex.find(&text[from..]).map(|one| (from + one.start(), from + one.end()));
                 prop_assert_eq!(caseless.find(text, from), expected);
+                prop_assert_eq!(caseless.find_by_eights(text, from), expected);
             }
         }
     }
