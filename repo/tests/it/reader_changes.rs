@@ -328,7 +328,7 @@ fn random_change(random: &mut Random) -> String {
         19..=25 => of_connected,
         26..=28 => of_connection,
         29 | 30 => replace("issues", &format!("#{}#", 1_000 * forge + number)),
-        31 => replace("issue_readers", &format!("'[\"{name}\"]'")),
+        31 => replace("issue_readers", &format!("'[\"{name}\"]', NULL")),
         32 => replace("accounts", &format!("'{name}', 0")),
         33 => format!(
             "UPDATE codesearch_issues SET repository_id = #{}# WHERE {key};",
