@@ -86,6 +86,7 @@ mod tests {
         const PAGE: &str = r#"{"values":[{"id":9,"name":"Ann","active":true}],"isLastPage":true}"#;
         let server = FakeForge::start(&[
             ("/api/v1/repos/acme/app/collaborators?limit=50", 200, LIST),
+            ("/api/v1/repos/acme/app/collaborators?limit=50&page=2", 200, "[]"),
             ("/api/v1/repos/acme/app/teams", 200, "[]"),
             ("/api/v1/users/ann", 200, ANN),
             ("/api/v3/repos/acme/app/collaborators?affiliation=all&per_page=100", 200, LIST),
