@@ -1,5 +1,7 @@
 //! Tests of settings from files, variables and arguments.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
 use crate::harness::{Server, ServerOptions, aeterna, run};
@@ -52,6 +54,7 @@ fn other_value(key: &str, default: &str, range: &str) -> String {
     }
     let text = match key {
         "connections" => return r#"[{url="https://localhost/acme"}]"#.to_owned(),
+        "forges.links" => return r#"[{claim="login",url="https://localhost/"}]"#.to_owned(),
         "traces.ratio" => return "0.5".to_owned(),
         "listen" | "operations.listen" => "127.0.0.1:9",
         "cluster.listen" | "cluster.gossip" | "cluster.join" => "127.0.0.1:9",
@@ -65,6 +68,13 @@ fn other_value(key: &str, default: &str, range: &str) -> String {
         "log.filter" => "warn",
         "cold_storage.provider" => "s3",
         "archive.tenants" => "acme=7",
+        "github.url" | "proxy.issuer" | "proxy.keys_url" => "https://example.com/",
+        "github.organizations" => "acme",
+        "github.group_roles" => "acme=lead",
+        "proxy.token_header" | "proxy.user_header" => "x-person",
+        "proxy.groups_header" => "x-groups",
+        "proxy.groups_separator" => ";",
+        "proxy.addresses" | "http.trusted_proxies" => "10.0.0.0/8",
         _ => "/text",
     };
     format!("\"{text}\"")
@@ -73,6 +83,28 @@ fn other_value(key: &str, default: &str, range: &str) -> String {
 #[test]
 fn every_setting_is_read_from_a_file_and_from_its_variable() {
     let reference = run(&mut aeterna(&["config", "reference"])).stdout;
+    // Some ways to sign in exclude each other. Each list has the beginnings of the keys that one of them cannot have.
+    let signed_token = ["github.", "proxy.user_header", "proxy.groups_"];
+    let github = ["proxy.", "openid.issuer"];
+    let plain_headers = [
+        "github.",
+        "openid.tenant_claim",
+        "proxy.token_header",
+        "proxy.issuer",
+        "proxy.audience",
+        "proxy.keys_url",
+    ];
+    let mut checked = BTreeSet::new();
+    for left_out in [&signed_token[..], &github, &plain_headers] {
+        checked.extend(check_settings(&reference, left_out));
+    }
+    let shown = run(&mut aeterna(&["config", "show", "--json"]));
+    let shown: Value = serde_json::from_str(&shown.stdout).unwrap();
+    assert_eq!(checked, shown.as_object().unwrap().keys().map(String::as_str).collect());
+}
+
+/// Sets all other settings at once, in a file and in variables. Returns their keys.
+fn check_settings<'a>(reference: &'a str, left_out: &[&str]) -> Vec<&'a str> {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("all.toml");
     let mut with_variables = aeterna(&["config", "show", "--json"]);
@@ -80,6 +112,9 @@ fn every_setting_is_read_from_a_file_and_from_its_variable() {
     for row in reference.lines().filter(|line| line.starts_with("| `")) {
         let cells: Vec<&str> = row.split('|').map(|cell| cell.trim().trim_matches('`')).collect();
         let (key, variable) = (cells[1], cells[2]);
+        if left_out.iter().any(|start| key.starts_with(start)) {
+            continue;
+        }
         let value = other_value(key, cells[3], cells[4]);
         lines.push(format!("{key} = {value}\n"));
         let text = value.trim_matches('"').to_owned();
@@ -93,11 +128,10 @@ fn every_setting_is_read_from_a_file_and_from_its_variable() {
     for (ran, is_file) in [(from_file, true), (run(&mut with_variables), false)] {
         assert_eq!(ran.code, 0, "{ran:?}");
         let shown: Value = serde_json::from_str(&ran.stdout).unwrap();
-        assert_eq!(shown.as_object().unwrap().len(), settings.len());
         for (key, variable, expected) in &settings {
             let (value, source) = (&shown[*key]["value"], &shown[*key]["source"]);
             let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-            // `connections` is shown with spaces between its tokens.
+            // Lists of tables are shown with spaces between their tokens.
             assert_eq!(text.replace(' ', ""), *expected, "{key}");
             let origin = if is_file {
                 format!("file {}", file.display())
@@ -107,6 +141,7 @@ fn every_setting_is_read_from_a_file_and_from_its_variable() {
             assert_eq!(source.as_str(), Some(origin.as_str()), "{key}");
         }
     }
+    settings.into_iter().map(|(key, ..)| key).collect()
 }
 
 #[test]
