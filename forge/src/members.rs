@@ -92,6 +92,7 @@ mod tests {
             ("/api/v3/repos/acme/app/collaborators?affiliation=all&per_page=100", 200, LIST),
             ("/api/v3/users/ann", 200, ANN),
             ("/api/v4/projects/7/members/all?per_page=100", 200, MEMBERS),
+            ("/api/v4/projects/7/members/all?per_page=100&page=2", 200, "[]"),
             ("/api/v4/users?username=ann", 200, MEMBERS),
             ("/rest/api/1.0/users?limit=1000&permission.1=LICENSED_USER&permission.2=REPO_READ&permission.2.repositoryId=7", 200, PAGE),
             ("/rest/api/1.0/users?limit=1000&filter=ann", 200, PAGE),
