@@ -1,19 +1,16 @@
 //! GitHub's device flow, for a sign-in in a terminal. The person enters a code in any browser.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
-use time::{Duration, OffsetDateTime};
+use time::OffsetDateTime;
 use url::Url;
 
 use super::github::GitHub;
 use super::grant::Exposed;
 use super::{Grant, OAuthError, below};
-
-const GRANT_TYPE: &str = "urn:ietf:params:oauth:grant-type:device_code";
-/// Seconds that each `slow_down` or failed connection adds to the interval.
-const SLOW_DOWN: u64 = 5;
-/// Upper limits in seconds for the polling interval and the lifetime of a code.
-const MAX_INTERVAL: u64 = 60;
-const MAX_LIFETIME: u32 = 3600;
+use crate::oidc::SignInError;
+use crate::oidc::device::{GRANT, MAX_INTERVAL, MAX_LIFETIME, SLOW_DOWN};
 
 /// State of a pending sign-in. It is serialised with its secret, so that any node can poll.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -23,7 +20,7 @@ pub struct PendingDevice {
     pub user_code: String,
     #[serde(with = "time::serde::timestamp")]
     pub ends_at: OffsetDateTime,
-    /// Seconds between two polls.
+    /// Seconds to wait before the next poll. It grows when GitHub asks to slow down or is unavailable.
     pub interval: u64,
     device_code: Exposed,
 }
@@ -43,7 +40,7 @@ impl GitHub {
         let form = [("client_id", client.client_id.as_str()), ("scope", client.scope)];
         let url = below(&client.url, "login/device/code");
         let codes: DeviceCodes = client.http.post(&url, &form).await?.json()?;
-        let lifetime = Duration::seconds(codes.expires_in.min(MAX_LIFETIME).into());
+        let lifetime = Duration::from_secs(MAX_LIFETIME.min(codes.expires_in.into()));
         Ok(PendingDevice {
             verification_uri: codes.verification_uri,
             user_code: codes.user_code,
@@ -59,9 +56,9 @@ impl GitHub {
         pending: &mut PendingDevice,
     ) -> Result<Option<Grant>, OAuthError> {
         if pending.ends_at <= OffsetDateTime::now_utc() {
-            return Err(OAuthError::TimedOut);
+            return Err(SignInError::TimedOut.into());
         }
-        let form = [("grant_type", GRANT_TYPE), ("device_code", pending.device_code.0.expose())];
+        let form = [("grant_type", GRANT), ("device_code", pending.device_code.0.expose())];
         let error = match self.client().request_grant(&form).await {
             Ok(grant) => return Ok(Some(grant)),
             Err(error) => error,
@@ -70,7 +67,7 @@ impl GitHub {
             OAuthError::Refused { code, .. } => match code.as_str() {
                 "authorization_pending" => 0,
                 "slow_down" => SLOW_DOWN,
-                "expired_token" => return Err(OAuthError::TimedOut),
+                "expired_token" => return Err(SignInError::TimedOut.into()),
                 _ => return Err(error),
             },
             // A lost connection does not end the sign-in.

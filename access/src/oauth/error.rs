@@ -1,4 +1,5 @@
 use crate::network::RefusedUrl;
+use crate::oidc::{SignInError, in_brackets};
 use crate::token::RandomnessError;
 
 /// Reason why a forge gave no token or no answer. It is meant for people and for the log, and has no secret.
@@ -9,8 +10,6 @@ pub enum OAuthError {
     Url(#[from] RefusedUrl),
     #[error("cannot create an HTTP client for the forge: {0}")]
     Client(String),
-    #[error("cannot read the client secret in {path}: {reason}")]
-    ClientSecret { path: String, reason: String },
     /// The connection failed, or the forge returned a server error.
     #[error("the forge is unavailable at {url}: {reason}")]
     Unreachable { url: String, reason: String },
@@ -24,13 +23,20 @@ pub enum OAuthError {
     Refused { code: String, description: String },
     #[error("the forge no longer accepts the sign-in; sign in again")]
     Revoked,
-    /// The callback's link is forged, or there were two sign-ins at once.
-    #[error("the callback belongs to another sign-in; sign in again")]
-    StateMismatch,
-    #[error("the sign-in timed out; sign in again")]
-    TimedOut,
+    /// A failure that OpenID Connect has too: an unreadable client secret, a callback of another sign-in, or a timeout.
+    #[error(transparent)]
+    Flow(SignInError),
     #[error(transparent)]
     Randomness(#[from] RandomnessError),
+}
+
+impl From<SignInError> for OAuthError {
+    fn from(error: SignInError) -> Self {
+        match error {
+            SignInError::Refused { code, description } => Self::Refused { code, description },
+            error => Self::Flow(error),
+        }
+    }
 }
 
 impl OAuthError {
@@ -38,10 +44,10 @@ impl OAuthError {
     pub fn is_forge_failure(&self) -> bool {
         match self {
             Self::Refused { code, .. } => advice_for_operators(code).is_some(),
-            Self::Revoked | Self::StateMismatch | Self::TimedOut => false,
+            Self::Revoked | Self::Flow(SignInError::StateMismatch | SignInError::TimedOut) => false,
             Self::Url(_)
             | Self::Client(_)
-            | Self::ClientSecret { .. }
+            | Self::Flow(_)
             | Self::Unreachable { .. }
             | Self::RateLimited { .. }
             | Self::Unexpected { .. }
@@ -68,8 +74,4 @@ fn advice_for_operators(code: &str) -> Option<&'static str> {
 
 fn advice(code: &str) -> &'static str {
     advice_for_operators(code).unwrap_or("sign in again")
-}
-
-fn in_brackets(description: &str) -> String {
-    if description.is_empty() { String::new() } else { format!(" ({description})") }
 }

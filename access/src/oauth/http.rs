@@ -1,24 +1,18 @@
 //! Requests to a forge. They go to allowed addresses only, follow no redirects, and have limits for time and size.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use reqwest::header::{ACCEPT, HeaderMap};
-use reqwest::redirect::Policy;
 use reqwest::{Client, RequestBuilder, StatusCode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use url::Url;
 
 use super::OAuthError;
-use crate::network::{AddressPolicy, CheckedResolver, RefusedUrl, SystemResolver, root_cause};
-use crate::oidc::quoted;
+use crate::network::{AddressPolicy, RefusedUrl, SystemResolver, root_cause};
+use crate::oidc::{checked_client, quoted};
 use crate::token::Secret;
-use crate::trusted;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Deadline of a request, including the whole response body.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A page of 100 teams repeats their organisation 100 times, and takes about 300 KB.
 const MAX_RESPONSE_BYTES: usize = 4 << 20;
 
@@ -43,19 +37,7 @@ struct Explanation {
 
 impl Http {
     pub fn new(policy: AddressPolicy) -> Result<Self, OAuthError> {
-        let certificates = trusted::client_config_of_readable().map_err(OAuthError::Client)?;
-        let mut builder = Client::builder()
-            .tls_backend_preconfigured(certificates)
-            .user_agent("aeterna")
-            .connect_timeout(CONNECT_TIMEOUT)
-            .timeout(RESPONSE_TIMEOUT)
-            .redirect(Policy::none())
-            .dns_resolver(CheckedResolver { resolver: Arc::new(SystemResolver), policy });
-        if !policy.allows_proxies() {
-            builder = builder.no_proxy();
-        }
-        let client = builder.build();
-        client.map(Self).map_err(|error| OAuthError::Client(root_cause(&error).to_string()))
+        checked_client(policy, Arc::new(SystemResolver)).map(Self).map_err(OAuthError::Client)
     }
 
     pub async fn get(&self, url: &Url, access_token: &Secret) -> Result<Answer, OAuthError> {

@@ -23,7 +23,7 @@ pub use self::grant::Grant;
 use self::grant::{Exposed, Tokens};
 use self::http::{Answer, Http};
 use crate::network::AddressPolicy;
-use crate::oidc::{BROWSER_DEADLINE, Callback, quoted};
+use crate::oidc::{BROWSER_DEADLINE, Callback, read_client_secret};
 use crate::token::{Secret, sha256};
 
 const MAX_LOGIN_BYTES: usize = 255;
@@ -154,17 +154,7 @@ impl OAuthClient {
         pending: &PendingAuthorization,
         callback: &Callback,
     ) -> Result<Grant, OAuthError> {
-        if !callback.state.as_ref().is_some_and(|state| pending.state.0.matches(state.expose())) {
-            return Err(OAuthError::StateMismatch);
-        }
-        if let Some(code) = &callback.error {
-            let description = quoted(callback.error_description.as_deref().unwrap_or_default());
-            return Err(OAuthError::Refused { code: quoted(code), description });
-        }
-        if pending.ends_at < OffsetDateTime::now_utc() {
-            return Err(OAuthError::TimedOut);
-        }
-        let code = callback.code.as_ref().ok_or(OAuthError::StateMismatch)?;
+        let code = callback.checked_code(&pending.state.0, pending.ends_at)?;
         let secret = self.secret.read()?;
         self.request_grant(&[
             ("grant_type", "authorization_code"),
@@ -230,15 +220,10 @@ impl OAuthClient {
 
 impl ClientSecret {
     fn read(&self) -> Result<Secret, OAuthError> {
-        let path = match self {
-            Self::Value(secret) => return Ok(secret.clone()),
-            Self::File(path) => path,
-        };
-        let text = aeterna_files::text::read(path).map_err(|error| OAuthError::ClientSecret {
-            path: path.display().to_string(),
-            reason: error.to_string(),
-        })?;
-        Ok(Secret::new(Secret::new(text).expose().trim()))
+        match self {
+            Self::Value(secret) => Ok(secret.clone()),
+            Self::File(path) => Ok(read_client_secret(path)?),
+        }
     }
 }
 

@@ -38,6 +38,27 @@ pub struct Callback {
     pub error_description: Option<String>,
 }
 
+impl Callback {
+    /// Returns the authorization code if the callback belongs to the sign-in with this `state`, and has come in time.
+    pub(crate) fn checked_code(
+        &self,
+        state: &Secret,
+        ends_at: OffsetDateTime,
+    ) -> Result<&Secret, SignInError> {
+        if !self.state.as_ref().is_some_and(|sent| state.matches(sent.expose())) {
+            return Err(SignInError::StateMismatch);
+        }
+        if let Some(code) = &self.error {
+            let description = quoted(self.error_description.as_deref().unwrap_or_default());
+            return Err(SignInError::Refused { code: quoted(code), description });
+        }
+        if ends_at < OffsetDateTime::now_utc() {
+            return Err(SignInError::TimedOut);
+        }
+        self.code.as_ref().ok_or(SignInError::StateMismatch)
+    }
+}
+
 impl Provider {
     /// Starts a sign-in. Returns the provider's URL for the browser, and the state to keep until the callback.
     /// `redirect` is the callback's URL as registered at the provider.
@@ -73,18 +94,7 @@ impl Provider {
         sign_in: &BrowserSignIn,
         callback: &Callback,
     ) -> Result<Login, SignInError> {
-        let state = callback.state.as_ref().map_or("", Secret::expose);
-        if !sign_in.state.matches(state) {
-            return Err(SignInError::StateMismatch);
-        }
-        if let Some(code) = &callback.error {
-            let description = quoted(callback.error_description.as_deref().unwrap_or_default());
-            return Err(SignInError::Refused { code: quoted(code), description });
-        }
-        if sign_in.ends_at < OffsetDateTime::now_utc() {
-            return Err(SignInError::TimedOut);
-        }
-        let code = callback.code.as_ref().ok_or(SignInError::StateMismatch)?;
+        let code = callback.checked_code(&sign_in.state, sign_in.ends_at)?;
         let grant = [
             ("grant_type", "authorization_code"),
             ("code", code.expose()),

@@ -11,14 +11,14 @@ use super::error::{ProviderError, SignInError};
 use super::tokens::Login;
 use crate::token::Secret;
 
-const GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
+pub(crate) const GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 /// Default polling interval in seconds: RFC 8628, section 3.2.
 const INTERVAL: u64 = 5;
 /// Seconds added to the interval after `slow_down` or a failed connection.
-const SLOW_DOWN: u64 = 5;
+pub(crate) const SLOW_DOWN: u64 = 5;
 /// Upper limits in seconds for the provider's polling interval and the lifetime of a code.
-const MAX_INTERVAL: u64 = 60;
-const MAX_LIFETIME: u64 = 3600;
+pub(crate) const MAX_INTERVAL: u64 = 60;
+pub(crate) const MAX_LIFETIME: u64 = 3600;
 /// Maximum length of a user code, in bytes.
 const MAX_USER_CODE: usize = 64;
 

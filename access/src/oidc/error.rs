@@ -108,6 +108,6 @@ pub(crate) fn quoted(text: &str) -> String {
     text.chars().take(MAX_QUOTED).flat_map(char::escape_debug).collect()
 }
 
-fn in_brackets(description: &str) -> String {
+pub(crate) fn in_brackets(description: &str) -> String {
     if description.is_empty() { String::new() } else { format!(" ({description})") }
 }

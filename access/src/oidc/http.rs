@@ -33,20 +33,27 @@ pub(super) struct HttpResponse {
     body: Vec<u8>,
 }
 
+/// Returns a client that refuses names which resolve to addresses outside `policy`, and follows no redirects.
+pub(crate) fn checked_client(
+    policy: AddressPolicy,
+    resolver: Arc<dyn Resolve>,
+) -> Result<Client, String> {
+    let mut builder = Client::builder()
+        .tls_backend_preconfigured(trusted::client_config_of_readable()?)
+        .user_agent("aeterna")
+        .connect_timeout(CONNECT_DEADLINE)
+        .timeout(RESPONSE_TIMEOUT)
+        .redirect(Policy::none())
+        .dns_resolver(CheckedResolver { resolver, policy });
+    if !policy.allows_proxies() {
+        builder = builder.no_proxy();
+    }
+    builder.build().map_err(|error| root_cause(&error).to_string())
+}
+
 impl Http {
     pub(super) fn new(policy: AddressPolicy, resolver: Arc<dyn Resolve>) -> Result<Self, String> {
-        let mut builder = Client::builder()
-            .tls_backend_preconfigured(trusted::client_config_of_readable()?)
-            .user_agent("aeterna")
-            .connect_timeout(CONNECT_DEADLINE)
-            .timeout(RESPONSE_TIMEOUT)
-            .redirect(Policy::none())
-            .dns_resolver(CheckedResolver { resolver, policy });
-        if !policy.allows_proxies() {
-            builder = builder.no_proxy();
-        }
-        let client = builder.build().map_err(|error| root_cause(&error).to_string())?;
-        Ok(Self { client, policy })
+        Ok(Self { client: checked_client(policy, resolver)?, policy })
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, url: &Url) -> Result<T, ProviderError> {

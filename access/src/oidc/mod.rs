@@ -9,7 +9,7 @@
 
 mod browser;
 mod claims;
-mod device;
+pub(crate) mod device;
 mod error;
 mod http;
 mod identity;
@@ -32,8 +32,9 @@ pub use crate::compat::oidc::*;
 pub use crate::network::{AddressPolicy, AddressRange, RefusedUrl};
 pub use browser::{BROWSER_DEADLINE, BrowserSignIn, Callback};
 pub use device::{DeviceLogin, DeviceSignIn};
-pub(crate) use error::quoted;
 pub use error::{ProviderError, SignInError, TokenRefusal};
+pub(crate) use error::{in_brackets, quoted};
+pub(crate) use http::checked_client;
 pub use identity::{Identity, MissingClaims};
 pub use issued::issued_at;
 pub use proxy::{Proxied, Proxy, ProxyError, is_jwt};
@@ -41,6 +42,7 @@ pub use settings::{
     CLOCK_SKEW, ClaimNames, ClientAuthentication, KEY_REFRESH_INTERVAL, MAX_CLOCK_SKEW, Settings,
     SettingsError,
 };
+pub(crate) use tokens::read_client_secret;
 pub use tokens::{Login, RefreshToken, Tokens};
 pub use verify::MAX_TOKEN;
 

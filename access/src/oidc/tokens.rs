@@ -1,5 +1,7 @@
 //! Requests to the provider's token endpoint.
 
+use std::path::Path;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use time::{Duration, OffsetDateTime};
@@ -202,12 +204,16 @@ impl Settings {
     /// Returns the current client secret, from its file if one is configured.
     fn secret(&self) -> Result<Option<Secret>, SignInError> {
         let Some(path) = &self.client_secret_file else { return Ok(self.client_secret.clone()) };
-        let text = aeterna_files::text::read(path).map_err(|error| SignInError::ClientSecret {
-            path: path.display().to_string(),
-            reason: error.to_string(),
-        })?;
-        Ok(Some(Secret::new(Secret::new(text).expose().trim())))
+        read_client_secret(path).map(Some)
     }
+}
+
+pub(crate) fn read_client_secret(path: &Path) -> Result<Secret, SignInError> {
+    let text = aeterna_files::text::read(path).map_err(|error| SignInError::ClientSecret {
+        path: path.display().to_string(),
+        reason: error.to_string(),
+    })?;
+    Ok(Secret::new(Secret::new(text).expose().trim()))
 }
 
 fn seconds(value: &Value) -> Option<i64> {

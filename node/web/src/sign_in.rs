@@ -222,7 +222,7 @@ async fn finish_at_github(
     headers: &HeaderMap,
 ) -> Response {
     let Some(Pending { sign_in, to }) = pending::<PendingAuthorization>(state, headers) else {
-        return refused_by_github(state, "/", &OAuthError::StateMismatch.into());
+        return refused_by_github(state, "/", &OAuthError::Flow(SignInError::StateMismatch).into());
     };
     let cookie = match github.client().exchange(&sign_in, callback).await {
         Ok(grant) => state.access.begin_github_session(&grant).await,
