@@ -85,7 +85,7 @@ impl SignInMethod {
         }
     }
 
-    /// Returns whether another service vouches for a person, whose last sign-in the catalog then records.
+    /// Returns whether the method signs in a person through another service. The catalog records their last sign-in.
     pub fn is_person(self) -> bool {
         matches!(self, Self::OpenId | Self::Proxy | Self::GitHub)
     }
@@ -117,7 +117,7 @@ impl Actor {
         Self::new(DEFAULT_TENANT, "local", SignInMethod::Local).with_roles(roles.into())
     }
 
-    /// Returns a caller who has not signed in. Its scope keeps every policy from allowing more than reading.
+    /// Returns a caller who has not signed in. It has only the scope `Search`, so no policy can let it change anything.
     pub fn visitor(address: Option<IpAddr>) -> Self {
         let visitor = Self::new(DEFAULT_TENANT, VISITOR, SignInMethod::Visitor);
         Self { address, scopes: Some([Scope::Search].into()), ..visitor }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
-/// The shortest prefix is that of `fc00::/7`, the largest private network. A larger network has strangers in it.
+/// The shortest prefix is that of `fc00::/7`, the largest private network. Any larger one has public addresses.
 const MIN_PREFIX: u32 = 7;
 
 /// Addresses and networks, written as `192.0.2.7,10.0.0.0/8,::1`.
@@ -41,7 +41,6 @@ fn left_aligned(address: IpAddr) -> (u128, u32) {
 }
 
 impl FromStr for Networks {
-    /// Describes the expected form.
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {

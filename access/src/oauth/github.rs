@@ -33,7 +33,7 @@ pub struct GitHubSettings {
     pub allow_private_addresses: bool,
 }
 
-/// What is wrong with the value of [`Self::setting`].
+/// An invalid `github` setting. The message omits its key, which [`Self::setting`] returns.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum GitHubSettingsError {

@@ -67,7 +67,7 @@ fn few_copies(part: &Hir) -> Option<Hir> {
     text.0.is_ascii().then(|| Hir::alternation(copies.collect()))
 }
 
-/// Returns printable ASCII texts in lower case, of which one begins each folded match. They may be empty.
+/// Returns prefixes in printable lower-case ASCII. Every folded match starts with one of them. A prefix may be empty.
 pub(super) fn beginnings(syntax: &Hir) -> Vec<Vec<u8>> {
     let mut texts = unknown();
     if let HirKind::Concat(parts) = syntax.kind() {

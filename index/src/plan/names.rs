@@ -9,8 +9,9 @@ const MIN_PREFIX_BYTES: usize = 3;
 /// The table lacks names of more than 256 bytes, and folding can make a name half as long again.
 const MAX_MATCH_BYTES: usize = 170;
 
-/// Returns folded texts of which one begins each name that a pattern matches. If a folded name is ASCII, the pattern then
-/// matches it too. Returns `None` for all other patterns, and for those that can match a part of a name.
+/// Returns folded prefixes: every name that the pattern matches starts with one of them. The pattern also matches such a
+/// name's folded form if that is ASCII. Returns `None` if this is not certain, if a prefix is too short, or if the pattern
+/// can match a part of a name.
 pub(crate) fn name_prefixes(syntax: &Hir) -> Option<Vec<Vec<u8>>> {
     let properties = syntax.properties();
     let suits = properties.look_set_prefix().contains(Look::StartCRLF)

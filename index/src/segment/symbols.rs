@@ -413,8 +413,8 @@ impl SymbolFile {
         Ok(Some(all))
     }
 
-    /// Returns the ascending blobs that define an accepted folded name with one of the prefixes. Returns `None` if too
-    /// many names have them, or if the file has no tables of names.
+    /// Returns the blobs, in ascending order, that define a folded name which starts with one of `prefixes` and passes
+    /// `accepts`. Returns `None` if too many names have these prefixes, or if the file has no tables of names.
     pub(crate) async fn defining_any(
         &self,
         prefixes: &[Vec<u8>],

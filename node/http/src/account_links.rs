@@ -165,7 +165,7 @@ pub struct RemoveParameters {
     tenant: Option<String>,
 }
 
-/// Returns in which capacity a caller may change a person's links.
+/// Returns whether a caller may change a person's links as an administrator or as that person; `None` if neither.
 fn capacity(state: &ServerState, caller: &Actor, principal: &str) -> Option<LinkSource> {
     if state.access.allows(caller, Action::ManageTokens, &Resource::Tenant(&caller.tenant)) {
         return Some(LinkSource::Administrator);

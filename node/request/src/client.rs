@@ -1,4 +1,4 @@
-//! Where a request comes from, and the visitor who stands for a client without a credential.
+//! Finds a client's address behind trusted proxies, and treats requests without a credential as those of visitors.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use axum::http::{Extensions, HeaderMap, header};
 
 const FORWARDED_FOR: &str = "x-forwarded-for";
 
-/// An extension of requests that arrive over TCP at a server with access control.
+/// The origin of a request. It is in the request's extensions only with TCP and access control.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Client {
@@ -22,8 +22,8 @@ pub struct Client {
 }
 
 impl Client {
-    /// Each proxy appends its own peer to `X-Forwarded-For`. The entries before that of the first trusted proxy are
-    /// whatever the client has written.
+    /// Reads `X-Forwarded-For` from the right, and stops at the first address that is not a trusted proxy. Each proxy
+    /// appends its own peer, so the client can forge all entries further left.
     pub fn new(peer: IpAddr, headers: &HeaderMap, proxies: &Networks) -> Self {
         let peer = peer.to_canonical();
         let lines = headers.get_all(FORWARDED_FOR).iter().rev();
@@ -46,12 +46,12 @@ fn parse_address(entry: &[u8]) -> Option<IpAddr> {
     Some(address.ok()?.to_canonical())
 }
 
-/// Returns the caller of a request that nobody has signed in for; `None` if the server admits no visitors.
+/// Returns the caller for a request without a credential; `None` if the server admits no visitors.
 pub fn visitor(access: &Access, extensions: &Extensions) -> Option<Arc<Actor>> {
     access.visitor(extensions.get::<Client>().map(|client| client.address), current().request)
 }
 
-/// Makes the caller of an API request without a credential a visitor. Any `Authorization` header counts as a credential,
+/// Falls back to a visitor if an API request has no credential. Any `Authorization` header counts as a credential,
 /// so that a client with a malformed one is refused instead of silently finding less.
 pub fn or_visitor(
     signed_in: Result<Arc<Actor>, SignInFailure>,

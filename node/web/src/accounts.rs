@@ -54,8 +54,8 @@ struct OnwardPage<'a> {
     url: &'a str,
 }
 
-/// The state that an encrypted cookie holds until the forge redirects the browser back. Nobody can make one for another
-/// person, and so have their own account linked to that person.
+/// The state that an encrypted cookie holds until the forge redirects the browser back. Without encryption, an
+/// attacker could forge it and have their own account linked to another person.
 #[derive(Serialize, Deserialize)]
 struct Pending {
     tenant: String,
@@ -65,7 +65,7 @@ struct Pending {
 }
 
 enum Failure {
-    /// It is shown on the page, where the person can try again.
+    /// Shown on the page of accounts, where the person can try again.
     Shown(StatusCode, String),
     Other(Problem),
 }

@@ -268,7 +268,7 @@ impl Names<'_> {
         Ok(Vec::new())
     }
 
-    /// The suggestions keep the qualifier's typed name, since each of its names is some tool's usual one.
+    /// The suggestions keep the alias of `set:` that was typed, because people know it from another tool.
     async fn sets(&self, typed_name: &str, typed: &str) -> Result<Vec<Suggestion>, Problem> {
         let qualifier = typed_name.to_ascii_lowercase();
         let (sets, _) = repository_sets(self.visitor).await?;

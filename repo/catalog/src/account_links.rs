@@ -58,7 +58,7 @@ impl LinkSource {
 #[non_exhaustive]
 pub struct AccountLink {
     pub tenant: String,
-    /// In lower case.
+    /// Stored in lower case, because links ignore the case of names.
     pub principal: String,
     /// See [`forge_name`].
     pub forge: String,

@@ -1,4 +1,4 @@
-//! Sign-in with GitHub: its settings, and the sessions that it begins. `rechecks.rs` keeps those current.
+//! Sign-in with GitHub: reads its settings and creates sessions. `rechecks.rs` confirms these sessions regularly.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::config::NodeConfig;
 /// Lifetime of a sign-in with `aeterna login`.
 const COMMAND_SESSION_TIME: Duration = Duration::days(30);
 
-/// Reason why a sign-in with GitHub has failed. The person may read it.
+/// Reason why a sign-in with GitHub has failed. The message is safe to show to the person.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum GitHubFailure {
@@ -45,7 +45,6 @@ impl From<CatalogError> for GitHubFailure {
     }
 }
 
-/// A `github` setting that cannot work.
 pub(crate) struct BadSetting {
     pub key: &'static str,
     pub reason: String,
@@ -79,7 +78,7 @@ pub(crate) fn github_settings(config: &NodeConfig) -> Result<Option<GitHubSettin
 }
 
 pub(super) fn open(config: &NodeConfig) -> Result<Option<Arc<GitHub>>, AccessError> {
-    // Loading the configuration has checked the settings, so what remains to fail is the client.
+    // The settings were checked when the configuration was loaded, so only creating the HTTP client can fail.
     let failed = |key: &str, reason: String| SettingsError::Client(format!("`{key}`: {reason}"));
     let settings = github_settings(config).map_err(|bad| failed(bad.key, bad.reason))?;
     let Some(settings) = settings else { return Ok(None) };
@@ -146,7 +145,7 @@ impl Access {
         };
         let catalog = self.manager.catalog();
         let caller = confirm(github, catalog, grant).await?;
-        // This node may have cached the sign-in before.
+        // Replaces this node's cached record of the person, which predates this sign-in.
         control.callers.person(catalog, &caller, Freshness::Current).await?;
         if let Err(error) = self.refresh_readers().await {
             tracing::warn!(%error, "a new link to GitHub applies only after the next reload");

@@ -49,7 +49,8 @@ impl LinkOptions {
 
     /// Returns what a person without a link is told. It must not depend on repositories, which may be hidden.
     ///
-    /// Where names may match and the operator has not set up links, most people need none, so only an empty answer has it.
+    /// If the name may be a login and the operator has not set up links, most people need no link. The notice is then
+    /// shown only with an empty answer.
     fn notice(&self, principal: &str, forge: &str, kind: &str, is_empty: bool) -> Option<String> {
         let (settings, may_match) = (self.by_forge.get(forge), may_be_login(principal, kind));
         if may_match && settings.is_none() && !is_empty {

@@ -1,7 +1,7 @@
 //! Accepts the people whom a proxy in front of the server has signed in.
 //!
-//! They have no session here. Each request is a sign-in, which is recorded if it has changed or the record is old, so
-//! that their tokens, alerts and connections follow it.
+//! They have no session here, so each request counts as a sign-in. The catalog records it if the claims have changed or
+//! the record is old, because the person's tokens, alerts and connections get their roles and groups from that record.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::config::NodeConfig;
 
 pub struct TrustedProxy {
     pub proxy: Proxy,
-    /// The peers whose headers count; `None` if a signature makes that unnecessary.
+    /// The addresses from which the headers are accepted; `None` accepts a signed token from any address.
     addresses: Option<Networks>,
     sign_out_url: Option<String>,
 }
@@ -33,7 +33,7 @@ pub struct TrustedProxy {
 pub enum ProxyFailure {
     #[error("the proxy's sign-in is refused: {0}")]
     Refused(String),
-    /// The source of the proxy's keys or the catalog does not respond.
+    /// The proxy's keys cannot be fetched, or the catalog is unavailable.
     #[error("the sign-in cannot be verified now; try again in a moment")]
     Unavailable,
 }
@@ -60,7 +60,7 @@ impl TrustedProxy {
     }
 }
 
-/// A path is relative to the host, also if the server has a base path.
+/// Resolves the link against the public URL. A path that starts with `/` ignores the server's base path.
 fn sign_out_url(config: &NodeConfig) -> Option<String> {
     let link = config.proxy_sign_out_url.0.as_deref()?;
     let public = config.public_url.0.as_deref().and_then(|url| Url::parse(url).ok());
@@ -93,7 +93,7 @@ impl Access {
             tracing::warn!(%error, "cannot look up the last sign-in of a person");
             ProxyFailure::Unavailable
         })?;
-        // A person who is refused for lack of groups may have lost them, so their tokens must not keep them.
+        // A sign-in that is refused for missing groups is recorded too, so that the person's tokens lose those groups.
         let counts = matches!(current, Ok(_) | Err(Ended::UnknownClaim)) && !proxied.unknown.tenant;
         if counts && let Err(error) = self.record_proxied(control, &proxied).await {
             tracing::warn!(%error, "cannot record a sign-in or its links; a later request tries again");
@@ -120,7 +120,7 @@ impl Access {
         };
         let now = OffsetDateTime::now_utc();
         let issued_at = proxied.issued_at.unwrap_or_else(|| now.truncate_to_second());
-        // Recording what was taken from the provider's sign-in would keep it valid forever.
+        // Claims borrowed from a sign-in at the provider are not recorded again, or they would never expire.
         if control.completed(proxied, &person).is_some()
             || !is_news(&person, caller, proxied.unknown, issued_at, now)
         {
@@ -161,7 +161,7 @@ impl Control {
     }
 
     /// Fills in unknown claims if the person's last sign-in was at the identity provider. An earlier sign-in through
-    /// the proxy does not serve: oauth2-proxy omits the groups of a person who has left the last one.
+    /// the proxy is not used: oauth2-proxy omits the claim when a person has left their last group.
     fn completed(
         &self,
         proxied: &Proxied,
@@ -177,7 +177,7 @@ impl Control {
     }
 }
 
-/// A newer token alone is no news, because some proxies issue one for each request.
+/// Returns whether a sign-in must be recorded. A newer token is not enough: some proxies issue one for each request.
 fn is_news(
     person: &PersonRecord,
     caller: &Actor,

@@ -24,12 +24,11 @@ struct Linked {
 }
 
 struct Resolved {
-    /// These keep the addresses from being used again.
+    /// Keeps the inputs allocated, so that no other value gets the addresses in the key.
     _inputs: (Weak<HashSet<String>>, Weak<HashMap<String, String>>),
     people: Weak<HashSet<String>>,
 }
 
-/// By tenant and forge.
 #[derive(Default)]
 pub(super) struct Links(HashMap<String, HashMap<String, Linked>>);
 

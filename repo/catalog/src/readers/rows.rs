@@ -130,7 +130,7 @@ pub(super) struct Rows {
     /// Tenant, place, identity and forge.
     pub(super) restrictions: Vec<(String, String, String, String)>,
     pub(super) link_stamp: Option<Uuid>,
-    /// All of them; `None` if none has changed.
+    /// The whole table of links; `None` if it has not changed.
     pub(super) links: Option<Vec<LinkRow>>,
 }
 
