@@ -38,8 +38,10 @@ pub fn check(set: &ShardSet, docs: &[Doc], query: &str, page_size: usize) -> Opt
         assert!(search(set, &request(query)).is_err(), "{query}: the index answers a bad query");
         return None;
     };
-    let expected: BTreeMap<Key, (&Doc, Expected)> =
-        docs.iter().filter_map(|doc| Some((key_of(doc), (doc, naive.expect(doc)?)))).collect();
+    let expected: BTreeMap<Key, (&Doc, Expected)> = docs
+        .iter()
+        .filter_map(|doc| naive.expect(doc).map(|found| (key_of(doc), (doc, found))))
+        .collect();
     let all = request(&format!("{query} count:all"));
     let all = SearchRequest { facets: true, context_lines: 2, ..all };
     let every = search(set, &all).unwrap();

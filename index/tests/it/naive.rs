@@ -1,11 +1,13 @@
 //! Evaluates a query naively: every pattern on every document, with the `regex` crate.
 
+use std::cell::RefCell;
+
 use aeterna_index::languages::Language;
 use aeterna_query::tree::{
     Case, Filter, Inclusion, Matcher, Node, Pattern, QueryOptions, ResultType, Scope, Select,
     Visibility,
 };
-use aeterna_query::{LanguageNames, ParseOptions, QueryError, parse, simplify};
+use aeterna_query::{LanguageNames, NameMatcher, ParseOptions, QueryError, parse, simplify};
 use regex::bytes::{Regex, RegexBuilder};
 
 use crate::world::Doc;
@@ -34,6 +36,8 @@ pub struct Naive {
     deciding: Vec<Atom>,
     /// Patterns of the simplified tree, whose matches are shown and counted.
     shown: Vec<Atom>,
+    /// The filters on names that have been compiled so far.
+    names: RefCell<Vec<(Filter, NameMatcher)>>,
     pub options: QueryOptions,
 }
 
@@ -64,14 +68,17 @@ fn compile(pattern: &Pattern) -> Regex {
         .unwrap()
 }
 
-fn collect(node: &Node, positive: bool, atoms: &mut Vec<Atom>) {
+/// Lists the patterns of a tree. Those in `known` are not compiled again.
+fn collect(node: &Node, positive: bool, known: &[Atom], atoms: &mut Vec<Atom>) {
     match node {
         Node::And(children) | Node::Or(children) => {
-            children.iter().for_each(|child| collect(child, positive, atoms));
+            children.iter().for_each(|child| collect(child, positive, known, atoms));
         }
-        Node::Not(child) => collect(child, !positive, atoms),
+        Node::Not(child) => collect(child, !positive, known, atoms),
         Node::Pattern(pattern) => {
-            atoms.push(Atom { pattern: pattern.clone(), regex: compile(pattern), positive });
+            let same = known.iter().find(|atom| atom.pattern == *pattern);
+            let regex = same.map_or_else(|| compile(pattern), |atom| atom.regex.clone());
+            atoms.push(Atom { pattern: pattern.clone(), regex, positive });
         }
         Node::All | Node::Nothing | Node::Filter(_) => {}
     }
@@ -81,9 +88,10 @@ impl Naive {
     pub fn new(query: &str) -> Result<Self, QueryError> {
         let query = parse(query, &ParseOptions::new(&Linguist))?;
         let (mut deciding, mut shown) = (Vec::new(), Vec::new());
-        collect(&query.root, true, &mut deciding);
-        collect(&simplify(query.root.clone()), true, &mut shown);
-        Ok(Self { root: query.root, deciding, shown, options: query.options })
+        collect(&query.root, true, &[], &mut deciding);
+        collect(&simplify(query.root.clone()), true, &deciding, &mut shown);
+        let names = RefCell::default();
+        Ok(Self { root: query.root, deciding, shown, names, options: query.options })
     }
 
     fn in_content(&self, pattern: &Pattern) -> bool {
@@ -128,8 +136,23 @@ impl Naive {
             Node::Or(children) => children.iter().any(|child| self.holds(child, doc)),
             Node::Not(child) => !self.holds(child, doc),
             Node::Pattern(pattern) => self.matches(pattern, doc),
-            Node::Filter(filter) => passes(filter, doc),
+            Node::Filter(filter) => passes(self, filter, doc),
         }
+    }
+
+    /// Tests a name against a filter on repositories or revisions, which is compiled once for all documents.
+    fn accepts(&self, filter: &Filter, name: &str) -> bool {
+        let mut names = self.names.borrow_mut();
+        if let Some((_, matcher)) = names.iter().find(|(known, _)| known == filter) {
+            return matcher.is_match(name);
+        }
+        let matcher = match filter {
+            Filter::Repository(wanted) => wanted.for_repositories().unwrap(),
+            _ => filter.revision().unwrap().for_revisions().unwrap(),
+        };
+        let is_match = matcher.is_match(name);
+        names.push((filter.clone(), matcher));
+        is_match
     }
 
     fn matches(&self, pattern: &Pattern, doc: &Doc) -> bool {
@@ -169,27 +192,24 @@ fn lines_of(text: &[u8], hits: &[(usize, usize)]) -> u64 {
     lines
 }
 
-fn passes(filter: &Filter, doc: &Doc) -> bool {
+fn passes(naive: &Naive, filter: &Filter, doc: &Doc) -> bool {
     let including = |inclusion: &Inclusion, has: bool| match inclusion {
         Inclusion::Yes => true,
         Inclusion::No => !has,
         Inclusion::Only => has,
     };
     match filter {
-        Filter::Repository(name) => name.for_repositories().unwrap().is_match(&doc.info.name),
+        Filter::Repository(_) => naive.accepts(filter, &doc.info.name),
         Filter::Repositories(names) => {
             names.iter().any(|one| one.eq_ignore_ascii_case(&doc.info.name))
         }
         Filter::Organisation(name) => {
             doc.info.name.split('/').next().unwrap().eq_ignore_ascii_case(name)
         }
-        Filter::Revision(_) | Filter::PastRevision(_) => {
-            let matcher = filter.revision().unwrap().for_revisions().unwrap();
-            doc.branches.iter().any(|branch| {
-                let is_default = doc.info.default_branch.as_ref() == Some(branch);
-                matcher.is_match(branch) || is_default && matcher.is_match("HEAD")
-            })
-        }
+        Filter::Revision(_) | Filter::PastRevision(_) => doc.branches.iter().any(|branch| {
+            let is_default = doc.info.default_branch.as_ref() == Some(branch);
+            naive.accepts(filter, branch) || is_default && naive.accepts(filter, "HEAD")
+        }),
         Filter::Language(name) => doc
             .language
             .is_some_and(|language| language.name() == *name || language.group().name() == *name),

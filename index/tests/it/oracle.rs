@@ -104,8 +104,9 @@ fn run_history(seed: u64) {
     let other = open(other_folder.path());
     world.index(&other);
     settle(&other);
+    let docs = world.documents();
     for _ in 0..25 {
-        let query = Queries { random: &mut random, docs: &world.documents() }.query();
+        let query = Queries { random: &mut random, docs: &docs }.query();
         if crate::naive::Naive::new(&query).is_ok() {
             let (old, new) = (answers(&set, &query), answers(&other, &query));
             for (old, new) in old.iter().zip(&new) {
