@@ -181,6 +181,7 @@ pub fn metric(server: &Server, name: &str) -> u64 {
     line.map_or(0, |value| value.parse().unwrap())
 }
 
+/// Polls often, to catch a state that passes. For one that lasts, `requests::wait_until` takes less processor time.
 pub fn wait_until(holds: impl Fn() -> bool) {
     let until = Instant::now() + Duration::from_secs(60);
     while !holds() {

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::credentials::{FIRST, PLAIN, SECRETS, add_password};
-use crate::harness::{Git, GitHost, Ran, Reply, Request, Server, ServerOptions};
+use crate::harness::{Git, GitHost, Ran, Reply, Request, Server, ServerOptions, back_off};
 use crate::questions::on_terminal;
 
 /// Time limit for a small change to take effect on a busy machine.
@@ -99,10 +99,10 @@ pub(crate) fn succeeded(ran: &Ran) -> &str {
 
 #[track_caller]
 pub(crate) fn soon(what: &str, mut holds: impl FnMut() -> bool) {
-    let until = Instant::now() + SOON;
+    let begun = Instant::now();
     while !holds() {
-        assert!(Instant::now() < until, "{what}");
-        std::thread::sleep(Duration::from_millis(20));
+        assert!(begun.elapsed() < SOON, "{what}");
+        back_off(begun);
     }
 }
 
@@ -185,7 +185,8 @@ fn repositories_that_could_not_be_fetched_come_when_their_host_is_back() {
     forge.has(&[forge.repository(1, "acme/app")]);
     forge.host.cut(true);
     succeeded(&server.cli(&["connect", &forge.url()]));
-    soon("it is given up", || {
+    // The next poll of the forge ends this state, so the test looks often.
+    crate::concurrency::wait_until(|| {
         let repository = server.get("/api/v1/repos/acme%2Fapp").json();
         repository["state"] == "error" && repository["nextAttemptAt"].is_null()
     });

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use crate::concurrency::wait_until;
 use crate::harness::{Cluster, Git, Reply, Server, escape};
 use crate::questions::on_terminal;
+use crate::requests::wait_until;
 
 const CART: &[u8] = b"package shop;
 class Cart {
@@ -163,7 +163,7 @@ fn commits_and_other_spellings_are_offered() {
     git.write("CHANGES", &id.as_bytes()[..8]);
     git.commit(&format!("revert {id}"));
     server.add_whole(&git.url());
-    wait_until(|| answer(&server.search("type:commit revert", ""))["complete"] == true);
+    wait_until("read", || answer(&server.search("type:commit revert", ""))["complete"] == true);
 
     for typed in [&id[..10], &id, &format!("https://example.org/owner/shop/commit/{id}")] {
         let found = answer(&server.search(typed, ""));
@@ -205,8 +205,10 @@ fn every_node_of_a_cluster_finds_frames_and_offers() {
     cluster.add_whole(0, &git.url());
     for node in 0..2 {
         let ask = |typed: &str| answer(&cluster.search(node, typed, ""));
-        wait_until(|| lines(&ask(JAVA)) == JAVA_LINES);
-        wait_until(|| alerts(&ask("Turnstlie"), "other-spelling", "rewrite") == ["Turnstile"]);
-        wait_until(|| ask(&id)["corrected"]["results"][0]["commit"] == id);
+        wait_until("resolved", || lines(&ask(JAVA)) == JAVA_LINES);
+        wait_until("suggested", || {
+            alerts(&ask("Turnstlie"), "other-spelling", "rewrite") == ["Turnstile"]
+        });
+        wait_until("corrected", || ask(&id)["corrected"]["results"][0]["commit"] == id);
     }
 }

@@ -10,10 +10,9 @@ use serde_json::{Value, json};
 
 use self::routes::{ASKED, OTHERS};
 use crate::access::{ADMINISTRATOR, Guarded, signed};
-use crate::concurrency::wait_until;
 use crate::credentials::{FIRST, PLAIN, SECRETS};
 use crate::forges::{Forge, soon, succeeded};
-use crate::harness::{Git, GitHost, Reply, Request, escape, wait_until_whole};
+use crate::harness::{Git, GitHost, Reply, Request, back_off, escape, wait_until_whole};
 
 /// The token of a caller who has not signed in.
 const VISITOR: &str = "";
@@ -157,10 +156,10 @@ impl World {
     }
 
     fn wait_for_merge(&self) {
-        let until = Instant::now() + PATIENCE;
+        let begun = Instant::now();
         while self.segments() > 1 {
-            assert!(Instant::now() < until, "nothing was merged");
-            std::thread::sleep(Duration::from_millis(20));
+            assert!(begun.elapsed() < PATIENCE, "nothing was merged");
+            back_off(begun);
         }
     }
 
@@ -238,9 +237,9 @@ fn comparable(reply: &Reply) -> String {
     // The number of progress events depends on timing.
     let events = answer.split_inclusive("\n\n").filter(|event| !is_progress(event));
     for line in events.flat_map(str::lines) {
-        let (name, data) = match line.split_once("data: ") {
-            Some(("", data)) => ("data: ", data),
-            _ => ("", line),
+        let (name, data) = match line.strip_prefix("data: ") {
+            Some(data) => ("data: ", data),
+            None => ("", line),
         };
         match data.parse::<Value>() {
             Ok(mut value) => {
@@ -341,7 +340,9 @@ fn adding_reveals_only_that_a_name_or_url_is_taken() {
         )
     };
     // Events are recorded shortly after the change of state that they report.
-    wait_until(|| ["symbols-ready", "history-ready"].iter().all(|kind| shown().1.contains(kind)));
+    soon("both events are recorded", || {
+        ["symbols-ready", "history-ready"].iter().all(|kind| shown().1.contains(kind))
+    });
     let before = shown();
     let (taken, other) = (world.secret.url(), world.visible[0].url());
     let add =

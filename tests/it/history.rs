@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 
 use self::generated::{WORDS, repository};
 use crate::access::{ADMINISTRATOR, Guarded, signed};
-use crate::concurrency::wait_until;
 use crate::harness::{Cluster, Git, Reply, Server, ServerOptions, comparable_answer, escape};
+use crate::requests::wait_until;
 
 fn answer(reply: &Reply) -> Value {
     assert_eq!(reply.status, 200, "{}", reply.text());
@@ -38,7 +38,7 @@ fn found(answer: &Value) -> Vec<String> {
 /// Repeats an attempt until it has a result.
 fn eventually<T>(attempt: impl Fn() -> Option<T>) -> T {
     let result = RefCell::new(None);
-    wait_until(|| {
+    wait_until("answered", || {
         result.replace(attempt());
         result.borrow().is_some()
     });
@@ -246,7 +246,7 @@ fn searches_of_the_history_equal_git_log() {
     let added = server.cli(&["repo", "add", &git.url(), "--branch", "*", "--wait"]);
     assert_eq!(added.code, 0, "{added:?}");
     let newest = || answer(&server.search("type:commit count:all", ""));
-    wait_until(|| {
+    wait_until("limited", || {
         newest()["skipped"][0]["message"].as_str().is_some_and(|why| why.contains("max_commits"))
     });
     assert_eq!(found(&newest()), commits(&git, &["--all", "-100"]));
@@ -322,7 +322,9 @@ fn searches_of_the_history_equal_git_log() {
     assert!(text(&past, "/skipped/0/message").contains("`history.max_commits` is 0"), "{past}");
     assert!(!server.paths("rev:main alpha").is_empty());
     server.search("type:diff alpha", "").assert_problem(400, "not-supported-here");
-    wait_until(|| server.get("/metrics").text().contains("\ncode_search_history_bytes 0\n"));
+    wait_until("removed", || {
+        server.get("/metrics").text().contains("\ncode_search_history_bytes 0\n")
+    });
 }
 
 #[test]

@@ -130,7 +130,7 @@ fn servers_open_the_data_of_released_versions() {
         if release.text("routes.json").is_some() {
             // The stored commits are read again, and replaced.
             let diffs = || get("/api/v1/search?q=type:diff+repo:market/total+path:A.java").json();
-            crate::concurrency::wait_until(|| diffs()["complete"] == true);
+            crate::requests::wait_until("read", || diffs()["complete"] == true);
             assert_eq!(diffs()["results"].as_array().unwrap().len(), 1, "{}", diffs());
             release.compare_routes(get);
         }

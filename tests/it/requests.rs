@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use crate::access::{ADMINISTRATOR, Guarded};
-use crate::harness::{Cluster, Git, Ran, Reply, Request, Server, ServerOptions, run};
+use crate::harness::{Cluster, Git, Ran, Reply, Request, Server, ServerOptions, back_off, run};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -79,10 +79,10 @@ fn repository(name: &str) -> Git {
 
 #[track_caller]
 pub fn wait_until(what: &str, holds: impl Fn() -> bool) {
-    let until = Instant::now() + PATIENCE;
+    let begun = Instant::now();
     while !holds() {
-        assert!(Instant::now() < until, "not {what}");
-        std::thread::sleep(Duration::from_millis(20));
+        assert!(begun.elapsed() < PATIENCE, "not {what}");
+        back_off(begun);
     }
 }
 
@@ -266,7 +266,7 @@ fn a_killed_server_finishes_what_was_approved() {
             // The kill interrupts most of these requests.
             scope.spawn(move || approve.try_send(address).is_ok());
         }
-        wait_until("approved", || !ids(&approved(&server)).is_empty());
+        crate::concurrency::wait_until(|| !ids(&approved(&server)).is_empty());
         server.kill();
     });
 

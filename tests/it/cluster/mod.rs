@@ -201,7 +201,7 @@ fn with_copies_of_shards_no_answer_misses_anything_when_a_node_is_killed() {
             }
         });
         while asked.load(Ordering::Acquire) < 3 && !asking.is_finished() {
-            std::thread::yield_now();
+            std::thread::sleep(Duration::from_millis(5));
         }
         cluster.signal(victim, "-KILL");
         let settled = std::panic::catch_unwind(AssertUnwindSafe(|| {
