@@ -110,11 +110,22 @@ fn later_windows_are_small_unless_the_cursor_is_of_an_earlier_release() {
     }
 }
 
-/// Replaces the hash at the start of a cursor with the one that `3f5d5b6` computes, and renews the checksum.
+#[test]
+fn a_position_of_an_earlier_release_has_expired() {
+    let (_folder, set) = needles(20);
+    let page = |cursor| set.find(&SearchRequest { page_size: 5, cursor, ..request("needle") });
+    let next = page(None).unwrap().next.unwrap();
+    let earlier = page(Some(of_earlier_release(&next, "needle", set.count())));
+    assert!(matches!(earlier, Err(SearchFailure::ExpiredCursor)), "{earlier:?}");
+    assert_eq!(page(Some(next)).unwrap().results.len(), 5);
+}
+
+/// Returns a cursor as `3f5d5b6` writes it: with another hash at its start, and without the 16 bytes of the ranking's
+/// version before its checksum.
 fn of_earlier_release(cursor: &str, query: &str, shards: u32) -> String {
     let byte = |at: usize| u8::from_str_radix(&cursor[at * 2..at * 2 + 2], 16).unwrap();
     let mut bytes = xxh3_64(format!("{query}\0false\0{shards}").as_bytes()).to_le_bytes().to_vec();
-    bytes.extend((8..cursor.len() / 2 - 4).map(byte));
+    bytes.extend((8..cursor.len() / 2 - 16 - 4).map(byte));
     bytes.extend((xxh3_64(&bytes) as u32).to_le_bytes());
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

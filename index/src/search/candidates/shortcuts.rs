@@ -1,7 +1,7 @@
 //! Finds the units and contents that verification can skip, although their documents are candidates.
 //!
 //! They are not removed from the candidates, because windows and cursors count candidates. The order of the results would
-//! then change, and a cursor would mean another place to a node of an earlier release.
+//! then depend on whether a shortcut was worth reading.
 
 use super::segment::Finder;
 use super::units::sifted_again;

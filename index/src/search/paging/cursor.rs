@@ -4,6 +4,13 @@ use xxhash_rust::xxh3::xxh3_64;
 
 const DIGITS: &[u8; 16] = b"0123456789abcdef";
 
+/// Version of the rules that select, order and score candidates, and divide them into windows. A position counts
+/// candidates and results, so it means another place under other rules. Raise this when a release changes any of them.
+pub(crate) const RANKING: u64 = 1;
+/// [`Cursor::ranking`] is encoded as the state of this shard, which does not exist. Earlier releases pass such a cursor
+/// on, and refuse to continue it because they lack the shard.
+const RANKING_SHARD: u64 = 1 << 30;
+
 /// A position in the results of one query on one state of the index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Cursor {
@@ -19,6 +26,8 @@ pub(crate) struct Cursor {
     /// Hash of the searched repositories that the caller may see. Positions count only their documents. `None` for a
     /// caller who sees everything, and in the cursors of earlier releases.
     pub(crate) visible: Option<u64>,
+    /// The [`RANKING`] of the release that made the cursor; `None` for releases up to 0.2.0.
+    pub(crate) ranking: Option<u64>,
 }
 
 /// Encodes [`Cursor::visible`] as the state of a shard that does not exist, which earlier releases can decode and pass
@@ -49,8 +58,9 @@ impl Cursor {
     pub(crate) fn encode(&self) -> String {
         let place = [self.request, u64::from(self.share), self.window, self.within];
         let shards = self.shards.iter().flat_map(|(shard, state)| [u64::from(*shard), *state]);
-        let numbers =
-            place.into_iter().chain(shards).chain(self.visible.into_iter().flat_map(visible_entry));
+        let ranking = self.ranking.into_iter().flat_map(|version| [RANKING_SHARD, version]);
+        let visible = self.visible.into_iter().flat_map(visible_entry);
+        let numbers = place.into_iter().chain(shards).chain(ranking).chain(visible);
         let mut bytes: Vec<u8> = numbers.flat_map(u64::to_le_bytes).collect();
         bytes.extend_from_slice(&(xxh3_64(&bytes) as u32).to_le_bytes());
         let digit = |value: u8| char::from(DIGITS[usize::from(value)]);
@@ -81,6 +91,10 @@ impl Cursor {
             Some((last, others)) if *last == visible_entry(last[1]) => (Some(last[1]), others),
             _ => (None, shards),
         };
+        let (ranking, shards) = match shards.split_last() {
+            Some(([RANKING_SHARD, version], others)) => (Some(*version), others),
+            _ => (None, shards),
+        };
         let shards =
             shards.iter().map(|[shard, state]| Some((u32::try_from(*shard).ok()?, *state)));
         Some(Self {
@@ -90,6 +104,7 @@ impl Cursor {
             within: *within,
             shards: shards.collect::<Option<_>>()?,
             visible,
+            ranking,
         })
     }
 }
@@ -101,8 +116,11 @@ mod tests {
     #[test]
     fn cursors_round_trip_and_damaged_ones_are_refused() {
         let shards = vec![(0, 1), (4095, u64::MAX)];
+        let (visible, ranking) = (Some(9), Some(RANKING));
         let cursor =
-            Cursor { request: 7, share: 2, window: 3, within: 50, shards, visible: Some(9) };
+            Cursor { request: 7, share: 2, window: 3, within: 50, shards, visible, ranking };
+        let earlier = Cursor { ranking: None, ..cursor.clone() };
+        assert_eq!(Cursor::decode(&earlier.encode()), Some(earlier));
         let unrestricted = Cursor { visible: None, ..cursor.clone() };
         assert_eq!(Cursor::decode(&unrestricted.encode()), Some(unrestricted));
         let text = cursor.encode();

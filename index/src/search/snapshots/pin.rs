@@ -8,14 +8,13 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::document::RepositoryId;
 use crate::search::gaps::gap::{Gap, GapItem, GapReason};
-use crate::search::paging::cursor::Cursor;
+use crate::search::paging::cursor::{Cursor, RANKING};
 use crate::search::results::response::{EVERY_ACCOUNT, SearchFailure, SearchRequest, Visible};
 use crate::search::verify::window_size::Growth;
 use crate::shard::past::PastRevisions;
 use crate::shard::{Shard, Snapshot};
 
-/// Changes the hash in a cursor if its search has enlarged the first window. An earlier release would count positions in
-/// other windows, and thus refuses the cursor.
+/// Changes the hash in a cursor if its search has enlarged the first window.
 pub(crate) const ENLARGED: u64 = 1;
 
 /// Shards in fixed states, and the position in the results to begin at.
@@ -79,8 +78,7 @@ fn at_current_states(
     let current = if is_of_history { Shard::commit_view } else { Shard::snapshot };
     let snapshots: Vec<_> = shards.iter().map(|shard| current(shard)).collect();
     let states = shards.iter().zip(&snapshots);
-    // A query that several searches share keeps doubling its windows: they are small anyway, and a node of an earlier
-    // release may receive its cursors.
+    // A query that several searches share keeps doubling its windows, which are small anyway.
     let doubles = request.share > 1 || is_of_history;
     let growth = if doubles { Growth::Double } else { Growth::Quarter };
     let cursor = Cursor {
@@ -90,6 +88,7 @@ fn at_current_states(
         within: 0,
         shards: states.map(|(shard, snapshot)| (shard.number(), snapshot.state())).collect(),
         visible: None,
+        ranking: Some(RANKING),
     };
     let is_open = |number: &u32| shards.iter().any(|shard| shard.number() == *number);
     let mut closed: Vec<u32> = request.shards.iter().flatten().copied().collect();
@@ -116,8 +115,12 @@ fn at_cursor(
     count: u32,
     past: &PastRevisions,
 ) -> Result<Pinned, SearchFailure> {
-    let cursor = Cursor::decode(text).ok_or(SearchFailure::BadCursor)?;
+    let mut cursor = Cursor::decode(text).ok_or(SearchFailure::BadCursor)?;
     let growth = growth_of(&cursor, request, query, count).ok_or(SearchFailure::BadCursor)?;
+    let is_at_start = (cursor.window, cursor.within) == (0, 0);
+    if cursor.ranking.replace(RANKING) != Some(RANKING) && !is_at_start {
+        return Err(SearchFailure::ExpiredCursor);
+    }
     let is_of_history = query.history_kind().is_some();
     let found = cursor.shards.iter().map(|(number, state)| {
         let shard = shards.iter().find(|shard| shard.number() == *number)?;

@@ -1,5 +1,5 @@
 //! Decides how many bytes and candidates each window has. A cursor names a window only by its start, so a change of
-//! these rules must also change the hash in cursors.
+//! these rules must raise [`RANKING`](crate::search::paging::cursor::RANKING).
 
 use crate::search::compile::query::Compiled;
 
