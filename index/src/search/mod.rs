@@ -35,6 +35,7 @@ pub use question::{Intent, reads_as_sentence};
 pub use rank::key::RankKey;
 pub use rank::lines::LineWorth;
 pub use rank::weights::Weights;
+pub use results::chunks::ChunkView;
 pub use results::event::{Ranked, SearchEvent};
 pub use results::finding::Finding;
 pub use results::held::Held;
@@ -45,7 +46,7 @@ pub use results::response::{
     SearchOutcome, SearchRequest, StepTime, SymbolHit, UnindexedRepository, Visible,
 };
 pub(crate) use results::serializer::Writer;
-pub use results::serializer::{WriteBorrowed, WriteFinding};
+pub use results::serializer::{ResultWriter, WriteFinding};
 pub use results::summary::SourceSummary;
 pub use running::budget::Cancel;
 pub use running::execute::SearchRun;

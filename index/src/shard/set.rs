@@ -18,7 +18,7 @@ use crate::document::RepositoryId;
 use crate::options::ShardOptions;
 use crate::remote::RemoteFiles;
 use crate::search::{
-    SearchFailure, SearchOutcome, SearchRequest, SearchRun, Searcher, WriteBorrowed, WriteFinding,
+    ResultWriter, SearchFailure, SearchOutcome, SearchRequest, SearchRun, Searcher, WriteFinding,
     Writer,
 };
 
@@ -283,13 +283,13 @@ impl ShardSet {
         self.run_with(request, Some(Writer::Findings(write)))
     }
 
-    /// Like [`Self::run`], for a `write` that only reads the results. The search then allocates much less.
-    pub fn run_borrowing<'a>(
+    /// Like [`Self::run`], but the writer reads the lines of results where the search has them, which saves copying them.
+    pub fn run_in_steps<'a>(
         &'a self,
         request: &SearchRequest,
-        write: WriteBorrowed<'a>,
+        writer: &'a dyn ResultWriter,
     ) -> SearchRun<'a> {
-        self.run_with(request, Some(Writer::Borrowed(write)))
+        self.run_with(request, Some(Writer::Steps(writer)))
     }
 
     pub(crate) fn run_with<'a>(

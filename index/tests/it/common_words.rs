@@ -41,8 +41,8 @@ fn all_pages(set: &ShardSet, query: &str, explain: bool) -> Vec<String> {
 }
 
 fn last_progress(set: &ShardSet, request: &SearchRequest) -> Progress {
-    let write = |_: &Finding, _: &mut Vec<u8>| {};
-    let reports = set.run_borrowing(request, &write).filter_map(|event| match event.unwrap() {
+    let write = |_: Finding, _: &mut Vec<u8>| {};
+    let reports = set.run(request, &write).filter_map(|event| match event.unwrap() {
         SearchEvent::Progress(progress) => Some(progress),
         _ => None,
     });

@@ -7,8 +7,8 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use aeterna_index::search::{
-    Finding, Gap, GapReason, Limits, SearchEvent, SearchFailure, SearchOutcome, SearchRequest,
-    Visible,
+    Chunk, ChunkView, Finding, Gap, GapReason, Limits, ResultWriter, SearchEvent, SearchFailure,
+    SearchOutcome, SearchRequest, Visible,
 };
 use aeterna_index::{
     ContentId, ContentReader, ContentSource, FileEntry, FileKind, Maintenance, NoProgress,
@@ -194,12 +194,28 @@ pub fn search(set: &ShardSet, request: &SearchRequest) -> Result<SearchOutcome, 
     set.find(request)
 }
 
+/// Writes the `Debug` form that a result would have with its chunks.
+struct AsDebug;
+
+impl ResultWriter for AsDebug {
+    fn begin(&self, _: &Finding, _: &mut Vec<u8>) {}
+
+    fn chunk(&self, chunk: ChunkView<'_>, into: &mut Vec<u8>) {
+        let comma = if into.is_empty() { "" } else { ", " };
+        write!(into, "{comma}{:?}", Chunk::from(chunk)).unwrap();
+    }
+
+    fn end(&self, result: &Finding, into: &mut Vec<u8>) {
+        let chunks = format!("chunks: [{}]", str::from_utf8(into).unwrap());
+        *into = format!("{result:?}").replacen("chunks: []", &chunks, 1).into_bytes();
+    }
+}
+
 /// Returns the results that a search with this limit on held bytes sends, in their `Debug` form.
 pub fn sent(set: &ShardSet, request: &SearchRequest, held_bytes: usize) -> Vec<String> {
     let limits = Limits { held_bytes, ..request.limits.clone() };
     let request = SearchRequest { limits, ..request.clone() };
-    let write = |found: &Finding, into: &mut Vec<u8>| write!(into, "{found:?}").unwrap();
-    let (mut search, mut sent) = (set.run_borrowing(&request, &write), Vec::new());
+    let (mut search, mut sent) = (set.run_in_steps(&request, &AsDebug), Vec::new());
     for event in &mut search {
         if let SearchEvent::Results(ranked) = event.unwrap() {
             sent.extend(ranked.into_iter().flat_map(|ranked| ranked.results));

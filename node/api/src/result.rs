@@ -4,9 +4,9 @@
 //! The output equals the serialisation of those types.
 
 use aeterna_index::Ticket;
-use aeterna_index::search::{Finding, MatchKind};
+use aeterna_index::search::{ChunkView, Finding, FoundChange, MatchKind, ResultWriter};
 use aeterna_json::{
-    write_bytes, write_chunks, write_list, write_number, write_string, write_symbol,
+    write_bytes, write_chunk, write_list, write_number, write_string, write_symbol,
 };
 use serde::Serialize;
 use time::OffsetDateTime;
@@ -17,23 +17,42 @@ use super::{json, time_of};
 #[allow(deprecated)]
 pub use crate::compat::write_result;
 
-/// Estimated JSON sizes, for reserving memory: a result without chunks, a chunk without content, and a range.
-const RESULT_BYTES: usize = 512;
-const CHUNK_BYTES: usize = 128;
-const RANGE_BYTES: usize = 112;
+struct JsonWriter;
+
+impl ResultWriter for JsonWriter {
+    fn begin(&self, result: &Finding, into: &mut Vec<u8>) {
+        write_before_chunks(result, into);
+    }
+
+    fn chunk(&self, chunk: ChunkView<'_>, into: &mut Vec<u8>) {
+        if into.last() != Some(&b'[') {
+            into.push(b',');
+        }
+        write_chunk(into, chunk);
+    }
+
+    fn end(&self, result: &Finding, into: &mut Vec<u8>) {
+        write_after_chunks(result, into);
+    }
+}
+
+/// Writes each result of a search as the JSON of a [`SearchResult`].
+pub const AS_JSON: &dyn ResultWriter = &JsonWriter;
 
 /// Writes a result as the JSON of a [`SearchResult`].
 pub fn write_finding(found: &Finding, into: &mut Vec<u8>) {
-    into.reserve(
-        RESULT_BYTES
-            + found
-                .chunks
-                .iter()
-                .map(|chunk| CHUNK_BYTES + chunk.content.len() + RANGE_BYTES * chunk.ranges.len())
-                .sum::<usize>(),
-    );
-    let ticket = found.ticket.as_deref();
-    let change = found.change.as_deref().filter(|_| found.values.is_none());
+    JsonWriter.begin(found, into);
+    found.chunks.iter().for_each(|chunk| JsonWriter.chunk(chunk.into(), into));
+    JsonWriter.end(found, into);
+}
+
+/// A result that only counts values does not show its change.
+fn shown_change(found: &Finding) -> Option<&FoundChange> {
+    found.change.as_deref().filter(|_| found.values.is_none())
+}
+
+fn write_before_chunks(found: &Finding, into: &mut Vec<u8>) {
+    let (ticket, change) = (found.ticket.as_deref(), shown_change(found));
     let kind = match (ticket, found.kind) {
         _ if change.is_some_and(|change| change.status.is_some()) => "diff",
         _ if change.is_some() => "commit",
@@ -52,7 +71,11 @@ pub fn write_finding(found: &Finding, into: &mut Vec<u8>) {
     }
     field(into, ",\"language\":", &found.language);
     write_string(into, ",\"indexedAt\":", &time_of(OffsetDateTime::from(found.indexed_at)));
-    write_chunks(into, ",\"chunks\":", &found.chunks);
+    into.extend_from_slice(b",\"chunks\":[");
+}
+
+fn write_after_chunks(found: &Finding, into: &mut Vec<u8>) {
+    into.push(b']');
     if found.ranges_cut {
         into.extend_from_slice(b",\"rangesCut\":true");
     }
@@ -61,10 +84,10 @@ pub fn write_finding(found: &Finding, into: &mut Vec<u8>) {
         into.extend_from_slice(b",\"symbol\":");
         write_symbol(into, symbol);
     }
-    if let Some(ticket) = ticket {
+    if let Some(ticket) = found.ticket.as_deref() {
         field(into, ",\"page\":", &ForgePage::from(ticket.clone()));
     }
-    if let Some(mut change) = change.cloned() {
+    if let Some(mut change) = shown_change(found).cloned() {
         let hunks = std::mem::take(&mut change.hunks).into_iter().map(MatchedHunk::from);
         let hunks: Vec<MatchedHunk> = hunks.collect();
         field(into, ",\"change\":", &Change::from(change));

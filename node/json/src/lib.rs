@@ -3,7 +3,7 @@
 //! Chunks make up nearly all of a response. This code is a crate of its own so that it is fully optimised, which would
 //! take too long for the whole server.
 //!
-//! `aeterna_node_api` calls [`write_chunks`] for each result, and functions such as [`write_string`] for its other
+//! `aeterna_node_api` calls [`write_chunk`] for each chunk of a result, and functions such as [`write_string`] for its other
 //! fields. Each appends to a buffer; `name` is the JSON that precedes the value, such as `,"path":`.
 //!
 //! # Example
@@ -21,7 +21,7 @@
 mod number;
 mod string;
 
-use aeterna_index::search::{Chunk, MatchRange, Position, SymbolHit};
+use aeterna_index::search::{Chunk, ChunkView, MatchRange, Position, SymbolHit};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
@@ -29,22 +29,22 @@ pub use self::number::write_number;
 pub use self::string::write_string;
 
 pub fn write_chunks(into: &mut Vec<u8>, name: &str, chunks: &[Chunk]) {
-    write_list(into, name, chunks, write_chunk);
+    write_list(into, name, chunks, |into, chunk| write_chunk(into, chunk.into()));
 }
 
-fn write_chunk(into: &mut Vec<u8>, chunk: &Chunk) {
-    match &chunk.decoded {
-        None => write_bytes(into, "{\"content\":", ",\"contentBase64\":", &chunk.content),
+pub fn write_chunk(into: &mut Vec<u8>, chunk: ChunkView<'_>) {
+    match chunk.decoded {
+        None => write_bytes(into, "{\"content\":", ",\"contentBase64\":", chunk.content),
         Some(decoded) => {
             write_string(into, "{\"content\":", &decoded.text);
-            write_string(into, ",\"contentBase64\":", &STANDARD.encode(&chunk.content));
+            write_string(into, ",\"contentBase64\":", &STANDARD.encode(chunk.content));
             write_string(into, ",\"encoding\":", decoded.encoding);
         }
     }
     into.extend_from_slice(b",\"start\":");
     write_position(into, chunk.start);
-    write_list(into, ",\"ranges\":", &chunk.ranges, write_range);
-    write_list(into, ",\"symbols\":", &chunk.symbols, write_symbol);
+    write_list(into, ",\"ranges\":", chunk.ranges, write_range);
+    write_list(into, ",\"symbols\":", chunk.symbols, write_symbol);
     if chunk.cut {
         into.extend_from_slice(b",\"cut\":true");
     }

@@ -1,11 +1,10 @@
 //! Extracts the lines around matches into the chunks of a result.
 
-use std::mem;
 use std::ops::Range;
 use std::sync::Arc;
 
 use super::reach::{FirstPiece, Reach};
-use super::response::{Chunk, MatchRange, Position, SymbolHit};
+use super::response::{Chunk, Decoded, MatchRange, Position, SymbolHit};
 use crate::search::rank::lines::best_hits;
 use crate::search::rank::score::symbol_at;
 use crate::search::verify::line_feeds::count_line_feeds;
@@ -26,8 +25,57 @@ pub(crate) struct ChunkOptions {
 
 /// Maximum size of a chunk, in lines of the maximum length.
 const CHUNK_LINES: usize = 64;
-/// Maximum number of chunks of a document for which memory is reserved at once.
-const RESERVED_CHUNKS: usize = 16;
+
+/// A [`Chunk`] that borrows its fields.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct ChunkView<'a> {
+    /// See [`Chunk::content`].
+    pub content: &'a [u8],
+    /// See [`Chunk::decoded`].
+    pub decoded: Option<&'a Decoded>,
+    /// See [`Chunk::start`].
+    pub start: Position,
+    /// See [`Chunk::ranges`].
+    pub ranges: &'a [MatchRange],
+    /// See [`Chunk::symbols`].
+    pub symbols: &'a [SymbolHit],
+    /// See [`Chunk::cut`].
+    pub cut: bool,
+}
+
+impl<'a> From<&'a Chunk> for ChunkView<'a> {
+    fn from(chunk: &'a Chunk) -> Self {
+        let Chunk { content, decoded, start, ranges, symbols, cut } = chunk;
+        Self { content, decoded: decoded.as_ref(), start: *start, ranges, symbols, cut: *cut }
+    }
+}
+
+impl From<ChunkView<'_>> for Chunk {
+    fn from(view: ChunkView<'_>) -> Self {
+        Self {
+            content: view.content.to_vec(),
+            decoded: view.decoded.cloned(),
+            start: view.start,
+            ranges: view.ranges.to_vec(),
+            symbols: view.symbols.to_vec(),
+            cut: view.cut,
+        }
+    }
+}
+
+/// The receiver of a document's chunks, with the lists that all of them use in turn.
+struct Output<'a> {
+    take: &'a mut dyn FnMut(ChunkView<'_>),
+    ranges: Vec<MatchRange>,
+    symbols: Vec<SymbolHit>,
+}
+
+impl<'a> Output<'a> {
+    fn new(take: &'a mut dyn FnMut(ChunkView<'_>)) -> Self {
+        Self { take, ranges: Vec::new(), symbols: Vec::new() }
+    }
+}
 
 /// Adjacent pieces of a content that contain matches.
 #[derive(Default)]
@@ -78,6 +126,23 @@ impl Verifier<'_> {
         verified: &Verified,
         options: ChunkOptions,
     ) -> Result<Vec<Chunk>, Interrupted> {
+        let mut chunks = Vec::new();
+        self.each_chunk(verified, options, &mut |chunk| chunks.push(Chunk::from(chunk)))?;
+        let view = &self.segments[verified.segment as usize].view;
+        let number = view.documents.get(verified.document).blob;
+        if let Some(encoding) = view.encoded(number).and_then(|one| one.encoding()) {
+            self.place_in_file(verified.segment, number, encoding, &mut chunks)?;
+        }
+        Ok(chunks)
+    }
+
+    /// Passes the chunks of the stored text to `take`. That text differs from the file if the file was decoded.
+    pub(crate) fn each_chunk(
+        &mut self,
+        verified: &Verified,
+        options: ChunkOptions,
+        take: &mut dyn FnMut(ChunkView<'_>),
+    ) -> Result<(), Interrupted> {
         let candidates = &self.segments[verified.segment as usize];
         let number = candidates.view.documents.get(verified.document).blob;
         let blob = candidates.view.blobs.get(number);
@@ -88,8 +153,7 @@ impl Verifier<'_> {
         };
         let chosen = best_hits(self.query, &verified.hits, &symbols, options.hits);
         let mut hits = &chosen[..];
-        let mut chunks = Vec::with_capacity(hits.len().min(RESERVED_CHUNKS));
-        let mut spare = mem::take(&mut self.spare_chunks);
+        let mut output = Output::new(take);
         let mut column = Column::default();
         let reach = Reach::new(self.query, &blob, options);
         let mut from = FirstPiece { number: blob.first_piece, offset: 0 };
@@ -110,15 +174,10 @@ impl Verifier<'_> {
                 |hit, range| {
                     self.symbol_hit(verified.segment, &blob, &stretch, &symbols, hit, range)
                 },
-                &mut chunks,
-                &mut spare,
+                &mut output,
             )?;
         }
-        self.spare_chunks = spare;
-        if let Some(encoding) = candidates.view.encoded(number).and_then(|one| one.encoding()) {
-            self.place_in_file(verified.segment, number, encoding, &mut chunks)?;
-        }
-        Ok(chunks)
+        Ok(())
     }
 
     /// Moves to the piece that starts at `to`.
@@ -203,16 +262,16 @@ impl Verifier<'_> {
     }
 }
 
-/// Groups hits whose lines, with context, touch, and appends a chunk for each group. A line can be as long as the file
-/// and contain any number of hits, so no line may be scanned again for each hit. The `spare` chunks supply memory.
+/// Groups hits whose lines, with context, touch, and outputs a chunk for each group. A line can be as long as the file
+/// and contain any number of hits, so no line may be scanned again for each hit.
 fn cut(
     stretch: &Stretch,
     hits: &[Hit],
     options: ChunkOptions,
     mut symbol: impl FnMut(&Hit, MatchRange) -> Result<Option<SymbolHit>, Interrupted>,
-    chunks: &mut Vec<Chunk>,
-    spare: &mut Vec<Chunk>,
+    output: &mut Output,
 ) -> Result<(), Interrupted> {
+    let Output { take, ranges, symbols } = output;
     let text = stretch.text();
     let mut cursor = Cursor::new(stretch);
     let passage = options.passage.map(|(start, end)| {
@@ -249,22 +308,17 @@ fn cut(
         }
         floor = kept.end;
         let start = cursor.position(kept.start);
-        let (mut content, mut ranges, mut symbols) =
-            spare.pop().map(|old| (old.content, old.ranges, old.symbols)).unwrap_or_default();
-        content.clear();
         ranges.clear();
         symbols.clear();
-        content.extend_from_slice(&text[kept.clone()]);
-        let mut chunk =
-            Chunk { content, decoded: None, start, ranges, symbols, cut: kept != wanted };
         for hit in &these[..shown] {
             let place = local(stretch, hit);
             let range =
                 MatchRange { start: cursor.position(place.start), end: cursor.position(place.end) };
-            chunk.ranges.push(range);
-            chunk.symbols.extend(symbol(hit, range)?);
+            ranges.push(range);
+            symbols.extend(symbol(hit, range)?);
         }
-        chunks.push(chunk);
+        let cut = kept != wanted;
+        take(ChunkView { content: &text[kept], decoded: None, start, ranges, symbols, cut });
         index += shown + skipped;
     }
     Ok(())
@@ -509,12 +563,11 @@ mod tests {
             every_hit: true,
             passage: None,
         };
-        let mut chunks = Vec::new();
+        let mut ranges: Vec<MatchRange> = Vec::new();
+        let mut take = |chunk: ChunkView<'_>| ranges.extend(chunk.ranges);
         assert!(
-            cut(&stretch, &hits, options, |_, _| Ok(None), &mut chunks, &mut Vec::new()).is_ok()
+            cut(&stretch, &hits, options, |_, _| Ok(None), &mut Output::new(&mut take)).is_ok()
         );
-        let ranges: Vec<MatchRange> =
-            chunks.iter().flat_map(|chunk| chunk.ranges.clone()).collect();
         assert_eq!(ranges.len(), hits.len());
         // Every four bytes are three characters.
         let last = ranges.last().unwrap().start;

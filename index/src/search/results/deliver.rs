@@ -3,7 +3,7 @@
 use super::event::Ranked;
 use super::finding::Finding;
 use super::held::Held;
-use super::serializer::Serializer;
+use super::serializer::{Serializer, estimated_bytes};
 use crate::IndexError;
 use crate::search::rank::key::RankKey;
 use crate::search::running::shared::Running;
@@ -15,9 +15,6 @@ const BATCH_BYTES: u64 = 8 << 20;
 /// Approximate size of a batch once searches have reached their memory limit. It bounds the further memory that a slow
 /// client ties up.
 const SMALL_BATCH_BYTES: u64 = 256 << 10;
-/// Estimated size of a result that is not serialized yet, and of each of its matches, in bytes.
-const RESULT_BYTES: u64 = 512;
-const MATCH_BYTES: u64 = 256;
 
 /// The documents of a page whose results are not made yet.
 #[derive(Default)]
@@ -87,9 +84,7 @@ fn write_document(
             written => written,
         };
         let Some(written) = written else {
-            let results = running.results_of(verifier, &verified)?.into_iter();
-            let spare = &mut verifier.spare_chunks;
-            return Ok(results.map(|result| serializer.bytes_of(result, spare)).collect());
+            return serializer.results_of(running, verifier, &verified);
         };
         if let Some(info) = running.info(running.repository_of(&verified)) {
             serializer.add_repository(info);
@@ -111,7 +106,7 @@ pub(crate) fn written_repositories(
     let ranked = found.into_iter().zip(first as u64 + 1..);
     let ranked = ranked.map(|((key, result), within)| Ranked {
         key,
-        results: vec![serializer.bytes_of(result, &mut Vec::new())],
+        results: vec![serializer.bytes_of(result)],
         window: 0,
         within,
     });
@@ -123,7 +118,6 @@ fn next_batch(
     found: &mut impl Iterator<Item = Verified>,
     most_bytes: u64,
 ) -> Vec<Verified> {
-    let most = running.matches_of_result() as u64;
     let mut batch = Vec::new();
     let mut bytes = 0;
     while bytes < most_bytes
@@ -131,7 +125,7 @@ fn next_batch(
     {
         bytes += match &verified.written {
             Some(written) => written.len() as u64,
-            None => RESULT_BYTES + MATCH_BYTES * verified.count.min(most),
+            None => estimated_bytes(running, &verified),
         };
         batch.push(verified);
     }

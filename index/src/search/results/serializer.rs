@@ -1,26 +1,44 @@
 //! Turns results into bytes on the threads that make them.
 
 use std::collections::HashMap;
+use std::mem;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use super::chunks::ChunkView;
 use super::finding::Finding;
 use super::lines::WriteLines;
-use super::response::Chunk;
 use crate::document::{RepositoryId, RepositoryInfo};
 use crate::search::compat::run::MatchWriter;
+use crate::search::running::shared::Running;
+use crate::search::verify::verifier::{Interrupted, Verified, Verifier};
+
+/// Estimated size of a serialized result without matches, of each match with its line, and of a line of context.
+const RESULT_BYTES: u64 = 512;
+const MATCH_BYTES: u64 = 256;
+const LINE_BYTES: u64 = 48;
+/// Further lines of context are mostly shared with the next match.
+const MAX_ESTIMATED_CONTEXT: usize = 2;
 
 /// Function that appends a result to a buffer. The search's threads call it as soon as a result's lines are cut,
 /// concurrently and in any order.
 pub type WriteFinding<'a> = &'a (dyn Fn(Finding, &mut Vec<u8>) + Sync);
 
-/// Like [`WriteFinding`], but the search keeps the result and reuses its memory for the next one.
-pub type WriteBorrowed<'a> = &'a (dyn Fn(&Finding, &mut Vec<u8>) + Sync);
+/// Appends a result to a buffer in three steps, so that its chunks need not be copied out of the index first. It is
+/// called like a [`WriteFinding`]. The [`chunks`](Finding::chunks) of the results that it gets are empty.
+pub trait ResultWriter: Sync {
+    /// Writes the part before the chunks. [`Finding::ranges_cut`] may not be set yet.
+    fn begin(&self, result: &Finding, into: &mut Vec<u8>);
+    /// Writes the next chunk.
+    fn chunk(&self, chunk: ChunkView<'_>, into: &mut Vec<u8>);
+    /// Writes the part after the chunks.
+    fn end(&self, result: &Finding, into: &mut Vec<u8>);
+}
 
 pub(crate) enum Writer<'a> {
     Findings(WriteFinding<'a>),
-    Borrowed(WriteBorrowed<'a>),
+    Steps(&'a dyn ResultWriter),
     Matches(MatchWriter<'a>),
 }
 
@@ -36,15 +54,47 @@ impl<'a> Serializer<'a> {
         Self { write, write_lines: None, repositories: Mutex::default() }
     }
 
-    /// Serializes a result. Its chunks are added to `spare` unless the writer takes them.
-    pub(crate) fn bytes_of(&self, mut result: Finding, spare: &mut Vec<Chunk>) -> Vec<u8> {
+    /// Returns the serialized results of a document.
+    pub(crate) fn results_of(
+        &self,
+        running: Running,
+        verifier: &mut Verifier,
+        verified: &Verified,
+    ) -> Result<Vec<Vec<u8>>, Interrupted> {
+        let writer = match self.write {
+            Writer::Steps(writer) if running.has_plain_chunks(verified) => writer,
+            _ => {
+                let results = running.results_of(verifier, verified)?;
+                return Ok(results.into_iter().map(|result| self.bytes_of(result)).collect());
+            }
+        };
+        let Some(mut result) = running.describe(verified)? else { return Ok(Vec::new()) };
+        let again = running.with_more_hits(verifier, verified)?;
+        let verified = again.as_ref().unwrap_or(verified);
+        let mut bytes = Vec::with_capacity(estimated_bytes(running, verified) as usize);
+        writer.begin(&result, &mut bytes);
+        let mut ranges = 0;
+        verifier.each_chunk(verified, running.chunk_options(verified), &mut |chunk| {
+            ranges += chunk.ranges.len() as u64;
+            writer.chunk(chunk, &mut bytes);
+        })?;
+        result.ranges_cut = ranges < verified.count;
+        writer.end(&result, &mut bytes);
+        self.add_repository(&result.repository);
+        Ok(vec![bytes])
+    }
+
+    pub(crate) fn bytes_of(&self, mut result: Finding) -> Vec<u8> {
         self.add_repository(&result.repository);
         let mut bytes = Vec::new();
         match &self.write {
             Writer::Findings(write) => write(result, &mut bytes),
-            Writer::Borrowed(write) => {
-                write(&result, &mut bytes);
-                spare.append(&mut result.chunks);
+            Writer::Steps(writer) => {
+                let chunks = mem::take(&mut result.chunks);
+                bytes.reserve(RESULT_BYTES as usize + MATCH_BYTES as usize * chunks.len());
+                writer.begin(&result, &mut bytes);
+                chunks.iter().for_each(|chunk| writer.chunk(chunk.into(), &mut bytes));
+                writer.end(&result, &mut bytes);
             }
             Writer::Matches(writer) => writer.write(result, &mut bytes),
         }
@@ -58,4 +108,11 @@ impl<'a> Serializer<'a> {
     pub(crate) fn repositories(&self) -> Vec<Arc<RepositoryInfo>> {
         self.repositories.lock().values().cloned().collect()
     }
+}
+
+/// Returns the approximate size of a document's serialized results.
+pub(super) fn estimated_bytes(running: Running, verified: &Verified) -> u64 {
+    let context = 2 * running.request.context_lines.min(MAX_ESTIMATED_CONTEXT) as u64;
+    let matches = verified.count.min(running.matches_of_result() as u64);
+    RESULT_BYTES + matches * (MATCH_BYTES + context * LINE_BYTES)
 }

@@ -178,25 +178,12 @@ impl<'a> Running<'a> {
         verified: &Verified,
     ) -> Result<Vec<Finding>, Interrupted> {
         let Some(mut result) = self.describe(verified)? else { return Ok(Vec::new()) };
-        let kept = verified.hits.len() as u64;
         let needs_hits = self.request.chunks || self.mode.symbols || self.query.history.is_some();
-        let lacks_hits = kept < verified.count && verified.hits.len() < verifier.keep_hits;
-        let again = if needs_hits && lacks_hits {
-            verifier.verify(verified.segment, verified.document)?
-        } else {
-            None
-        };
+        let again = if needs_hits { self.with_more_hits(verifier, verified)? } else { None };
         let verified = again.as_ref().unwrap_or(verified);
         let has_chunks = self.query.history != Some(HistoryKind::Diff);
         if self.request.chunks && has_chunks || self.mode.symbols {
-            let options = ChunkOptions {
-                context_lines: self.request.context_lines,
-                line_bytes: self.request.limits.line_bytes,
-                hits: self.matches_of_result(),
-                every_hit: self.mode.symbols,
-                passage: verified.passage.as_ref().map(|bytes| (bytes.start, bytes.end)),
-            };
-            result.chunks = verifier.chunks(verified, options)?;
+            result.chunks = verifier.chunks(verified, self.chunk_options(verified))?;
             let ranges: usize = result.chunks.iter().map(|chunk| chunk.ranges.len()).sum();
             result.ranges_cut = (ranges as u64) < verified.count;
         }
@@ -213,6 +200,40 @@ impl<'a> Running<'a> {
         Ok(vec![result])
     }
 
+    /// Returns whether [`Self::results_of`] would only add chunks to [`Self::describe`], as they are cut from the units.
+    pub(crate) fn has_plain_chunks(&self, verified: &Verified) -> bool {
+        let view = &self.segments[verified.segment as usize].view;
+        self.request.chunks
+            && !self.mode.symbols
+            && self.query.about == About::Code
+            && self.query.history.is_none()
+            && self.query.counted.is_none()
+            && view.encoded(view.documents.get(verified.document).blob).is_none()
+    }
+
+    /// Verifies a document again if this verifier would keep more of its matches.
+    pub(crate) fn with_more_hits(
+        &self,
+        verifier: &mut Verifier,
+        verified: &Verified,
+    ) -> Result<Option<Verified>, Interrupted> {
+        let kept = verified.hits.len();
+        match (kept as u64) < verified.count && kept < verifier.keep_hits {
+            true => verifier.verify(verified.segment, verified.document),
+            false => Ok(None),
+        }
+    }
+
+    pub(crate) fn chunk_options(&self, verified: &Verified) -> ChunkOptions {
+        ChunkOptions {
+            context_lines: self.request.context_lines,
+            line_bytes: self.request.limits.line_bytes,
+            hits: self.matches_of_result(),
+            every_hit: self.mode.symbols,
+            passage: verified.passage.as_ref().map(|bytes| (bytes.start, bytes.end)),
+        }
+    }
+
     /// Returns a sort key that places documents of one unit next to each other.
     fn place_of(&self, verified: &Verified) -> u64 {
         let blob = self.segments[verified.segment as usize].blob_of(verified.document);
@@ -220,7 +241,7 @@ impl<'a> Running<'a> {
     }
 
     /// Returns a result without its content, or `None` if the repository no longer exists.
-    fn describe(&self, verified: &Verified) -> Result<Option<Finding>, IndexError> {
+    pub(crate) fn describe(&self, verified: &Verified) -> Result<Option<Finding>, IndexError> {
         let segment = &self.segments[verified.segment as usize];
         let document = segment.view.documents.get(verified.document);
         let id = self.repository_of(verified);

@@ -11,7 +11,6 @@ use crate::IndexError;
 use crate::search::candidates::order::Candidate;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, Compiled, Expr};
-use crate::search::results::response::Chunk;
 use crate::search::results::unit_cache::{Key, UnitCache, spare_buffer};
 use crate::search::running::pace::{Pace, Stopped};
 use crate::segment::symbols::StoredSymbol;
@@ -121,8 +120,6 @@ pub(crate) struct Verifier<'a> {
     /// Segment and number of the content in `whole`.
     whole_of: Option<(u32, u32)>,
     pub(crate) found: Vec<Option<AtomMatches>>,
-    /// Chunks of serialized results, whose memory the next ones use.
-    pub(crate) spare_chunks: Vec<Chunk>,
     /// For each atom, the cached matches of the last content, keyed by segment and content number.
     shared: Vec<Option<((u32, u32), AtomMatches)>>,
 }
@@ -147,7 +144,6 @@ impl<'a> Verifier<'a> {
             whole: Vec::new(),
             whole_of: None,
             found: Vec::new(),
-            spare_chunks: Vec::new(),
             shared: vec![None; query.atoms.len()],
         }
     }

@@ -331,8 +331,7 @@ impl Windows {
         let has_all_hits = returned <= RANKED_HITS as u64;
         match running.serializer {
             Some(serializer) if self.writes_at_once && has_room && has_all_hits => {
-                if let Some(result) = running.results_of(verifier, &verified)?.pop() {
-                    let written = serializer.bytes_of(result, &mut verifier.spare_chunks);
+                if let Some(written) = serializer.results_of(running, verifier, &verified)?.pop() {
                     self.held.add(written.len());
                     verified.written = Some(written);
                 }

@@ -9,7 +9,7 @@ use aeterna_index::search::{
 };
 use aeterna_index::{IndexError, RepositoryId};
 use aeterna_node_api::lines::write_file;
-use aeterna_node_api::result::write_finding;
+use aeterna_node_api::result::AS_JSON;
 use aeterna_node_service::cache::Lookup;
 
 use super::FirstPages;
@@ -105,7 +105,7 @@ impl<'a> LocalRun<'a> {
     }
 
     fn search_index(&mut self, request: &SearchRequest) {
-        let search = self.pages.manager.index().run_borrowing(request, &write_finding);
+        let search = self.pages.manager.index().run_in_steps(request, AS_JSON);
         let search = search.with_query(&self.request.query());
         let search = if self.request.takes_lines { search.with_lines(&write_file) } else { search };
         let search = match self.request.count_method {
