@@ -102,8 +102,6 @@ impl Repository {
             fork: self.is_fork,
             empty: self.default_branch.is_none() || self.is_disabled,
             bytes: self.size,
-            // The API reports no time of the last push, but most pushes change the size.
-            pushed: self.size.map(|size| format!("{size} bytes")).unwrap_or_default(),
             ..ListedRepository::new(self.id, name, without_login(&self.remote_url))
         };
         let others = self.valid_remote_urls.unwrap_or_default();
@@ -273,6 +271,7 @@ mod tests {
             ("corp/My-Shop/app", Visibility::Members, false)
         );
         assert_eq!(app.url, "https://dev.azure.com/corp/My%20Shop/_git/app");
+        assert_eq!(app.pushed, "", "a push may leave the size as it is, so git must be polled");
         assert_eq!((old.shown_to, old.empty), (Visibility::Everyone, true));
         assert_eq!(forge.repository("r1").await.unwrap().as_ref(), Some(app));
         assert_eq!(forge.repository("r3").await.unwrap(), None);

@@ -28,7 +28,7 @@ pub struct ListedRepository {
     pub description: String,
     /// Size in bytes, if the forge reveals it.
     pub bytes: Option<u64>,
-    /// Text that changes with each push.
+    /// Text that changes with each push. Empty if the forge has none; the repository is then polled with git.
     pub pushed: String,
     /// Whether the repository may have a wiki, which is a separate git repository whose name ends in `.wiki`.
     #[serde(default)]
