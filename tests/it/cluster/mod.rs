@@ -219,11 +219,12 @@ fn with_copies_of_shards_no_answer_misses_anything_when_a_node_is_killed() {
     assert_ne!(cluster.owner_of(via, "owner/repository0"), victim);
     assert_eq!(comparable_answer(&ask()), comparable_answer(&before));
     cluster.wait_for(via, "copied to the nodes that are left", |status| {
-        status["nodes"].as_array().unwrap().iter().all(|node| {
-            let shards = |key: &str| node[key].as_u64().unwrap();
-            let wanted = if node["state"] == "dead" { 0 } else { 12 };
-            shards("shardsOwned") + shards("shardsReplicated") == wanted
-        })
+        let nodes = status["nodes"].as_array().unwrap();
+        nodes.len() == 2
+            && nodes.iter().all(|node| {
+                let shards = |key: &str| node[key].as_u64().unwrap();
+                shards("shardsOwned") + shards("shardsReplicated") == 12
+            })
     });
 }
 

@@ -269,6 +269,20 @@ const SHARD_STATES: [&str; 6] =
     ["serving", "suspected", "read-only", "restoring", "unavailable", "unassigned"];
 const NODE_STATES: [&str; 6] = ["alive", "suspected", "joining", "draining", "left", "dead"];
 
+/// Returns one of [`NODE_STATES`]. `gossip` has the node's liveness, and whether it is suspected.
+fn node_state(gossip: Option<(Liveness, bool)>, is_leaving: bool) -> &'static str {
+    match gossip {
+        // Gossip forgets a node that has left before the leader removes it from the members.
+        None if is_leaving => "left",
+        None | Some((Liveness::Dead, _)) => "dead",
+        Some((Liveness::Left, _)) => "left",
+        Some((Liveness::HeardOf, _)) => "joining",
+        Some((Liveness::Alive, _)) if is_leaving => "draining",
+        Some((Liveness::Alive, true)) => "suspected",
+        Some((Liveness::Alive, false)) => "alive",
+    }
+}
+
 impl StatusInputs {
     fn nodes(&self) -> Vec<Node> {
         let members = self.map.members().keys();
@@ -282,21 +296,26 @@ impl StatusInputs {
                 counts.entry(replica).or_default().replicated += 1;
             }
         }
+        counts
+            .retain(|name, counts| counts.owned + counts.replicated > 0 || !self.is_removed(name));
         counts.into_iter().map(|(name, counts)| self.node(name, counts)).collect()
+    }
+
+    /// Returns whether a node is dead, and only gossip still remembers it.
+    fn is_removed(&self, name: &NodeName) -> bool {
+        let members = self.map.members();
+        self.peers.get(name).is_some_and(|peer| peer.liveness == Liveness::Dead)
+            && !members.is_empty()
+            && !members.contains_key(name)
+            && !self.voters.contains(name.as_str())
     }
 
     fn node(&self, name: &NodeName, counts: Counts) -> Node {
         let peer = self.peers.get(name);
         let facts = peer.map(|peer| (*peer.facts).clone()).unwrap_or_default();
         let leaving = self.map.members().get(name).is_some_and(|member| member.leaving);
-        let state = match peer.map(|peer| (peer.liveness, peer.suspected)) {
-            None | Some((Liveness::Dead, _)) => "dead",
-            Some((Liveness::Left, _)) => "left",
-            Some((Liveness::HeardOf, _)) => "joining",
-            Some((Liveness::Alive, _)) if facts.draining || leaving => "draining",
-            Some((Liveness::Alive, true)) => "suspected",
-            Some((Liveness::Alive, false)) => "alive",
-        };
+        let gossip = peer.map(|peer| (peer.liveness, peer.suspected));
+        let state = node_state(gossip, facts.draining || leaving);
         Node {
             name: name.to_string(),
             state: state.to_owned(),
@@ -556,5 +575,17 @@ impl Cluster {
             "cold storage fails {} in {verb}, for {seconds} s: {}",
             self.name, failure.reason
         ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_that_gossip_has_forgotten_is_dead_unless_it_was_leaving() {
+        assert_eq!(node_state(None, true), "left");
+        assert_eq!(node_state(None, false), "dead");
+        assert_eq!(node_state(Some((Liveness::Dead, false)), true), "dead");
     }
 }
