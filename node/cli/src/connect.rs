@@ -80,8 +80,9 @@ pub async fn run(args: &ConnectArgs, options: &ConnectOptions) -> Result<Exit, C
             let reason = "none of its repositories can be added";
             return Err(CommandError::Other(format!("{url} is connected, but {reason}")));
         }
-        // An organisation may still be empty, and a filter may leave out everything on purpose.
-        eprintln!("note: {url} has no repository to add; private ones need a credential");
+        eprintln!(
+            "note: {url} has no repository to add: it is empty, the filters leave out all, or private ones need a credential"
+        );
     }
     Ok(Exit::Success)
 }

@@ -11,7 +11,7 @@ pub const QUESTIONS: &str = "Questions";
 /// `aeterna search`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Exit status: 0 when something was found, 1 when nothing was, 2 on an error or if results are missing, as when a
+    after_help = "Exit status: 0 when something was found, 1 when nothing was, 2 on an error or if results are missing, as when a \
 part of the index did not answer.
 
 Examples:

@@ -26,9 +26,9 @@ pub enum ClusterCommand {
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "With --lost, a running node recovers the group: it checks that the named voters do not answer, restarts, and is the only voter
-until others join it. Without --lost, run it on a stopped node, with that node's configuration; prefer a node that was a
-voter. `aeterna docs cluster` describes the procedure and what can be lost.
+    after_help = "With --lost, a running node recovers the group: it checks that the named voters do not answer, and exits. \
+Once it is started again, it is the only voter until others join it. Without --lost, run it on a stopped node, with that node's \
+configuration; prefer a node that was a voter. `aeterna docs cluster` describes the procedure and what can be lost.
 
 Examples:
   aeterna cluster recover --lost node-4 --lost node-5    recover with the running server

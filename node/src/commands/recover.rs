@@ -61,7 +61,7 @@ async fn recover_running_node(args: &ClusterRecoverArgs) -> Result<Exit, Command
     let plan = ask(true).await?;
     let node = printable(plan.node.as_bytes());
     println!(
-        "{node} will restart and be the only voter until others join it. These voters are removed permanently: {}. \
+        "{node} will exit. Once it is started again, it is the only voter until others join it. These voters are removed permanently: {}. \
          Continue only if they will never return with their disks. No repositories or indexed data are lost.",
         printable(args.lost.join(", ").as_bytes())
     );
@@ -71,7 +71,7 @@ async fn recover_running_node(args: &ClusterRecoverArgs) -> Result<Exit, Command
     }
     ask(false).await?;
     println!(
-        "{node} is restarting; the other nodes stop once it is back. Start them again unless a supervisor does, then \
+        "{node} is exiting; the other voters exit once it is back. Start each again unless a supervisor does, then \
          check `aeterna cluster status`."
     );
     Ok(Exit::Success)
