@@ -80,8 +80,6 @@ fn shards_are_moved_pinned_and_balanced() {
         assert_eq!(moved.code, 0, "{moved:?} {shard}");
     }
     wait_for_owners(&cluster, 2, "all on one node", |shards| owned_by(shards, "node-1") == 12);
-    // The test compares the plans of two nodes, so both must have received the same shard sizes.
-    cluster.wait_until("of one mind", || shards(&cluster, 0) == shards(&cluster, 1));
     let moves = 12 - owned_by(&first, "node-1") as u64;
     assert_eq!(epochs(&shards(&cluster, 2)), epochs(&first) + moves);
     let listed = code_search(&cluster, 2, &["shard", "list"]);
@@ -97,14 +95,29 @@ fn shards_are_moved_pinned_and_balanced() {
     // A pin moves the shard, and excludes it from balancing.
     let pinned = done(&code_search(&cluster, 0, &["shard", "pin", "5", "node-1", "--json"]));
     assert_eq!(pinned["pin"], "node-1");
-    let plan = done(&code_search(&cluster, 0, &["shard", "rebalance", "--dry-run", "--json"]));
+    cluster.wait_for(0, "with all mirrors", |status| {
+        status["holdings"][0]["copies"].as_array().is_some_and(|copies| copies.len() == 12)
+    });
+    let dry_run =
+        |via| done(&code_search(&cluster, via, &["shard", "rebalance", "--dry-run", "--json"]));
+    cluster.wait_until("the same plan on two nodes", || dry_run(0) == dry_run(1));
+    let plan = dry_run(1);
     let moves = plan["moves"].as_array().unwrap();
     assert!(moves.len() >= 7 && moves.iter().all(|moved| moved["shard"] != 5), "{plan}");
     assert_eq!(owned_by(&shards(&cluster, 0), "node-1"), 12, "a dry run moved something");
     let begun = done(&code_search(&cluster, 1, &["shard", "rebalance", "--json"]));
-    assert_eq!(begun["moves"], plan["moves"], "another plan than the one that was shown");
-    wait_for_owners(&cluster, 0, "balanced", |shards| {
+    // A node measures its shards again from time to time, and other sizes may give another plan.
+    let [shown, carried_out] = [&plan, &begun].map(|plan| {
+        let moves = plan["moves"].as_array().unwrap().iter();
+        let moves = moves.map(|moved| (moved["shard"].as_u64().unwrap(), moved["to"].clone()));
+        moves.collect::<Vec<_>>()
+    });
+    if begun["nodes"][0]["bytesBefore"] == plan["nodes"][0]["bytesBefore"] {
+        assert_eq!(carried_out, shown, "another plan than the one that was shown");
+    }
+    wait_for_owners(&cluster, 0, "balanced as reported", |shards| {
         ["node-1", "node-2", "node-3"].iter().all(|node| owned_by(shards, node) <= 5)
+            && carried_out.iter().all(|(shard, to)| shards[*shard as usize]["owner"] == *to)
     });
     assert_eq!(shards(&cluster, 0)[5]["owner"], "node-1");
     assert_eq!(found(&cluster.search(1, QUERY, "").json()), found(&before));
