@@ -155,6 +155,19 @@ fn a_forced_question_has_pages_and_no_matches() {
 }
 
 #[test]
+fn a_question_without_results_names_the_filter_that_matches_nothing() {
+    let server = shared();
+    let alerts =
+        |query, mode| server.search(query, &format!("&mode={mode}")).json()["alerts"].clone();
+    for query in ["timer wheel repo:owner/clok", "timer wheel path:absent"] {
+        let explained = alerts(query, "question");
+        assert_eq!(explained[0]["code"], "matches-nothing", "{query}: {explained}");
+        assert_eq!(explained, alerts(query, "exact"), "{query}");
+    }
+    assert_eq!(alerts("timer wheel repo:owner/clock", "question"), json!([]));
+}
+
+#[test]
 fn a_question_that_is_no_exact_query_gets_related_results_with_its_error() {
     let server = shared();
     let colon = server.search("which timer wheel logs status:late", "");

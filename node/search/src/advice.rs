@@ -39,9 +39,7 @@ pub fn advise(
         return;
     }
     answer.alerts.extend(unindexed::alert(state, request));
-    let spent = Duration::from_secs_f64(stats.duration_ms.max(0.0) / 1e3);
-    let left = request.limits.deadline.saturating_sub(spent).min(TIME_LIMIT);
-    let advisor = Advisor { state, caller, request, until: Instant::now() + left };
+    let advisor = Advisor::after(state, caller, request, answer);
     let typed = request.query();
     let word = (is_empty || typed.may_have_commit_id()).then(|| typed.only_word()).flatten();
     if let Some(word) = &word {
@@ -58,6 +56,18 @@ pub fn advise(
     }
 }
 
+/// Adds an alert for each qualifier of a question without results that matches nothing on its own.
+pub(crate) fn explain_question(
+    state: &Arc<ServerState>,
+    caller: &Actor,
+    request: &ParsedRequest,
+    answer: &mut SearchAnswer,
+) {
+    if answer.related.is_empty() && request.cursor.is_none() {
+        Advisor::after(state, caller, request, answer).explain(answer);
+    }
+}
+
 struct Advisor<'a> {
     state: &'a Arc<ServerState>,
     caller: &'a Actor,
@@ -65,7 +75,19 @@ struct Advisor<'a> {
     until: Instant,
 }
 
-impl Advisor<'_> {
+impl<'a> Advisor<'a> {
+    /// Returns an advisor that has the time which the answer has left of the request's deadline.
+    fn after(
+        state: &'a Arc<ServerState>,
+        caller: &'a Actor,
+        request: &'a ParsedRequest,
+        answer: &SearchAnswer,
+    ) -> Self {
+        let spent = Duration::from_secs_f64(answer.stats.duration_ms.max(0.0) / 1e3);
+        let left = request.limits.deadline.saturating_sub(spent).min(TIME_LIMIT);
+        Self { state, caller, request, until: Instant::now() + left }
+    }
+
     /// Returns the request for a query that ignores the caller's default set.
     fn everywhere(&self, query: Query) -> ParsedRequest {
         let mut request = self.request.with_query(query);

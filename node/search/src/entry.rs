@@ -14,7 +14,7 @@ use aeterna_node_api::search::{
 use aeterna_node_request::problem::Problem;
 use aeterna_query::Query;
 
-use crate::advice::advise;
+use crate::advice::{advise, explain_question};
 use crate::answer::Collected;
 use crate::execute::{request_for, search_page};
 use crate::missing::name_repositories;
@@ -162,6 +162,8 @@ impl<'a> Search<'a> {
                 problem
             });
         let mut answer = self.described(&request, response)?;
+        answer.related = found.take();
+        explain_question(self.state, self.caller, &request, &mut answer);
         for alert in &mut answer.alerts {
             to_typed(&question, &mut alert.position, &mut alert.rewrite);
         }
@@ -169,7 +171,6 @@ impl<'a> Search<'a> {
         let stats = &mut answer.stats;
         (stats.match_count, stats.line_count) = (not_counted, not_counted);
         stats.document_count = not_counted;
-        answer.related = found.take();
         self.count_usage(&answer.related, &[]);
         Ok(answer)
     }
