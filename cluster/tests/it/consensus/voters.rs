@@ -164,9 +164,9 @@ async fn a_change_whose_leader_was_lost_is_finished_by_the_next() {
         _ = group.status(rest[0], |status| status.changing) => {}
         _ = group.status(rest[1], |status| status.changing) => {}
     }
+    // The loss goes on, because a task of the stopped leader may still send one message.
     group.stop(leader).await;
     assert!(with_timeout("the change", half).await.unwrap().is_err());
-    *group.net.loss.lock().unwrap() = None;
 
     let next = group.leader().await;
     assert!(group.node(next).status().changing);
