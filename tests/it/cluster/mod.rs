@@ -218,14 +218,17 @@ fn with_copies_of_shards_no_answer_misses_anything_when_a_node_is_killed() {
     });
     assert_ne!(cluster.owner_of(via, "owner/repository0"), victim);
     assert_eq!(comparable_answer(&ask()), comparable_answer(&before));
-    cluster.wait_for(via, "copied to the nodes that are left", |status| {
-        let nodes = status["nodes"].as_array().unwrap();
-        nodes.len() == 2
-            && nodes.iter().all(|node| {
+    // One of the two loses its vote, and then knows the Raft group only from gossip.
+    for survivor in [via, (via + 1) % 3] {
+        cluster.wait_for(survivor, "copied to the nodes that are left", |status| {
+            let nodes = status["nodes"].as_array().unwrap();
+            let has_all = |node: &Value| {
                 let shards = |key: &str| node[key].as_u64().unwrap();
                 shards("shardsOwned") + shards("shardsReplicated") == 12
-            })
-    });
+            };
+            nodes.len() == 2 && nodes.iter().all(has_all) && !status["raft"]["leader"].is_null()
+        });
+    }
 }
 
 #[test]

@@ -95,6 +95,9 @@ impl Cluster {
 
     fn group_facts(&self) -> GroupFacts {
         let status = self.consensus.status();
+        if status.removed {
+            return GroupFacts::default();
+        }
         GroupFacts {
             term: status.term,
             votes: status.voters.contains_key(&status.raft_id),

@@ -1,6 +1,7 @@
 //! The status of the cluster as this node sees it, computed without calls to other nodes.
 
 mod copies;
+mod outside;
 mod rollout;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,7 @@ use aeterna_node_api::cluster::{
 };
 use aeterna_repo::{DiskSpace, ShardStatus};
 
+use self::outside::raft_from_gossip;
 use super::facts::leads;
 use super::metrics::ClusterGauges;
 use super::{Cluster, OperationError};
@@ -207,24 +209,6 @@ impl Cluster {
 
     pub fn alive(&self) -> u64 {
         self.peers().values().filter(|peer| peer.alive()).count() as u64
-    }
-}
-
-/// Returns the state of the Raft group as its members gossip it, for a node that is not a member.
-fn raft_from_gossip(role: &str, peers: &BTreeMap<NodeName, Peer>) -> Raft {
-    let alive = || peers.iter().filter(|(_, peer)| peer.alive());
-    let term = alive().map(|(_, peer)| peer.facts.group.term).max().unwrap_or(0);
-    let leader = alive().find(|(_, peer)| peer.facts.group.leads && peer.facts.group.term == term);
-    let voters = peers.iter().filter(|(_, peer)| peer.facts.group.votes);
-    Raft {
-        role: role.to_owned(),
-        term,
-        leader: leader.map(|(name, _)| name.to_string()),
-        voters: voters.map(|(name, _)| name.to_string()).collect(),
-        lost_voters: Vec::new(),
-        last_log: 0,
-        committed: alive().map(|(_, peer)| peer.facts.group.committed).max().unwrap_or(0),
-        applied: 0,
     }
 }
 
