@@ -408,12 +408,12 @@ impl Interpreter<'_> {
                 true => format!("topic:{}", super::interpret::quote(topic)),
                 false => format!("topic:{topic}"),
             };
-            let message = format!("predicates are not supported; write `{instead}`");
+            let message = format!("`has.topic` is not supported; write `{instead}`");
             let error =
                 QueryError::new(ErrorCode::NotSupportedHere, term.position.clone(), message);
             return Err(error.with_rewrite(self.replaced(&term.position, &instead)));
         }
-        Err(super::predicates::not_supported(term.position.clone()))
+        Err(super::predicates::unknown(term.position.clone()))
     }
 }
 

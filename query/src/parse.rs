@@ -71,7 +71,7 @@ impl Tree {
             Filter::Predicate(predicate) => Some(predicate.position.clone()),
             _ => None,
         });
-        first.map(predicates::not_supported).map_or(Ok(()), Err)
+        first.map(predicates::not_supported_here).map_or(Ok(()), Err)
     }
 }
 

@@ -84,11 +84,21 @@ pub fn file_conditions(argument: &str) -> Result<Vec<(&str, &str)>, &str> {
     Ok(conditions)
 }
 
-pub(super) fn not_supported(position: Range<usize>) -> QueryError {
+pub(super) fn unknown(position: Range<usize>) -> QueryError {
     QueryError::new(
         ErrorCode::NotSupportedHere,
         position,
-        "this predicate is not supported here; search for what the documents \
-         themselves hold, with `path:`, `content:` or `select:repo`",
+        "this predicate is not supported; there are `repo:has.file(path:… content:…)`, \
+         `repo:has.path(…)`, `repo:has.content(…)` and `file:has.owner(…)`",
+    )
+}
+
+/// Returns the error for a valid predicate in a query that is not a search, such as that of an alert or a set.
+pub(super) fn not_supported_here(position: Range<usize>) -> QueryError {
+    QueryError::new(
+        ErrorCode::NotSupportedHere,
+        position,
+        "`repo:has…` is not supported here, as it needs a search of its own; select the \
+         repositories with `repo:NAME`, `org:` or `topic:`",
     )
 }

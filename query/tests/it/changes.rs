@@ -123,6 +123,15 @@ fn errors_refer_to_the_typed_text() {
 }
 
 #[test]
+fn a_refused_predicate_names_what_works_instead() {
+    let message = |text| query(text).tree().unwrap_err().message;
+    assert_eq!(message("repo:has.topic(cli)"), "`has.topic` is not supported; write `topic:cli`");
+    assert!(message("repo:has.description(x)").contains("there are `repo:has.file("));
+    let elsewhere = query("repo:has.path(go.mod)").tree().unwrap().refuse_predicates().unwrap_err();
+    assert!(elsewhere.message.ends_with("with `repo:NAME`, `org:` or `topic:`"), "{elsewhere:?}");
+}
+
+#[test]
 fn a_predicate_is_replaced_by_thousands_of_repositories() {
     let typed = query("a -repo:has.path(go.mod) OR r:has.file(path:go.mod)");
     assert_eq!(typed.tree().unwrap().refuse_predicates().unwrap_err().position, 3..24);
