@@ -16,12 +16,8 @@ pub enum ConsensusError {
     Settings(String),
     #[error("cannot use the Raft folder {}: {source}", path.display())]
     Folder { path: PathBuf, source: io::Error },
-    #[error(
-        "the log of the Raft group, {}, cannot be opened: {reason}. If another process of this node \
-         runs, stop it; if the file is damaged, move it away: the node then rejoins the group, \
-         under another Raft id, as long as a majority of the voters is healthy",
-        path.display()
-    )]
+    /// The reason ends with what to do.
+    #[error("the log of the Raft group, {}, cannot be opened: {reason}", path.display())]
     Open { path: PathBuf, reason: String },
     #[error(
         "the disk belongs to cluster {found}, but cold storage to cluster {wanted}; check the data \
@@ -98,7 +94,16 @@ impl ConsensusError {
     }
 
     pub(crate) fn open(path: &Path, error: redb::Error) -> Self {
-        Self::Open { path: path.to_owned(), reason: error.to_string() }
+        let reason = match error {
+            redb::Error::DatabaseAlreadyOpen => {
+                "another process of this node runs; stop it first".to_owned()
+            }
+            error => format!(
+                "{error}. If the file is damaged, move it away: the node then rejoins the group, \
+                 under another Raft id, as long as a majority of the voters is healthy"
+            ),
+        };
+        Self::Open { path: path.to_owned(), reason }
     }
 
     pub(crate) fn stopped(error: impl ToString) -> Self {

@@ -63,6 +63,7 @@ fn one_survivor_of_three_voters_recovers_the_cluster() {
     let running = recover(&cluster, survivor, &["--yes"]);
     assert_eq!(running.code, 2, "{running:?}");
     assert!(running.stderr.contains("another process of this node runs"), "{running:?}");
+    assert!(!running.stderr.contains("move it away"), "{running:?}");
     cluster.kill(survivor);
     let needless = recover(&cluster, survivor, &["--yes"]);
     assert_eq!(needless.code, 2, "{needless:?}");
