@@ -101,6 +101,9 @@ fn any_readable_commit_is_searched_as_git_grep_does() {
     }
     let too_old = server.search("rev:2019-12-31", "").json();
     assert!(too_old["skipped"][0]["message"].as_str().unwrap().contains("that old"), "{too_old}");
+    let reason = |query| server.search(query, "").json()["skipped"][0]["message"].to_string();
+    assert!(reason("rev:at.time(2019-12-31, main)").contains("that old"));
+    assert_eq!(reason("rev:at.time(2020-03, nosuch)"), reason("rev:nosuch"));
     // Dates with the same commit count once towards the limit of commits.
     let dates = |count: u32| {
         let dates: Vec<String> =

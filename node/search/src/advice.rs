@@ -1,6 +1,7 @@
 //! Advice for searches without results: the results of the query as other search tools would interpret it, and alerts
 //! about qualifiers that match nothing. [`offers`] adds commits and other spellings.
 
+mod branches;
 mod offers;
 mod owners;
 mod unindexed;
@@ -40,6 +41,7 @@ pub fn advise(
     }
     answer.alerts.extend(unindexed::alert(state, request));
     let advisor = Advisor::after(state, caller, request, answer);
+    advisor.name_unknown_branches(answer);
     let typed = request.query();
     let word = (is_empty || typed.may_have_commit_id()).then(|| typed.only_word()).flatten();
     if let Some(word) = &word {
