@@ -88,8 +88,9 @@ pub(super) fn unknown(position: Range<usize>) -> QueryError {
     QueryError::new(
         ErrorCode::NotSupportedHere,
         position,
-        "this predicate is not supported; there are `repo:has.file(path:… content:…)`, \
-         `repo:has.path(…)`, `repo:has.content(…)` and `file:has.owner(…)`",
+        "this predicate is not supported; select repositories with `repo:has.path(…)`, \
+         `repo:has.content(…)` or `repo:has.file(…)`, and files with `path:`, `content:` or \
+         `file:has.owner(…)`",
     )
 }
 

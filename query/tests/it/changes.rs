@@ -126,7 +126,7 @@ fn errors_refer_to_the_typed_text() {
 fn a_refused_predicate_names_what_works_instead() {
     let message = |text| query(text).tree().unwrap_err().message;
     assert_eq!(message("repo:has.topic(cli)"), "`has.topic` is not supported; write `topic:cli`");
-    assert!(message("repo:has.description(x)").contains("there are `repo:has.file("));
+    assert!(message("repo:has.description(x)").contains("with `repo:has.path(…)`"));
     let elsewhere = query("repo:has.path(go.mod)").tree().unwrap().refuse_predicates().unwrap_err();
     assert!(elsewhere.message.ends_with("with `repo:NAME`, `org:` or `topic:`"), "{elsewhere:?}");
 }
