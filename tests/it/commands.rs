@@ -201,6 +201,14 @@ fn documentation_comes_with_the_program() {
     assert!(unlisted.stdout.starts_with("# Chaos report"), "{unlisted:?}");
     let page = run(&mut aeterna(&["docs", "access"]));
     assert!(page.stdout.starts_with("# Access control\n"), "{page:?}");
+    for (former, current) in [
+        ("alerts", "runbooks"),
+        ("migrations", "structure"),
+        ("query-compatibility", "query-language"),
+    ] {
+        let [former, current] = [former, current].map(|name| run(&mut aeterna(&["docs", name])));
+        assert_eq!((former.code, &former.stdout), (0, &current.stdout), "{former:?}");
+    }
     let unknown = run(&mut aeterna(&["docs", "acces"]));
     assert!(unknown.code == 2 && unknown.stderr.contains("'access'"), "{unknown:?}");
 

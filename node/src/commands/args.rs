@@ -4,11 +4,10 @@ use std::path::PathBuf;
 
 use aeterna_node_cli::connect_args::ConnectOptions;
 use aeterna_node_service::config::FlagValue;
-use clap::builder::PossibleValuesParser;
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use super::cluster_args::{BackupArgs, ClusterArgs, StorageArgs};
-use crate::manual::PAGES;
+use super::docs::page_names;
 
 const EXAMPLES: &str = "Examples:
   aeterna grep -n 'fn main'                    search this folder, as ripgrep does
@@ -139,7 +138,7 @@ pub enum Command {
     #[command(after_help = "Examples:\n  aeterna docs\n  aeterna docs access | less")]
     Docs {
         /// Name of the page.
-        #[arg(hide_possible_values = true, value_parser = PossibleValuesParser::new(PAGES.iter().map(|page| page.name)))]
+        #[arg(hide_possible_values = true, value_parser = page_names())]
         page: Option<String>,
     },
     /// Print a completion script for a shell.

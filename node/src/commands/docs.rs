@@ -4,9 +4,17 @@ use std::io::{self, Write};
 
 use aeterna_node_cli::terminal::print_table;
 use aeterna_node_cli::{CommandError, Exit};
-use aeterna_node_web::manual::find;
+use aeterna_node_web::manual::{find, former_names};
+use clap::builder::{PossibleValue, PossibleValuesParser};
 
 use crate::manual::PAGES;
+
+/// Accepts the name of each page. Former names work too, but are not offered.
+pub(super) fn page_names() -> PossibleValuesParser {
+    let current = PAGES.iter().map(|page| PossibleValue::new(page.name));
+    let former = former_names().map(|name| PossibleValue::new(name).hide(true));
+    PossibleValuesParser::new(current.chain(former))
+}
 
 pub fn run(page: Option<&str>) -> Result<Exit, CommandError> {
     let Some(name) = page else {

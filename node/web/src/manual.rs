@@ -39,6 +39,11 @@ const RENAMED: [(&str, &str); 3] = [
     ("query-compatibility", "query-language"),
 ];
 
+/// Returns the former names of pages, which [`find`] accepts too.
+pub fn former_names() -> impl Iterator<Item = &'static str> {
+    RENAMED.into_iter().map(|(former, _)| former)
+}
+
 /// Finds a page by its current or former name.
 pub fn find<'a>(manual: &'a [Page], name: &str) -> Option<&'a Page> {
     let named = |name: &str| manual.iter().find(|page| page.name == name);
