@@ -36,7 +36,8 @@ pub(super) fn check(entries: &[Entry], facts: &Model, rules: Rules, verdict: &mu
     }
 }
 
-/// Checks that each repository, and each of its parts, is on enough disks with the commits reported as indexed.
+/// Checks that each repository is on enough disks with the commits reported as indexed. Its further parts follow the
+/// first, so they need only the commits with which it was `ready`.
 fn check_copies(
     disks: &Disks,
     commits: &HashMap<&str, (&str, u32)>,
@@ -62,10 +63,18 @@ fn check_copies(
             verdict.violation(disks.at, format!("green, but no holder's disk has {name}"));
             continue;
         };
+        let enough_have = |holders: &BTreeMap<&str, u32>, commit: u32| {
+            holders.values().filter(|number| **number >= commit).count() >= rules.copies
+        };
+        let needed = match shards.values().any(|holders| enough_have(holders, shown)) {
+            true => repository.ready.before(since),
+            false => Some(shown),
+        };
+        let Some(needed) = needed else { continue };
         for (shard, holders) in shards {
-            if holders.values().filter(|number| **number >= shown).count() < rules.copies {
+            if !enough_have(holders, needed) {
                 let what = format!(
-                    "green, but fewer than {} disks have commit {shown} of {name} in shard {shard}: {holders:?}",
+                    "green, but fewer than {} disks have commit {needed} of {name} in shard {shard}: {holders:?}",
                     rules.copies
                 );
                 verdict.violation(disks.at, what);

@@ -50,6 +50,8 @@ pub(super) struct Repository {
     pub(super) removed: Option<Micros>,
     /// Numbers of the commits that were reported as indexed.
     pub(super) shown: Floor,
+    /// Those of them that came with the state `ready`, which means that all parts of the repository have them.
+    pub(super) ready: Floor,
     /// Numbers of the commits in complete searches of all code.
     pub(super) found: Floor,
     /// Number of the newest commit that a node has promised to index.
@@ -75,6 +77,7 @@ pub(super) fn gather(entries: &[Entry]) -> Model {
     }
     for repository in facts.values_mut() {
         repository.shown.finish();
+        repository.ready.finish();
         repository.found.finish();
     }
     facts
@@ -113,9 +116,12 @@ fn take(operation: &Operation, numbers: &HashMap<&str, u32>, facts: &mut Model) 
                 earlier(&mut repository.removed, ended);
             }
         }
-        (Call::Show(_), Answer::Shown { commit: Some(commit), .. }) => {
+        (Call::Show(_), Answer::Shown { commit: Some(commit), state }) => {
             if let Some(number) = numbers.get(commit.as_str()) {
                 repository.shown.raise(ended, *number);
+                if state == "ready" {
+                    repository.ready.raise(ended, *number);
+                }
             }
         }
         (Call::Show(_), Answer::Unknown) if repository.remove_begun.is_some() => {

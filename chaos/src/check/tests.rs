@@ -348,6 +348,25 @@ fn green_needs_every_copy_on_a_holders_disk() {
 }
 
 #[test]
+fn a_further_part_may_be_behind_until_the_repository_is_ready() {
+    let violations = |state: &str, first: u32| {
+        let mut part = disk("node-2", &[4], 1);
+        part.indexed[0].shard = 4;
+        let disks = vec![disk("node-1", &[3], first), part];
+        let shown = Answer::Shown { state: state.to_owned(), commit: Some("id2".to_owned()) };
+        let mut work = work();
+        work.pop();
+        work.push(call(Call::Show, 40, shown));
+        work.push(Entry::Green(Disks { at: 100 + MAX_LAG, disks }));
+        judge(&work, Rules { staleness: 0, copies: 1 }).violations
+    };
+    assert_eq!(violations("indexing", 2), Vec::<String>::new());
+    let [behind] = &violations("ready", 2)[..] else { panic!("the part needs the commit") };
+    assert!(behind.contains("commit 2 of chaos/a in shard 4"), "{behind}");
+    assert!(violations("indexing", 1)[0].contains("commit 2 of chaos/a in shard 3"));
+}
+
+#[test]
 fn at_the_end_a_disk_has_only_what_its_node_holds() {
     let last = |disk| [Entry::FinalDisks(Disks { at: 900, disks: vec![disk] })];
     assert_with_copies(1, &last(disk("node-1", &[3], 2)), "");
