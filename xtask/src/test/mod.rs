@@ -168,7 +168,7 @@ fn run_selected(root: &Path, options: &Options, summary: &mut Summary) -> Result
         run_tests(options, aeterna.as_deref(), summary, || {
             let mut command = nextest::run_as_tested(root)?;
             command.args(plan.cargo_arguments()).args(["--filterset", &plan.filterset()]);
-            command.arg("--").args(selection.test_arguments());
+            command.args(selection.nextest_arguments());
             Ok(command)
         })?;
     }

@@ -15,6 +15,8 @@ use crate::build;
 
 /// The package whose tests run the program `aeterna`.
 const BLACK_BOX: &str = "aeterna-tests";
+/// The flags with which a test program prints the output of its tests.
+const NO_CAPTURE: [&str; 2] = ["--nocapture", "--no-capture"];
 
 /// The arguments of `cargo test` that select tests.
 #[derive(Parser)]
@@ -90,6 +92,14 @@ impl Selection {
     /// Returns the arguments for each test program.
     pub(super) fn test_arguments(&self) -> impl Iterator<Item = &String> {
         self.filter.iter().chain(&self.for_programs)
+    }
+
+    /// Returns the last arguments for nextest. It refuses [`NO_CAPTURE`] after `--`, but has an option of its own.
+    pub(super) fn nextest_arguments(&self) -> Vec<&str> {
+        let (no_capture, others): (Vec<&str>, Vec<&str>) =
+            self.test_arguments().map(String::as_str).partition(|one| NO_CAPTURE.contains(one));
+        let option = no_capture.first().map(|_| "--no-capture");
+        option.into_iter().chain(["--"]).chain(others).collect()
     }
 
     pub(super) fn plan(&self, root: &Path) -> Result<Plan> {
@@ -251,6 +261,17 @@ mod tests {
         let selection = parse("--test repo jobs -- --exact").unwrap();
         assert_eq!(Vec::from_iter(selection.test_arguments()), ["jobs", "--exact"]);
         assert!(parse("--release jobs").is_none());
+    }
+
+    #[test]
+    fn nextest_gets_its_own_option_for_the_output_of_tests() {
+        for (line, expected) in [
+            ("jobs -- --exact", "-- jobs --exact"),
+            ("jobs -- --nocapture --exact", "--no-capture -- jobs --exact"),
+            ("-- --nocapture --no-capture", "--no-capture --"),
+        ] {
+            assert_eq!(parse(line).unwrap().nextest_arguments().join(" "), expected, "{line}");
+        }
     }
 
     #[test]
