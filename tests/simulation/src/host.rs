@@ -389,8 +389,20 @@ impl Host {
     }
 
     pub async fn work(&self) {
+        self.check_served_shards();
         for (shard, epoch) in self.serving() {
             self.index(Fence { shard, epoch }).await;
+        }
+    }
+
+    /// Checks the answers that this node would give now. Clients ask too seldom to meet a short gap.
+    fn check_served_shards(&self) {
+        let checker = &self.indexes.checker;
+        for (shard, epoch) in self.serving() {
+            if self.indexes.with(shard, |open| open.missing.is_empty()) {
+                let documents = self.indexes.documents(shard);
+                checker.check_complete_answer(Fence { shard, epoch }, checker.moment(), &documents);
+            }
         }
     }
 

@@ -12,9 +12,10 @@ use clap::ValueEnum;
 
 const SEEDS: u64 = 1_000;
 
-const DISK_MISTAKES: [(DiskMistake, &[&str]); 2] = [
-    (DiskMistake::GreenByNames, &["reports green, but"]),
-    (DiskMistake::DeletedAtOnce, &["which no other node has", "deletes the only copy"]),
+/// Each with its [`known_seeds`] and its [`signs`].
+const DISK_MISTAKES: [(DiskMistake, &[u64], &[&str]); 2] = [
+    (DiskMistake::GreenByNames, &[1], &["reports green, but"]),
+    (DiskMistake::DeletedAtOnce, &[1], &["which no other node has", "deletes the only copy"]),
 ];
 
 /// Returns substrings of the failure messages that a bug is expected to cause.
@@ -47,13 +48,13 @@ fn signs(mistake: Mistake) -> &'static [&'static str] {
 /// changes; `--nocapture` then shows the new ones.
 fn known_seeds(mistake: Mistake) -> &'static [u64] {
     match mistake {
-        Mistake::NoEpochCheck => &[35],
-        Mistake::VoteNotSynced => &[233],
-        Mistake::BootstrapFromGossip => &[15],
-        Mistake::LateUpload => &[28],
-        Mistake::VotesTakenAlong => &[52],
+        Mistake::NoEpochCheck => &[120],
+        Mistake::VoteNotSynced => &[5],
+        Mistake::BootstrapFromGossip => &[9],
+        Mistake::LateUpload => &[120],
+        Mistake::VotesTakenAlong => &[143],
         Mistake::Shards(OfShards::PromotedAsItIs) => &[17],
-        Mistake::Shards(OfShards::ServedBeforeWhole) => &[137],
+        Mistake::Shards(OfShards::ServedBeforeWhole) => &[2],
         Mistake::Shards(OfShards::OldDiskTrusted) => &[3],
         Mistake::Shards(OfShards::FailedLookCounts) => &[106],
         Mistake::Shards(OfShards::NamesTrusted) => &[5],
@@ -83,19 +84,20 @@ fn find(known_seeds: &[u64], signs: &[&str]) -> Option<(u64, String)> {
 
 #[test]
 fn each_known_mistake_is_found() {
-    let mut found = Vec::new();
+    let mut missed = Vec::new();
+    let mut look_for = |mistake: String, seeds, signs| match find(seeds, signs) {
+        Some((seed, wrong)) => println!("{mistake}, seed {seed}: {wrong}"),
+        None => missed.push(mistake),
+    };
     for &mistake in Mistake::value_variants() {
         make(Some(mistake));
-        found.push((format!("{mistake:?}"), find(known_seeds(mistake), signs(mistake))));
+        look_for(format!("{mistake:?}"), known_seeds(mistake), signs(mistake));
     }
     make(None);
-    for (mistake, signs) in DISK_MISTAKES {
+    for (mistake, seeds, signs) in DISK_MISTAKES {
         make_with_disks(Some(mistake));
-        found.push((format!("{mistake:?}"), find(&[], signs)));
+        look_for(format!("{mistake:?}"), seeds, signs);
     }
     make_with_disks(None);
-    println!("{found:#?}");
-    for (mistake, found) in found {
-        assert!(found.is_some(), "{mistake} is not found within {SEEDS} seeds");
-    }
+    assert!(missed.is_empty(), "{missed:?} are not found within {SEEDS} seeds");
 }
