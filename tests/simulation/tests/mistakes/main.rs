@@ -14,7 +14,7 @@ const SEEDS: u64 = 1_000;
 
 /// Each with its [`known_seeds`] and its [`signs`].
 const DISK_MISTAKES: [(DiskMistake, &[u64], &[&str]); 2] = [
-    (DiskMistake::GreenByNames, &[1], &["reports green, but"]),
+    (DiskMistake::GreenByNames, &[4], &["reports green, but"]),
     (DiskMistake::DeletedAtOnce, &[1], &["which no other node has", "deletes the only copy"]),
 ];
 
@@ -53,10 +53,10 @@ fn known_seeds(mistake: Mistake) -> &'static [u64] {
         Mistake::BootstrapFromGossip => &[9],
         Mistake::LateUpload => &[120],
         Mistake::VotesTakenAlong => &[143],
-        Mistake::Shards(OfShards::PromotedAsItIs) => &[17],
+        Mistake::Shards(OfShards::PromotedAsItIs) => &[23],
         Mistake::Shards(OfShards::ServedBeforeWhole) => &[2],
-        Mistake::Shards(OfShards::OldDiskTrusted) => &[3],
-        Mistake::Shards(OfShards::FailedLookCounts) => &[106],
+        Mistake::Shards(OfShards::OldDiskTrusted) => &[2],
+        Mistake::Shards(OfShards::FailedLookCounts) => &[4],
         Mistake::Shards(OfShards::NamesTrusted) => &[5],
     }
 }
