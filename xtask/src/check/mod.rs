@@ -86,7 +86,7 @@ fn check(stage: Stage, root: &Path, options: &Options) -> Result<()> {
         Stage::Clippy => build::everything(root)?.deny_warnings(),
         Stage::Documentation => children::run(
             cargo(root)
-                .args(["doc", "--workspace", "--no-deps"])
+                .args(["doc", "--workspace", "--no-deps", "--keep-going"])
                 .env("RUSTDOCFLAGS", "-D warnings"),
         ),
         Stage::Api => api::check(root),
