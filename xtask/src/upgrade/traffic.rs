@@ -1,5 +1,6 @@
 //! Clients that push, read and add repositories while a node is replaced.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -46,7 +47,7 @@ pub(super) fn while_used(
     added.iter().try_for_each(|name| repositories.find_added(clients, name))
 }
 
-/// Prints how many answers of each kind were complete, and fails if one was wrong.
+/// Prints how many answers of each kind were complete and why the others were not, and fails if one was wrong.
 fn judge(samples: &[Sample]) -> Result<()> {
     let counts = Kind::ALL.map(|kind| {
         let all = samples.iter().filter(|sample| sample.kind == kind);
@@ -54,6 +55,13 @@ fn judge(samples: &[Sample]) -> Result<()> {
         format!("{} {complete} of {}", kind.name(), all.count())
     });
     println!("complete answers: {}", counts.join(", "));
+    let mut causes = BTreeMap::<String, usize>::new();
+    for cause in samples.iter().filter_map(|sample| sample.outcome.cause()) {
+        *causes.entry(cause).or_default() += 1;
+    }
+    for (cause, count) in causes {
+        println!("{count:>5} {cause}");
+    }
     // During a push, the last release can label a definition with the previous commit. `Workload::check` compares
     // definitions after the pushes.
     let mut judged = samples.iter().filter(|sample| sample.kind != Kind::Definition);

@@ -44,6 +44,30 @@ pub enum Outcome {
     Wrong(String),
 }
 
+impl Outcome {
+    /// Returns why the answer is not complete. Reasons that differ only in numbers have the same text.
+    pub fn cause(&self) -> Option<String> {
+        match self {
+            Self::Complete => None,
+            Self::Incomplete(reason) => Some(format!("incomplete: {}", without_numbers(reason))),
+            Self::Failed(error) => Some(format!("failed: {}", without_numbers(error))),
+            Self::Wrong(what) => Some(format!("wrong: {what}")),
+        }
+    }
+}
+
+fn without_numbers(text: &str) -> String {
+    let mut plain = String::new();
+    for character in text.chars() {
+        match character.is_ascii_digit() {
+            true if plain.ends_with('N') => {}
+            true => plain.push('N'),
+            false => plain.push(character),
+        }
+    }
+    plain
+}
+
 #[derive(Clone, Debug)]
 pub struct Sample {
     pub kind: Kind,

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use aeterna_xtask::children;
 use aeterna_xtask::cluster::rotation::Rotation;
 use aeterna_xtask::cluster::world::{HEARTBEAT_TIMEOUT, World};
-use aeterna_xtask::workload::{Kind, Outcome, Sample, Workload};
+use aeterna_xtask::workload::{Kind, Sample, Workload};
 use anyhow::{Context, Result};
 use clap::ValueEnum;
 use nix::sys::signal::Signal;
@@ -114,12 +114,10 @@ pub(super) fn measure(world: &mut World, workload: &Workload, fault: Fault) -> R
 fn causes(samples: &[Sample], begun: Instant) -> Vec<Cause> {
     let mut causes: BTreeMap<String, Cause> = BTreeMap::new();
     for sample in samples {
-        let text = match &sample.outcome {
-            Outcome::Complete if sample.elapsed < SLOW => continue,
-            Outcome::Complete => "complete, but slow".to_owned(),
-            Outcome::Incomplete(reason) => format!("incomplete: {}", without_numbers(reason)),
-            Outcome::Failed(error) => format!("failed: {}", without_numbers(error)),
-            Outcome::Wrong(what) => format!("wrong: {what}"),
+        let text = match sample.outcome.cause() {
+            Some(cause) => cause,
+            None if sample.elapsed < SLOW => continue,
+            None => "complete, but slow".to_owned(),
         };
         let (after, before) = (sample.due - begun, begun - sample.due);
         let at = after.as_secs_f64() - before.as_secs_f64();
@@ -131,20 +129,10 @@ fn causes(samples: &[Sample], begun: Instant) -> Vec<Cause> {
     causes.into_values().collect()
 }
 
-fn without_numbers(text: &str) -> String {
-    let mut plain = String::new();
-    for character in text.chars() {
-        match character.is_ascii_digit() {
-            true if plain.ends_with('N') => {}
-            true => plain.push('N'),
-            false => plain.push(character),
-        }
-    }
-    plain
-}
-
 #[cfg(test)]
 mod tests {
+    use aeterna_xtask::workload::Outcome;
+
     use super::*;
 
     #[test]
