@@ -102,8 +102,33 @@ impl IdentityStore {
         Ok(())
     }
 
-    /// Runs forever. Reads the credentials ahead, and keeps the Vault token valid while a credential needs it.
+    /// Runs forever. Encrypts the credentials with the first key, reads them ahead, and keeps the Vault token valid
+    /// while a credential needs it.
     pub async fn keep(&self) {
+        tokio::join!(self.reseal_once(), self.keep_current());
+    }
+
+    /// Stops after the first success: during a rotation, nodes have different first keys, and would undo each other's
+    /// work.
+    async fn reseal_once(&self) {
+        while let Err(error) = self.reseal().await {
+            tracing::warn!(%error, "cannot check that the credentials use the first key; will retry");
+            tokio::time::sleep(RENEW_INTERVAL).await;
+        }
+    }
+
+    async fn reseal(&self) -> Result<(), CredentialError> {
+        let newest = self.documents.newest().await.map_err(CredentialError::Document)?;
+        if let Some((_, sealed)) = newest
+            && !self.keys.read()?.is_of_first_key(&sealed)
+        {
+            self.change(|_| Ok(())).await?;
+            tracing::info!("encrypted the credentials with the first key");
+        }
+        Ok(())
+    }
+
+    async fn keep_current(&self) {
         loop {
             if let Err(error) = self.read_ahead().await {
                 tracing::warn!(%error, "cannot refresh the credentials; will retry");

@@ -253,3 +253,31 @@ async fn logins_and_webhooks_outlast_an_outage_of_the_store_and_a_restart() {
     set(Outage::Failing);
     assert_eq!(given(&start(), "a", remote).await, None);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_rotation_needs_no_change_of_a_credential() {
+    const NEW: &str = "fedcba9876543210fedcba9876543210";
+    let shared = Shared::default();
+    let documents = Unreliable(shared.clone(), Arc::new(Mutex::new(Outage::Failing)));
+    let with_keys = |keys: &[&str]| {
+        let file = shared.1.path().join(keys.concat());
+        std::fs::write(&file, keys.join("\n")).unwrap();
+        let keys = KeyFile::existing(file);
+        IdentityStore::new(Box::new(documents.clone()), keys, SecretStores::default())
+    };
+    let start = |store: IdentityStore| tokio::spawn(async move { store.keep().await });
+    let writes_after_an_hour = async |outage| {
+        *documents.1.lock().unwrap() = outage;
+        tokio::time::sleep(std::time::Duration::from_secs(3600)).await;
+        shared.0.lock().unwrap().len()
+    };
+    let remote = remote(Protocol::Https, "/acme/app");
+    node(&shared).add("a", password(remote.host, "hunter2"), "ann").await.unwrap();
+
+    start(with_keys(&[KEY, NEW]));
+    assert_eq!(writes_after_an_hour(Outage::None).await, 1);
+    start(with_keys(&[NEW, KEY]));
+    assert_eq!(writes_after_an_hour(Outage::Failing).await, 1);
+    assert_eq!(writes_after_an_hour(Outage::None).await, 2, "the first node must not undo it");
+    assert_eq!(given(&with_keys(&[NEW]), "a", remote).await.as_deref(), Some("hunter2"));
+}
