@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 use aeterna_testkit::Random;
 use serde_json::Value;
 
-use crate::harness::{Cluster, Git, Reply, Request, SETTLED, Server, ServerOptions, escape, run};
+use crate::harness::{
+    Cluster, Git, GitHost, Reply, Request, SETTLED, Server, ServerOptions, escape, run,
+};
 
 const KILLS: u64 = 20;
 /// Maximum time in milliseconds between the start of a server and its kill.
@@ -48,7 +50,20 @@ fn clone(bundle: &Path) -> String {
         String::from_utf8(output.stdout).unwrap().trim().to_owned()
     };
     git(&["clone", "-q", bundle.to_str().unwrap(), "clone"]);
+    assert_eq!(git(&["-C", "clone", "branch", "--show-current"]), "main");
     git(&["-C", "clone", "rev-parse", "HEAD"])
+}
+
+#[test]
+fn the_bundle_of_a_remote_repository_has_its_default_branch() {
+    let shop = Git::with_files("shop", &[("src/cart.rs", b"fn needle() {}\n")]);
+    let host = GitHost::start(shop.path().parent().unwrap().to_owned(), "");
+    let server = Server::start_with(&ServerOptions::set(&["git.allow_http=true"]));
+    let added = server.add(&host.url("shop/.git"));
+    let archived = server.cli(&["repo", "archive", added["name"].as_str().unwrap(), "--wait"]);
+    assert_eq!(archived.code, 0, "{archived:?}");
+    let found = bundles(&server.data().join("cold"));
+    assert_eq!(clone(&found[0]), shop.git(&["rev-parse", "HEAD"]).trim());
 }
 
 #[test]

@@ -118,7 +118,7 @@ pub(crate) fn refs_with_objects(mirror: &Mirror) -> Result<Vec<(BString, ObjectI
     let refs = mirror.refs()?;
     let objects = mirror.objects(1)?;
     let mut reader = objects.reader();
-    let mut found: Vec<(BString, ObjectId)> = Vec::with_capacity(refs.refs.len() + 2);
+    let mut found: Vec<(BString, ObjectId)> = Vec::with_capacity(refs.refs.len() + 3);
     for (name, id) in &refs.refs {
         if reader.header(id).is_ok() {
             found.push((name.clone(), *id));
@@ -126,11 +126,14 @@ pub(crate) fn refs_with_objects(mirror: &Mirror) -> Result<Vec<(BString, ObjectI
     }
     if let Some(head) = refs.head.filter(|head| reader.header(head).is_ok()) {
         found.push((BString::from(git::HEAD_REF), head));
-        // A clone of the bundle checks out HEAD's branch, so the bundle must contain that too.
-        let exists = |branch: &BString| found.iter().any(|(name, _)| name == branch);
-        if refs.head_branch.as_ref().is_none_or(exists) {
-            found.push((BString::from("HEAD"), head));
-        }
+        // A clone of the bundle checks out HEAD's branch, which a remote does not list if only HEAD is fetched.
+        let is_missing = |branch: &BString| {
+            branch.starts_with(b"refs/heads/")
+                && gix::validate::reference::name(branch.as_ref()).is_ok()
+                && !refs.refs.contains_key(branch)
+        };
+        found.extend(refs.head_branch.filter(is_missing).map(|branch| (branch, head)));
+        found.push((BString::from("HEAD"), head));
     }
     Ok(found)
 }
