@@ -294,7 +294,7 @@ pub fn install_pack(bundle: &Path, index: &Path, mirror: &Mirror) -> Result<(), 
     end.and_then(|_| reader.read_exact(&mut sum)).map_err(GitError::io("cannot read", bundle))?;
     let name = ObjectId::try_from(&*sum).map_err(|error| GitError::Bundle {
         path: bundle.to_owned(),
-        detail: format!("the checksum of its {bytes} bytes is none: {error}"),
+        detail: format!("the checksum of its {bytes} bytes is invalid: {error}"),
     })?;
     let pack = folder.join(format!("pack-{name}.pack"));
     std::fs::rename(&received, &pack).map_err(GitError::io("cannot rename", &pack))?;

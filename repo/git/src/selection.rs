@@ -74,7 +74,7 @@ fn successor(refs: &RefSnapshot) -> Option<BString> {
     })
 }
 
-/// Describes a glob without matches, and suggests the most similar name.
+/// Describes a glob without matches, and suggests the most similar name. `main` and `master` count as equal.
 fn unmatched(glob: &str, refs: &RefSnapshot) -> String {
     let typed = glob.strip_prefix("refs/").unwrap_or(glob);
     let typed = typed.strip_prefix("heads/").unwrap_or(typed);
@@ -82,10 +82,12 @@ fn unmatched(glob: &str, refs: &RefSnapshot) -> String {
         Some(name) => ("tag", name),
         None => ("branch", typed),
     };
+    let is_usual = |name: &str| USUAL_BRANCHES.contains(&format!("refs/heads/{name}").as_str());
     let similarity = |full: &BString| {
         let candidate = short(full);
         let last = candidate.strip_prefix("tags/").unwrap_or(&candidate);
-        (strsim::jaro_winkler(name, last), candidate)
+        let are_usual = is_usual(typed) && is_usual(&candidate);
+        (if are_usual { 1.0 } else { strsim::jaro_winkler(name, last) }, candidate)
     };
     let nearest = refs.refs.keys().map(similarity).filter(|(score, _)| *score >= MIN_SIMILARITY);
     let nearest = nearest.max_by(|a, b| a.0.total_cmp(&b.0).then_with(|| b.1.cmp(&a.1)));
@@ -170,6 +172,13 @@ mod tests {
         let error = checked(all(), &["main", "!*"]).unwrap_err();
         assert!(error.contains("exclude"), "{error}");
         assert_eq!(checked(refs("main", &[]), &["x"]).unwrap(), (vec![], String::new()), "empty");
+    }
+
+    #[test]
+    fn master_is_suggested_for_main() {
+        let all = refs("master", &["heads/master", "heads/maint"]);
+        let error = checked(all, &["main"]).unwrap_err();
+        assert!(error.contains("did you mean \"master\""), "{error}");
     }
 
     #[test]
