@@ -218,7 +218,8 @@ pub struct Node {
     pub gossip: String,
     /// The Aeterna release that the node runs.
     pub version: String,
-    /// Milliseconds since the node's last heartbeat; missing if none was seen.
+    /// Milliseconds since the answering node last saw a new heartbeat of this one, or else first heard of it; missing
+    /// if gossip does not know the node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heartbeat_age_ms: Option<u64>,
     /// Suspicion level of the phi accrual failure detector; missing without enough heartbeats.

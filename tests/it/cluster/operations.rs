@@ -273,6 +273,7 @@ fn a_node_is_drained_stopped_and_forgotten() {
     });
     let removed = code_search(&cluster, 1, &["node", "remove", "node-3"]);
     assert_eq!(removed.code, 0, "{removed:?}");
+    cluster.wait_for(0, "no longer listed", |status| node_3(status).is_null());
     // The last node that can take shards cannot be drained.
     let drained = code_search(&cluster, 0, &["node", "drain", "node-2"]);
     assert_eq!(drained.code, 0, "{drained:?}");

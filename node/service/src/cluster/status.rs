@@ -285,10 +285,10 @@ impl StatusInputs {
         counts.into_iter().map(|(name, counts)| self.node(name, counts)).collect()
     }
 
-    /// Returns whether a node is dead, and only gossip still remembers it.
+    /// Returns whether a node is gone, and only gossip still remembers it.
     fn is_removed(&self, name: &NodeName) -> bool {
         let members = self.map.members();
-        self.peers.get(name).is_some_and(|peer| peer.liveness == Liveness::Dead)
+        self.peers.get(name).is_some_and(Peer::gone)
             && !members.is_empty()
             && !members.contains_key(name)
             && !self.voters.contains(name.as_str())
