@@ -38,6 +38,13 @@ impl RefSnapshot {
         Some(name.to_str_lossy().into_owned())
     }
 
+    /// Returns HEAD's branch if `refs` lacks it, as when only HEAD was fetched from a remote.
+    pub fn unlisted_head_branch(&self) -> Option<&BString> {
+        self.head_branch.as_ref().filter(|name| {
+            name.starts_with(HEADS) && Self::keeps(name.as_bstr()) && !self.refs.contains_key(*name)
+        })
+    }
+
     /// Whether a mirror stores a ref: a branch or tag with a valid name.
     pub(crate) fn keeps(name: &BStr) -> bool {
         (name.starts_with(HEADS) || name.starts_with(TAGS))

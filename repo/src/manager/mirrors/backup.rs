@@ -126,13 +126,8 @@ pub(crate) fn refs_with_objects(mirror: &Mirror) -> Result<Vec<(BString, ObjectI
     }
     if let Some(head) = refs.head.filter(|head| reader.header(head).is_ok()) {
         found.push((BString::from(git::HEAD_REF), head));
-        // A clone of the bundle checks out HEAD's branch, which a remote does not list if only HEAD is fetched.
-        let is_missing = |branch: &BString| {
-            branch.starts_with(b"refs/heads/")
-                && gix::validate::reference::name(branch.as_ref()).is_ok()
-                && !refs.refs.contains_key(branch)
-        };
-        found.extend(refs.head_branch.filter(is_missing).map(|branch| (branch, head)));
+        // A clone of the bundle checks out HEAD's branch.
+        found.extend(refs.unlisted_head_branch().map(|branch| (branch.clone(), head)));
         found.push((BString::from("HEAD"), head));
     }
     Ok(found)
