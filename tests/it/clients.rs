@@ -169,6 +169,24 @@ fn src_search_streams_what_its_caller_may_find() {
 }
 
 #[test]
+fn a_repository_or_a_path_is_one_match_for_src() {
+    let fixture = Fixture::start();
+    for (query, count, has_more) in [
+        ("select:repo needle", 2, false),
+        ("type:repo needle", 2, false),
+        ("select:repo needle count:1", 1, true),
+        ("type:repo needle count:1", 1, true),
+        ("type:path t", 1, false),
+    ] {
+        let events = fixture.stream(&fixture.ann, query);
+        let progress = &events[events.len() - 2].1;
+        assert_eq!(matches(&events).len(), count, "{query}");
+        assert_eq!(progress["matchCount"], count, "{query}");
+        assert_eq!(progress["skipped"] != json!([]), has_more, "{query}: {progress}");
+    }
+}
+
+#[test]
 fn sourcegraphs_queries_find_what_they_do_there() {
     let fixture = Fixture::start();
     for (query, expected) in [
@@ -259,6 +277,8 @@ fn src_search_is_answered_in_graphql() {
         assert_hides(&reply.text());
         reply.json()
     };
+    let repositories = ask(document, "select:repo needle");
+    assert_eq!(repositories["data"]["search"]["results"]["resultCount"], 2);
     let answer = ask(document, "fn needle");
     let results = &answer["data"]["search"]["results"];
     assert_eq!(

@@ -7,6 +7,7 @@ pub mod graphql;
 mod parse;
 mod qualifiers;
 mod scan;
+mod tally;
 mod types;
 
 use std::collections::BTreeMap;
@@ -16,7 +17,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
-use aeterna_index::search::{GapReason, Ranked, Relation, SearchOutcome};
+use aeterna_index::search::{GapReason, Ranked, SearchOutcome};
 use aeterna_node_api::search::{ResultType, SearchParameters, SearchResult, Skipped};
 use aeterna_node_api::{json as written, links};
 use aeterna_node_request::access::Authorized;
@@ -39,6 +40,7 @@ use serde_json::json;
 use utoipa::IntoParams;
 
 use self::parse::{Count, PatternType, Search, parse};
+use self::tally::Tally;
 use self::types::{Filter, Found, LeftOut, Progress, SourcegraphAlert, is_of_same_diff};
 use super::translated;
 use super::zoekt::{Missing, replace_repositories};
@@ -125,8 +127,14 @@ async fn run(
     let sender = sender.with_slot(&state.searches);
     let sent =
         Sent { left: display.map_or(matches, |display| display.min(matches)), ..Sent::default() };
-    let mut events =
-        Events { sender, in_chunks, started: Instant::now(), sent, commit: Vec::new() };
+    let mut events = Events {
+        sender,
+        in_chunks,
+        started: Instant::now(),
+        sent,
+        tally: Tally::default(),
+        commit: Vec::new(),
+    };
     let search = spawn(state, caller, request, move |state, caller, request| {
         // Errors are ignored, as they only mean that the client has disconnected.
         let _ = match find(state, caller, request, &mut events) {
@@ -200,6 +208,7 @@ struct Events {
     in_chunks: bool,
     started: Instant,
     sent: Sent,
+    tally: Tally,
     /// The changed files of the last commit, which are sent together once the next commit begins.
     commit: Vec<SearchResult>,
 }
@@ -270,7 +279,7 @@ impl Events {
         let last = self.take_commit();
         self.send_matches(last.as_slice())?;
         let sent = &self.sent;
-        let skipped = left_out(response, sent.matches);
+        let skipped = left_out(response, &self.tally, sent.matches);
         let filters = sent.filters(!skipped.is_empty());
         if !filters.is_empty() {
             self.sender.send(event("filters", &filters))?;
@@ -281,7 +290,7 @@ impl Events {
         let progress = Progress {
             done: true,
             repositories_count: sent.repositories.len() as u64,
-            match_count: matches_of(response),
+            match_count: self.tally.matches(response),
             duration_ms: milliseconds(self.started.elapsed()),
             skipped,
         };
@@ -293,6 +302,7 @@ impl Sink for Events {
     fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         let mut found = Vec::new();
         for result in read_results(&ranked) {
+            self.tally.add(&result);
             let is_same = |first: &SearchResult| is_of_same_diff(first, &result);
             if !self.commit.first().is_some_and(is_same) || self.commit.len() >= MAX_COMMIT_FILES {
                 found.extend(self.take_commit());
@@ -321,11 +331,6 @@ fn page_of(result: &SearchResult) -> String {
     links::path("file", &result.repository, &path, &result.commit)
 }
 
-/// Counts matches. A file that is selected only by its path or by a qualifier counts as one match.
-fn matches_of(response: &SearchOutcome) -> u64 {
-    response.counts.matches.value.max(response.counts.documents.value)
-}
-
 fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
@@ -338,7 +343,7 @@ fn alert_of(response: &SearchOutcome) -> Option<SourcegraphAlert> {
 }
 
 /// Returns the reasons why results may be missing.
-fn left_out(response: &SearchOutcome, sent: u64) -> Vec<LeftOut> {
+fn left_out(response: &SearchOutcome, tally: &Tally, sent: u64) -> Vec<LeftOut> {
     let mut all: Vec<LeftOut> = response
         .skipped
         .iter()
@@ -349,13 +354,9 @@ fn left_out(response: &SearchOutcome, sent: u64) -> Vec<LeftOut> {
             severity: "warn",
         })
         .collect();
-    let counts = &response.counts;
-    let is_bound = [counts.matches, counts.documents]
-        .iter()
-        .any(|count| count.relation == Relation::GreaterOrEqual);
-    let (reason, title) = match is_bound {
+    let (reason, title) = match tally.is_lower_bound(response) {
         true => ("shard-match-limit", "there are more results"),
-        false if sent < matches_of(response) => {
+        false if sent < tally.matches(response) => {
             ("display", "there are more results than are shown")
         }
         false => return all,

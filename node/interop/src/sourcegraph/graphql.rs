@@ -20,8 +20,9 @@ use serde_json::{Value, json};
 use utoipa::ToSchema;
 
 use super::parse::PatternType;
+use super::tally::Tally;
 use super::types::{SourcegraphAlert, in_graphql, is_of_same_diff};
-use super::{Plan, REFUSED, matches_of, milliseconds, page_of, plan, refused};
+use super::{Plan, REFUSED, milliseconds, page_of, plan, refused};
 use crate::contents::contents;
 
 /// Default number of results, without `count:`.
@@ -121,6 +122,8 @@ async fn run(
             in_graphql(result, others, &page_of(result), content)
         })
         .collect();
+    let mut tally = Tally::default();
+    results.iter().for_each(|result| tally.add(result));
     let is_cut =
         response.next.is_some() || response.counts.documents.relation == Relation::GreaterOrEqual;
     let named = |reason: GapReason| -> Vec<Value> {
@@ -149,7 +152,7 @@ async fn run(
         "cloning": named(GapReason::RepositoryNotIndexed),
         "missing": [],
         "timedout": named(GapReason::ShardTimeout),
-        "resultCount": matches_of(&response),
+        "resultCount": tally.matches(&response),
         "elapsedMilliseconds": milliseconds(response.elapsed),
         "alert": alert,
     }))
