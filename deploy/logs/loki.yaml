@@ -21,6 +21,11 @@ pipeline:
       # Keeps the read position across restarts.
       db: ${position}
       read_from_head: true
+      # By default, a line above 32 KB ends the reading of the file.
+      buffer_max_size: 1M
+      skip_long_lines: true
+      # Reading pauses while this much waits for the store.
+      mem_buf_limit: 16M
       # In Kubernetes, log_file is /var/log/containers/*aeterna*.log, and this line is needed:
       # multiline.parser: cri
   filters:
@@ -34,6 +39,8 @@ pipeline:
       match: '*'
       host: ${host}
       port: ${port}
+      # By default, lines are dropped after one retry, which is sooner than a store restarts.
+      retry_limit: 20
       uri: ${uri}
       # Use only labels with few values, because every combination creates a stream.
       labels: job=aeterna, host=${HOSTNAME}, level=$level
