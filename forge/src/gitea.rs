@@ -1,5 +1,7 @@
 //! Client for the REST API of Gitea and Forgejo.
 
+mod by_id;
+
 use std::collections::HashMap;
 
 use aeterna_access::token::Secret;
@@ -24,6 +26,7 @@ use super::tickets::{Issues, Tickets};
 
 /// Largest page size that servers allow by default.
 const SIZE: (&str, &str) = ("limit", "50");
+const LIST: [&str; 2] = ["repos", "search"];
 
 const EVENTS: [&str; 8] =
     ["push", "create", "delete", "repository", "issues", "issue_comment", "pull_request", "wiki"];
@@ -173,6 +176,22 @@ impl Gitea {
         Ok(id)
     }
 
+    async fn list(
+        &self,
+        page: &[(&str, &str)],
+        after: Option<&str>,
+    ) -> Result<ListPage<Repository>, ForgeError> {
+        // Sorted by id, so that new repositories come last and do not shift pages.
+        let mut query = [page, &[("sort", "id"), ("order", "asc")]].concat();
+        let id;
+        if let Some(owner) = &self.owner {
+            id = self.id_of(owner).await?.to_string();
+            query.extend([("uid", id.as_str()), ("exclusive", "true")]);
+        }
+        let found: Option<ListPage<Repository>> = self.http.list_page(&LIST, &query, after).await?;
+        found.ok_or_else(|| self.http.no_owner("repositories"))
+    }
+
     fn read(&self, repository: Repository) -> RepositoryDetails {
         if let Some(owner) = repository.owner.as_ref().and_then(|owner| owner.id) {
             self.repository_owners.lock().insert(repository.id.to_string(), owner);
@@ -226,28 +245,22 @@ impl Forge for Gitea {
     }
 
     async fn details_page(&self, after: Option<&str>) -> Result<DetailsPage, ForgeError> {
-        // Sorted by id, so that new repositories come last and do not shift pages.
-        let mut query = vec![SIZE, ("sort", "id"), ("order", "asc")];
-        let id;
-        if let Some(owner) = &self.owner {
-            id = self.id_of(owner).await?.to_string();
-            query.extend([("uid", id.as_str()), ("exclusive", "true")]);
-        }
-        let found: Option<ListPage<Repository>> =
-            self.http.list_page(&["repos", "search"], &query, after).await?;
-        let part = found.ok_or_else(|| self.http.no_owner("repositories"))?;
+        let part = self.list(&[SIZE], after).await?;
         let repositories = part.entries.into_iter().map(|one| self.read(one)).collect();
         Ok(DetailsPage { repositories, next: part.next })
     }
 
     async fn details(&self, id: &str) -> Result<Option<RepositoryDetails>, ForgeError> {
-        let found: Result<Option<Repository>, _> = self.http.get(&["repositories", id], &[]).await;
+        let found = match self.http.get(&["repositories", id], &[]).await {
+            Err(ForgeError::SignIn { has_login: false, .. }) => self.find_in_list(id).await,
+            found => found,
+        };
         Ok(found.map_err(ForgeError::of_repository)?.map(|found| self.read(found)))
     }
 
     async fn visibility(&self, repository: &ListedRepository) -> Visibility {
         // With `REQUIRE_SIGNIN_VIEW`, public repositories are shown to everyone who is signed in.
-        let is_open = public::has_entries(&self.http, &["repos", "search"], &[("limit", "1")]);
+        let is_open = public::has_entries(&self.http, &LIST, &[("limit", "1")]);
         self.public.visibility(&self.http, (repository, Visibility::Accounts), is_open).await
     }
 

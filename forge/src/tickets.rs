@@ -160,6 +160,11 @@ struct RepositoryName {
 }
 
 #[derive(Deserialize)]
+struct RepositoryId {
+    id: u64,
+}
+
+#[derive(Deserialize)]
 struct ApiComment {
     #[serde(default)]
     user: Option<User>,
@@ -215,9 +220,16 @@ impl Issues<'_> {
     /// Returns whether the repository still has the listed name. After a rename, a 404 under the old name does not
     /// prove that an issue was deleted.
     async fn still_has_name(&self, repository: &ListedRepository) -> Result<bool, ForgeError> {
-        let found: Option<RepositoryName> =
-            self.http.get(&["repositories", &repository.id], &[]).await?;
-        Ok(found.is_some_and(|found| found.full_name == repository.name))
+        match self.http.get::<RepositoryName>(&["repositories", &repository.id], &[]).await {
+            // Gitea needs a credential for this route.
+            Err(ForgeError::SignIn { has_login: false, .. }) => {}
+            found => return Ok(found?.is_some_and(|found| found.full_name == repository.name)),
+        }
+        let (owner, name) = repository.name.split_once('/').unwrap_or_default();
+        match self.http.get::<RepositoryId>(&["repos", owner, name], &[]).await {
+            Err(ForgeError::Moved { .. }) => Ok(false),
+            found => Ok(found?.is_some_and(|found| found.id.to_string() == repository.id)),
+        }
     }
 }
 

@@ -26,13 +26,13 @@ fn application(url: &str, client_id: &str, secret: &NamedTempFile) -> String {
     )
 }
 
-struct Gitea {
-    address: SocketAddr,
+pub struct Gitea {
+    pub address: SocketAddr,
     token: String,
 }
 
 impl Gitea {
-    fn require() -> Self {
+    pub fn require() -> Self {
         let url = services::require(services::GITEA);
         let (login, address) = url.trim_end_matches('/').rsplit_once('@').unwrap();
         Self {
@@ -42,7 +42,7 @@ impl Gitea {
     }
 
     #[track_caller]
-    fn call(&self, method: &str, path: &str, body: &Value) -> Reply {
+    pub fn call(&self, method: &str, path: &str, body: &Value) -> Reply {
         let request = Request::new(method, &format!("/api/v1/{path}")).json(body);
         let reply =
             request.header("Authorization", &format!("token {}", self.token)).send(self.address);

@@ -60,6 +60,7 @@ mod pasted;
 mod pipes;
 mod plain_folders;
 mod policies;
+mod public_forge;
 mod questions;
 mod redis;
 mod released;

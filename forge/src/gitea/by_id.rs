@@ -1,0 +1,41 @@
+//! Finds a repository by its id without a credential. Gitea refuses its route for that, but lists public repositories
+//! in the order of their ids, so a binary search needs about 25 requests for 5,000 of them.
+
+use super::{Gitea, LIST, Repository};
+use crate::error::ForgeError;
+
+/// Ends the search in a list that ignores page numbers.
+const MAX_POSITION: u64 = 1 << 24;
+
+impl Gitea {
+    pub(super) async fn find_in_list(&self, id: &str) -> Result<Option<Repository>, ForgeError> {
+        let Ok(id) = id.parse::<u64>() else { return Ok(None) };
+        let unexpected = |reason: &str| self.http.unexpected(&LIST, reason.to_owned());
+        // The repository can only be between the positions `low` and `high`.
+        let (mut low, mut id_at_low, mut high) = (0, None, None);
+        while high != Some(low + 1) {
+            let position = high.map_or(2 * low + 1, |high| u64::midpoint(low, high));
+            if position > MAX_POSITION {
+                return Err(unexpected("a list without an end"));
+            }
+            match self.at(position).await? {
+                Some(found) if found.id == id => return Ok(Some(found)),
+                Some(found) if found.id < id => (low, id_at_low) = (position, Some(found.id)),
+                _ => high = Some(position),
+            }
+        }
+        // Entries move when others come or go, and a repository that is missed would be removed.
+        if self.at(low + 1).await?.is_some_and(|found| found.id <= id)
+            || low > 0 && self.at(low).await?.map(|found| found.id) != id_at_low
+        {
+            return Err(unexpected("a list that changed while it was read"));
+        }
+        Ok(None)
+    }
+
+    /// Positions start at 1.
+    async fn at(&self, position: u64) -> Result<Option<Repository>, ForgeError> {
+        let page = self.list(&[("limit", "1"), ("page", &position.to_string())], None).await?;
+        Ok(page.entries.into_iter().next())
+    }
+}
