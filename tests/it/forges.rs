@@ -215,6 +215,23 @@ fn a_push_is_fetched_after_a_webhook_with_the_secret() {
 }
 
 #[test]
+fn issues_that_were_never_read_make_their_searches_incomplete() {
+    let forge = Forge::start();
+    let server = Server::start_with(&ServerOptions::set(&[PLAIN]));
+    forge.add_credential(&server, "");
+    forge.has(&[forge.repository(1, "acme/app")]);
+    forge.host.fail_below("/api/v1/repos/acme/app/issues");
+    succeeded(&server.cli(&["connect", &forge.url(), "--issues"]));
+    soon("the failure is shown", || {
+        server.cli(&["connect", "show", &forge.url()]).stdout.contains("issues cannot be read")
+    });
+    let answer = server.search("type:issue panic", "").json();
+    assert_eq!(answer["complete"], false, "{answer}");
+    assert_eq!(answer["skipped"][0]["items"], json!(["acme/app"]), "{answer}");
+    soon("code is complete", || server.search("plan", "").json()["complete"] == true);
+}
+
+#[test]
 fn issues_are_found_by_text_and_metadata() {
     let forge = Forge::start();
     let server = Server::start_with(&ServerOptions::set(&[PLAIN]));

@@ -131,7 +131,7 @@ async fn index(
     if archive.as_ref().is_some_and(|archive| archive.phase == ArchivePhase::Restoring) {
         // Index the archived contents first, as the remote may be slow or gone.
         let message = "indexing the archived contents before fetching";
-        index_mirror(inner, (id, &wanted), message, cancel).await?;
+        index_mirror(inner, (&record, &wanted), message, cancel).await?;
         inner.set_state(id, State::Cloning, "fetching started").await?;
     }
     let is_lost = record.repository.indexed_at.is_some() && !inner.mirror_path(id).exists();
@@ -152,7 +152,7 @@ async fn index(
         Err(error) => {
             let message =
                 "its remote cannot be fetched; what was fetched before is indexed meanwhile";
-            index_mirror(inner, (id, &wanted), message, cancel).await?;
+            index_mirror(inner, (&record, &wanted), message, cancel).await?;
             reconcile::check_outdated(inner, &record)?;
             // Cold storage may still have the mirror of a remote that is gone for good, so the job is retried.
             return Err(unrestored.filter(|_| error.is_permanent()).unwrap_or(error));
@@ -193,10 +193,11 @@ fn begin_upload(inner: &Inner, id: RepositoryId) -> Result<Option<Instant>, Mana
 /// the remote cannot be fetched.
 async fn index_mirror(
     inner: &Arc<Inner>,
-    (id, wanted): (RepositoryId, &IndexTarget),
+    (record, wanted): (&Record, &IndexTarget),
     message: &str,
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
+    let id = record.repository.id;
     if cancel.load(Ordering::Acquire) || inner.index.shard_of(id)?.revisions(id).is_some() {
         return Ok(());
     }
@@ -207,6 +208,11 @@ async fn index_mirror(
     })
     .await?;
     let Some(fetched) = fetched else { return Ok(()) };
+    // A mirror of documents exists before the first one is read. Indexing it would make searches look complete.
+    let is_empty = fetched.refs.refs.is_empty() && fetched.refs.head.is_none();
+    if is_empty && record.repository.indexed_at.is_none() {
+        return Ok(());
+    }
     inner.event(id, EventKind::Recovered, message).await;
     // No stored job has request number -1, so finishing this step does not complete the stored job.
     let job = Job {
