@@ -159,6 +159,32 @@ async fn without_index_and_remote_a_repository_is_indexed_from_its_bundles() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn many_bundles_are_restored_in_their_order() {
+    let shared = SharedStorage::new();
+    let a = shared.open("a").await;
+    activate_all(&a, 1).await;
+    let origin = Origin::with_file("1", "1");
+    let id = add(&a, &origin.url(), &[]).await.id;
+    bundled(&shared, id, 1, &origin.head()).await;
+    for number in 2..=11 {
+        let name = number.to_string();
+        origin.write(&name, name.as_bytes());
+        let commit = origin.commit(&name);
+        sync(&a, id).await;
+        bundled(&shared, id, number, &commit).await;
+    }
+    settled(&a).await;
+    a.shutdown().await;
+    drop((a, origin));
+    let b = shared.open("b").await;
+    activate_all(&b, 2).await;
+    for name in (1..=11).map(|number| number.to_string()) {
+        assert_eq!(content(&b, id, &name).await, name.as_bytes());
+    }
+    b.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_mirror_whose_bundle_is_lost_is_fetched_again() {
     let shared = SharedStorage::new();
     let a = shared.open("a").await;

@@ -4,18 +4,24 @@ use std::fs;
 use std::path::Path;
 use std::time::Instant;
 
+use futures_util::future::join_all;
+
 use super::MirrorBackup;
 use super::backup::{Files, METADATA_FILES, bundles, whole};
 use super::marks::{self, Stored};
 use crate::ManagerError;
 use crate::catalog::ArchivePhase;
-use crate::cold_storage::ColdManifest;
+use crate::cold_storage::{ColdFile, ColdManifest};
 use crate::git::{self, GitError, Mirror, RefSnapshot, remove_folder, write_durably};
 use crate::manager::importer::cursor_path;
 use crate::repository::{EventKind, Repository};
 
 /// Reads wait only briefly for a download of more bytes.
 const LARGE_DOWNLOAD: u64 = 4 << 20;
+/// Each push adds a bundle, so the restore of a mirror mostly waits for round trips to cold storage.
+const BUNDLES_AT_ONCE: usize = 8;
+/// Larger bundles are downloaded one at a time, which limits the temporary files.
+const SMALL_BUNDLE: u64 = 1 << 20;
 
 impl MirrorBackup<'_> {
     /// Downloads a mirror that is missing, damaged or lacks indexed commits, so that a job fetches only the rest and can
@@ -101,12 +107,8 @@ impl MirrorBackup<'_> {
         new: &Path,
     ) -> Result<(), ManagerError> {
         let (home, started) = (self.inner.mirror_path(self.id), Instant::now());
-        fs::create_dir_all(folder).map_err(GitError::io("cannot create", folder))?;
-        for name in METADATA_FILES {
-            if let Some(file) = files.get(name) {
-                self.wait(self.cold.restore_mirror_file(file, &folder.join(name)))?;
-            }
-        }
+        let metadata = METADATA_FILES.iter().filter_map(|name| files.get_key_value(*name));
+        self.download_together(metadata, folder)?;
         let (new, refs) = Mirror::create_like(new, folder)?;
         let existing = Mirror::open(&home).ok().flatten().filter(|old| old.hash() == new.hash());
         let present = marks::stored(&home).filter(|present| {
@@ -157,22 +159,39 @@ impl MirrorBackup<'_> {
         if bundles(files).skip(present).map(|(_, file)| file.bytes).sum::<u64>() > LARGE_DOWNLOAD {
             self.inner.mirrors.large_downloads.lock().entry(self.id).or_insert_with(Instant::now);
         }
-        for (name, file) in bundles(files).skip(present) {
-            let bundle = folder.join(name);
-            self.wait(self.cold.restore_mirror_file(file, &bundle))?;
-            let index = Path::new(name).with_extension("idx");
-            let added = match files.get(&*index.to_string_lossy()) {
-                Some(file) => {
-                    let index = folder.join(index);
-                    self.wait(self.cold.restore_mirror_file(file, &index))?;
-                    git::install_pack(&bundle, &index, mirror)
+        let missing: Vec<(&String, &ColdFile)> = bundles(files).skip(present).collect();
+        let runs = missing.chunk_by(|(_, a), (_, b)| a.bytes.max(b.bytes) <= SMALL_BUNDLE);
+        let index_of = |name: &str| {
+            files.get_key_value(&*Path::new(name).with_extension("idx").to_string_lossy())
+        };
+        let folder = folder.join("bundles");
+        for batch in runs.flat_map(|run| run.chunks(BUNDLES_AT_ONCE)) {
+            let indexes = batch.iter().filter_map(|(name, _)| index_of(name));
+            self.download_together(batch.iter().copied().chain(indexes), &folder)?;
+            let added = batch.iter().try_for_each(|(name, _)| {
+                let bundle = folder.join(name);
+                match index_of(name) {
+                    Some((index, _)) => git::install_pack(&bundle, &folder.join(index), mirror),
+                    None => self.with_git(|git| git.unbundle(mirror, &bundle)),
                 }
-                None => self.with_git(|git| git.unbundle(mirror, &bundle)),
-            };
-            marks::remove_file(&bundle)?;
+            });
+            remove_folder(&folder)?;
             added?;
         }
         Ok(())
+    }
+
+    fn download_together<'f>(
+        &self,
+        files: impl Iterator<Item = (&'f String, &'f ColdFile)>,
+        folder: &Path,
+    ) -> Result<(), ManagerError> {
+        fs::create_dir_all(folder).map_err(GitError::io("cannot create", folder))?;
+        let downloads = files.map(|(name, file)| async move {
+            self.cold.restore_mirror_file(file, &folder.join(name)).await
+        });
+        // After a failure, the others finish, so that none writes into a folder that is being removed.
+        self.wait(async { join_all(downloads).await.into_iter().collect() })
     }
 
     /// Only the owner records events.
