@@ -79,6 +79,11 @@ impl FakeForge {
         self.client_with(kind, owner, None)
     }
 
+    pub(crate) fn anonymous_client(&self, kind: Kind) -> Box<dyn Forge> {
+        let address = Address::new(kind, &self.url, true).unwrap();
+        open(&address, ClientOptions { login: None, public_only: false, answers: None }).unwrap()
+    }
+
     pub(crate) fn client_with(
         &self,
         kind: Kind,

@@ -415,6 +415,25 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_rename_is_no_transfer_of_issues_without_a_credential() {
+        const MOVED: (&str, u16, &str) = ("/api/v1/repos/o/r/issues/7", 301, "");
+        const REFUSED: (&str, u16, &str) = ("/api/v1/repositories/1", 401, "{}");
+        const BY_NAME: &str = "/api/v1/repos/o/r";
+        for (answers, is_transferred) in [
+            (&[MOVED, REFUSED, (BY_NAME, 200, r#"{"id": 1}"#)], true),
+            (&[MOVED, REFUSED, (BY_NAME, 200, r#"{"id": 2}"#)], false),
+            (&[MOVED, REFUSED, (BY_NAME, 301, "")], false),
+        ] {
+            let client = FakeForge::start(answers).await.anonymous_client(Kind::Gitea);
+            match client.tickets().unwrap().one(&repository(), 7).await {
+                Ok(None) if is_transferred => {}
+                Err(ForgeError::Moved { .. }) if !is_transferred => {}
+                found => panic!("{answers:?}: {found:?}"),
+            }
+        }
+    }
+
+    #[tokio::test]
     async fn a_transferred_issue_is_not_found() {
         let server = FakeForge::start(&[
             ("/api/v3/repos/o/r/issues/7", 301, ""),

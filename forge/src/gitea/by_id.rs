@@ -39,3 +39,41 @@ impl Gitea {
         Ok(page.entries.into_iter().next())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::Kind;
+    use crate::testing::FakeForge;
+
+    macro_rules! at {
+        ($position:literal $(, $id:literal)?) => {
+            (
+                concat!("/api/v1/repos/search?limit=1&page=", $position, "&sort=id&order=asc"),
+                200,
+                concat!(r#"{"data":["#, $(r#"{"full_name":"a/b","clone_url":"","id":"#, $id, "}",)? "]}"),
+            )
+        };
+    }
+
+    #[tokio::test]
+    async fn a_repository_that_moves_up_the_list_does_not_count_as_deleted() {
+        const REFUSED: (&str, u16, &str) = ("/api/v1/repositories/8", 401, "{}");
+        let server = FakeForge::start(&[REFUSED, at!(1, 5), at!(2, 8), at!(3)]).await;
+        let forge = server.anonymous_client(Kind::Gitea);
+        // Both futures share a task, so this one is polled between any two requests.
+        let delete_first = async {
+            while server.asked.lock().unwrap().len() < 2 {
+                tokio::task::yield_now().await;
+            }
+            *server.answers.lock().unwrap() = &[REFUSED, at!(1, 8), at!(2), at!(3)];
+            std::future::pending().await
+        };
+        let found = tokio::select! {
+            found = forge.repository("8") => found,
+            never = delete_first => never,
+        };
+        let error = found.unwrap_err().to_string();
+        assert!(error.contains("changed while it was read"), "{error}");
+        assert_eq!(forge.repository("8").await.unwrap().unwrap().id, "8");
+    }
+}
