@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use aeterna_forge::Kind;
+use aeterna_forge::{ForgeError, Kind};
 use aeterna_repo::catalog::{Connection, ForgeProblem, TrackedRepository};
 use time::{Duration, OffsetDateTime};
 
@@ -75,6 +75,25 @@ impl<'a> MissingRepositories<'a> {
         };
         all.into_iter().map(status_of).collect()
     }
+}
+
+/// Returns whether an error of the forge's list shows that none of its repositories is public. An outage or an expired
+/// credential does not.
+pub(super) fn hides_list(error: &ForgeError) -> bool {
+    matches!(error, ForgeError::NotFound { .. } | ForgeError::SignIn { has_login: false, .. })
+}
+
+/// Restricts the repositories that had no readers, and therefore none that expire. It removes nothing, because a
+/// renamed owner and a proxy without its forge also answer 404.
+pub(super) fn of_hidden_list(
+    by: &Connection,
+    known: &HashMap<String, TrackedRepository>,
+) -> Vec<(Option<TrackedRepository>, RepositoryStatus)> {
+    known
+        .values()
+        .filter(|one| one.connected.public || by.by_forge && one.connected.readers.is_none())
+        .map(|one| (Some(one.clone()), RepositoryStatus::hidden(by, &one.connected)))
+        .collect()
 }
 
 fn lost_access_problem() -> ForgeProblem {

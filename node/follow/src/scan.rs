@@ -22,7 +22,7 @@ use time::format_description::well_known::Rfc3339;
 use uuid::Uuid;
 
 use super::links::id_list;
-use super::missing::MissingRepositories;
+use super::missing::{self, MissingRepositories};
 use super::store::Stored;
 use super::{Filter, Forges, filter_of, texts};
 
@@ -305,12 +305,18 @@ impl RepositoryStatus {
         Self { now, problem: Some(problem), is_shown: false, clone_urls: None, reader_ids: None }
     }
 
-    /// Returns the state for a repository that has disappeared from the forge. A manually added
-    /// repository stays, under the same restriction as with [`Self::unconfirmed`].
-    pub(super) fn gone(by: &Connection, known: &ForgeRepository) -> Self {
+    /// Like [`Self::unconfirmed`], but the forge has refused to show the repository, so it is not public.
+    pub(super) fn hidden(by: &Connection, known: &ForgeRepository) -> Self {
         let problem = ForgeProblem { reason: String::new(), missing_since: None };
         let status = Self::unconfirmed(by, known, problem);
-        Self { now: ForgeRepository { wanted: false, ..status.now }, problem: None, ..status }
+        Self { now: ForgeRepository { public: false, ..status.now }, problem: None, ..status }
+    }
+
+    /// Returns the state for a repository that has disappeared from the forge. A manually added
+    /// repository stays, under the same restriction as with [`Self::hidden`].
+    pub(super) fn gone(by: &Connection, known: &ForgeRepository) -> Self {
+        let status = Self::hidden(by, known);
+        Self { now: ForgeRepository { wanted: false, ..status.now }, ..status }
     }
 }
 
@@ -362,7 +368,11 @@ impl<'a> Scan<'a> {
     ) -> Result<(), ScanError> {
         let (mut next, mut seen) = (None::<String>, HashSet::new());
         for _ in 0..MAX_PAGES {
-            let mut page = self.forge.details_page(next.as_deref()).await?;
+            let page = self.forge.details_page(next.as_deref()).await;
+            if next.is_none() && page.as_ref().is_err_and(missing::hides_list) {
+                self.unstored.lock().extend(missing::of_hidden_list(self.connection, known));
+            }
+            let mut page = page?;
             // Pages overlap if the list changes between them.
             page.repositories.retain(|one| seen.insert(one.repository.id.clone()));
             for one in &mut page.repositories {

@@ -147,12 +147,15 @@ impl Forges {
             self.give_branches(pending, id, &applier.branches).await?;
             self.describe(applier, pending, &repository, pending.is_own).await
         } else if !is_wanted && applier.may_remove(pending, &repository) {
-            let is_kept = pending.is_added && !pending.is_own
-                || self.manager.catalog().is_wanted_elsewhere(id, pending).await?;
+            let is_followed = self.manager.catalog().is_wanted_elsewhere(id, pending).await?;
+            let is_kept = pending.is_added && !pending.is_own || is_followed;
             if !is_kept {
                 self.remove(pending, id).await?;
             } else if applier.rights.may_change(&repository) {
                 self.give_branches(pending, id, &[]).await?;
+            }
+            if is_kept && !is_followed {
+                self.narrow(applier, pending, repository).await?;
             }
             Ok(Applied::Gone)
         } else {
