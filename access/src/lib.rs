@@ -43,6 +43,7 @@
 //! ```
 
 pub mod action;
+pub mod any_actor;
 pub mod audit;
 pub mod caller;
 mod compat;

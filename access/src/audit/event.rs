@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use crate::action::{Action, Scope};
-use crate::caller::{Actor, AsActor};
+use crate::any_actor;
+use crate::caller::Actor;
 use crate::memberships::Memberships;
 
 /// Maximum number of characters in each field, except the tenant and the details.
@@ -33,12 +34,12 @@ pub struct AuditEvent {
 
 impl AuditEvent {
     pub fn new(
-        caller: &dyn AsActor,
+        caller: &any_actor!(),
         action: Action,
         resource: impl Into<String>,
         allowed: bool,
     ) -> Self {
-        let caller = &*caller.as_actor();
+        let caller = &*caller.to_actor();
         Self {
             tenant: caller.tenant.clone(),
             at: OffsetDateTime::now_utc(),
@@ -53,13 +54,13 @@ impl AuditEvent {
     }
 
     pub fn decision(
-        caller: &dyn AsActor,
+        caller: &any_actor!(),
         action: Action,
         object: &Object,
         operation: &str,
         allowed: bool,
     ) -> Self {
-        let caller = &*caller.as_actor();
+        let caller = &*caller.to_actor();
         let detail = Detail {
             operation: Some(operation.to_owned()),
             url: object.url.clone(),

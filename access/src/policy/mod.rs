@@ -42,7 +42,8 @@ use self::matrix::Vocabulary;
 use self::restricting::Restricting;
 use self::verdict_cache::{VerdictCache, VerdictKey};
 use crate::action::{Action, ResourceKind};
-use crate::caller::{Actor, AsActor};
+use crate::any_actor;
+use crate::caller::Actor;
 
 /// Entities, attributes and actions for policies, in Cedar's schema language.
 pub const SCHEMA: &str = include_str!("../../../policies/schema.cedarschema");
@@ -164,11 +165,14 @@ impl PolicyEvaluator {
     /// Decides whether a caller may perform an action. A narrowed token may only if its owner may, too.
     pub fn decide(
         &self,
-        caller: &dyn AsActor,
+        caller: &any_actor!(),
         action: Action,
         resource: &Resource<'_>,
     ) -> Decision {
-        let caller = &*caller.as_actor();
+        self.decide_as(&caller.to_actor(), action, resource)
+    }
+
+    fn decide_as(&self, caller: &Actor, action: Action, resource: &Resource<'_>) -> Decision {
         let Some(required) = caller.required_memberships() else {
             return self.decide_for(caller, action, resource);
         };
@@ -220,11 +224,11 @@ impl PolicyEvaluator {
     /// for all repositories that it cannot distinguish.
     pub fn visible<'a>(
         &self,
-        caller: &dyn AsActor,
+        caller: &any_actor!(),
         action: Action,
         repositories: impl IntoIterator<Item = RepositoryAttributes<'a>>,
     ) -> VisibleRepositories {
-        let caller = &*caller.as_actor();
+        let caller = &*caller.to_actor();
         let Some(required) = caller.required_memberships() else {
             return self.visible_for(caller, action, repositories);
         };

@@ -5,6 +5,7 @@
 mod browser;
 mod compat;
 mod matrix;
+mod released_callers;
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;

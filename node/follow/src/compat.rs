@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use aeterna_access::{AsActor, Caller};
+use aeterna_access::{Caller, any_actor};
 use aeterna_forge::{Address, Page};
 use aeterna_node_api::connections::ConnectRequest;
 use aeterna_repo::StoredUrl;
@@ -72,9 +72,10 @@ impl Forges {
     #[deprecated(note = "use `preview_with`")]
     pub async fn preview(
         &self,
-        caller: &dyn AsActor,
+        caller: &any_actor!(),
         request: &ConnectRequest,
     ) -> Result<(Address, Page), ConnectError> {
+        let caller = &*caller.to_actor();
         let preview = self.preview_with(caller, &request.clone().into()).await?;
         Ok((preview.address, preview.page))
     }

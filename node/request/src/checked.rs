@@ -7,7 +7,7 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-use aeterna_access::{Action, Actor, AsActor};
+use aeterna_access::{Action, Actor, any_actor};
 use aeterna_index::OmittedChange;
 use aeterna_repo::catalog::Transition;
 use aeterna_repo::catalog::naming::RepositoryChanges;
@@ -88,15 +88,16 @@ impl CheckedRepository {
     /// did not ask for it, that is not recorded in the audit log.
     pub async fn if_readable(
         state: &Arc<impl Server + 'static>,
-        caller: &dyn AsActor,
+        caller: &any_actor!(),
         id: &str,
     ) -> Result<Option<Self>, ManagerError> {
+        let caller = &*caller.to_actor();
         let repository = state.manager().for_caller(caller).resolve(id).await?;
         let is_readable = state.access().may_find(caller, &repository)
             && state.access().allows(caller, Action::ReadRepository, &resource_of(&repository));
         Ok(is_readable.then(|| Self {
             repository,
-            caller: caller.shared_actor(),
+            caller: Arc::new(caller.clone()),
             state: state.clone(),
         }))
     }

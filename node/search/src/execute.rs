@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::{Actor, AsActor};
+use aeterna_access::{Actor, any_actor};
 use aeterna_index::search::{
     Alert, CONTENT_ELSEWHERE, Cancel, Limits, SearchOutcome, SearchRequest, new_query,
 };
@@ -33,11 +33,11 @@ pub const MAX_WAITING: usize = 4096;
 /// Like [`request_for`], for the query in the parameters.
 pub fn request_of(
     state: &ServerState,
-    caller: &dyn AsActor,
+    caller: &any_actor!(),
     mut parameters: SearchParameters,
 ) -> Result<ParsedRequest, Problem> {
     let query = new_query(std::mem::take(&mut parameters.q));
-    request_for(state, &caller.as_actor(), query, parameters)
+    request_for(state, &caller.to_actor(), query, parameters)
 }
 
 /// Builds the engine's request, and checks every number against its limit. `query` replaces `parameters.q`.
@@ -91,8 +91,8 @@ pub fn request_for(
 }
 
 /// Hashes the tenant and principal into the id by which the engine tells callers apart.
-pub fn number_of(caller: &impl AsActor) -> u64 {
-    let caller = caller.as_actor();
+pub fn number_of(caller: &any_actor!()) -> u64 {
+    let caller = caller.to_actor();
     let mut hasher = DefaultHasher::new();
     (&caller.tenant, &caller.principal).hash(&mut hasher);
     hasher.finish()

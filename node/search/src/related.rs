@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use aeterna_access::AsActor;
+use aeterna_access::any_actor;
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{Intent, Progress, Ranked, reads_as_sentence};
 use aeterna_node_api::question::{RELATED_FAILED, RELATED_INCOMPLETE, SearchMode};
@@ -45,10 +45,10 @@ type Related = Result<(Vec<SearchResult>, Vec<Skipped>), String>;
 /// Returns whether a query is a sentence that no file has as a phrase. Blocks.
 pub fn is_typed_question(
     state: &Arc<ServerState>,
-    caller: &dyn AsActor,
+    caller: &any_actor!(),
     request: &ParsedRequest,
 ) -> bool {
-    let (caller, query) = (caller.as_actor(), request.query());
+    let (caller, query) = (caller.to_actor(), request.query());
     let is_absent = |Together { phrase, .. }: Together| {
         let mut request = request.with_text(&phrase);
         (request.page_size, request.limits.documents) = (1, 1);

@@ -1,7 +1,9 @@
 //! The last sign-in of each person at the identity provider, and sign-outs by administrators.
 
+use std::pin::Pin;
+
 use aeterna_access::oidc::MissingClaims;
-use aeterna_access::{Actor, AsActor};
+use aeterna_access::{Actor, any_actor};
 use aeterna_repo_boxed::boxed;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -52,17 +54,27 @@ fn caller_text(caller: &Actor, unknown: MissingClaims) -> String {
 #[boxed]
 impl Catalog {
     /// Records a sign-in whose claims are current.
-    pub async fn record_sign_in(&self, caller: &dyn AsActor) -> Result<(), CatalogError> {
-        self.record_sign_in_issued(caller, OffsetDateTime::now_utc().truncate_to_second()).await
+    pub fn record_sign_in<'a>(
+        &'a self,
+        caller: &'a any_actor!(),
+    ) -> Pin<Box<dyn Future<Output = Result<(), CatalogError>> + Send + 'a>> {
+        let caller = caller.to_actor();
+        Box::pin(async move {
+            self.record_sign_in_issued(&*caller, OffsetDateTime::now_utc().truncate_to_second())
+                .await
+        })
     }
 
     /// Records a sign-in, unless one with newer claims is recorded.
-    pub async fn record_sign_in_issued(
-        &self,
-        caller: &dyn AsActor,
+    pub fn record_sign_in_issued<'a>(
+        &'a self,
+        caller: &'a any_actor!(),
         issued_at: OffsetDateTime,
-    ) -> Result<(), CatalogError> {
-        self.record_partial_sign_in(&caller.as_actor(), MissingClaims::default(), issued_at).await
+    ) -> Pin<Box<dyn Future<Output = Result<(), CatalogError>> + Send + 'a>> {
+        let caller = caller.to_actor();
+        Box::pin(async move {
+            self.record_partial_sign_in(&caller, MissingClaims::default(), issued_at).await
+        })
     }
 
     /// Records a sign-in with `unknown` claims, unless one with newer claims is recorded.

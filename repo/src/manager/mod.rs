@@ -66,7 +66,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use aeterna_access::AsActor;
+use aeterna_access::any_actor;
 use aeterna_access::credential::IdentityStore;
 use aeterna_index::search::{UnindexedRepository, Visible};
 use aeterna_index::{RepositoryId, ShardSet, Sharing};
@@ -201,7 +201,7 @@ impl RepoManager {
         }))
     }
 
-    pub fn for_caller<'a>(&'a self, caller: &'a dyn AsActor) -> Operations<'a> {
+    pub fn for_caller<'a>(&'a self, caller: &'a any_actor!()) -> Operations<'a> {
         Operations::new(self, caller)
     }
 

@@ -1,6 +1,6 @@
 //! Operations on repositories on behalf of a caller. Repositories of other tenants count as missing.
 
-use aeterna_access::{AsActor, SignInMethod};
+use aeterna_access::{SignInMethod, any_actor};
 use aeterna_index::search::Visible;
 use aeterna_index::{OmittedChange, RepositoryId};
 use aeterna_repo_boxed::boxed;
@@ -58,10 +58,11 @@ pub struct Operations<'a> {
 
 #[boxed]
 impl<'a> Operations<'a> {
-    pub(super) fn new(manager: &'a RepoManager, caller: &'a dyn AsActor) -> Self {
+    pub(super) fn new(manager: &'a RepoManager, caller: &'a any_actor!()) -> Self {
         let is_known =
-            !matches!(caller.as_actor().sign_in, SignInMethod::Local | SignInMethod::Node);
-        Self { manager, tenant: caller.tenant(), by: is_known.then_some(caller.principal()) }
+            !matches!(caller.to_actor().sign_in, SignInMethod::Local | SignInMethod::Node);
+        let (tenant, principal) = caller.tenant_and_principal();
+        Self { manager, tenant, by: is_known.then_some(principal) }
     }
 
     pub fn visible(&self) -> Visible {

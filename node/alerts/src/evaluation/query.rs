@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use aeterna_access::AsActor;
+use aeterna_access::any_actor;
 use aeterna_index::search::{PreparedQuery, SearchFailure, new_query};
 use aeterna_node_request::blocking;
 use aeterna_node_request::problem::Problem;
@@ -81,7 +81,7 @@ fn matches_revision(node: &Node, revision: &str, is_default: bool) -> Option<boo
 /// Refuses a query that is invalid or cannot be an alert.
 pub async fn check_query(
     state: &ServerState,
-    caller: &dyn AsActor,
+    caller: &any_actor!(),
     query: &str,
 ) -> Result<(), Problem> {
     search::check_query(query, state.config.max_query_bytes)?;
@@ -92,7 +92,7 @@ pub async fn check_query(
         let detail = format!("this query cannot be an alert: {reason}");
         return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
     }
-    resolve_sets(state, &caller.as_actor(), &query).await.map(drop)
+    resolve_sets(state, &caller.to_actor(), &query).await.map(drop)
 }
 
 fn refusal(query: &PreparedQuery, has_history: bool) -> Option<&'static str> {

@@ -4,7 +4,7 @@
 //! policy names it.
 
 use aeterna_access::policy::PolicyEvaluator;
-use aeterna_access::{AsActor, Scope};
+use aeterna_access::{Scope, any_actor};
 use aeterna_node_request::access::check_scope;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_service::sets::names::{MAX_NAME_BYTES, full_name};
@@ -22,10 +22,10 @@ const MAX_EDITS: usize = 2;
 /// lacks. The caller must be allowed to view or change the policies.
 pub async fn policy_warnings(
     state: &ServerState,
-    caller: &dyn AsActor,
+    caller: &any_actor!(),
     policies: &PolicyEvaluator,
 ) -> Result<Vec<String>, Problem> {
-    let caller = &*caller.as_actor();
+    let caller = &*caller.to_actor();
     let mut warnings: Vec<String> = policies.warnings().iter().map(ToString::to_string).collect();
     warnings.extend(state.access.visitor_warning(policies));
     let named: Vec<&str> = policies.sets().iter().map(String::as_str).collect();

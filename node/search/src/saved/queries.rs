@@ -6,7 +6,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use aeterna_access::{Actor, AsActor};
+use aeterna_access::{Actor, any_actor};
 use aeterna_index::search::{Alert, SearchOutcome};
 use aeterna_node_api::saved::DEFAULT_SET;
 use aeterna_node_api::search::Span;
@@ -110,10 +110,10 @@ fn default_for(
 /// Returns the alert that names the default set, if one applies to the query. Blocks.
 pub fn default_alert(
     state: &ServerState,
-    caller: &dyn AsActor,
+    caller: &any_actor!(),
     request: &ParsedRequest,
 ) -> Option<Alert> {
-    let caller = &*caller.as_actor();
+    let caller = &*caller.to_actor();
     let default = default_for(state, caller, request)?;
     let name = &default.full_name;
     Some(match choose(SavedKind::Set, caller, name, &default.items) {

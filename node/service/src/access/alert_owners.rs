@@ -5,7 +5,7 @@
 //! fail instead.
 
 use aeterna_access::audit::Digest;
-use aeterna_access::{Actor, AsActor, SignInMethod};
+use aeterna_access::{Actor, SignInMethod, any_actor};
 use aeterna_index::RepositoryId;
 use aeterna_repo::Repository;
 use aeterna_repo::catalog::CatalogError;
@@ -73,8 +73,8 @@ impl AlertCredential {
 
 impl Access {
     /// Serialises the caller's sign-in, to be stored with a new alert.
-    pub fn alert_credential(&self, caller: &dyn AsActor) -> String {
-        AlertCredential { sign_in: self.stored_sign_in(&caller.as_actor()), destinations: None }
+    pub fn alert_credential(&self, caller: &any_actor!()) -> String {
+        AlertCredential { sign_in: self.stored_sign_in(&caller.to_actor()), destinations: None }
             .to_text()
     }
 
@@ -138,9 +138,10 @@ impl Access {
     /// need not be on this node.
     pub async fn may_see(
         &self,
-        caller: &dyn AsActor,
+        caller: &any_actor!(),
         repository: RepositoryId,
     ) -> Result<bool, PermissionsUnavailable> {
+        let caller = &*caller.to_actor();
         let repository = self.with_current_permissions(repository).await?;
         Ok(repository.is_some_and(|repository| self.may_find(caller, &repository)))
     }
@@ -171,10 +172,10 @@ impl Access {
     /// answer.
     pub fn owner_finds(
         &self,
-        owner: &dyn AsActor,
+        owner: &any_actor!(),
         repository: &Repository,
     ) -> Result<bool, PermissionsUnavailable> {
-        let owner = &*owner.as_actor();
+        let owner = &*owner.to_actor();
         if self.may_find(owner, repository) {
             return Ok(true);
         }

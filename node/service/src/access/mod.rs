@@ -34,7 +34,7 @@ use aeterna_access::audit::{AuditEvent, Digest, Object};
 use aeterna_access::networks::Networks;
 use aeterna_access::policy::{Decision, RepositoryAttributes, Resource};
 use aeterna_access::session::StoredSession;
-use aeterna_access::{Action, Actor, AsActor, SignInMethod};
+use aeterna_access::{Action, Actor, SignInMethod, any_actor};
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{EVERY_ACCOUNT, Visible};
 use aeterna_query::About;
@@ -118,11 +118,19 @@ impl Access {
     /// everything is allowed.
     pub fn decide(
         &self,
-        caller: &dyn AsActor,
+        caller: &any_actor!(),
         action: Action,
         resource: &Resource<'_>,
     ) -> Option<Decision> {
-        let caller = &*caller.as_actor();
+        self.decide_as(&caller.to_actor(), action, resource)
+    }
+
+    fn decide_as(
+        &self,
+        caller: &Actor,
+        action: Action,
+        resource: &Resource<'_>,
+    ) -> Option<Decision> {
         let control = self.control_of(caller)?;
         if let Resource::Repository(repository) = resource {
             let (id, readers) = (RepositoryId(repository.id), control.readers.now());
@@ -147,14 +155,17 @@ impl Access {
         Err(format!("no policy names the role `{role}`, so it allows nothing{suggestion}"))
     }
 
-    pub fn allows(&self, caller: &dyn AsActor, action: Action, resource: &Resource<'_>) -> bool {
+    pub fn allows(&self, caller: &any_actor!(), action: Action, resource: &Resource<'_>) -> bool {
         self.decide(caller, action, resource).is_none_or(|decision| decision.allowed)
     }
 
     /// Returns whether a caller may find a repository or a collection of issues. [`Self::visible`] answers this for all
     /// repositories of a node at once.
-    pub fn may_find(&self, caller: &dyn AsActor, repository: &Repository) -> bool {
-        let caller = &*caller.as_actor();
+    pub fn may_find(&self, caller: &any_actor!(), repository: &Repository) -> bool {
+        self.may_find_as(&caller.to_actor(), repository)
+    }
+
+    fn may_find_as(&self, caller: &Actor, repository: &Repository) -> bool {
         let tenant = tenant_of(&repository.tenant);
         if tenant != caller.tenant {
             return false;
@@ -178,7 +189,7 @@ impl Access {
     /// Like [`Self::may_find`], for a repository of the caller's tenant that is given by its attributes.
     pub fn may_find_described(
         &self,
-        caller: &dyn AsActor,
+        caller: &any_actor!(),
         repository: RepositoryAttributes<'_>,
     ) -> bool {
         self.allows(caller, Action::SearchRepository, &Resource::Repository(repository))
@@ -186,15 +197,15 @@ impl Access {
 
     /// Returns whether the policies would let a caller find a repository that is not on this
     /// server.
-    pub fn would_find(&self, caller: &dyn AsActor, repository: RepositoryAttributes<'_>) -> bool {
-        let caller = &*caller.as_actor();
+    pub fn would_find(&self, caller: &any_actor!(), repository: RepositoryAttributes<'_>) -> bool {
+        let caller = &*caller.to_actor();
         let Some(control) = self.control_of(caller) else { return true };
         let resource = Resource::Repository(repository);
         control.policies.now().decide(caller, Action::SearchRepository, &resource).allowed
     }
 
-    pub fn begin(&self, caller: &dyn AsActor) -> Result<Option<InProgress>, Exceeded> {
-        let caller = &*caller.as_actor();
+    pub fn begin(&self, caller: &any_actor!()) -> Result<Option<InProgress>, Exceeded> {
+        let caller = &*caller.to_actor();
         match &self.control {
             Some(control) => control.limits.begin(caller, Instant::now()),
             None => Ok(None),
@@ -202,8 +213,11 @@ impl Access {
     }
 
     /// Returns the repositories on this node that the caller may find.
-    pub fn visible(&self, caller: &dyn AsActor, about: About) -> Visible {
-        let caller = &*caller.as_actor();
+    pub fn visible(&self, caller: &any_actor!(), about: About) -> Visible {
+        self.visible_to(&caller.to_actor(), about)
+    }
+
+    fn visible_to(&self, caller: &Actor, about: About) -> Visible {
         if about.is_of_accounts() {
             return self.visible_accounts(caller);
         }
@@ -250,33 +264,34 @@ impl Access {
 
     /// Returns whether decisions about a caller go into the audit log. Only callers who have signed
     /// in are audited.
-    pub fn records(&self, caller: &dyn AsActor) -> bool {
+    pub fn records(&self, caller: &any_actor!()) -> bool {
         let unnamed = [SignInMethod::Local, SignInMethod::Node, SignInMethod::Visitor];
-        self.is_on() && !unnamed.contains(&caller.as_actor().sign_in)
+        self.is_on() && !unnamed.contains(&caller.to_actor().sign_in)
     }
 
     /// Records a decision in the audit log. If this fails, the action must not be performed.
     pub async fn record(
         &self,
-        caller: &dyn AsActor,
+        caller: &any_actor!(),
         action: Action,
         object: &Object,
         operation: &str,
         allowed: bool,
     ) -> Result<(), CatalogError> {
+        let caller = &*caller.to_actor();
         self.record_as(caller, action.name(), object, operation, allowed).await
     }
 
     /// Like [`Self::record`], but takes the action's name, so it can record actions that policies do not define.
     pub async fn record_as(
         &self,
-        caller: &dyn AsActor,
+        caller: &any_actor!(),
         action: &str,
         object: &Object,
         operation: &str,
         allowed: bool,
     ) -> Result<(), CatalogError> {
-        let caller = &*caller.as_actor();
+        let caller = &*caller.to_actor();
         if !self.records(caller) {
             return Ok(());
         }

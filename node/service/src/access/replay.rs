@@ -8,7 +8,7 @@ use aeterna_access::audit::{AuditEvent, Chain};
 use aeterna_access::policy::{
     PermissionChange, PolicyError, PolicyEvaluator, RequestAttributes, Resource, host_of,
 };
-use aeterna_access::{Action, Actor, AsActor, SignInMethod};
+use aeterna_access::{Action, Actor, SignInMethod, any_actor};
 use aeterna_repo::Repository;
 use aeterna_repo::catalog::{Catalog, CatalogError};
 use time::OffsetDateTime;
@@ -74,10 +74,10 @@ impl Access {
     /// for the administrator token.
     pub async fn preview(
         &self,
-        caller: &dyn AsActor,
+        caller: &any_actor!(),
         others: PolicyEvaluator,
     ) -> Result<Preview, PolicyChangeError> {
-        let caller = &*caller.as_actor();
+        let caller = &*caller.to_actor();
         let control = self.control.as_ref().ok_or(PolicyChangeError::Off)?;
         let others = self.with_sets(others).await?;
         let (policies, catalog) = (control.policies.now(), self.manager.catalog());

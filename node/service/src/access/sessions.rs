@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aeterna_access::oidc::{Login, MissingClaims, issued_at};
 use aeterna_access::session::StoredSession;
 use aeterna_access::token::Secret;
-use aeterna_access::{Actor, AsActor, SignInMethod};
+use aeterna_access::{Actor, SignInMethod, any_actor};
 use aeterna_repo::catalog::CatalogError;
 use time::OffsetDateTime;
 
@@ -19,8 +19,8 @@ pub(super) const SESSION_PREFIX: &str = "aes_";
 
 impl Access {
     /// Creates a session for a caller who has just signed in with a token, and returns the cookie's value.
-    pub async fn begin_session(&self, caller: &dyn AsActor) -> Result<Secret, SignInFailure> {
-        let caller = &*caller.as_actor();
+    pub async fn begin_session(&self, caller: &any_actor!()) -> Result<Secret, SignInFailure> {
+        let caller = &*caller.to_actor();
         let control = self.control.as_ref().ok_or(SignInFailure::Invalid)?;
         let administrator = match caller.sign_in {
             SignInMethod::AdministratorToken => control.administrator(),
@@ -47,10 +47,10 @@ impl Access {
     /// that renew a sign-in without an ID token.
     pub async fn begin_command_session(
         &self,
-        caller: &dyn AsActor,
+        caller: &any_actor!(),
         expires_at: OffsetDateTime,
     ) -> Result<Secret, SignInFailure> {
-        let caller = &*caller.as_actor();
+        let caller = &*caller.to_actor();
         let now = OffsetDateTime::now_utc();
         self.record_sign_in(caller, now.truncate_to_second()).await?;
         let mut session = StoredSession::new(caller.clone(), None, now);

@@ -6,7 +6,7 @@ use aeterna_access::caller::{ADMINISTRATOR, DEFAULT_TENANT, DEVELOPER, LEAD, OPE
 use aeterna_access::oauth::github::GitHub;
 use aeterna_access::oidc::{self, Provider};
 use aeterna_access::token::{PresentedToken, TOKEN_PREFIX, TokenRecord};
-use aeterna_access::{Actor, AsActor, SignInMethod};
+use aeterna_access::{Actor, SignInMethod, any_actor};
 use aeterna_node_api::json;
 use aeterna_repo::catalog::{Catalog, CatalogError, SignedOut};
 use serde::{Deserialize, Serialize};
@@ -66,8 +66,8 @@ struct SentCaller {
 }
 
 /// Encodes a caller for [`Access::decode_actor`] on another node.
-pub fn encode_caller(caller: &impl AsActor) -> Vec<u8> {
-    let caller = &*caller.as_actor();
+pub fn encode_caller(caller: &any_actor!()) -> Vec<u8> {
+    let caller = &*caller.to_actor();
     let Some(required) = caller.required_memberships() else { return json(caller) };
     let owner = caller.with_memberships(required.first().cloned().unwrap_or_default());
     json(&SentCaller { caller: owner, narrowed: Some(caller.clone()) })
@@ -140,10 +140,10 @@ impl Access {
     pub async fn sign_out(
         &self,
         principal: (&str, &str),
-        by: &dyn AsActor,
+        by: &any_actor!(),
     ) -> Result<SignedOut, CatalogError> {
         let (catalog, at) = (self.manager.catalog(), OffsetDateTime::now_utc());
-        let reason = format!("{} signed the alert's owner out", by.principal());
+        let reason = format!("{} signed the alert's owner out", by.to_actor().principal);
         let mut ended = catalog.sign_out(principal, at, &reason).await?;
         sleep(CONFIRMED_FOR).await;
         // Until now, nodes have accepted cached credentials, which may have created further ones.
@@ -158,8 +158,8 @@ impl Access {
     }
 
     /// Returns whether an administrator has signed a person out since the provider issued a token.
-    pub async fn is_signed_out(&self, person: &dyn AsActor, id_token: &str) -> bool {
-        let person = &*person.as_actor();
+    pub async fn is_signed_out(&self, person: &any_actor!(), id_token: &str) -> bool {
+        let person = &*person.to_actor();
         let Some(control) = &self.control else { return false };
         match control.callers.person(self.manager.catalog(), person, Freshness::Recent).await {
             Ok(known) => {
