@@ -129,7 +129,7 @@ pub fn release(given: Option<&Path>) -> Result<PathBuf> {
 }
 
 /// Builds the binary with one of cargo's profiles if none is given.
-pub(crate) fn with_profile(given: Option<&Path>, profile: &str) -> Result<PathBuf> {
+pub fn with_profile(given: Option<&Path>, profile: &str) -> Result<PathBuf> {
     if let Some(path) = given {
         return path.canonicalize().with_context(|| format!("{} is not there", path.display()));
     }

@@ -64,7 +64,7 @@ impl Section {
 }
 
 /// Formats a duration as `1.2 s` or `3 min 4 s`.
-pub(crate) fn seconds(duration: Duration) -> String {
+pub fn seconds(duration: Duration) -> String {
     let whole = duration.as_secs();
     if whole < 60 {
         format!("{:.1} s", duration.as_secs_f64())

@@ -4,7 +4,7 @@
 //! ([`build`]), installs missing programs ([`tools`]), and runs them as [`children`], to which signals are forwarded.
 //! `test` and `check` do not change the source tree, and `fix` does. `bench` measures and writes `docs/benchmarks.md`.
 //!
-//! The public modules serve the benchmark and the chaos test, which are programs of their own in `benches/` and `chaos/`.
+//! The public modules serve the programs in `benches/`, `chaos/` and `packaging/`.
 //!
 //! # Example
 //!
@@ -27,13 +27,12 @@ mod drill;
 pub mod git;
 pub mod gitea;
 pub mod http;
-mod image;
 mod kubernetes;
 pub mod metrics;
 mod npm;
 mod npm_server;
 mod openid;
-mod package;
+mod packaging;
 pub mod paths;
 mod pgbouncer;
 pub mod postgres;
@@ -42,7 +41,7 @@ mod prometheus;
 mod release;
 pub mod s3;
 mod secrets;
-mod servers;
+pub mod servers;
 mod simulate;
 mod soak;
 mod stages;
@@ -89,9 +88,11 @@ enum Task {
     /// Lose the database, the bucket or both of a cluster, and restore them from backups
     Drill(drill::Options),
     /// Make a container image of the server, without a container engine
-    Image(image::Options),
+    #[command(disable_help_flag = true)]
+    Image(packaging::Options),
     /// Make packages of the program: an archive, a Debian, an RPM and a Python package
-    Package(package::Options),
+    #[command(disable_help_flag = true)]
+    Package(packaging::Options),
     /// Install the Helm chart on a Kubernetes, and replace its pods under load
     Kubernetes(kubernetes::Options),
 }
@@ -110,8 +111,8 @@ pub fn run() -> ExitCode {
         Task::Chaos(options) => chaos::run(&options),
         Task::Upgrade(options) => upgrade::run(&options),
         Task::Drill(options) => drill::run(&options),
-        Task::Image(options) => image::run(&options),
-        Task::Package(options) => package::run(&options),
+        Task::Image(options) => packaging::run("image", &options),
+        Task::Package(options) => packaging::run("package", &options),
         Task::Kubernetes(options) => kubernetes::run(&options),
     })
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 
 /// Returns the root of the repository in which cargo runs this program. The path at compile time may be another clone,
-/// because clones can share a target folder. The packages that call this, `xtask/` and `benches/`, are both directly
+/// because clones can share a target folder. The packages that call this, such as `xtask/`, are all directly
 /// below the root.
 pub fn workspace() -> Result<PathBuf> {
     let xtask = env::var_os("CARGO_MANIFEST_DIR").context("run this as `cargo xtask`")?;

@@ -84,11 +84,11 @@ pub(crate) fn start_again(mut start: impl FnMut() -> Result<Running>) -> Result<
 
 /// A temporary folder, which is deleted on drop. If this program is killed, the next run that creates a folder with the
 /// same prefix deletes it.
-pub(crate) struct Folder(PathBuf);
+pub struct Folder(PathBuf);
 
 impl Folder {
     /// Creates an empty folder, named after the prefix and this process's id.
-    pub(crate) fn new(prefix: &str) -> Result<Self> {
+    pub fn new(prefix: &str) -> Result<Self> {
         Self::below(&std::env::temp_dir(), prefix)
     }
 

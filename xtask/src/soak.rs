@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use clap::ValueEnum;
 
 use crate::servers::as_account;
-use crate::{build, check, children, package, paths, stages, systems, test};
+use crate::{build, check, children, packaging, paths, stages, systems, test};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Stage {
@@ -66,8 +66,8 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         // The test prints which seeds find its mistakes.
         Stage::Mistakes => task(&["test", "--test", test::MISTAKES, "--", "--nocapture"]),
         Stage::Packages => {
-            package::prepare_trial()?;
-            package::try_debug_build(&build::aeterna(&root)?)
+            packaging::prepare_trial()?;
+            packaging::try_debug_build(&build::aeterna(&root)?)
         }
         Stage::Chaos => task(&["chaos", "--seed", "9", "--minutes", "2", "--replicas", "2"]),
         Stage::Drill => task(&["drill"]),

@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use crate::build::{self, cargo};
 use crate::tools::{self, DebianProgram};
-use crate::{children, package};
+use crate::{children, packaging};
 
 const MACOS: &str = "aarch64-apple-darwin";
 const ARM: &str = "aarch64-unknown-linux-gnu";
@@ -40,10 +40,11 @@ pub(crate) fn check_macos(root: &Path) -> Result<()> {
     let portable = PORTABLE.map(|name| format!("--package={name}"));
     if cfg!(target_os = "macos") {
         children::run(cargo(root).args(["test", "--locked", "--lib"]).args(&portable))?;
-        return package::try_debug_build(&build::with_profile(None, "dev")?);
+        return packaging::try_debug_build(&build::with_profile(None, "dev")?);
     }
     add_target(root, MACOS)?;
-    let program = ["--package=aeterna-node", "--package=aeterna-xtask"];
+    let program =
+        ["--package=aeterna-node", "--package=aeterna-xtask", "--package=aeterna-packaging"];
     children::run(macos_clippy(root).args(program).args(["--", "--deny=warnings"]))?;
     children::run(macos_clippy(root).args(["--lib", "--profile=test"]).args(&portable))
 }
@@ -60,7 +61,8 @@ fn macos_clippy(root: &Path) -> Command {
 /// Runs the engine's tests for ARM Linux, under emulation on other processors.
 pub(crate) fn test_arm(root: &Path) -> Result<()> {
     let mut command = cargo(root);
-    command.args(["test", "--locked", "--package=aeterna-index", "--lib", "--test=index"]);
+    command.args(["test", "--locked", "--package=aeterna-index", "--package=aeterna-index-tests"]);
+    command.args(["--lib", "--test=index"]);
     if !cfg!(target_arch = "aarch64") {
         add_target(root, ARM)?;
         let compiler = tools::debian_program(&CROSS_COMPILER)?;

@@ -168,7 +168,7 @@ pub(crate) fn pypi_tool(tool: &PypiTool) -> Result<PathBuf> {
 }
 
 /// Returns the Python interpreter, and a folder for `PYTHONPATH` in which the requirements are installed.
-pub(crate) fn python_packages(name: &str, requirements: &[&str]) -> Result<(PathBuf, PathBuf)> {
+pub fn python_packages(name: &str, requirements: &[&str]) -> Result<(PathBuf, PathBuf)> {
     let folder = cached(name, |partial| install_pypi(partial, requirements))?;
     Ok((python_with_pip()?, folder))
 }
@@ -186,7 +186,7 @@ fn install_pypi(folder: &Path, arguments: &[&str]) -> Result<()> {
 }
 
 /// Installs a wheel of this project into a folder, like `pip install`.
-pub(crate) fn install_wheel(wheel: &Path, folder: &Path) -> Result<()> {
+pub fn install_wheel(wheel: &Path, folder: &Path) -> Result<()> {
     children::run(
         Command::new(python_with_pip()?)
             .args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-index"])
@@ -224,7 +224,7 @@ fn probe_python(python: &Path) -> Result<()> {
 }
 
 /// Returns `PATH` with `folder` in front.
-pub(crate) fn path_with(folder: &Path) -> Result<std::ffi::OsString> {
+pub fn path_with(folder: &Path) -> Result<std::ffi::OsString> {
     let rest = std::env::var_os("PATH").unwrap_or_default();
     let folders = std::iter::once(folder.to_owned()).chain(std::env::split_paths(&rest));
     std::env::join_paths(folders).context("a folder in PATH has a colon in its name")

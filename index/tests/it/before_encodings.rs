@@ -21,8 +21,8 @@ const FILES: [(&str, &[u8]); 6] = [
 fn open_earlier(folder: &Path) -> ShardSet {
     let shard = folder.join("0007");
     fs::create_dir(&shard).unwrap();
-    let data = Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap())
-        .join("tests/it/data/before_encodings");
+    let data =
+        Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap()).join("it/data/before_encodings");
     for (name, bytes) in files_of(&data) {
         fs::write(shard.join(name), bytes).unwrap();
     }

@@ -23,8 +23,8 @@ fn check(merged: bool) {
     let folder = tempfile::tempdir().unwrap();
     let shard = folder.path().join("0013");
     fs::create_dir(&shard).unwrap();
-    let data = Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap())
-        .join("tests/it/data/before_notebooks");
+    let data =
+        Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap()).join("it/data/before_notebooks");
     for (name, bytes) in files_of(&data) {
         fs::write(shard.join(name), bytes).unwrap();
     }

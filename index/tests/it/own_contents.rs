@@ -210,8 +210,8 @@ impl Joined {
 fn open_joined(folder: &Path) -> ShardSet {
     let shard = folder.join("0000");
     fs::create_dir_all(&shard).unwrap();
-    let data = Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap())
-        .join("tests/it/data/joined_contents");
+    let data =
+        Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap()).join("it/data/joined_contents");
     for (name, bytes) in files_of(&data) {
         fs::write(shard.join(name), bytes).unwrap();
     }

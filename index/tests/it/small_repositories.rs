@@ -65,7 +65,7 @@ fn measure(source: &Memory, repositories: Vec<Vec<FileEntry>>) -> (ShardStats, [
     (set.shards()[0].stats(), times)
 }
 
-/// To measure more: `SMALL_REPOSITORIES=5000 cargo test --release -p aeterna-index small_repositories -- --nocapture`.
+/// To measure more: `SMALL_REPOSITORIES=5000 cargo test --release -p aeterna-index-tests small_repositories -- --nocapture`.
 #[test]
 fn small_repositories_take_little_more_room_than_one() {
     let wanted = std::env::var("SMALL_REPOSITORIES").ok().and_then(|count| count.parse().ok());

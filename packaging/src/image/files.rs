@@ -5,9 +5,8 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 use std::process::Command;
 
+use aeterna_xtask::children;
 use anyhow::{Context, Result, bail};
-
-use crate::children;
 
 pub(super) enum Entry {
     /// A copy of a file on this machine.

@@ -12,6 +12,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use aeterna_xtask::children;
+use aeterna_xtask::servers::Folder;
 use anyhow::{Context, Result};
 use flate2::Compression;
 use sha2::{Digest, Sha256};
@@ -19,8 +21,6 @@ use sha2::{Digest, Sha256};
 use self::contents::Contents;
 use self::program::System;
 pub(crate) use self::trial::prepare as prepare_trial;
-use crate::children;
-use crate::servers::Folder;
 
 #[derive(clap::Args)]
 pub(crate) struct Options {

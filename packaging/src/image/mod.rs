@@ -10,9 +10,8 @@ mod materials;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use aeterna_xtask::{build, children, paths};
 use anyhow::{Context, Result};
-
-use crate::{build, children, paths};
 
 use self::files::Files;
 use self::layout::Config;

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
+use aeterna_xtask::children;
 use anyhow::Result;
 use serde_json::{Value, json};
 
 use super::files::{Entry, Files, package_of};
-use crate::children;
 
 pub(super) fn bill(root: &Path, files: &Files) -> Result<Vec<u8>> {
     let mut parts = BTreeSet::new();

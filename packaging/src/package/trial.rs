@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use aeterna_xtask::servers::Folder;
+use aeterna_xtask::tools::{self, DebianProgram};
+use aeterna_xtask::{children, paths};
 use anyhow::{Context, Result, bail};
 
 use super::{LinuxPackages, Packages};
-use crate::servers::Folder;
-use crate::tools::{self, DebianProgram};
-use crate::{children, paths};
 
 /// Debian release on which the packages are tested.
 const RELEASE: &str = "bookworm";

@@ -3,9 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use aeterna_xtask::{build, children, paths, tools};
 use anyhow::{Context, Result};
-
-use crate::{build, children, paths, tools};
 
 /// The oldest supported C library, which Debian 11 and Ubuntu 20.04 have.
 const OLDEST_GLIBC: &str = "2.31";

@@ -5,11 +5,11 @@ use std::io::Write;
 use std::path::Path;
 use std::process::Command;
 
+use aeterna_xtask::{children, paths};
 use anyhow::{Context, Result, bail};
 use flate2::{Compression, GzBuilder};
 
 use super::program::{self, System};
-use crate::{children, paths};
 
 pub(super) const SUMMARY: &str = "Exact code search over git repositories";
 pub(super) const DESCRIPTION: &str = "Finds every match of a text or regular expression in all your git repositories, \

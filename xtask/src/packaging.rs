@@ -1,0 +1,39 @@
+//! `cargo xtask package` and `cargo xtask image`: builds and runs the program in `packaging/`.
+
+use std::ffi::OsString;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, Result};
+
+use crate::{build, children, paths};
+
+const PROGRAM: &str = "aeterna-packaging";
+
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// Arguments of the task; `--help` lists them
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    arguments: Vec<OsString>,
+}
+
+/// Replaces this process with the program, which therefore gets the signals and sets the exit status.
+pub(crate) fn run(task: &str, options: &Options) -> Result<()> {
+    let error = command()?.arg(task).args(&options.arguments).exec();
+    Err(error).with_context(|| format!("cannot start {PROGRAM}"))
+}
+
+pub(crate) fn prepare_trial() -> Result<()> {
+    children::run(command()?.arg("prepare-trial"))
+}
+
+pub(crate) fn try_debug_build(aeterna: &Path) -> Result<()> {
+    children::run(command()?.arg("try-debug-build").arg(aeterna))
+}
+
+fn command() -> Result<Command> {
+    let mut cargo = build::cargo(&paths::workspace()?);
+    let built = build::run(cargo.args(["build", "--package", PROGRAM]))?;
+    Ok(Command::new(built.program(PROGRAM)?))
+}
