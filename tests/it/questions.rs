@@ -1,6 +1,6 @@
 //! Tests of questions in plain English, and of several words that occur as one phrase.
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
@@ -60,7 +60,7 @@ fn without_related(mut answer: Value) -> Value {
 /// Runs `aeterna search` with stdout and stderr on a pseudo-terminal.
 pub fn on_terminal(server: &Server, arguments: &str) -> Ran {
     let line = format!("'{}' search --color never {arguments}", binary().display());
-    let mut script = Command::new("script");
+    let mut script = aeterna_testkit::services::system_tool("script");
     script.args(["--quiet", "--return", "--command", &line, "/dev/null"]).stdin(Stdio::null());
     for (name, value) in server.command(&[]).get_envs() {
         match value {

@@ -194,7 +194,7 @@ struct FullDiskNode {
 impl FullDiskNode {
     fn start(folder: &Path, command: &Command, log: &Path) -> Self {
         let log = std::fs::File::create(log).unwrap();
-        let mut confined = Command::new("unshare");
+        let mut confined = aeterna_testkit::services::system_tool("unshare");
         // Other users than root can only mount inside a user namespace.
         if log.metadata().unwrap().uid() != 0 {
             confined.arg("--map-root-user");

@@ -28,6 +28,7 @@ pub(crate) const WITH_CLIPPY: (&str, &str) = ("RUSTC_WORKSPACE_WRAPPER", "clippy
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Artifacts {
     programs: BTreeMap<String, PathBuf>,
+    tests: BTreeMap<String, PathBuf>,
     /// Also holds the compiler's errors, but then the build has failed.
     warnings: BTreeSet<String>,
 }
@@ -64,6 +65,10 @@ impl Artifacts {
         self.programs.get(name).cloned().with_context(|| format!("cargo built no program `{name}`"))
     }
 
+    pub(crate) fn test(&self, name: &str) -> Result<PathBuf> {
+        self.tests.get(name).cloned().with_context(|| format!("cargo built no test `{name}`"))
+    }
+
     /// Fails if the compiler or clippy has warned. Cargo repeats the warnings of crates that it did not compile again.
     pub(crate) fn deny_warnings(&self) -> Result<()> {
         if !self.warnings.is_empty() {
@@ -81,10 +86,9 @@ impl Artifacts {
             }
             return;
         }
-        if let Ok(Message { executable, target, profile }) = serde_json::from_str(line)
-            && !profile.test
-        {
-            self.programs.insert(target.name, executable);
+        if let Ok(Message { executable, target, profile }) = serde_json::from_str(line) {
+            let built = if profile.test { &mut self.tests } else { &mut self.programs };
+            built.insert(target.name, executable);
         }
     }
 }

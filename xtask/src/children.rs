@@ -127,8 +127,12 @@ pub fn succeeded(command: &Command, status: ExitStatus) -> Result<()> {
 }
 
 fn describe(command: &Command) -> String {
+    // A filter for nextest can name hundreds of tests.
+    const MAX_ARGUMENT_BYTES: usize = 4096;
     let mut words = vec![command.get_program().to_string_lossy()];
-    words.extend(command.get_args().map(|argument| argument.to_string_lossy()));
+    words.extend(command.get_args().map(|argument| {
+        if argument.len() > MAX_ARGUMENT_BYTES { "…".into() } else { argument.to_string_lossy() }
+    }));
     words.join(" ")
 }
 

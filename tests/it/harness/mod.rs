@@ -126,6 +126,8 @@ pub fn back_off(waiting_since: Instant) {
 
 /// Sends a signal such as `-TERM` to a process of the tests.
 pub fn send_signal(pid: impl Into<u64>, signal: &str) {
-    let sent = Command::new("kill").args([signal, &pid.into().to_string()]).status().unwrap();
+    // Minimal systems only have the shell's built-in `kill`.
+    let line = format!("kill {signal} {}", pid.into());
+    let sent = Command::new("sh").args(["-c", &line]).status().unwrap();
     assert!(sent.success());
 }

@@ -24,7 +24,7 @@ fn grep_finds_the_files_that_its_own_mounts_show() {
     write(disk.path(), "b.txt", "needle\n");
     write(disk.path(), "empty", "");
     let confined = |script: &str| {
-        let mut command = std::process::Command::new("unshare");
+        let mut command = aeterna_testkit::services::system_tool("unshare");
         // Other users than root can only mount inside a user namespace.
         command.args((root.metadata().unwrap().uid() != 0).then_some("--map-root-user"));
         command.args(["--mount", "sh", "-ec", script]);

@@ -166,14 +166,15 @@ fn commands_of_release_0_2_are_answered_but_their_lookups_index_nothing() {
 #[cfg(target_os = "linux")]
 mod namespaces {
     use std::net::{Ipv4Addr, TcpStream};
-    use std::process::Command;
+
+    use aeterna_testkit::services::system_tool;
 
     use super::*;
     use crate::harness::{Ran, binary, run};
 
     /// Runs a script as root of a new namespace of this kind. `$0` is the program.
     fn confined(user: &User, folder: &Path, kind: &str, script: &str) -> Ran {
-        let mut command = user.prepare(Command::new("unshare"), folder);
+        let mut command = user.prepare(system_tool("unshare"), folder);
         // Other users than root can only make namespaces inside a user namespace.
         if user.home.path().metadata().unwrap().uid() != 0 {
             command.arg("--map-root-user");

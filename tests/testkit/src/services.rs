@@ -8,10 +8,15 @@
 use std::io::{self, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 /// Variable with the path of the test runner's socket.
 pub const SOCKET: &str = "AETERNA_TEST_SERVICES";
+/// Variable that `cargo xtask test --quick` sets. Its only service is [`SHARED_SERVER`].
+pub const QUICK: &str = "AETERNA_TEST_QUICK";
+/// Prefix of the panic message that ends a test under [`QUICK`]. The name of a server or tool follows.
+pub const LEFT_OUT: &str = "left out of the quick tests: needs ";
 /// Prefix of a successful response.
 pub const READY: &str = "ready: ";
 /// Limit for installing and starting one service.
@@ -73,9 +78,14 @@ pub const SHARED_SERVER: &str = "AETERNA_TEST_SHARED_SERVER";
 ///
 /// # Panics
 ///
-/// If the service cannot be started, or if there is neither its variable nor a test runner.
+/// If the service cannot be started, or if there is neither its variable nor a test runner. Under [`QUICK`], the panic
+/// leaves the test to the full suite.
 #[track_caller]
 pub fn require(service: &str) -> String {
+    if !service.starts_with(SHARED_SERVER) {
+        let name = service.trim_start_matches("AETERNA_TEST_").trim_end_matches("_URL");
+        leave_quick_tests(&name.to_lowercase());
+    }
     if let Ok(value) = std::env::var(service) {
         return value;
     }
@@ -86,6 +96,20 @@ pub fn require(service: &str) -> String {
         Ok(value) => value,
         Err(error) => panic!("`cargo xtask test` cannot provide {service}: {error}"),
     }
+}
+
+/// Returns a command for a program in `PATH` that not every system has or permits, such as `unshare`.
+///
+/// # Panics
+///
+/// Under [`QUICK`], which leaves the test to the full suite.
+pub fn system_tool(name: &str) -> Command {
+    leave_quick_tests(name);
+    Command::new(name)
+}
+
+fn leave_quick_tests(need: &str) {
+    assert!(std::env::var_os(QUICK).is_none(), "{LEFT_OUT}{need}");
 }
 
 /// Asks the test runner at `socket` for a service.

@@ -4,6 +4,7 @@
 //! priority, so it uses the idle processors and does not delay them.
 
 mod nextest;
+mod quick;
 mod selection;
 mod services;
 mod summary;
@@ -12,7 +13,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
 
-use anyhow::{Result, anyhow};
+use anyhow::{Result, anyhow, ensure};
 
 use self::selection::Selection;
 use self::services::Services;
@@ -24,12 +25,19 @@ const XTASK: &str = "aeterna-xtask";
 /// The test program that simulates known mistakes. It is slow, and only runs when it is named.
 pub(crate) const MISTAKES: &str = "mistakes";
 const TESTS: &str = "tests";
+const QUICK_TESTS: &str = "quick tests";
 const DOC_TESTS: &str = "examples in the documentation";
 /// Concurrent runs of `--repeat`. Together, they overload the processors, so that tests also experience delays.
 const AT_ONCE: usize = 4;
 
 #[derive(clap::Args)]
 pub(crate) struct Options {
+    /// Test the release build in minutes: only black-box and engine tests that need nothing installed
+    #[arg(long, conflicts_with_all = ["arguments", "repeat"])]
+    quick: bool,
+    /// Run the quick tests on the debug build instead, and then the rest of the suite
+    #[arg(long, requires = "quick", conflicts_with_all = ["arguments", "repeat"])]
+    then_rest: bool,
     /// Also run `cargo xtask check` beside the tests, without rustdoc, fuzzing and the API
     #[arg(long, conflicts_with_all = ["arguments", "repeat"])]
     check: bool,
@@ -47,6 +55,13 @@ pub(crate) struct Options {
 pub(crate) fn run(options: &Options) -> Result<()> {
     let started = Instant::now();
     let root = paths::workspace()?;
+    if options.quick && !options.then_rest {
+        ensure!(
+            !options.check,
+            "--check needs the debug build: add --then-rest, or remove --quick"
+        );
+        return run_quick(&root, started);
+    }
     let mut summary = Summary::default();
     if options.arguments.is_empty() && options.repeat.is_none() {
         run_all(&root, options, &mut summary)?;
@@ -60,6 +75,19 @@ pub(crate) fn run(options: &Options) -> Result<()> {
 pub(crate) fn install() -> Result<()> {
     Services::install()?;
     nextest::install().map(drop)
+}
+
+fn run_quick(root: &Path, started: Instant) -> Result<()> {
+    let mut summary = Summary::default();
+    let built = summary.timed("building", || quick::build(root))?;
+    let report = summary.timed(QUICK_TESTS, || quick::run(root, &built))?;
+    summary.note(report.check())?;
+    let outcome = summary.conclude(started);
+    report.print();
+    println!(
+        "`cargo xtask test` runs everything. It makes a debug build and installs the servers."
+    );
+    outcome
 }
 
 fn run_all(root: &Path, options: &Options, summary: &mut Summary) -> Result<()> {
@@ -77,9 +105,16 @@ fn run_all(root: &Path, options: &Options, summary: &mut Summary) -> Result<()> 
     std::thread::scope(|scope| {
         let start = |(title, command)| scope.spawn(move || capture(title, command));
         let background = Vec::from_iter(commands.into_iter().map(start));
+        let mut excluded = format!("binary(={MISTAKES})");
+        if options.quick {
+            let report = summary.timed(QUICK_TESTS, || quick::run(root, &built))?;
+            summary.note(report.check())?;
+            report.print();
+            excluded = format!("{excluded} | {}", report.filterset());
+        }
         let services = Services::start(Some(&aeterna))?;
         let mut tests = nextest::run_as_tested(root)?;
-        tests.args(["--all-targets", "--filterset", &format!("not binary(={MISTAKES})")]);
+        tests.args(["--all-targets", "--filterset", &format!("not ({excluded})")]);
         services.set_variables(&mut tests);
         summary.run(TESTS, &mut tests)?;
         drop(services);

@@ -1,5 +1,6 @@
 //! Answers the requests of tests for servers and programs. [`aeterna_testkit::services`] is the other side.
 
+mod base_programs;
 mod on_demand;
 mod provider;
 mod shared;
@@ -59,11 +60,24 @@ impl Services {
 
     /// Listens for requests. No server starts before a test asks for it.
     pub(super) fn start(aeterna: Option<&Path>) -> Result<Self> {
-        check_git()?;
-        let path = provider::path()?;
+        Self::start_with(aeterna, |_| provider::path())
+    }
+
+    /// Like [`Self::start`], but installs nothing, and hides all optional programs from the tests.
+    pub(super) fn start_with_base_programs(aeterna: &Path) -> Result<Self> {
+        Self::start_with(Some(aeterna), |folder| base_programs::link_into(&folder.join("bin")))
+    }
+
+    /// `path` gets the temporary folder, and returns the tests' `PATH`.
+    fn start_with(
+        aeterna: Option<&Path>,
+        path: impl FnOnce(&Path) -> Result<OsString>,
+    ) -> Result<Self> {
         // The name is short, because tests make sockets below it. Some run programs as other users.
         let temporary = Folder::in_memory("aeterna-")?;
         fs::set_permissions(&*temporary, fs::Permissions::from_mode(0o1777))?;
+        let path = path(&temporary)?;
+        check_git()?;
         // Tests move their repositories to the shared servers, which only works within a file system.
         let folder = Folder::below(&temporary, "services-")?;
         // Responses contain passwords.

@@ -33,12 +33,17 @@ pub(super) fn capture(title: &str, mut command: Command) -> Result<Captured> {
 impl Summary {
     /// Runs a command with visible output.
     pub(super) fn run(&mut self, title: &str, command: &mut Command) -> Result<()> {
+        let outcome = self.timed(title, || children::run(command));
+        self.note(outcome)
+    }
+
+    pub(super) fn timed<T>(&mut self, title: &str, part: impl FnOnce() -> T) -> T {
         let section = children::section(title);
         let started = Instant::now();
-        let outcome = children::run(command);
+        let outcome = part();
         section.done();
         self.times.push((title.to_owned(), started.elapsed()));
-        self.note(outcome)
+        outcome
     }
 
     /// Prints the output of a command that ran in the background.
@@ -67,7 +72,7 @@ impl Summary {
 
     /// Prints the times and the failures, and fails if there are any.
     pub(super) fn conclude(self, started: Instant) -> Result<()> {
-        println!("\n== all tests: {}", children::seconds(started.elapsed()));
+        println!("\n== total: {}", children::seconds(started.elapsed()));
         for (title, duration) in &self.times {
             println!("{:>12}  {title}", children::seconds(*duration));
         }

@@ -1,0 +1,58 @@
+//! Builds the quick tests against the crates of `cargo build --release`.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::Result;
+
+use super::TARGETS;
+use crate::build::{AETERNA, Artifacts, cargo, run};
+
+/// Builds the tests, and the program unless it is up to date.
+pub(in crate::test) fn build(root: &Path) -> Result<Artifacts> {
+    run(&mut command(root))
+}
+
+/// Cargo unites the features of the selected packages, so the program's package has to be among them.
+fn command(root: &Path) -> Command {
+    let mut command = cargo(root);
+    command.args(["build", "--release", "--package", "aeterna-node", "--bin", AETERNA]);
+    for target in TARGETS {
+        command.args(["--package", target.package, "--test", target.name]);
+    }
+    command
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use serde_json::Value;
+
+    use super::*;
+    use crate::{children, paths};
+
+    /// Returns the crates that a build would compile, each with its features and profile. The stable `cargo tree`
+    /// merges some variants of a crate for the host and for the target.
+    fn units(build: &mut Command) -> BTreeSet<String> {
+        build.args(["--unit-graph", "-Zunstable-options", "--locked"]);
+        build.env("RUSTC_BOOTSTRAP", "1").env("CARGO_CACHE_RUSTC_INFO", "0");
+        let graph: Value = serde_json::from_str(&children::output(build).unwrap()).unwrap();
+        let describe =
+            |unit: &Value| format!("{} {} {}", unit["pkg_id"], unit["features"], unit["profile"]);
+        graph["units"].as_array().unwrap().iter().map(describe).collect()
+    }
+
+    #[test]
+    fn the_quick_tests_compile_no_crate_of_the_program_again() {
+        let root = paths::workspace().unwrap();
+        let program = units(cargo(&root).args(["build", "--release"]));
+        let with_tests = units(&mut command(&root));
+        let changed = Vec::from_iter(program.difference(&with_tests).map(String::as_str));
+        assert!(
+            changed.is_empty(),
+            "a dev-dependency adds features to these crates; remove them, or enable them for the program too:\n{}",
+            changed.join("\n")
+        );
+    }
+}
