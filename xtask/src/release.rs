@@ -8,8 +8,10 @@ use anyhow::{Context, Result};
 
 use crate::{build, children};
 
-/// The release whose API must still hold, and whose nodes must work with this source tree's.
-pub(crate) const LAST: &str = "83e975c2";
+/// The release whose nodes must work with this source tree's.
+pub(crate) const LAST: &str = "b525f94a";
+/// The releases whose programs must still compile: 0.2.0 and all later ones.
+pub(crate) const WITH_STABLE_API: [&str; 2] = ["83e975c2", LAST];
 /// Marks the start of the `[profile.*]` tables, which must come last in a `Cargo.toml`.
 const PROFILES: &str = "\n[profile.";
 

@@ -1,9 +1,16 @@
-//! Compares the public API of the program's crates with that of the last release.
+//! Compares the public API of the program's crates with those of earlier releases.
+//!
+//! cargo-semver-checks sees neither types nor items of other crates; [`signatures`] compares those.
 //!
 //! Each workspace is documented once, as JSON. Given the packages instead, cargo-semver-checks would compile the
 //! dependencies again for each of them.
 
+mod accepted;
+mod signatures;
 mod surface;
+#[cfg(test)]
+mod tests;
+mod types;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -14,7 +21,7 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use serde::Deserialize;
 
-use self::surface::Crate;
+use self::surface::Workspace;
 use crate::release::{self, Release};
 use crate::{build, children, tools};
 
@@ -64,49 +71,57 @@ struct Target {
 pub(super) fn check(root: &Path) -> Result<()> {
     let checker = install_checker()?;
     let target = build::target_folder(root)?;
-    let release = Release::find(root, release::LAST)?;
     let toolchain = children::output(Command::new("rustdoc").current_dir(root).arg("--version"))?;
     let toolchain = toolchain.split_whitespace().nth(1).context("rustdoc names no version")?;
-    let (old, new) = (release.folder().join(format!("api-{toolchain}")), target.join("api"));
-    if !old.is_dir() {
-        release.with_source(|source| document(source, release.cargo(source), &target, &old))?;
+    let mut releases = Vec::new();
+    for commit in release::WITH_STABLE_API {
+        let release = Release::find(root, commit)?;
+        let old = release.folder().join(format!("api-{toolchain}"));
+        if !old.is_dir() {
+            release.with_source(|source| document(source, release.cargo(source), &target, &old))?;
+        }
+        releases.push((commit, old));
     }
+    let new = target.join("api");
     document(root, build::cargo(root), &target, &new)?;
 
-    let (released, current) = (read_crates(&old)?, read_crates(&new)?);
-    let mut problems = surface::types_that_cannot_grow(released.values(), current.values());
-    for (name, mut before) in released.into_iter().filter(|(_, one)| !one.is_internal()) {
-        let Some(now) = current.get(&name) else {
-            problems.push(format!("the crate {name} is no longer part of the program"));
-            continue;
-        };
-        problems.extend(before.lost_exports(now));
-        for path in before.remove_moved_items(now) {
-            if !is_used_by_a_test(root, &path)? {
-                problems.push(format!(
-                    "{path} has moved to another crate; add a test that uses this path"
-                ));
+    let current = Workspace::read(&new)?;
+    let mut problems = Vec::new();
+    for (commit, old) in releases {
+        let released = Workspace::read(&old)?;
+        let mut found = signatures::changes(&released, &current);
+        if commit == release::LAST {
+            found.extend(current.types_that_cannot_grow(&released));
+        }
+        for (name, baseline) in released.into_baselines(&current) {
+            println!("comparing {name} with {commit}");
+            match current.has_crate(&name) {
+                true => found.extend(run_checker(&checker, &new, &name, &baseline.to_string())?),
+                false => found.push(format!("the crate {name} is no longer part of the program")),
             }
         }
-        let baseline = new.join(format!("{name}.released"));
-        before.write(&baseline)?;
-        let mut command = Command::new(&checker);
-        // The step from 0.2 to 0.3 would allow every change.
-        command.args(["semver-checks", "--release-type=minor", "--baseline-rustdoc"]).arg(baseline);
-        command.arg("--current-rustdoc").arg(new.join(format!("{name}.json")));
-        let output = children::any_output(&mut command)?;
-        if output.status.success() {
-            println!("{name}: compatible with {}", release::LAST);
-        } else {
-            let [found, progress] =
-                [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-            problems.push(format!(
-                "{name} is not compatible with {}:\n{found}{progress}",
-                release::LAST
-            ));
-        }
+        problems.extend(found.iter().map(|problem| format!("since {commit}: {problem}")));
     }
     super::no_problems(&problems)
+}
+
+/// Returns the checker's report if the crate `name`, whose JSON is in `folder`, is not compatible with `baseline`.
+fn run_checker(
+    checker: &Path,
+    folder: &Path,
+    name: &str,
+    baseline: &str,
+) -> Result<Option<String>> {
+    let released = folder.join(format!("{name}.released"));
+    fs::write(&released, baseline)?;
+    let mut command = Command::new(checker);
+    // Before 1.0, a new minor version would allow every change.
+    command.args(["semver-checks", "--release-type=minor", "--baseline-rustdoc"]).arg(released);
+    command.arg("--current-rustdoc").arg(folder.join(format!("{name}.json")));
+    let output = children::any_output(&mut command)?;
+    let [found, progress] =
+        [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    Ok((!output.status.success()).then(|| format!("{name} is not compatible:\n{found}{progress}")))
 }
 
 fn install_checker() -> Result<PathBuf> {
@@ -158,42 +173,4 @@ fn libraries(packages: &[Package]) -> BTreeMap<String, String> {
         }
     }
     libraries
-}
-
-fn read_crates(folder: &Path) -> Result<BTreeMap<String, Crate>> {
-    let mut crates = BTreeMap::new();
-    for entry in fs::read_dir(folder)? {
-        let one = Crate::read(&entry?.path())?;
-        crates.insert(one.name().to_owned(), one);
-    }
-    Ok(crates)
-}
-
-fn is_used_by_a_test(root: &Path, path: &str) -> Result<bool> {
-    let mut git = Command::new("git");
-    git.current_dir(root).args(["grep", "--quiet", "--untracked", "-wF", path]);
-    Ok(children::any_output(git.args(["--", ":(glob)**/tests/**/*.rs"]))?.status.success())
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn libraries_that_only_tests_use_are_not_part_of_the_program() {
-        let package = |name: &str, kind: &str, dependencies| {
-            json!({"name": name, "dependencies": dependencies,
-                "targets": [{"name": name.replace('-', "_"), "kind": [kind]}]})
-        };
-        let packages = json!([
-            package(PROGRAM, "bin", json!([{"name": "a-b"}, {"name": "kit", "kind": "dev"}])),
-            package("a-b", "lib", json!([{"name": "macros"}, {"name": "serde"}])),
-            package("macros", "proc-macro", json!([])),
-            package("kit", "lib", json!([])),
-        ]);
-        let found = libraries(&serde_json::from_value::<Vec<Package>>(packages).unwrap());
-        assert_eq!(Vec::from_iter(found.values()), ["a_b", "macros"]);
-    }
 }

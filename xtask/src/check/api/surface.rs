@@ -1,4 +1,4 @@
-//! Reads the public paths of a crate from rustdoc's JSON, for the rules that cargo-semver-checks does not know.
+//! Reads the public paths of a workspace from rustdoc's JSON, and follows re-exports from crate to crate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -7,220 +7,262 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use serde_json::Value;
 
-/// A crate whose first line has these words is outside the promise.
+/// A crate whose first line has these words is outside the promise, except for the items that others re-export.
 const INTERNAL: &str = "internal crate";
 
-pub(super) struct Crate(Value);
-
-/// An item at one of its public paths.
-struct Export<'a> {
-    /// The module that lists the item or its `use`, and the id in that list.
-    module: &'a Value,
-    entry: &'a Value,
-    /// `None` if the item belongs to another crate.
-    item: Option<&'a Value>,
+pub(super) struct Workspace {
+    crates: BTreeMap<String, Value>,
+    /// The crate and id of each item, by the path of its definition. Ids are valid only within a crate.
+    definitions: BTreeMap<Name, (String, Value)>,
+    pub(super) exports: BTreeMap<Name, Export>,
 }
 
-impl Crate {
-    pub(super) fn read(file: &Path) -> Result<Self> {
-        let parsed = fs::read_to_string(file)?.parse::<Value>();
-        Ok(Self(parsed.with_context(|| format!("cannot parse {}", file.display()))?))
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Name {
+    pub(super) path: String,
+    /// Separates items of one path, such as a module and a function.
+    pub(super) kind: String,
+}
+
+/// An item at one of its public paths.
+pub(super) struct Export {
+    pub(super) definition: Name,
+    /// False for a path of an internal crate, or with `#[doc(hidden)]`.
+    pub(super) is_promised: bool,
+    /// The id of the module that lists the item or its `use`, and the id in that list.
+    module: Value,
+    entry: Value,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Item<'a> {
+    /// The JSON of the item's crate.
+    document: &'a Value,
+    pub(super) json: &'a Value,
+}
+
+impl Name {
+    pub(super) fn is_type(&self) -> bool {
+        matches!(self.kind.as_str(), "struct" | "enum" | "union" | "trait")
+    }
+}
+
+impl<'a> Item<'a> {
+    fn root(document: &'a Value) -> Self {
+        Self { document, json: &document["index"][document["root"].to_string()] }
     }
 
-    pub(super) fn write(&self, file: &Path) -> Result<()> {
-        Ok(fs::write(file, self.0.to_string())?)
+    pub(super) fn name(self) -> &'a str {
+        text(&self.json["name"])
     }
 
-    pub(super) fn name(&self) -> &str {
-        self.root()["name"].as_str().unwrap_or_default()
+    pub(super) fn crate_name(self) -> &'a str {
+        Self::root(self.document).name()
     }
 
-    pub(super) fn is_internal(&self) -> bool {
-        let first = self.root()["docs"].as_str().and_then(|docs| docs.lines().next());
-        first.is_some_and(|line| line.to_lowercase().contains(INTERNAL))
+    /// Returns the item's kind and its details.
+    pub(super) fn inner(self) -> (&'a str, &'a Value) {
+        tagged(&self.json["inner"])
     }
 
-    /// Names the items of other crates that this crate exports and `later` does not.
-    pub(super) fn lost_exports(&self, later: &Self) -> Vec<String> {
-        let later = later.exports();
-        let exports = self.exports().into_iter();
-        let lost = exports.filter(|(path, one)| one.item.is_none() && !later.contains_key(path));
-        lost.map(|(path, _)| format!("{path} is no longer exported")).collect()
+    /// Returns items of the same crate.
+    pub(super) fn items(self, ids: &'a Value) -> impl Iterator<Item = Self> {
+        list(ids).map(move |id| Self { json: &self.document["index"][id.to_string()], ..self })
     }
 
-    /// Removes the items that `later` exports from another crate, and returns their paths. cargo-semver-checks would
-    /// report them as missing.
-    pub(super) fn remove_moved_items(&mut self, later: &Self) -> Vec<String> {
-        let later = later.exports();
-        let has_moved = |(path, export): &(String, Export<'_>)| {
-            export.item.is_some() && later.get(path).is_some_and(|later| later.item.is_none())
-        };
-        let moved = self.exports().into_iter().filter(has_moved);
-        let moved =
-            moved.map(|(path, one)| (path, one.module["id"].to_string(), one.entry.clone()));
-        let mut paths = Vec::new();
-        for (path, module, entry) in Vec::from_iter(moved) {
-            if let Some(items) = self.0["index"][module]["inner"]["module"]["items"].as_array_mut()
-            {
-                items.retain(|id| *id != entry);
+    /// Returns the definition of an id that this item mentions.
+    pub(super) fn definition_of(self, id: &Value) -> Option<Name> {
+        self.document["paths"].get(id.to_string()).map(name_in)
+    }
+
+    /// Returns the fields of a struct, union or variant, or the variants of an enum.
+    pub(super) fn members(self) -> impl Iterator<Item = Self> {
+        let inner = self.inner().1;
+        let shape = tagged(&inner["kind"]).1;
+        let lists = [&inner["variants"], &inner["fields"], &shape["fields"], shape];
+        lists.into_iter().flat_map(move |ids| self.items(ids))
+    }
+
+    /// Members of enums and traits have the visibility `default`.
+    pub(super) fn is_public(self) -> bool {
+        matches!(text(&self.json["visibility"]), "public" | "default")
+    }
+
+    pub(super) fn is_hidden(self) -> bool {
+        list(&self.json["attrs"]).any(|attribute| attribute["other"] == "#[doc(hidden)]")
+    }
+
+    /// Returns whether a new field or variant would break programs.
+    pub(super) fn is_closed(self) -> bool {
+        matches!(self.inner().0, "struct" | "enum" | "variant")
+            && self.members().all(Self::is_public)
+            && !list(&self.json["attrs"]).any(|attribute| attribute == "non_exhaustive")
+    }
+}
+
+impl Workspace {
+    pub(super) fn read(folder: &Path) -> Result<Self> {
+        let (mut crates, mut definitions) = (BTreeMap::new(), BTreeMap::new());
+        for entry in fs::read_dir(folder)? {
+            let file = entry?.path();
+            if file.extension().is_none_or(|extension| extension != "json") {
+                continue;
             }
-            paths.push(path);
+            let parsed = fs::read_to_string(&file)?.parse::<Value>();
+            let document = parsed.with_context(|| format!("cannot parse {}", file.display()))?;
+            let name = Item::root(&document).name().to_owned();
+            for (id, summary) in own_entries(&document["paths"]) {
+                definitions.insert(name_in(summary), (name.clone(), id.parse()?));
+            }
+            crates.insert(name, document);
         }
-        paths
-    }
-
-    fn root(&self) -> &Value {
-        self.item(&self.0["root"])
-    }
-
-    fn item(&self, id: &Value) -> &Value {
-        &self.0["index"][id.to_string()]
-    }
-
-    fn exports(&self) -> BTreeMap<String, Export<'_>> {
+        let mut workspace = Self { crates, definitions, exports: BTreeMap::new() };
         let mut exports = BTreeMap::new();
-        self.add_exports(self.name(), self.root(), &mut Vec::new(), &mut exports);
-        exports
+        for (name, document) in &workspace.crates {
+            let (root, is_promised) = (Item::root(document), !is_internal(document));
+            workspace.add_exports(name, root, is_promised, &[], &mut exports);
+        }
+        workspace.exports = exports;
+        Ok(workspace)
+    }
+
+    pub(super) fn has_crate(&self, name: &str) -> bool {
+        self.crates.contains_key(name)
+    }
+
+    pub(super) fn definitions(&self) -> impl Iterator<Item = &Name> {
+        self.definitions.keys()
+    }
+
+    /// Returns `None` for an item of a dependency.
+    pub(super) fn item(&self, definition: &Name) -> Option<Item<'_>> {
+        let (name, id) = self.definitions.get(definition)?;
+        let document = self.crates.get(name)?;
+        Some(Item { document, json: document["index"].get(id.to_string())? })
+    }
+
+    pub(super) fn items(&self) -> impl Iterator<Item = Item<'_>> {
+        self.crates.values().flat_map(|document| {
+            own_entries(&document["index"]).map(move |(_, json)| Item { document, json })
+        })
+    }
+
+    /// Returns the JSON of each promised crate without the items that `later` re-exports from another crate.
+    /// cargo-semver-checks would report them as missing.
+    pub(super) fn into_baselines(mut self, later: &Self) -> BTreeMap<String, Value> {
+        self.crates.retain(|_, document| !is_internal(document));
+        for (name, export) in &self.exports {
+            let owner = crate_of(&name.path);
+            let is_own = |export: &Export| crate_of(&export.definition.path) == owner;
+            let items = format!("/index/{}/inner/module/items", export.module);
+            if is_own(export)
+                && later.exports.get(name).is_some_and(|later| !is_own(later))
+                && let Some(document) = self.crates.get_mut(owner)
+                && let Some(Value::Array(items)) = document.pointer_mut(&items)
+            {
+                items.retain(|id| *id != export.entry);
+            }
+        }
+        self.crates
+    }
+
+    /// Names the new public types that could not get a field or variant after their release. A type that has only moved
+    /// is not new.
+    pub(super) fn types_that_cannot_grow(&self, released: &Self) -> Vec<String> {
+        let released = BTreeSet::from_iter(released.closed_types().map(|(names, ..)| names));
+        let new = self
+            .closed_types()
+            .filter(|(names, _, one)| one.is_promised && !released.contains(names));
+        let paths = BTreeMap::from_iter(new.map(|(names, name, _)| (names, &name.path)));
+        let advice = "a new type needs #[non_exhaustive] or a private field";
+        paths
+            .values()
+            .map(|path| format!("{path} has a new form that cannot grow; {advice}"))
+            .collect()
+    }
+
+    /// Identifies each closed type by its name and those of its members.
+    fn closed_types(&self) -> impl Iterator<Item = (Vec<&str>, &Name, &Export)> {
+        self.exports.iter().filter(|(name, _)| name.is_type()).filter_map(|(name, export)| {
+            let item = self.item(&export.definition).filter(|item| item.is_closed())?;
+            let names = std::iter::once(item).chain(item.members()).map(Item::name);
+            Some((names.collect(), name, export))
+        })
     }
 
     /// `ancestors` ends the descent into modules that export each other.
-    fn add_exports<'a>(
-        &'a self,
+    fn add_exports(
+        &self,
         path: &str,
-        module: &'a Value,
-        ancestors: &mut Vec<&'a Value>,
-        exports: &mut BTreeMap<String, Export<'a>>,
+        module: Item<'_>,
+        is_promised: bool,
+        ancestors: &[&Value],
+        exports: &mut BTreeMap<Name, Export>,
     ) {
-        if ancestors.contains(&&module["id"]) {
+        if ancestors.iter().any(|ancestor| std::ptr::eq(*ancestor, module.json)) {
             return;
         }
-        ancestors.push(&module["id"]);
-        for entry in list(&module["inner"]["module"]["items"]) {
-            let listed = self.item(entry);
-            if listed["visibility"] != "public" {
+        let ancestors = [ancestors, &[module.json]].concat();
+        let is_glob = |entry: &Item<'_>| entry.inner().1["is_glob"] == true;
+        let entries = module.items(&module.inner().1["items"]).chain(module.members());
+        let mut entries = Vec::from_iter(entries.filter(|entry| entry.is_public()));
+        // Named items shadow those of a glob.
+        entries.sort_by_key(is_glob);
+        for entry in entries {
+            let named = entry.json["inner"].get("use").unwrap_or(entry.json);
+            let Some(definition) = entry.definition_of(&named["id"]) else { continue };
+            let item = self.item(&definition);
+            let is_promised =
+                is_promised && !entry.is_hidden() && !item.is_some_and(Item::is_hidden);
+            let path = match (is_glob(&entry), item) {
+                (true, Some(item)) => {
+                    self.add_exports(path, item, is_promised, &ancestors, exports);
+                    continue;
+                }
+                (true, None) => format!("{path}::{}::*", text(&named["name"])),
+                (false, _) => format!("{path}::{}", text(&named["name"])),
+            };
+            let name = Name { path, kind: definition.kind.clone() };
+            if exports.contains_key(&name) {
                 continue;
             }
-            let import = &listed["inner"]["use"];
-            let (name, item) = match import.is_null() {
-                true => (&listed["name"], listed),
-                false => (&import["name"], self.item(&import["id"])),
-            };
-            let (name, is_ours) = (name.as_str().unwrap_or_default(), item["crate_id"] == 0);
-            let path = match (import["is_glob"] == true, is_ours) {
-                (true, true) => path.to_owned(),
-                (true, false) => format!("{path}::{name}::*"),
-                (false, _) => format!("{path}::{name}"),
-            };
-            self.add_exports(&path, item, ancestors, exports);
-            exports.entry(path).or_insert(Export { module, entry, item: is_ours.then_some(item) });
-        }
-        ancestors.pop();
-    }
-
-    /// Returns the public structs and enums that cannot get a field or variant, as their names with those of their
-    /// members, each with a path.
-    fn closed_types(&self) -> BTreeMap<Vec<&str>, String> {
-        let mut types = BTreeMap::new();
-        for (path, item) in
-            self.exports().into_iter().filter_map(|(path, one)| Some((path, one.item?)))
-        {
-            let kind = &item["inner"]["struct"]["kind"];
-            let variants = &item["inner"]["enum"]["variants"];
-            let members =
-                list(variants).chain(list(&kind["plain"]["fields"])).chain(list(&kind["tuple"]));
-            let members = Vec::from_iter(members.map(|id| self.item(id)));
-            let is_public = |field: &&Value| field["visibility"] == "public";
-            let is_closed =
-                !variants.is_null() || (!kind.is_null() && members.iter().all(is_public));
-            if is_closed && !list(&item["attrs"]).any(|attribute| attribute == "non_exhaustive") {
-                let names = std::iter::once(item).chain(members);
-                types.insert(names.filter_map(|one| one["name"].as_str()).collect(), path);
+            if let Some(item) = item.filter(|_| name.kind == "module") {
+                self.add_exports(&name.path, item, is_promised, &ancestors, exports);
             }
+            let (module, entry) = (module.json["id"].clone(), entry.json["id"].clone());
+            exports.insert(name, Export { definition, is_promised, module, entry });
         }
-        types
     }
 }
 
-/// Names the new public types that could not get a field or variant after their release. A type that has only moved
-/// is not new.
-pub(super) fn types_that_cannot_grow<'a>(
-    released: impl Iterator<Item = &'a Crate>,
-    current: impl Iterator<Item = &'a Crate>,
-) -> Vec<String> {
-    let released = BTreeSet::from_iter(released.flat_map(|one| one.closed_types().into_keys()));
-    let closed = current.filter(|one| !one.is_internal()).flat_map(Crate::closed_types);
-    let new = closed.filter(|(names, _)| !released.contains(names));
-    new.map(|(_, path)| {
-        format!("{path} has a new form that cannot grow; a new type needs #[non_exhaustive] or a private field")
-    })
-    .collect()
+fn is_internal(document: &Value) -> bool {
+    let first = text(&Item::root(document).json["docs"]).lines().next();
+    first.is_some_and(|line| line.to_lowercase().contains(INTERNAL))
 }
 
-fn list(array: &Value) -> impl Iterator<Item = &Value> {
+fn own_entries(table: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    table.as_object().into_iter().flatten().filter(|(_, entry)| entry["crate_id"] == 0)
+}
+
+fn name_in(summary: &Value) -> Name {
+    let path = Vec::from_iter(list(&summary["path"]).map(text)).join("::");
+    Name { path, kind: text(&summary["kind"]).to_owned() }
+}
+
+pub(super) fn crate_of(path: &str) -> &str {
+    path.split_once("::").map_or(path, |(first, _)| first)
+}
+
+pub(super) fn list(array: &Value) -> impl Iterator<Item = &Value> {
     array.as_array().into_iter().flatten()
 }
 
-#[cfg(test)]
-mod tests {
-    use std::process::Command;
+pub(super) fn text(string: &Value) -> &str {
+    string.as_str().unwrap_or_default()
+}
 
-    use super::*;
-    use crate::check::api::RUSTDOC_FLAGS;
-    use crate::children;
-
-    /// Returns the crate `shop` as the real rustdoc describes it, so that a change of the format fails these tests.
-    fn documented(source: &str) -> Crate {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("shop.rs"), source).unwrap();
-        let mut rustdoc = Command::new("rustdoc");
-        rustdoc.env("RUSTC_BOOTSTRAP", "1").args(RUSTDOC_FLAGS.split_whitespace());
-        rustdoc.arg("--edition=2024").arg("-o").arg(folder.path());
-        children::run(rustdoc.arg(folder.path().join("shop.rs"))).unwrap();
-        Crate::read(&folder.path().join("shop.json")).unwrap()
-    }
-
-    fn closed(released: &str, current: &str) -> Vec<String> {
-        let found =
-            types_that_cannot_grow([documented(released)].iter(), [documented(current)].iter());
-        found.iter().map(|problem| problem.split(' ').next().unwrap().to_owned()).collect()
-    }
-
-    #[test]
-    fn a_new_type_must_be_able_to_grow() {
-        let current = "
-            pub mod moved { pub struct Old { pub a: u8 } }
-            mod hidden { pub enum Exported { A } pub enum Unreachable { A } pub struct Globbed(pub u8); }
-            pub use hidden::Exported;
-            pub mod all { pub use crate::hidden::Globbed; pub use crate::more::*; pub use crate::all as again; }
-            mod more { pub struct Unit; }
-            pub struct Open { pub a: u8 }
-            pub struct Private { pub a: u8, b: u8 }
-            pub struct Wrapper(u8);
-            pub(crate) enum OfTheCrate { A }
-            #[non_exhaustive] pub enum Growing { A }";
-        let found = closed("pub struct Old { pub a: u8 }", current);
-        assert_eq!(
-            found,
-            ["shop::Exported", "shop::all::Globbed", "shop::Open", "shop::all::Unit"]
-        );
-    }
-
-    #[test]
-    fn an_internal_crate_promises_nothing() {
-        assert_eq!(closed("", "//! An internal crate: carts.\npub enum A { B }"), [""; 0]);
-        assert_eq!(
-            closed("", "//! Carts.\n//!\n//! No internal crate.\npub enum A { B }"),
-            ["shop::A"]
-        );
-    }
-
-    #[test]
-    fn items_of_other_crates_are_followed_by_their_paths() {
-        let mut before =
-            documented("pub struct Duration; pub struct Kept; pub use std::time::Instant;");
-        let now = documented("pub use std::time::Duration; pub struct Kept;");
-        assert_eq!(before.lost_exports(&now), ["shop::Instant is no longer exported"]);
-        assert_eq!(before.remove_moved_items(&now), ["shop::Duration"]);
-        assert_eq!(Vec::from_iter(before.exports().into_keys()), ["shop::Instant", "shop::Kept"]);
-    }
+/// Returns the variant and the content of a serialised enum.
+pub(super) fn tagged(value: &Value) -> (&str, &Value) {
+    let entry = value.as_object().and_then(|object| object.iter().next());
+    entry.map_or((text(value), &Value::Null), |(tag, content)| (tag, content))
 }
