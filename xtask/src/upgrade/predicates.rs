@@ -1,5 +1,5 @@
-//! Asks `repo:has…` through each node. The selected names take more than the 8 KiB that the last release accepts as
-//! a query, so a new node has to divide them among its calls to an old one.
+//! Asks `repo:has…` through each node. The selected names take more than the 8 KiB that a query may have,
+//! so nodes of both releases must agree on how they send long lists.
 
 use std::collections::BTreeSet;
 use std::path::Path;

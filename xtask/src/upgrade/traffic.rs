@@ -62,10 +62,7 @@ fn judge(samples: &[Sample]) -> Result<()> {
     for (cause, count) in causes {
         println!("{count:>5} {cause}");
     }
-    // During a push, the last release can label a definition with the previous commit. `Workload::check` compares
-    // definitions after the pushes.
-    let mut judged = samples.iter().filter(|sample| sample.kind != Kind::Definition);
-    match judged.find(|sample| matches!(sample.outcome, Outcome::Wrong(_))) {
+    match samples.iter().find(|sample| matches!(sample.outcome, Outcome::Wrong(_))) {
         Some(Sample { kind, outcome, .. }) => bail!("a request for {}: {outcome:?}", kind.name()),
         None => Ok(()),
     }
