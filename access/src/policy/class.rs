@@ -1,14 +1,21 @@
 //! Classes of repositories that a set of policies cannot distinguish.
+//!
+//! This crate is cold, so the functions that run for each repository are `#[inline]`.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::ops::BitOr;
 
 use cedar_policy::pst::{BinaryOp, Clause, Expr, Literal, Var};
 use cedar_policy::{Policy, ResourceConstraint};
 use uuid::Uuid;
 
+use super::predicate::{Predicate, Text};
 use super::resource::RepositoryAttributes;
 use super::sets::Membership;
+use crate::caller::Actor;
+
+/// Number of predicates whose results a class can hold. Beyond it, the class holds their attributes.
+const MAX_PREDICATES: usize = u128::BITS as usize;
 
 /// Bit set of the repository attributes that a policy reads. Attributes with fewer distinct values have lower bits, so
 /// layers that read only those are sorted first.
@@ -24,12 +31,14 @@ impl Reads {
     const KNOWN_NAME: Self = Self(1 << 3);
     const TENANT: Self = Self(1 << 4);
     const DEFAULT_BRANCH: Self = Self(1 << 5);
-    const OWNER: Self = Self(1 << 6);
-    const SETS: Self = Self(1 << 7);
-    const TOPICS: Self = Self(1 << 8);
-    const DESCRIPTION: Self = Self(1 << 9);
-    const NAME: Self = Self(1 << 10);
-    const ID: Self = Self(1 << 11);
+    /// The results of the [`Predicate`]s in the policies.
+    pub(super) const PREDICATES: Self = Self(1 << 6);
+    const OWNER: Self = Self(1 << 7);
+    const SETS: Self = Self(1 << 8);
+    const TOPICS: Self = Self(1 << 9);
+    const DESCRIPTION: Self = Self(1 << 10);
+    const NAME: Self = Self(1 << 11);
+    const ID: Self = Self(1 << 12);
     pub(super) const EVERYTHING: Self = Self(u16::MAX);
 
     /// Returns the attributes that the policy's scope and conditions can read, or everything if that is uncertain.
@@ -49,6 +58,7 @@ impl Reads {
         let is_resource = |expression: &Expr| matches!(expression, Expr::Var(Var::Resource));
         let is_name = |expression: &Expr| matches!(expression, Expr::GetAttr { expr, attr } if is_resource(expr) && attr == "name");
         match expression {
+            _ if Predicate::of(expression).is_some() => Some(Self::PREDICATES),
             Expr::BinaryOp { op: BinaryOp::Eq | BinaryOp::NotEq, left, right }
                 if is_name(left) && is_known_name(right)
                     || is_known_name(left) && is_name(right) =>
@@ -94,7 +104,8 @@ impl Reads {
         }
     }
 
-    fn includes(self, other: Self) -> bool {
+    #[inline]
+    pub(super) fn includes(self, other: Self) -> bool {
         self.0 & other.0 == other.0
     }
 }
@@ -110,21 +121,37 @@ impl BitOr for Reads {
 /// The attributes of a repository that a set of policies can read.
 pub(super) struct AttributeView {
     reads: Reads,
+    /// `reads` and the attributes of the predicates, which Cedar needs to evaluate them.
+    evaluated: Reads,
     /// String literals in the policies, which include all names of repositories.
     names: HashSet<String>,
+    predicates: Vec<Predicate>,
     pub(super) membership: Option<Membership>,
 }
 
 impl AttributeView {
-    /// Creates the view of policies that read the same attributes, and have these string literals.
-    pub(super) fn new(reads: Reads, names: HashSet<String>) -> Self {
-        Self { reads, names, membership: None }
+    /// Creates the view of policies that read the same attributes, and have these literals and predicates.
+    pub(super) fn new(
+        reads: Reads,
+        names: HashSet<String>,
+        predicates: BTreeSet<Predicate>,
+    ) -> Self {
+        let attributes = predicates.iter().map(|one| Reads::attribute(one.attribute()));
+        let evaluated = attributes.fold(reads, BitOr::bitor);
+        let (reads, predicates) = match predicates.len() <= MAX_PREDICATES {
+            true => (reads, Vec::from_iter(predicates)),
+            false => (evaluated, Vec::new()),
+        };
+        Self { reads, evaluated, names, predicates, membership: None }
     }
 
     #[cfg(test)]
     pub(super) fn everything() -> Self {
         let membership: Membership = std::sync::Arc::new(|_: &RepositoryAttributes<'_>| 0);
-        Self { reads: Reads::EVERYTHING, names: HashSet::new(), membership: Some(membership) }
+        Self {
+            membership: Some(membership),
+            ..Self::new(Reads::EVERYTHING, HashSet::new(), BTreeSet::new())
+        }
     }
 
     /// Returns whether almost every repository has a separate class.
@@ -133,12 +160,34 @@ impl AttributeView {
         apart.into_iter().any(|one| self.reads.includes(one))
     }
 
+    /// Returns a repository's class. Classes of different callers cannot be compared.
+    #[inline]
     pub(super) fn class<'a>(
+        &self,
+        caller: &Actor,
+        repository: &RepositoryAttributes<'a>,
+    ) -> Class<&'a str, &'a [String]> {
+        let results = self.predicates.iter().map(|one| one.holds(caller, repository));
+        let predicates = results.fold(0, |bits, holds| bits << 1 | u128::from(holds));
+        Class { predicates, ..self.reduced(self.reads, repository) }
+    }
+
+    /// Returns the attributes with which Cedar decides for a repository's class.
+    pub(super) fn evaluated<'a>(
         &self,
         repository: &RepositoryAttributes<'a>,
     ) -> Class<&'a str, &'a [String]> {
-        let reads = |what| self.reads.includes(what);
-        let owner = || repository.name.split_once('/').map_or("", |(owner, _)| owner);
+        self.reduced(self.evaluated, repository)
+    }
+
+    #[inline]
+    fn reduced<'a>(
+        &self,
+        kept: Reads,
+        repository: &RepositoryAttributes<'a>,
+    ) -> Class<&'a str, &'a [String]> {
+        let reads = |what| kept.includes(what);
+        let owner = || Text::Owner.value(repository);
         let known_name = || match self.names.contains(repository.name) {
             true => repository.name,
             false => OTHER_NAME,
@@ -159,6 +208,7 @@ impl AttributeView {
             topics: reads(Reads::TOPICS).then_some(repository.topics),
             description: reads(Reads::DESCRIPTION).then_some(repository.description),
             default_branch: reads(Reads::DEFAULT_BRANCH).then_some(repository.default_branch),
+            predicates: 0,
         }
     }
 }
@@ -169,6 +219,11 @@ pub(super) fn string_literals(policy: &Policy) -> Vec<String> {
         _ => None,
     };
     reduce(policy, &text, &|one, other| [one, other].concat(), Vec::new()).unwrap_or_default()
+}
+
+pub(super) fn predicates(policy: &Policy) -> Vec<Predicate> {
+    let found = |expression: &Expr| Some(vec![Predicate::of(expression)?]);
+    reduce(policy, &found, &|one, other| [one, other].concat(), Vec::new()).unwrap_or_default()
 }
 
 /// Placeholder for the name of any repository that no policy mentions.
@@ -195,9 +250,9 @@ pub(super) fn reduce<T: Clone>(
     Some(tree.body().clauses().iter().map(of_clause).fold(first.clone(), both))
 }
 
-/// A repository reduced to the attributes that a set of policies reads. The entity for Cedar is built from these
-/// attributes alone, so a decision holds for every repository of the class. An attribute that the analysis has
-/// overlooked is missing from the entity, which is an error and denies access.
+/// A repository reduced to the attributes that a set of policies reads. The entity for Cedar has only these attributes
+/// and those of the predicates, so a decision holds for every repository of the class. An attribute that the analysis
+/// has overlooked is missing from the entity, which is an error and denies access.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Class<T, L> {
     pub(super) id: Option<Uuid>,
@@ -212,6 +267,8 @@ pub(super) struct Class<T, L> {
     pub(super) topics: Option<L>,
     pub(super) description: Option<T>,
     pub(super) default_branch: Option<T>,
+    /// One bit for the result of each [`Predicate`].
+    predicates: u128,
 }
 
 impl Class<&str, &[String]> {
@@ -229,6 +286,7 @@ impl Class<&str, &[String]> {
             topics: self.topics.map(<[_]>::to_vec),
             description: text(self.description),
             default_branch: text(self.default_branch),
+            predicates: self.predicates,
         }
     }
 }

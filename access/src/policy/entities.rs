@@ -91,15 +91,14 @@ impl EntityTypes {
         view: &AttributeView,
     ) -> Result<Entity, PolicyError> {
         match resource {
-            Resource::Repository(repository) => self.repository(&view.class(repository)),
+            Resource::Repository(repository) => self.repository(&view.evaluated(repository)),
             Resource::Request(request) => self.request(request),
             Resource::Tenant(name) => entity(uid(&self.tenant, name), [text("tenant", name)]),
             Resource::Cluster => entity(uid(&self.cluster, CLUSTER), []),
         }
     }
 
-    /// Returns a repository with the attributes of its class.
-    pub(super) fn repository(&self, class: &Class<&str, &[String]>) -> Result<Entity, PolicyError> {
+    fn repository(&self, class: &Class<&str, &[String]>) -> Result<Entity, PolicyError> {
         let id = class.id.map(|id| id.to_string()).unwrap_or_default();
         let texts = [
             ("tenant", class.tenant),

@@ -1,7 +1,7 @@
 //! Groups the policies of an action into layers. Only some layers apply to a given caller, and a layer is evaluated
 //! once for all repositories that it cannot distinguish.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use cedar_policy::{
@@ -9,9 +9,10 @@ use cedar_policy::{
     PolicySet, PrincipalConstraint,
 };
 
-use super::class::{AttributeView, Reads, string_literals};
+use super::class::{AttributeView, Reads, predicates, string_literals};
 use super::entities::{DecisionInput, EntityTypes};
 use super::error::PolicyError;
+use super::predicate::Predicate;
 use crate::action::{Action, ResourceKind};
 use crate::caller::Actor;
 
@@ -68,11 +69,15 @@ pub(super) struct AnalysedPolicy<'a> {
     policy: &'a Policy,
     reads: Reads,
     literals: Vec<String>,
+    predicates: Vec<Predicate>,
 }
 
 impl<'a> AnalysedPolicy<'a> {
     pub(super) fn new(policy: &'a Policy) -> Self {
-        Self { policy, reads: Reads::of(policy), literals: string_literals(policy) }
+        let reads = Reads::of(policy);
+        let predicates =
+            if reads.includes(Reads::PREDICATES) { predicates(policy) } else { Vec::new() };
+        Self { policy, reads, literals: string_literals(policy), predicates }
     }
 }
 
@@ -90,16 +95,19 @@ impl ActionPolicies {
             ActionConstraint::In(several) => several.contains(&uid),
         };
         let mut permits = Vec::new();
-        let mut layers = BTreeMap::<_, (PolicySet, HashSet<String>)>::new();
-        for AnalysedPolicy { policy, reads, literals } in policies.iter().filter(applies) {
+        let mut layers = BTreeMap::<_, (PolicySet, HashSet<String>, BTreeSet<Predicate>)>::new();
+        for AnalysedPolicy { policy, reads, literals, predicates } in
+            policies.iter().filter(applies)
+        {
             let reads = match action.resource() {
                 ResourceKind::Repository => *reads,
                 ResourceKind::Request | ResourceKind::Tenant | ResourceKind::Cluster => {
                     Reads::NOTHING
                 }
             };
-            let (layer, names) = layers.entry((reads, Subject::of(policy))).or_default();
+            let (layer, names, tested) = layers.entry((reads, Subject::of(policy))).or_default();
             names.extend(literals.iter().cloned());
+            tested.extend(predicates.iter().cloned());
             layer.add((*policy).clone()).map_err(PolicyError::internal)?;
             if policy.effect() == Effect::Permit {
                 permits.push(name(policy));
@@ -107,12 +115,12 @@ impl ActionPolicies {
         }
         let layers = layers
             .into_iter()
-            .map(|((reads, subject), (policies, literals))| {
+            .map(|((reads, subject), (policies, literals, predicates))| {
                 let forbids = policies.policies().any(|policy| policy.effect() == Effect::Forbid);
                 let strongest = if forbids { Outcome::Forbidden } else { Outcome::Permitted };
                 let names =
                     policies.policies().map(|policy| (policy.id().clone(), name(policy))).collect();
-                let view = AttributeView::new(reads, literals);
+                let view = AttributeView::new(reads, literals, predicates);
                 Layer { subject, view, strongest, policies, names }
             })
             .collect();

@@ -12,6 +12,7 @@ mod impossible;
 mod layer;
 mod matrix;
 mod per_caller;
+mod predicate;
 mod resource;
 mod restricting;
 mod sets;
@@ -208,7 +209,7 @@ impl PolicyEvaluator {
                 let question = known.principal.decision_input(&policies.uid, resource)?;
                 Ok(layer.evaluate(&self.authorizer, &question))
             };
-            let verdict = match VerdictKey::new((action, number), resource, &layer.view) {
+            let verdict = match VerdictKey::new((action, number), caller, resource, &layer.view) {
                 Some(key) => known.verdict(key, judge),
                 None => judge(),
             };
@@ -277,12 +278,13 @@ impl PolicyEvaluator {
                 if layer.strongest <= outcome {
                     continue;
                 }
-                let class = layer.view.class(&repository);
+                let class = layer.view.class(caller, &repository);
                 let known = match decided.get(&class) {
                     Some(known) => *known,
                     None => {
-                        let question = principal
-                            .decision_input(&policies.uid, self.types.repository(&class)?)?;
+                        let resource =
+                            self.types.resource(&Resource::Repository(repository), &layer.view)?;
+                        let question = principal.decision_input(&policies.uid, resource)?;
                         let verdict = layer.evaluate(&self.authorizer, &question);
                         visible.report(verdict.errors);
                         decided.insert(class, verdict.outcome);

@@ -46,12 +46,15 @@ impl VerdictKey {
     /// Returns `None` for resources that are seldom looked up twice.
     pub(super) fn new(
         (action, layer): (Action, usize),
+        caller: &Actor,
         resource: &Resource<'_>,
         view: &AttributeView,
     ) -> Option<Self> {
         let about = match resource {
             Resource::Repository(_) if view.distinguishes_all() => return None,
-            Resource::Repository(one) => ResourceKey::Repository(view.class(one).to_owned()),
+            Resource::Repository(one) => {
+                ResourceKey::Repository(view.class(caller, one).to_owned())
+            }
             Resource::Tenant(name) => ResourceKey::Tenant((*name).to_owned()),
             Resource::Cluster => ResourceKey::Cluster,
             Resource::Request(_) => return None,

@@ -1,6 +1,6 @@
 //! Checks that the visible repositories are those on which single decisions allow the action.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::LazyLock;
 
 use cedar_policy::{Authorizer, Context, Decision, Effect, Entities, PolicySet, Request};
@@ -12,6 +12,7 @@ use uuid::Uuid;
 use super::{ada, evaluator, repository};
 use crate::action::Action;
 use crate::caller::{Actor, SignInMethod};
+use crate::policy::class::predicates;
 use crate::policy::{PolicyEvaluator, RepositoryAttributes, Resource};
 
 const TENANTS: [&str; 2] = ["acme", "globex"];
@@ -26,7 +27,7 @@ static TOPICS: LazyLock<[Vec<String>; 4]> = LazyLock::new(|| {
 });
 
 /// Conditions that cover each way to read a repository: its attributes, the entity itself, and optional attributes.
-const CONDITIONS: [&str; 27] = [
+const CONDITIONS: [&str; 33] = [
     "resource.public",
     "resource.fork",
     "resource.archived",
@@ -44,6 +45,12 @@ const CONDITIONS: [&str; 27] = [
     r#"["payments/web", "search/web"].contains(resource.name)"#,
     r#"resource.name == """#,
     r#"resource.name like "*/web""#,
+    r#"resource.owner like "pay*s""#,
+    r#""search" != resource.owner"#,
+    r#"resource.description == """#,
+    "resource.topics.containsAny(principal.groups)",
+    "resource.topics.containsAll(principal.groups)",
+    "resource.topics.contains(resource.owner)",
     "resource has owner",
     "resource is CodeSearch::Repository",
     r#"resource == CodeSearch::Repository::"00000000-0000-0000-0000-000000000001""#,
@@ -218,6 +225,47 @@ proptest! {
         prop_assert_eq!(&one_by_one, &expected);
         let visible = policies.visible(&caller, action, repositories.iter().copied());
         prop_assert_eq!(&visible.ids, &expected);
+    }
+
+    #[test]
+    fn patterns_match_as_in_cedar(
+        pattern in r"(a|é|\*|\*|\\\*){0,5}",
+        descriptions in prop::collection::vec("[aé*]{0,5}", 8),
+    ) {
+        let text = format!(r#"permit (principal, action, resource) when {{ resource.description like "{pattern}" }};"#);
+        let plain: PolicySet = text.parse().unwrap();
+        let predicate = predicates(plain.policies().next().unwrap()).remove(0);
+        for description in &descriptions {
+            let one = RepositoryAttributes { description, ..repository("acme") };
+            let expected = by_cedar(&plain, &ada(&[]), Action::SearchRepository, &one);
+            prop_assert_eq!(predicate.holds(&ada(&[]), &one), expected, "{}", description);
+        }
+    }
+}
+
+#[test]
+fn any_number_of_patterns_tells_repositories_apart() {
+    let names = Vec::from_iter((0..140).rev().map(|number| format!("team-{number}/api")));
+    let all = Vec::from_iter(
+        (0..).map(Uuid::from_u128).zip(&names).map(|(id, name)| RepositoryAttributes {
+            id,
+            name,
+            ..repository("acme")
+        }),
+    );
+    for (patterns, classes) in [(1, 2), (128, 129), (129, 140)] {
+        let permit = |number| {
+            format!(
+                "permit (principal, action == CodeSearch::Action::\"SearchRepository\", resource) \
+             when {{ resource.name like \"team-{number}/*\" }};"
+            )
+        };
+        let policies = evaluator(&String::from_iter((0..patterns).map(permit))).unwrap();
+        let visible = policies.visible(&ada(&[]), Action::SearchRepository, all.iter().copied());
+        assert_eq!(visible.ids, Vec::from_iter(all[140 - patterns..].iter().map(|one| one.id)));
+        let view = &policies.actions[&Action::SearchRepository].layers[0].view;
+        let found: HashSet<_> = all.iter().map(|one| view.class(&ada(&[]), one)).collect();
+        assert_eq!(found.len(), classes);
     }
 }
 
