@@ -97,6 +97,7 @@ mod rounds;
 pub mod search;
 mod segment;
 mod shard;
+mod sort;
 mod ticket;
 pub mod trigram;
 

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::strings::StringSet;
+use crate::sort::SharedSort;
 use crate::trigram::Gram;
 
 type HashSet<T> = std::collections::HashSet<T, foldhash::fast::RandomState>;
@@ -71,7 +72,7 @@ impl GramExpr {
             for mut child in children.drain(..) {
                 counted.push((child.rarest_first(holding)?, child));
             }
-            counted.sort_by_key(|(count, _)| *count);
+            counted.order_by_key(|(count, _)| *count);
             let counts: Vec<u32> = counted.iter().map(|(count, _)| *count).collect();
             children.extend(counted.into_iter().map(|(_, child)| child));
             Ok(counts)

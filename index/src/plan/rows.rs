@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use crate::sort::SharedSort;
+
 /// Maximum number of rows in a tree. Omitting further ones makes the condition weaker, but never wrong.
 pub(super) const MAX_TREE_ROWS: usize = 256;
 /// Maximum number of rows that one AND requires.
@@ -56,7 +58,7 @@ impl RowExpr {
         let Self { mut rows, mut choices } = self;
         rows.truncate(budget.min(MAX_ROWS));
         let mut left = budget - rows.len();
-        choices.sort_by(|a, b| passing_any(a).total_cmp(&passing_any(b)));
+        choices.order_by(|a, b| passing_any(a).total_cmp(&passing_any(b)));
         let limit = |branches: Vec<Self>| {
             let share = left / branches.len();
             let limited = branches.into_iter().map(|branch| branch.limited(share));

@@ -13,6 +13,7 @@ use super::expr::GramExpr;
 use super::fours::{Literals, literals};
 use super::lines::line_feeds;
 use super::rows::RowExpr;
+use crate::sort::SharedSort;
 use crate::trigram::{fold_byte, fold_text};
 
 /// A set of runs, with a bit for each.
@@ -103,7 +104,7 @@ impl RunExpr {
             Self::And(parts) => {
                 let counted = parts.drain(..).map(|mut part| (part.rarest_first(counts), part));
                 let mut counted = Vec::from_iter(counted);
-                counted.sort_by_key(|(count, _)| *count);
+                counted.order_by_key(|(count, _)| *count);
                 let least = counted.first().map_or(u32::MAX, |(count, _)| *count);
                 parts.extend(counted.into_iter().map(|(_, part)| part));
                 least

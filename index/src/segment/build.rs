@@ -20,6 +20,7 @@ use crate::document::{ContentId, FileEntry, FileKind, OmitReason, ReadError, Rep
 use crate::encoding::{Encoding, has_notebook_name, is_plain};
 use crate::languages::{self, Language};
 use crate::options::{ProgressSink, ShardOptions, yield_to_searches};
+use crate::sort::SharedSort;
 
 /// Number of contents that a thread takes at a time. They are close to each other in the source.
 const BATCH: usize = 128;
@@ -135,7 +136,7 @@ impl Builder<'_> {
         let (contents, by_content) = group(documents, self.source);
         let owners = owners(documents, &contents, &by_content);
         let mut order: Vec<u32> = (0..contents.len() as u32).collect();
-        order.sort_by_cached_key(|number| {
+        order.order_by_key(|number| {
             let content = &contents[*number as usize];
             let first = &documents[by_content[content.documents.start] as usize];
             (owners[*number as usize], self.source.locality(first), content.id)
@@ -298,7 +299,7 @@ impl Builder<'_> {
         // A blob has one language, in which its symbols are extracted. So a document's symbols do not depend on other
         // documents.
         if read.is_ok() {
-            documents.sort_by_key(|(_, language, ..)| *language);
+            documents.order_by_key(|(_, language, ..)| *language);
         }
         for documents in documents.chunk_by(|a, b| read.is_err() || a.1 == b.1) {
             if let Some(encoded) = encoded {
@@ -410,7 +411,7 @@ fn group(documents: &[NewDocument], source: Source) -> (Vec<Content>, Vec<u32>) 
     let mut by_content = Vec::with_capacity(documents.len());
     let mut contents = Vec::with_capacity(of.len());
     for ((id, ..), mut numbers) in of {
-        numbers.sort_by_key(|number| {
+        numbers.order_by_key(|number| {
             let document = &documents[*number as usize];
             (document.repository, &document.entry.path)
         });

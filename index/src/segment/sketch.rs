@@ -9,6 +9,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::codec::{Decoder, Encoder};
 use super::derived::Tables;
 use super::tables::unpadded;
+use crate::sort::SharedSort;
 
 /// Number of contents in a sample. Estimates are within about a tenth of the larger segment.
 const SAMPLED: usize = 128;
@@ -37,7 +38,7 @@ pub(super) fn encode(tables: &Tables) -> Vec<u8> {
         (record.pieces > 0).then_some(SampledContent { rank, length, blob })
     };
     let mut contents: Vec<_> = (0..tables.blobs.len()).filter_map(sample).collect();
-    contents.sort_unstable_by(|a, b| a.rank.total_cmp(&b.rank));
+    contents.order_by(|a, b| a.rank.total_cmp(&b.rank));
     contents.truncate(SAMPLED + 1);
     let mut encoder = Encoder::default();
     encoder.list(&contents, |encoder, content| {

@@ -21,6 +21,7 @@ use crate::document::{ContentId, OmitReason, RepositoryId};
 use crate::encoding::{Encoding, has_notebook_name, is_plain};
 use crate::languages::Language;
 use crate::rounds::complete;
+use crate::sort::SharedSort;
 
 /// Number of paths that a lookup in a cold segment fetches together.
 const PROBES: u32 = 16;
@@ -216,7 +217,7 @@ impl<'a> View<'a> {
             Some((run.find(|document| documents.contains(*document))?, language))
         };
         let mut found: Vec<_> = self.language_sets().filter_map(first_of).collect();
-        found.sort_unstable_by_key(|(first, _)| *first);
+        found.order_by_key(|(first, _)| *first);
         found.into_iter().map(|(_, language)| language).collect()
     }
 

@@ -18,6 +18,7 @@ use crate::IndexError;
 use crate::commit::file_path;
 use crate::document::{ContentId, RepositoryId};
 use crate::languages::Language;
+use crate::sort::SharedSort;
 use crate::trigram::FOLD_VERSION;
 
 /// Facts about a block's contents. Languages are numbered within the block.
@@ -184,7 +185,7 @@ impl OpenSegment {
         let sieves = self.sieves.finish(&mut self.writer)?;
         self.runs.merge(units, threads, &mut self.writer, CONTENT_LISTS)?;
         let languages = &self.languages;
-        self.documents.sort_by(|a, b| {
+        self.documents.order_by(|a, b| {
             let key = |(number, record): &(u32, Document)| {
                 let NewDocument { repository, entry, .. } = &input[*number as usize];
                 let language = languages.get(usize::from(record.language));
@@ -306,7 +307,7 @@ impl OpenSegment {
         }
         runs.merge(blocks, 1, &mut self.writer, PATH_LISTS)?;
         let mut by_blob: Vec<u32> = (0..records.len() as u32).collect();
-        by_blob.sort_by_key(|document| (records[*document as usize].blob, *document));
+        by_blob.order_by_key(|document| (records[*document as usize].blob, *document));
         let mut starts = vec![0u32; self.blobs.len() + 1];
         for record in &records {
             starts[record.blob as usize + 1] += 1;

@@ -34,6 +34,7 @@ use crate::segment::Segment;
 use crate::segment::build::{BlobLocation, Builder, Built, NewDocument, StoredFacts};
 use crate::segment::source::{Groups, Source};
 use crate::segment::tables::Layout;
+use crate::sort::SharedSort;
 
 /// Segments with this much content are not merged. So the result of a merge always fits into one segment.
 pub(super) const MERGE_LIMIT: u64 = 32 << 20;
@@ -231,7 +232,7 @@ impl Shard {
                 }
             }
         }
-        changes.sort_by(|a, b| a.position.cmp(&b.position));
+        changes.order_by(|a, b| a.position.cmp(&b.position));
         changes.truncate(limit);
         Ok(changes)
     }
@@ -350,7 +351,7 @@ impl Shard {
             let mut all: Vec<_> =
                 update.commits.iter().flat_map(|one| one.documents(depth(one))).collect();
             // The changes of one file share lines, so as neighbours they compress well and have few distinct trigrams.
-            all.sort_by(|a, b| file_path(&a.path).cmp(&file_path(&b.path)));
+            all.order_by(|a, b| file_path(&a.path).cmp(&file_path(&b.path)));
             for one in all {
                 let place = BlobLocation { segment: 0, blob: texts.len() as u32 };
                 texts.push(one.text);

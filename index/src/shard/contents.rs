@@ -11,6 +11,7 @@ use crate::IndexError;
 use crate::document::{ContentId, OmitReason, Part, RepositoryId, RepositoryInfo, RevisionName};
 use crate::languages;
 use crate::segment::has_binary_name;
+use crate::sort::SharedSort;
 
 /// A document whose content or definitions are not indexed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -135,7 +136,7 @@ impl Shard {
                 });
             }
         }
-        files.sort_by(|a, b| a.path.cmp(&b.path));
+        files.order_by(|a, b| a.path.cmp(&b.path));
         files.truncate(limit);
         Ok(files)
     }

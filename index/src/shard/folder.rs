@@ -9,6 +9,7 @@ use super::manifest::{MANIFEST, Manifest};
 use crate::IndexError;
 use crate::remote::{RemoteFiles, wait};
 use crate::segment::file::{SectionFile, tail_of};
+use crate::sort::SharedSort;
 
 /// Maximum number of threads that open the files of a shard that is being restored. They mostly wait.
 const OPENING_THREADS: usize = 32;
@@ -59,7 +60,7 @@ impl<'a> Folder<'a> {
             work();
         });
         let mut made = made.into_inner();
-        made.sort_unstable_by_key(|(place, _)| *place);
+        made.order_by_key(|(place, _)| *place);
         made.into_iter().map(|(_, value)| value).collect()
     }
 

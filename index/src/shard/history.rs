@@ -16,6 +16,7 @@ use super::history_records::{Records, encode};
 use crate::IndexError;
 use crate::document::{ContentId, RepositoryId, RevisionName};
 use crate::segment::file::{SectionFile, SectionWriter, discard};
+use crate::sort::SharedSort;
 
 const AUTHORS: u32 = 1;
 const CHANGES: u32 = 2;
@@ -219,7 +220,7 @@ fn write(path: &Path, update: &HistoryUpdate, before: Option<&History>) -> Resul
     let kept = before.map(|before| before.changes.all()).transpose()?.into_iter().flatten();
     let mut changes: Vec<(u128, Changed)> = said.chain(kept).collect();
     // The sort is stable, so new changes stay before earlier ones with the same key.
-    changes.sort_by_key(|(key, _)| *key);
+    changes.order_by_key(|(key, _)| *key);
     changes.dedup_by_key(|(key, _)| *key);
     let authors = serde_json::to_vec(&authors)
         .map_err(|error| IndexError::io("cannot encode", path)(error.into()))?;

@@ -19,6 +19,7 @@ use crate::segment::read_symbols::{KnownSymbols, SymbolReader};
 use crate::segment::recompress::recompress;
 use crate::segment::source::Groups;
 use crate::segment::{Segment, file_name};
+use crate::sort::SharedSort;
 
 /// Segments with less content than this, times the merge factor, are small. Merging them is cheap. Larger ones are
 /// merged with others of their size class.
@@ -381,7 +382,7 @@ impl Shard {
         let size = |loaded: &&Loaded| loaded.entry.content_bytes;
         let mut small: Vec<&Loaded> =
             snapshot.segments.iter().filter(|loaded| size(loaded) < limit).collect();
-        small.sort_by_key(size);
+        small.order_by_key(size);
         let most = self.merge_limit().min(limit.saturating_mul(factor as u64));
         let mut together = 0;
         let of_one_merge = small.into_iter().enumerate().take_while(|(place, loaded)| {

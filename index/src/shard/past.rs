@@ -36,6 +36,7 @@ use crate::segment::read_symbols::{KnownSymbols, SymbolReader};
 use crate::segment::source::Source;
 use crate::segment::symbols::SymbolFile;
 use crate::segment::tables::Layout;
+use crate::sort::SharedSort;
 use crate::{CommitKey, IndexError};
 
 /// Maximum content of the temporary segments of one search.
@@ -227,7 +228,7 @@ impl Cache {
                 *used = now;
             }
         }
-        self.segments.make_contiguous().sort_by_key(|(used, _)| *used);
+        self.segments.make_contiguous().order_by_key(|(used, _)| *used);
         self.snapshots.push_back((now, key, snapshot));
         self.evict();
     }
@@ -377,7 +378,7 @@ impl PastRevisions {
         temporary.retain(|one| live.contains_key(&one.entry.id));
         let reused = temporary.iter().map(|one| one.entry.content_bytes).sum();
         allowance.used.fetch_add(reused, Ordering::Relaxed);
-        missing.sort_unstable_by(|(a, _), (b, _)| a.path.cmp(&b.path));
+        missing.order_by(|(a, _), (b, _)| a.path.cmp(&b.path));
         for files in missing.chunks(SEGMENT_FILES) {
             for (one, its_live) in self.build(wanted, files, allowance).map_err(failed)? {
                 snapshot.segments.push(unused(&one));

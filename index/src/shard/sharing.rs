@@ -14,6 +14,7 @@ use crate::IndexError;
 use crate::document::RepositoryId;
 use crate::segment::View;
 use crate::segment::source::Groups;
+use crate::sort::SharedSort;
 
 /// A merge must save at least this many bytes of content, and at least `1 / SMALLEST_PART` of the larger segment, which
 /// it rewrites.
@@ -68,7 +69,7 @@ pub(super) fn overlapping(
     let sizes = SMALLEST_SAVING..limit;
     let mut segments: Vec<&Loaded> =
         snapshot.segments.iter().filter(|one| sizes.contains(&one.entry.content_bytes)).collect();
-    segments.sort_by_key(|loaded| std::cmp::Reverse(loaded.entry.content_bytes));
+    segments.order_by_key(|loaded| std::cmp::Reverse(loaded.entry.content_bytes));
     for (place, largest) in segments.iter().enumerate() {
         let mut inputs = vec![(*largest).clone()];
         let mut bytes = largest.entry.content_bytes;

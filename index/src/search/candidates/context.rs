@@ -36,6 +36,7 @@ use crate::search::snapshots::rewind::rewind;
 use crate::shard::past::PastRevisions;
 use crate::shard::snapshot::Loaded;
 use crate::shard::{Shard, Snapshot, shard_number};
+use crate::sort::SharedSort;
 
 /// Number of segments whose lists are read at once, to estimate how common a match is.
 const SAMPLE: usize = 4;
@@ -281,7 +282,7 @@ fn sort_by_cost(expr: &mut Expr, segments: &[SegmentCandidates]) {
     match expr {
         Expr::And(children) | Expr::Or(children) => {
             children.iter_mut().for_each(|child| sort_by_cost(child, segments));
-            children.sort_by_cached_key(|child| cost(child, segments));
+            children.order_by_key(|child| cost(child, segments));
         }
         Expr::Not(child) => sort_by_cost(child, segments),
         _ => {}

@@ -17,6 +17,7 @@ use crate::search::running::shared::Running;
 use crate::search::running::workers::Workers;
 use crate::search::verify::read_ahead::fetch_paths;
 use crate::search::verify::verifier::Verified;
+use crate::sort::SharedSort;
 
 /// Number of runs that are listed first. Each later step doubles the total.
 const FIRST_RUNS: usize = 16;
@@ -45,7 +46,7 @@ impl FileOrder {
 }
 
 pub(crate) fn sort(running: Running, found: &mut [Verified]) {
-    found.sort_by_cached_key(|verified| {
+    found.order_by_key(|verified| {
         let segment = &running.segments[verified.segment as usize];
         let repository = whole(segment, running.repository_of(verified));
         (repository, segment.view.path(verified.document), version(segment, verified.document))
@@ -88,7 +89,7 @@ impl ByFile {
             let runs = ids.map(|id| Run { whole: whole(segment, *id), id: *id, segment: number });
             waiting.extend(runs.filter(|run| run.whole >= after.repository));
         }
-        waiting.sort_unstable_by_key(|run| Reverse(run.whole));
+        waiting.order_by_key(|run| Reverse(run.whole));
         Self { after, waiting, taken: 0, listed: Vec::new() }
     }
 

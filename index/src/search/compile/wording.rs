@@ -6,6 +6,7 @@ use aeterna_query::{Query, typed_phrase};
 
 use super::query::{Atom, Expr};
 use crate::plan::{Plan, plan_pattern};
+use crate::sort::SharedSort;
 use crate::symbols::SymbolKind;
 
 /// Maximum number of words in a query whose relations are examined.
@@ -121,7 +122,7 @@ impl Wording {
                 _ => None,
             })
             .collect();
-        words.sort_by_key(|number| atoms[*number].pattern.position.start);
+        words.order_by_key(|number| atoms[*number].pattern.position.start);
         if !(2..=MAX_WORDS).contains(&words.len()) {
             return Self::default();
         }

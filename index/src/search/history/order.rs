@@ -5,6 +5,7 @@ use std::collections::BinaryHeap;
 
 use crate::search::candidates::order::Candidate;
 use crate::search::candidates::segment::SegmentCandidates;
+use crate::sort::SharedSort;
 
 /// Minimum number of candidates that are listed at a time.
 const STEP: usize = 256;
@@ -83,7 +84,7 @@ impl NewestFirst {
             }));
             self.queue(segments, segment, place + 1);
         }
-        found.sort_by_key(|(key, _)| *key);
+        found.order_by_key(|(key, _)| *key);
         self.listed.extend(found.iter().map(|(_, candidate)| *candidate));
         !found.is_empty()
     }

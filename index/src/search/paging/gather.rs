@@ -25,6 +25,7 @@ use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::results::event::Ranked;
 use crate::search::results::response::{Progress, SearchOutcome};
 use crate::search::results::summary::{SourceSummary, Together};
+use crate::sort::SharedSort;
 
 /// Position of a source's cursor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -339,7 +340,7 @@ impl Gatherer {
             }
         }
         let mut wholes: Vec<Ranked> = wholes.into_values().collect();
-        wholes.sort_by(|a, b| a.key.cmp(&b.key));
+        wholes.order_by(|a, b| a.key.cmp(&b.key));
         self.united = Some(wholes.into_iter().skip(self.united_taken).collect());
     }
 

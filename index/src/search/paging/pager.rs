@@ -23,6 +23,7 @@ use crate::search::results::response::{Count, Explain, Progress, SearchFailure, 
 use crate::search::running::shared::Running;
 use crate::search::running::turns::Turn;
 use crate::search::verify::windows::{Page, Windows};
+use crate::sort::SharedSort;
 
 /// Maximum number of results to look for after a pause.
 const MOST_AGAIN: usize = 1 << 16;
@@ -176,7 +177,7 @@ impl Pager {
         }
         if !running.parts_elsewhere {
             found.extend(parts);
-            found.sort_by(|(a, _), (b, _)| a.cmp(b));
+            found.order_by(|(a, _), (b, _)| a.cmp(b));
         }
         let before = usize::try_from(self.report.cursor.within).unwrap_or(usize::MAX);
         let start = before.saturating_add(self.returned).min(found.len());

@@ -14,6 +14,7 @@ use crate::document::{ContentId, RepositoryId, RevisionName};
 use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
 use crate::shard::Snapshot;
 use crate::shard::manifest::RevisionState;
+use crate::sort::SharedSort;
 
 /// Maximum size of the names and commits that a position lists.
 const MAX_LISTED_BYTES: usize = 320;
@@ -108,7 +109,7 @@ impl Commits {
         let digest = digest(revisions.iter().map(|(name, revision)| (*name, &revision.commit)));
         let main = snapshot.main_revision(id);
         revisions
-            .sort_by_key(|(name, revision)| Reverse((Some(*name) == main, revision.indexed_at)));
+            .order_by_key(|(name, revision)| Reverse((Some(*name) == main, revision.indexed_at)));
         let (mut listed, mut unlisted, mut bytes) = (BTreeMap::new(), None, 0);
         for (name, revision) in revisions {
             bytes += name.len() + revision.commit.len();

@@ -9,6 +9,7 @@ use crate::IndexError;
 use crate::search::running::shared::Running;
 use crate::search::verify::read_ahead::{Units, may_be_cold};
 use crate::search::verify::verifier::{Interrupted, Verified, Verifier};
+use crate::sort::SharedSort;
 
 /// Number of results that are compared with the question.
 const COMPARED: usize = 50;
@@ -28,9 +29,9 @@ pub(super) fn raise_best(
     results: &mut [Verified],
 ) -> Result<(), IndexError> {
     let mut best: Vec<&mut Verified> = results.iter_mut().collect();
-    best.sort_by(|a, b| b.score.total_cmp(&a.score));
+    best.order_by(|a, b| b.score.total_cmp(&a.score));
     best.truncate(COMPARED);
-    best.sort_by_key(|result| (result.segment, result.document));
+    best.order_by_key(|result| (result.segment, result.document));
     fetch_beginnings(running, &best);
     let raise = |(verifier, counts): &mut (Verifier, WordCounts), result: &mut Verified| {
         match file_vector(verifier, counts, result) {

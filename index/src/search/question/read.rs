@@ -13,6 +13,7 @@ use crate::search::verify::verifier::{Interrupted, Verifier};
 use crate::segment::View;
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::Piece;
+use crate::sort::SharedSort;
 use crate::symbols::SymbolKind;
 
 /// Only this many pieces of a large document are read, so that it does not use up the budget.
@@ -223,13 +224,13 @@ pub(super) fn best_pieces(
     let mut pieces: Vec<(u32, Piece)> = pieces.collect();
     if pieces.len() > MAX_PIECES {
         // Positive numbers are ordered like their bits.
-        pieces.sort_by_cached_key(|(offset, piece)| {
+        pieces.order_by_key(|(offset, piece)| {
             let names = may_define(question, within(symbols, *offset, piece));
             let promise = weights.sum(units[piece.unit as usize]) * (1.0 + f32::from(names));
             std::cmp::Reverse(promise.abs().to_bits())
         });
         pieces.truncate(MAX_PIECES);
-        pieces.sort_unstable_by_key(|(offset, _)| *offset);
+        pieces.order_by_key(|(offset, _)| *offset);
     }
     pieces
 }

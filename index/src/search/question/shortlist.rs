@@ -18,6 +18,7 @@ use crate::search::running::workers::Workers;
 use crate::search::verify::read_ahead::{Units, fetch_symbols, may_be_cold};
 use crate::search::verify::verifier::{Interrupted, Verified};
 use crate::segment::block::UNIT_BYTES;
+use crate::sort::SharedSort;
 
 /// Maximum number of documents that are read, and so of results.
 const MAX_DOCUMENTS: usize = 300;
@@ -126,7 +127,7 @@ impl Shortlist {
     ) -> Result<Vec<Verified>, IndexError> {
         // Neighbouring documents share units, so they are read in the order of their contents.
         let mut places: Vec<(usize, Candidate)> = self.candidates().enumerate().collect();
-        places.sort_by_cached_key(|(_, Candidate { segment, document })| {
+        places.order_by_key(|(_, Candidate { segment, document })| {
             (*segment, running.segments[*segment as usize].blob_of(*document).first_piece)
         });
         self.fetch_texts(question, running)?;
@@ -139,7 +140,7 @@ impl Shortlist {
                 (place, Reading::new(question, verifier, candidate, units, &self.weights, buffer))
             },
         );
-        read.sort_by_cached_key(|(place, _)| *place);
+        read.order_by_key(|(place, _)| *place);
         let mut readings = Vec::with_capacity(read.len());
         for (_, reading) in read {
             match reading {

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use crate::search::results::response::FacetValue;
+use crate::sort::SharedSort;
 
 /// Returns up to `most` values, the most frequent first. Ties are ordered by value.
 pub(crate) fn most_frequent(
@@ -27,7 +28,7 @@ fn listed(
 ) -> Vec<FacetValue> {
     let mut values: Vec<FacetValue> =
         values.into_iter().map(|(value, count)| FacetValue { value, count }).collect();
-    values.sort_by(order);
+    values.order_by(order);
     values.truncate(most);
     values
 }

@@ -12,6 +12,7 @@ use crate::search::compile::wording::Joined;
 use crate::search::verify::verifier::{AtomMatches, Hit, Interrupted, Verified, Verifier};
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::flag;
+use crate::sort::SharedSort;
 use crate::symbols::SymbolKind;
 use crate::trigram::fold;
 
@@ -214,7 +215,7 @@ impl Verifier<'_> {
         });
         let has_typed_length =
             |one: &Named| typed.is_none_or(|(text, _)| text.len() == one.symbol.length as usize);
-        named.sort_by(|a, b| {
+        named.order_by(|a, b| {
             let by_length = has_typed_length(b).cmp(&has_typed_length(a));
             by_length.then((b.value + b.rest).total_cmp(&(a.value + a.rest)))
         });

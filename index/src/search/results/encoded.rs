@@ -3,6 +3,7 @@
 use super::response::{Chunk, Decoded, Position};
 use crate::encoding::Encoding;
 use crate::search::verify::verifier::{Interrupted, Verifier};
+use crate::sort::SharedSort;
 
 impl Verifier<'_> {
     /// Converts chunks that were cut from a content's decoded text.
@@ -35,7 +36,7 @@ impl Verifier<'_> {
             chunk.decoded = Some(Decoded { encoding: encoding.name(), text: text.to_owned() });
         }
         let mut wanted: Vec<&mut Position> = chunks.iter_mut().flat_map(positions).collect();
-        wanted.sort_unstable_by_key(|position| position.offset);
+        wanted.order_by_key(|position| position.offset);
         let (mut at, mut offset) = (0, mark);
         for position in wanted {
             let next = place(position.offset);

@@ -15,6 +15,7 @@ use crate::search::rank::key::{RankKey, RepositoryKey};
 use crate::search::running::pace::{Pace, Stopped};
 use crate::search::running::shared::Running;
 use crate::shard::manifest::RepositoryState;
+use crate::sort::SharedSort;
 
 #[derive(Default)]
 struct Evidence {
@@ -66,7 +67,7 @@ impl Collector {
             Some((RankKey::from(key), found))
         });
         let mut ranked: Vec<(RankKey, Finding)> = ranked.collect();
-        ranked.sort_by(|(a, _), (b, _)| a.cmp(b));
+        ranked.order_by(|(a, _), (b, _)| a.cmp(b));
         ranked
     }
 }
@@ -77,7 +78,7 @@ impl Running<'_> {
         let mut states = self.snapshots.iter();
         let state = states.find_map(|snapshot| snapshot.manifest.repositories.get(&id))?;
         let mut branches: Vec<String> = state.revisions.keys().cloned().collect();
-        branches.sort_by_key(|name| Some(name) != repository.default_branch.as_ref());
+        branches.order_by_key(|name| Some(name) != repository.default_branch.as_ref());
         let revision = branches.first().and_then(|name| state.revisions.get(name));
         Some(Finding {
             commit: revision.map(|revision| revision.commit.clone()).unwrap_or_default(),

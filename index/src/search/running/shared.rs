@@ -27,6 +27,7 @@ use crate::search::verify::read_ahead::fetch_results;
 use crate::search::verify::verifier::{Interrupted, Verified, Verifier};
 use crate::search::verify::windows::RANKED_HITS;
 use crate::shard::Snapshot;
+use crate::sort::SharedSort;
 use crate::symbols::SymbolKind;
 
 /// Number of digits of a commit id that is listed among the branches of a result.
@@ -151,7 +152,7 @@ impl<'a> Running<'a> {
             .enumerate()
             .map(|(rank, verified)| (self.place_of(&verified), rank, verified))
             .collect();
-        by_place.sort_unstable_by_key(|(place, rank, _)| (*place, *rank));
+        by_place.order_by_key(|(place, rank, _)| (*place, *rank));
         let keep = self.matches_of_result().max(RANKED_HITS);
         let mut made: Vec<(usize, Result<T, Interrupted>)> = self.workers.map(
             by_place,
@@ -159,7 +160,7 @@ impl<'a> Running<'a> {
             || self.verifier(keep).with_cache(self.unit_cache.filled()),
             |verifier, (_, rank, verified)| (rank, make(verifier, verified)),
         );
-        made.sort_unstable_by_key(|(rank, _)| *rank);
+        made.order_by_key(|(rank, _)| *rank);
         let mut results = Vec::with_capacity(made.len());
         for (rank, result) in made {
             match result {
@@ -261,7 +262,7 @@ impl<'a> Running<'a> {
             .collect();
         let default = repository.default_branch.as_ref();
         let is_past = |name: &str| segment.snapshot.is_past(id, name);
-        branches.sort_by(|a, b| {
+        branches.order_by(|a, b| {
             let other = |name: &String| (!is_past(name), Some(name) != default);
             (other(a), a).cmp(&(other(b), b))
         });

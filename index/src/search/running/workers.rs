@@ -13,6 +13,7 @@ use super::turns::{Turn, Turns};
 use crate::remote::wait;
 use crate::rounds;
 use crate::segment::file::is_faulting;
+use crate::sort::SharedSort;
 
 /// A search with less work than this wakes no other thread.
 const LONG_WORK: Duration = Duration::from_millis(1);
@@ -166,7 +167,7 @@ impl<'a> Workers<'a> {
         });
         drop(idle);
         let mut made = mem::take(&mut lock().made);
-        made.sort_unstable_by_key(|(first, _)| *first);
+        made.order_by_key(|(first, _)| *first);
         made.into_iter().map(|(_, made)| made).collect()
     }
 
@@ -189,7 +190,7 @@ impl<'a> Workers<'a> {
                 }
             }
         }
-        values.sort_unstable_by_key(|(number, _)| *number);
+        values.order_by_key(|(number, _)| *number);
         values.into_iter().map(|(_, value)| value).collect()
     }
 

@@ -14,6 +14,7 @@ use crate::search::rank::collect::Collector;
 use crate::search::results::held::Held;
 use crate::search::results::response::Progress;
 use crate::search::running::shared::Running;
+use crate::sort::SharedSort;
 
 /// Minimum number of documents that a thread takes at a time.
 const BATCH: usize = 4;
@@ -255,7 +256,7 @@ impl Windows {
             fetch_blobs(running.segments, window);
         }
         let mut by_place = window.to_vec();
-        by_place.sort_by_cached_key(|Candidate { segment, document }| {
+        by_place.order_by_key(|Candidate { segment, document }| {
             let first_piece = running.segments[*segment as usize].blob_of(*document).first_piece;
             (*segment, first_piece, *document)
         });
