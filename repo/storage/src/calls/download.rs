@@ -1,11 +1,13 @@
 //! Calls that fetch a range of an object: the parts of downloads, and the urgent ranges that go ahead of them.
 
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::sync::Arc;
 
 use futures_util::TryStreamExt;
 use object_store::path::Path;
-use object_store::{GetOptions, GetResultPayload};
+use object_store::{Error, GetOptions, GetResultPayload};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -118,14 +120,16 @@ impl Calls {
         let mut buffer = buffers.take();
         let length = usize::try_from(range.end - range.start).unwrap_or_default();
         let found = self.store.get_opts(path, GetOptions::new().with_range(Some(range))).await?;
-        if matches!(found.payload, GetResultPayload::File(..)) {
-            // A local file is read whole: a stream would switch threads for each small chunk. That read allocates its
-            // own memory, so the reused memory is freed first.
-            buffer.bytes = Vec::new();
-            buffer.bytes = found.bytes().await?.into();
-            return Ok(buffer);
-        }
         buffer.bytes.reserve_exact(length);
+        if let GetResultPayload::File(file, _) = found.payload {
+            // A stream would switch threads for each small chunk, and `bytes` would allocate and clear its own memory.
+            let read = tokio::task::spawn_blocking(move || read_file(file, found.range, buffer));
+            let failed = |error: io::Error| Error::Generic {
+                store: "LocalFileSystem",
+                source: error.into(),
+            };
+            return read.await?.map_err(failed);
+        }
         let mut chunks = found.into_stream();
         while let Some(chunk) = chunks.try_next().await? {
             buffer.bytes.extend_from_slice(&chunk);
@@ -143,6 +147,15 @@ impl Calls {
             },
             _ => error,
         }
+    }
+}
+
+fn read_file(mut file: File, range: Range<u64>, mut buffer: Buffer) -> io::Result<Buffer> {
+    let length = range.end - range.start;
+    file.seek(SeekFrom::Start(range.start))?;
+    match file.take(length).read_to_end(&mut buffer.bytes)? as u64 == length {
+        true => Ok(buffer),
+        false => Err(io::ErrorKind::UnexpectedEof.into()),
     }
 }
 
