@@ -6,12 +6,10 @@
 use std::ffi::OsString;
 
 use aeterna_node_cli::grep_args::HEADING;
-use aeterna_node_cli::search_args::QUESTIONS;
+use aeterna_node_cli::search_args::{QUESTIONS, SearchArgs};
 use aeterna_query::quoted;
 use clap::error::ErrorKind;
-use clap::{Arg, Command, CommandFactory};
-
-use super::args::Cli;
+use clap::{Arg, Args, Command};
 
 /// Returns the program's arguments with the words of a search's query moved behind `--`.
 ///
@@ -24,9 +22,11 @@ pub fn separate(arguments: Vec<OsString>) -> Result<Vec<OsString>, clap::Error> 
         (_, true) => 3,
         _ => return Ok(arguments),
     };
-    let mut program = Cli::command();
-    program.build();
-    let Some(search) = program.find_subcommand_mut("search") else { return Ok(arguments) };
+    // Building all commands would take longer than a short search.
+    let search =
+        Command::new("search").bin_name("aeterna search").version(env!("CARGO_PKG_VERSION"));
+    let search = &mut SearchArgs::augment_args(search);
+    search.build();
 
     let mut arguments = arguments.into_iter().peekable();
     let mut flags: Vec<OsString> = arguments.by_ref().take(start).collect();
@@ -168,6 +168,7 @@ mod tests {
     use clap::Parser;
 
     use super::*;
+    use crate::commands::args::Cli;
     use crate::commands::args::Command;
 
     fn search(line: &str) -> Result<SearchArgs, clap::Error> {
