@@ -192,6 +192,7 @@ impl ShardMap {
         &self.shards
     }
 
+    #[inline]
     pub fn shard(&self, shard: ShardId) -> Option<&Shard> {
         self.shards.get(shard.0 as usize)
     }

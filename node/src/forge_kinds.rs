@@ -26,7 +26,7 @@ fn every_kind_of_forge_is_documented() {
     for kind in Kind::ALL.into_iter().filter(|kind| *kind != Kind::List) {
         let (route, links) = (
             include_str!("../http/src/hooks.rs"),
-            include_str!("../interop/src/zoekt/types/templates.rs"),
+            include_str!("../interop/zoekt/src/templates.rs"),
         );
         assert!(route.contains(&format!("`{kind}`")), "the webhook route does not name {kind}");
         // Zoekt's links are chosen by the name of the host, which says nothing about these kinds.

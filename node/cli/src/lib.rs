@@ -57,7 +57,6 @@ mod navigation;
 mod navigation_args;
 mod outcome;
 mod preview;
-mod print;
 pub mod progress;
 mod query;
 mod repo_args;
@@ -72,7 +71,6 @@ pub mod search_args;
 pub mod server_args;
 mod shards;
 mod similar;
-mod spool;
 pub mod terminal;
 mod usage;
 mod usage_args;
@@ -81,6 +79,7 @@ use std::io;
 use std::process::ExitCode;
 
 use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_cli_print::PrintError;
 
 use self::client::ClientError;
 pub use self::command::Command;
@@ -125,6 +124,15 @@ pub enum CommandError {
     Output(#[from] io::Error),
     #[error("{0}")]
     Other(String),
+}
+
+impl From<PrintError> for CommandError {
+    fn from(error: PrintError) -> Self {
+        match error {
+            PrintError::Output(error) => Self::Output(error),
+            PrintError::Answer(message) => Self::Other(message),
+        }
+    }
 }
 
 impl CommandError {

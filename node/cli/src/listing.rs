@@ -1,144 +1,30 @@
-//! Prints the results of a search, and a summary after them.
+//! Chooses the form in which the results of a search are printed.
 
-use std::collections::BTreeSet;
-use std::io::{self, BufWriter, IsTerminal, Stdout};
+use std::io::{self, IsTerminal};
 
-use aeterna_node_api::search::{Count, Relation, ResultType, SearchResult};
-use aeterna_query::{About, Query};
+use aeterna_node_cli_print::listing::Listing;
+use aeterna_node_cli_print::paths::LocalPaths;
+use aeterna_node_cli_print::printer::{Form, Lines};
 
-use super::CommandError;
 use super::grep_args::GrepArgs;
-use super::local::LocalPaths;
-use super::print::{Form, Lines, Printer};
 use super::search_args::SearchArgs;
-use super::spool::{Entry, SpooledAnswer};
-use super::terminal::{printable, use_colors};
+use super::terminal::use_colors;
 
-/// Page size of search requests.
-pub const PAGE: u64 = 1000;
-/// Size of the output buffer: the usual capacity of a pipe.
-const OUTPUT_BYTES: usize = 64 << 10;
-
-pub struct Listing {
-    printer: Printer<BufWriter<Stdout>>,
-    form: Form,
-    limit: Option<u64>,
-    shown: u64,
-    /// Whether there are results beyond the limit.
-    is_full: bool,
-    /// Type of the first result.
-    kind: Option<ResultType>,
-    /// Repositories of the results in `Form::Vimgrep`, which prints paths without their repository.
-    repositories: BTreeSet<String>,
-    cut: TruncatedFiles,
-}
-
-impl Listing {
-    pub fn new(args: &SearchArgs, limit: Option<u64>, paths: LocalPaths) -> Self {
-        let terminal = io::stdout().is_terminal();
-        let form = match (args.files_with_matches, args.count, terminal) {
-            _ if args.vimgrep => Form::Vimgrep,
-            (true, _, _) => Form::Paths,
-            (_, true, _) => Form::Counts,
-            (_, _, true) => Form::Grouped,
-            (_, _, false) => Form::Plain,
-        };
-        let out = BufWriter::with_capacity(OUTPUT_BYTES, io::stdout());
-        let colors = use_colors(args.color);
-        Self {
-            printer: Printer::new(out, (form, lines(args, form)), colors, terminal)
-                .with_paths(paths)
-                .with_query(args.query.join(" ")),
-            form,
-            limit,
-            shown: 0,
-            is_full: false,
-            kind: None,
-            repositories: BTreeSet::new(),
-            cut: TruncatedFiles::default(),
-        }
-    }
-
-    pub fn is_for_people(&self) -> bool {
-        self.form == Form::Grouped
-    }
-
-    /// Returns whether a printed file has more matches than the server returned.
-    pub fn lacks_lines(&self) -> bool {
-        self.cut.files > 0
-    }
-
-    pub fn shown(&self) -> u64 {
-        self.shown
-    }
-
-    pub fn left(&self) -> Option<u64> {
-        self.limit.map(|limit| (limit - self.shown).min(PAGE))
-    }
-
-    pub fn page(&mut self, found: &mut SpooledAnswer) -> Result<(), CommandError> {
-        if self.shown == 0 && found.results == 1 {
-            self.printer.show_whole_files();
-        }
-        found.entries(|entry| match entry {
-            Entry::File(file) => self.add_file(file),
-            Entry::Result(result) => self.add(result),
-        })?;
-        // The next page may take a while.
-        Ok(self.printer.flush()?)
-    }
-
-    /// Prints related results, whose passages are never shortened.
-    pub fn passages(&mut self, related: &[SearchResult]) -> Result<(), CommandError> {
-        self.printer.show_whole_files();
-        related.iter().try_for_each(|result| self.add(result))
-    }
-
-    /// Ends the output without reporting omitted results.
-    pub fn finish(self) -> Result<(), CommandError> {
-        self.printer.finish()?;
-        Ok(())
-    }
-
-    fn add_file(&mut self, file: [&[u8]; 3]) -> Result<(), CommandError> {
-        self.kind.get_or_insert(ResultType::Content);
-        self.is_full |= self.limit == Some(self.shown);
-        if !self.is_full {
-            self.printer.file(file)?;
-            self.shown += 1;
-        }
-        Ok(())
-    }
-
-    fn add(&mut self, result: &SearchResult) -> Result<(), CommandError> {
-        self.kind.get_or_insert(result.kind);
-        if self.form == Form::Vimgrep {
-            check_file(result)?;
-            self.repositories
-                .extend(self.printer.names_repositories().then(|| result.repository.clone()));
-        }
-        // With `-l` and `--count` the limit counts files, so further definitions in a listed file do not exceed it.
-        self.is_full |= self.limit == Some(self.shown) && !self.printer.has(result);
-        if self.is_full {
-            return Ok(());
-        }
-        self.shown += u64::from(self.printer.result(result)?);
-        if result.ranges_cut && !matches!(self.form, Form::Paths | Form::Counts) {
-            self.cut.add(result);
-        }
-        Ok(())
-    }
-
-    /// Ends the output, and reports omitted results.
-    pub fn end(self, query: &Query, count: Count, has_more: bool) -> Result<(), CommandError> {
-        self.printer.finish()?;
-        self.cut.warn();
-        warn_of_several_repositories(&self.repositories);
-        if has_more || self.is_full {
-            rest(query, count, self.kind, self.shown);
-        }
-        Ok(())
-    }
+pub fn listing_for(args: &SearchArgs, limit: Option<u64>, paths: LocalPaths) -> Listing {
+    let form = match (args.files_with_matches, args.count, io::stdout().is_terminal()) {
+        _ if args.vimgrep => Form::Vimgrep,
+        (true, _, _) => Form::Paths,
+        (_, true, _) => Form::Counts,
+        (_, _, true) => Form::Grouped,
+        (_, _, false) => Form::Plain,
+    };
+    Listing::new(
+        (form, lines(args, form)),
+        use_colors(args.color),
+        args.query.join(" "),
+        limit,
+        paths,
+    )
 }
 
 fn lines(args: &SearchArgs, form: Form) -> Lines {
@@ -153,91 +39,5 @@ fn lines(args: &SearchArgs, form: Form) -> Lines {
         is_short: max_count.is_none() && form == Form::Grouped,
         only_matching,
         null,
-    }
-}
-
-/// Rejects results that are not files, which `--vimgrep` cannot print.
-fn check_file(result: &SearchResult) -> Result<(), CommandError> {
-    match result.kind {
-        ResultType::Content | ResultType::Path | ResultType::Symbol => Ok(()),
-        ResultType::Repository
-        | ResultType::Issue
-        | ResultType::Pr
-        | ResultType::Wiki
-        | ResultType::User
-        | ResultType::Org
-        | ResultType::Diff
-        | ResultType::Commit => {
-            let detail = "`--vimgrep` prints positions in files, but this query finds no files: remove `type:`";
-            Err(CommandError::Other(detail.to_owned()))
-        }
-    }
-}
-
-/// `--vimgrep` prints paths without their repository, so they are ambiguous if there are several repositories.
-fn warn_of_several_repositories(repositories: &BTreeSet<String>) {
-    if let (true, Some(first)) = (repositories.len() > 1, repositories.first()) {
-        eprintln!(
-            "note: these files are in {} repositories, which the paths do not name; add repo:{} to search one",
-            repositories.len(),
-            printable(first.as_bytes())
-        );
-    }
-}
-
-/// Files with more matches than the server returns per file.
-#[derive(Default)]
-struct TruncatedFiles {
-    files: u64,
-    first: String,
-}
-
-impl TruncatedFiles {
-    fn add(&mut self, result: &SearchResult) {
-        if self.files == 0 {
-            self.first = printable(format!("{}:{}", result.repository, result.path).as_bytes());
-        }
-        self.files += 1;
-    }
-
-    fn warn(&self) {
-        let Self { files, first } = self;
-        match files {
-            0 => {}
-            1 => eprintln!("{first} has more matches than are shown"),
-            _ => eprintln!("{files} files have more matches than are shown, such as {first}"),
-        }
-    }
-}
-
-pub fn total(count: Count) -> String {
-    match count.relation {
-        Relation::Eq => format!("{}", count.value),
-        Relation::Gte => format!("at least {}", count.value),
-    }
-}
-
-fn rest(query: &Query, count: Count, kind: Option<ResultType>, shown: u64) {
-    let value = match count.relation {
-        Relation::Eq => count.value,
-        Relation::Gte => count.value.max(shown),
-    };
-    let total = total(Count { value, ..count });
-    let advice = "use --limit N for more, or add count:all for all";
-    if query.about() == About::Any {
-        eprintln!("{shown} of {total} results shown; {advice}");
-        return;
-    }
-    match kind {
-        Some(ResultType::Symbol) => eprintln!("{shown} definitions shown; {advice}"),
-        Some(ResultType::Repository) => eprintln!("{shown} repositories shown; {advice}"),
-        Some(ResultType::Issue) => eprintln!("{shown} of {total} issues shown; {advice}"),
-        Some(ResultType::Pr) => eprintln!("{shown} of {total} pull requests shown; {advice}"),
-        Some(ResultType::Wiki) => eprintln!("{shown} of {total} wiki pages shown; {advice}"),
-        Some(ResultType::User) => eprintln!("{shown} of {total} users shown; {advice}"),
-        Some(ResultType::Org) => eprintln!("{shown} of {total} organisations shown; {advice}"),
-        Some(ResultType::Diff) => eprintln!("{shown} of {total} changed files shown; {advice}"),
-        Some(ResultType::Commit) => eprintln!("{shown} of {total} commits shown; {advice}"),
-        _ => eprintln!("{shown} of {total} files shown; {advice}"),
     }
 }

@@ -15,24 +15,25 @@ use aeterna_node_api::question::{SearchMode, remove_repeated};
 use aeterna_node_api::search::{
     Corrected, MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped,
 };
+use aeterna_node_cli_print::listing::{PAGE, total};
+use aeterna_node_cli_print::paths::LocalPaths;
+use aeterna_node_cli_print::printer;
+use aeterna_node_cli_print::spool::SpooledAnswer;
 use aeterna_query::{Query, Together};
 use reqwest::Method;
 use reqwest::header::ACCEPT;
-use serde_json::Value;
 
 use self::other_kinds::{OtherKinds, is_over_limit};
 use self::pipe::Pipe;
 use super::client::{Client, ClientError};
 use super::grep_args::GrepArgs;
-use super::listing::{Listing, PAGE, total};
-use super::local::{self, LocalPaths};
+use super::listing::listing_for;
 use super::outcome::{Gaps, exit_status, is_cut_short};
 use super::query::{count, index_needs, limited, narrowed, together, typed_query, wants_all};
 use super::saved::find_search;
 use super::search_args::SearchArgs;
-use super::spool::SpooledAnswer;
 use super::terminal::{printable, use_colors};
-use super::{CommandError, Exit, print};
+use super::{CommandError, Exit, local};
 
 pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
     let mut query = typed_query(args.query.join(" "));
@@ -200,12 +201,7 @@ impl Search<'_> {
         out.write_all(START)?;
         let mut is_first = true;
         loop {
-            found.each(|result: Value| {
-                let before: &[u8] = if std::mem::take(&mut is_first) { b"" } else { b"," };
-                out.write_all(before)?;
-                out.write_all(&api_json(&result))?;
-                Ok(())
-            })?;
+            found.write_results(&mut out, &mut is_first)?;
             rest.complete &= found.rest.complete;
             let is_empty = self.is_question && found.rest.related.is_empty();
             let Some(next) = found.rest.next_cursor.take().filter(|_| !is_empty) else { break };
@@ -223,7 +219,7 @@ impl Search<'_> {
     async fn text(&self, typed: &Query) -> Result<Exit, CommandError> {
         let Self { args, client, limit, .. } = *self;
         let is_about = args.facets || args.explain;
-        let mut listing = Listing::new(args, limit, self.paths.for_query(typed));
+        let mut listing = listing_for(args, limit, self.paths.for_query(typed));
         let mut cursor = args.cursor.clone();
         // As with grep, a pipe gets every result unless a limit or a single page was asked for.
         let is_unlimited = limit.is_none() && count(typed).is_none() || wants_all(typed, limit);
@@ -275,7 +271,7 @@ impl Search<'_> {
                 if let Some(corrected) = corrected {
                     remove_repeated(&mut related, &corrected.results);
                     query = typed_query(corrected.query);
-                    listing = Listing::new(args, limit, self.paths.for_query(&query));
+                    listing = listing_for(args, limit, self.paths.for_query(&query));
                     let shown = printable(query.text().as_bytes());
                     eprintln!("no results for the query as typed; showing results for: {shown}");
                     continue;
@@ -360,9 +356,9 @@ async fn post(
         }
         let problem = match client.file(request).await {
             Ok((file, Some(media_type))) if takes_lines && media_type == LINES_TYPE => {
-                return SpooledAnswer::read_frames(file);
+                return Ok(SpooledAnswer::read_frames(file)?);
             }
-            Ok((file, _)) => return SpooledAnswer::read(file),
+            Ok((file, _)) => return Ok(SpooledAnswer::read(file)?),
             Err(ClientError::Problem(problem)) => problem,
             Err(error) => return Err(error.into()),
         };
@@ -409,10 +405,10 @@ fn print_facets_or_plan(
 ) -> Result<Exit, CommandError> {
     let mut out = io::stdout().lock();
     if let (true, Some(facets)) = (args.facets, &answer.facets) {
-        print::facets(&mut out, facets)?;
+        printer::facets(&mut out, facets)?;
     }
     if let (true, Some(explain)) = (args.explain, &answer.explain) {
-        print::explain(&mut out, explain)?;
+        printer::explain(&mut out, explain)?;
     }
     out.flush()?;
     Ok(exit_status(has_results, is_cut_short(answer)))

@@ -41,8 +41,7 @@ pub struct Selected {
 }
 
 impl Selected {
-    /// Returns this as an [`Outcome::Answer`] in JSON. A list of files has megabytes, and the server's crate is optimised
-    /// too little to write it quickly.
+    /// Returns this as an [`Outcome::Answer`] in JSON. A list of files has megabytes, and the server's crate is cold.
     #[inline(never)]
     pub fn to_answer(&self) -> serde_json::Result<Vec<u8>> {
         serde_json::to_vec(&Outcome::Answer(self))

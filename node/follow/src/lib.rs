@@ -75,6 +75,7 @@ use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::config::{Config, ConfiguredConnection};
 use aeterna_repo::catalog::{Connection, JobKind};
 use aeterna_repo::{ManagerError, RepoManager};
+use aeterna_repo_send_sync::SendSync;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
@@ -92,6 +93,7 @@ const SCAN_TIMEOUT: Duration = Duration::from_secs(60);
 const LISTING_TIMEOUT: Duration = Duration::from_secs(15);
 const LISTING_PAUSE: Duration = Duration::from_millis(100);
 
+#[derive(SendSync)]
 pub struct Forges {
     manager: Arc<RepoManager>,
     cluster: Option<Arc<Cluster>>,

@@ -3,12 +3,12 @@
 use std::collections::VecDeque;
 use std::io;
 
+use aeterna_json::write_string;
 use aeterna_node_api::json;
 use aeterna_node_api::repos::File;
 use aeterna_node_request::blocking;
 use aeterna_node_request::problem::Problem;
 use aeterna_repo::FileContent;
-use axum::Json;
 use axum::body::{Body, Bytes};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
@@ -20,8 +20,11 @@ const PART_BYTES: usize = 256 << 10;
 pub async fn response(file: FileContent, owners: Vec<String>) -> Result<Response, Problem> {
     let is_small = file.content.len() <= PART_BYTES;
     let described = move || File { owners, ..File::from(file) };
+    let headers = [(header::CONTENT_TYPE, "application/json")];
     if is_small {
-        return blocking::run(move || Json(described()).into_response()).await;
+        let whole =
+            blocking::run(move || Vec::from_iter(Unsent::new(described())).concat()).await?;
+        return Ok((headers, whole).into_response());
     }
     let unsent = blocking::run(move || Unsent::new(described())).await?;
     // No thread is occupied while the client reads a piece.
@@ -29,7 +32,7 @@ pub async fn response(file: FileContent, owners: Vec<String>) -> Result<Response
         let next = blocking::run(move || unsent.next().map(|part| (part, unsent))).await;
         next.map_err(|problem| io::Error::other(problem.detail().to_owned()))
     });
-    Ok(([(header::CONTENT_TYPE, "application/json")], Body::from_stream(parts)).into_response())
+    Ok((headers, Body::from_stream(parts)).into_response())
 }
 
 /// The pieces of a file's JSON that are still to be sent, in order.
@@ -70,7 +73,9 @@ impl Iterator for Unsent {
             Piece::Written(json) => Some(json.into()),
             Piece::Text(text, from) => {
                 let to = text.floor_char_boundary(from + PART_BYTES);
-                let quoted = Bytes::from(json(&&text[from..to]));
+                let mut quoted = Vec::new();
+                write_string(&mut quoted, "", &text[from..to]);
+                let quoted = Bytes::from(quoted);
                 if to < text.len() {
                     self.0.push_front(Piece::Text(text, to));
                 }
@@ -106,6 +111,8 @@ mod tests {
             (b"\0\xff\xfe\x01".repeat(PART_BYTES / 2), "bytes that are no text"),
             (b"gr\xfc\xdfe \n".repeat(PART_BYTES / 4), "text of another encoding"),
             (vec![b'a'; PART_BYTES + 1], "text with one byte more than a part"),
+            ((0..=127).collect(), "a small file"),
+            (Vec::new(), "an empty file"),
         ];
         for (content, what) in contents {
             let wanted = json(&File::from(file(content.clone())));

@@ -34,7 +34,6 @@
 //! ```
 
 mod account_links;
-mod admission;
 mod agent;
 mod alerts;
 pub mod approvals;
@@ -44,22 +43,18 @@ mod cluster;
 mod commits;
 mod connected;
 mod connections;
-mod context;
 mod credentials;
 mod file_json;
 mod files;
 mod forward;
 mod github_login;
 pub mod grpc;
-pub mod guard;
 mod health;
 mod history;
 mod hooks;
-pub mod listener;
 mod login;
 mod openapi;
 pub mod operations;
-mod overflow;
 mod parts;
 mod policies;
 mod reads;
@@ -70,7 +65,6 @@ mod scip;
 mod scip_parts;
 mod src_upload;
 pub mod starting;
-pub mod tls;
 mod tokens;
 
 use std::sync::Arc;
@@ -78,13 +72,13 @@ use std::sync::Arc;
 use aeterna_node_alerts::delivery::Alerts;
 use aeterna_node_api::navigation::MAX_UPLOAD_BYTES;
 use aeterna_node_follow::Forges;
-use aeterna_node_request::{Server, access, in_process};
+use aeterna_node_http_listener::{context, layers};
+pub use aeterna_node_http_listener::{guard, listener, tls};
 use aeterna_node_search::state::ServerState;
+use aeterna_repo_send_sync::SendSync;
+use axum::Router;
 use axum::extract::{DefaultBodyLimit, FromRef};
 use axum::middleware::from_fn_with_state;
-use axum::{Extension, Router};
-use tower_http::CompressionLevel;
-use tower_http::compression::CompressionLayer;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -92,7 +86,7 @@ use self::forward::{add_at_owner, to_owner};
 use self::reads::to_holder;
 
 /// The state of this crate's handlers. Each handler extracts only the fields that it uses.
-#[derive(Clone, FromRef)]
+#[derive(Clone, FromRef, SendSync)]
 struct RouteState {
     server: Arc<ServerState>,
     forges: Arc<Forges>,
@@ -219,22 +213,17 @@ fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
 /// Puts the permission check before all routes of the API, and lets them call each other.
 pub fn api(routes: OpenApiRouter, state: &Arc<ServerState>) -> Router {
     let (routes, document) = routes.split_for_parts();
-    let admit = from_fn_with_state(state.clone() as Arc<dyn Server>, access::admit);
-    let layers = (admit, Extension(openapi::Document::new(document)));
-    let inner = in_process::Routes(routes.clone().layer(layers.clone()));
-    routes.layer((Extension(inner), layers))
+    layers::with_permissions(routes, state.clone(), openapi::finished(document))
 }
-
-/// Compared with the default of 6, this level makes the page of a long source file 2 % larger and takes 10 % less CPU
-/// time.
-const GZIP_LEVEL: i32 = 4;
 
 /// Adds the layers that every request passes, also those for pages.
 pub fn layered(routes: Router, state: &Arc<ServerState>) -> Router {
-    // Each call of `Router::layer` adds a box, and a request clones all boxes below each layer that it passes. So there is
-    // one call, and further steps belong into `with_context`. The first layer of a tuple runs first.
-    routes.layer((
-        CompressionLayer::new().quality(CompressionLevel::Precise(GZIP_LEVEL)),
-        from_fn_with_state(Arc::clone(state), context::with_context),
-    ))
+    let node = context::Node {
+        access: Arc::clone(&state.access),
+        config: state.config.clone(),
+        metrics: Arc::clone(&state.metrics),
+        address: state.address,
+        stop: state.stop.clone(),
+    };
+    layers::with_context(routes, node)
 }

@@ -1,6 +1,7 @@
 //! `/openapi.json`, generated from the handlers' types.
 
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody};
+use aeterna_node_http_listener::layers::Document;
 use axum::Extension;
 use axum::body::Bytes;
 use axum::http::header;
@@ -40,18 +41,13 @@ pub fn document() -> utoipa::openapi::OpenApi {
     Base::openapi()
 }
 
-#[derive(Clone, Debug)]
-pub struct Document(Bytes);
-
-impl Document {
-    pub fn new(mut document: utoipa::openapi::OpenApi) -> Self {
-        for path in document.paths.paths.values_mut() {
-            let PathItem { get, put, post, patch, delete, .. } = path;
-            [get, put, post, patch, delete].into_iter().flatten().for_each(describe_problems);
-        }
-        // Serialisation cannot fail: the document has only text keys and finite numbers.
-        Self(Bytes::from(serde_json::to_vec(&document).unwrap_or_default()))
+pub fn finished(mut document: utoipa::openapi::OpenApi) -> Document {
+    for path in document.paths.paths.values_mut() {
+        let PathItem { get, put, post, patch, delete, .. } = path;
+        [get, put, post, patch, delete].into_iter().flatten().for_each(describe_problems);
     }
+    // Serialisation cannot fail: the document has only text keys and finite numbers.
+    Document(Bytes::from(serde_json::to_vec(&document).unwrap_or_default()))
 }
 
 /// Gives the problem document to each error response that names no body, except in Zoekt's interface, which has errors

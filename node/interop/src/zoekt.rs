@@ -9,7 +9,6 @@ pub mod print;
 pub mod query;
 pub mod regex;
 mod stream;
-mod types;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,6 +18,9 @@ use aeterna_access::Actor;
 use aeterna_index::search::{Alert, Gap, SearchOutcome, SearchRequest};
 use aeterna_node_api::repos::File;
 use aeterna_node_api::search::{SearchParameters, SearchResult};
+use aeterna_node_interop_zoekt::{
+    Returned, ZoektError, ZoektOptions, ZoektReply, ZoektRequest, current, number_of, read,
+};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::blocking;
 use aeterna_node_request::in_process::{InProcess, Routes};
@@ -34,15 +36,11 @@ use aeterna_repo::{ListFilter, ManagerError, Repository};
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::extract::rejection::BytesRejection;
-use axum::http::StatusCode;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use serde::Serialize;
 
 use self::query::Query;
-use self::types::{
-    Returned, ZoektError, ZoektOptions, ZoektReply, ZoektRequest, current, number_of, read,
-};
 use super::contents::contents;
 use super::translated;
 
@@ -65,7 +63,7 @@ pub async fn zoekt_search(
     body: Result<Bytes, BytesRejection>,
 ) -> Response {
     let by = Requester { api: InProcess::new(api, Arc::clone(&caller)), state, caller };
-    answered(async { run(&by, &body_of(body)?).await }.await).await
+    answered(async { run(&by, &body_of(body)?).await }.await, ZoektReply::into_json).await
 }
 
 pub struct Requester {
@@ -80,9 +78,13 @@ fn body_of(body: Result<Bytes, BytesRejection>) -> Result<Bytes, Problem> {
     })
 }
 
-async fn answered(outcome: Result<impl Serialize + Send + 'static, Problem>) -> Response {
+async fn answered<T: Send + 'static>(
+    outcome: Result<T, Problem>,
+    json: fn(T) -> Vec<u8>,
+) -> Response {
+    let headers = [(header::CONTENT_TYPE, "application/json")];
     let written = match outcome {
-        Ok(reply) => blocking::run(move || Json(reply).into_response()).await,
+        Ok(reply) => blocking::run(move || (headers, json(reply)).into_response()).await,
         Err(problem) => Err(problem),
     };
     written.unwrap_or_else(|problem| {

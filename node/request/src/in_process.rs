@@ -8,6 +8,7 @@ use aeterna_node_api::commits::CommitDetails;
 use aeterna_node_api::links;
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody, Refusal};
 use aeterna_node_api::repos::File;
+use aeterna_repo_send_sync::SendSync;
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
@@ -29,7 +30,7 @@ const MAX_ANSWER: usize = 256 << 20;
 #[derive(Clone, Copy, Debug)]
 pub struct WithoutDefaultSet;
 
-#[derive(Clone)]
+#[derive(Clone, SendSync)]
 pub struct InProcess {
     api: Router,
     caller: Arc<Actor>,

@@ -11,6 +11,7 @@ use aeterna_node_service::config::Config;
 use aeterna_node_service::stop::Stop;
 use aeterna_node_service::telemetry::Metrics;
 use aeterna_repo::RepoManager;
+use aeterna_repo_send_sync::SendSync;
 use tokio::sync::Semaphore;
 
 use crate::execute::MAX_WAITING;
@@ -20,6 +21,7 @@ use crate::missing::RepositoryLists;
 use crate::paging::Positions;
 use crate::saved::DefaultSets;
 
+#[derive(SendSync)]
 pub struct ServerState {
     pub manager: Arc<RepoManager>,
     pub access: Arc<Access>,

@@ -1,9 +1,8 @@
 //! Sign-in cookies. Scripts cannot read them, and browsers do not send them with cross-site form submissions.
 
+use aeterna_node_http_listener::base_path::BasePath;
 use aeterna_node_service::config::Config;
 use axum::http::{HeaderMap, HeaderValue, header};
-
-use super::base_path::BasePath;
 
 const SESSION: &str = "aeterna-session";
 /// Holds a pending sign-in at the identity provider.

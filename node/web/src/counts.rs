@@ -11,7 +11,7 @@ use aeterna_query::{About, Qualifier, Query, TicketKind};
 
 use super::amount::Amount;
 use super::facets::{Facets, List};
-use super::frame::render_part;
+use super::frame::unrendered;
 use super::searches::within_limits;
 use super::visitor::Visitor;
 
@@ -33,7 +33,7 @@ pub async fn facets(visitor: &Visitor, query: &Query, method: CountMethod) -> St
         }
         let states = states(visitor, query, method).await;
         let others = others(visitor, query, method).await;
-        render_part(&Facets::new(query, &counts, lists, states, others))
+        Facets::new(query, &counts, lists, states, others).into_html().map_err(unrendered)
     };
     rendered.await.unwrap_or_else(|problem| {
         tracing::debug!(detail = problem.detail(), "results are shown without counts");

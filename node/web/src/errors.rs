@@ -2,9 +2,7 @@
 
 use aeterna_node_request::problem::Problem;
 use askama::Template;
-use axum::extract::Request;
 use axum::http::header;
-use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
 use super::code::message;
@@ -21,22 +19,7 @@ struct ErrorPage<'a> {
     sign_in: Option<&'a str>,
 }
 
-/// Renders the problems of all routes outside the API as error pages.
-pub async fn as_pages(request: Request, next: Next) -> Response {
-    let accepts_pages = request
-        .headers()
-        .get(header::ACCEPT)
-        .and_then(|accepted| accepted.to_str().ok())
-        .is_some_and(|accepted| accepted.contains("text/html"));
-    let is_page = accepts_pages && !request.uri().path().starts_with("/api/");
-    let response = next.run(request).await;
-    match response.extensions().get::<Problem>() {
-        Some(problem) if is_page => shown(problem.clone(), response),
-        _ => response,
-    }
-}
-
-fn shown(problem: Problem, mut response: Response) -> Response {
+pub fn shown(problem: Problem, mut response: Response) -> Response {
     let frame = response.extensions_mut().remove::<Frame>().unwrap_or_else(|| Frame::alone(""));
     let body = problem.body();
     let frame = Frame { title: body.title.clone(), ..frame };

@@ -8,14 +8,13 @@ use aeterna_node_api::search::{Chunk, Position};
 use aeterna_node_request::blocking;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
-use askama::Template;
 use axum::http::Uri;
 use axum::response::Response;
 use serde::Deserialize;
 
 use super::frame::{html, render_part};
 use super::links::{self, Target};
-use super::snippets::{Line, Snippets};
+use super::snippets::{Excerpt, Snippets};
 use super::visitor::Visitor;
 
 const MAX_LINES: usize = 300;
@@ -26,12 +25,6 @@ pub struct ExcerptParameters {
     rev: String,
     /// Ranges of lines, such as `1-5,20-30`.
     lines: String,
-}
-
-#[derive(Template)]
-#[template(path = "excerpt.html")]
-struct Excerpt {
-    chunks: Vec<Vec<Line>>,
 }
 
 /// Serves `/excerpt` followed by the path of a file's page. Lines after the end are left out.

@@ -1,11 +1,12 @@
 //! The frame around every page, and the headers of responses.
 
 use std::convert::Infallible;
-use std::fmt;
 
 use aeterna_access::Action;
 use aeterna_node_request::problem::Problem;
-use askama::{FastWritable, Template, Values};
+pub use aeterna_node_web_render::html::Html;
+use aeterna_node_web_render::html::split_at_placeholder;
+use askama::Template;
 use axum::body::Body;
 use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
@@ -21,28 +22,7 @@ use super::{assets, links, search_box};
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
      img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// The place in a template for content that follows later in the same response.
-const PLACEHOLDER: &str = "<!--later-->";
-
 const MAIN_PAGES: [&str; 3] = ["/repositories", "/saved", "/help"];
-
-/// HTML that is already escaped.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Html(pub String);
-
-impl fmt::Display for Html {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl FastWritable for Html {
-    fn write_into(&self, dest: &mut dyn fmt::Write, _: &dyn Values) -> askama::Result<()> {
-        Ok(dest.write_str(&self.0)?)
-    }
-}
-
-impl askama::filters::HtmlSafe for Html {}
 
 #[derive(Clone, Debug)]
 pub struct Link {
@@ -158,7 +138,7 @@ pub fn render_part(content: &impl Template) -> Result<String, Problem> {
     content.render().map_err(unrendered)
 }
 
-fn unrendered(error: askama::Error) -> Problem {
+pub fn unrendered(error: askama::Error) -> Problem {
     tracing::error!(%error, "cannot render a page");
     Problem::internal()
 }
@@ -187,7 +167,7 @@ pub fn streamed(
     later: impl Stream<Item = String> + Send + 'static,
 ) -> Result<Response, Problem> {
     let page = render(frame, content)?;
-    let (before, after) = page.split_once(PLACEHOLDER).ok_or_else(Problem::internal)?;
+    let (before, after) = split_at_placeholder(&page).ok_or_else(Problem::internal)?;
     let [before, after] = [before, after].map(|part| stream::iter([part.to_owned()]));
     Ok(html(Body::from_stream(before.chain(later).chain(after).map(Ok::<_, Infallible>))))
 }

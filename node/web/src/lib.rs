@@ -2,6 +2,7 @@
 //!
 //! - [`pages`] returns the routes of the pages. Most have a module here, and a template in `templates/`.
 //! - [`for_browsers`] is the outermost layer of the server: it shows errors as pages, and applies the base path.
+//! - `aeterna_node_web_render` renders results and code.
 //! - [`manual::Page`] is a page of the manual, which the program supplies.
 //!
 //! `visitor` identifies the user of a request. The page then gets its data from the API's routes on that user's behalf,
@@ -23,16 +24,11 @@
 
 mod accounts;
 mod alerts;
-mod amount;
 mod assets;
 mod audit;
-mod base_path;
 mod branches;
-mod changes;
 mod charts;
-mod chosen;
 mod cluster;
-mod code;
 mod commits;
 mod cookies;
 mod counts;
@@ -42,27 +38,18 @@ mod draft;
 mod errors;
 mod excerpt;
 mod export;
-mod facets;
 mod files;
-mod filters;
 mod finder;
-mod folders;
 mod forges;
 mod frame;
-mod fuzzy;
 mod help;
-mod highlight;
 mod history;
-mod hunks;
-mod links;
 pub mod manual;
 mod matches;
 mod names;
 mod notices;
 mod open_search;
-mod outline;
 mod overview;
-mod people;
 mod phrase;
 mod places;
 mod policies;
@@ -70,7 +57,6 @@ mod preview;
 mod proxy;
 mod repositories;
 mod requests;
-mod results;
 mod saved;
 mod scope;
 mod search;
@@ -78,12 +64,10 @@ mod search_box;
 mod searches;
 mod sign_in;
 mod signature;
-mod snippets;
 mod start;
 mod submodules;
 mod suggest;
 mod switches;
-mod text;
 mod tokens;
 mod tree;
 mod upstream;
@@ -91,19 +75,24 @@ mod visitor;
 
 use std::sync::Arc;
 
+use aeterna_node_http_listener::base_path::BasePath;
+use aeterna_node_http_listener::layers;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::config::Config;
+use aeterna_node_web_render::{
+    amount, changes, chosen, code, facets, filters, fuzzy, highlight, hunks, links, outline,
+    results, snippets, text,
+};
 use axum::Router;
-use axum::middleware::{from_fn, from_fn_with_state};
+use axum::middleware::from_fn_with_state;
 use axum::routing::{get, post};
 
-use self::base_path::BasePath;
 use self::manual::Page;
 use self::visitor::PageState;
 
 /// Shows errors as pages to browsers, and serves all routes below the path of `public_url`. This is the outermost layer.
 pub fn for_browsers(routes: Router, config: &Config) -> Router {
-    let routes = routes.layer(from_fn(errors::as_pages));
+    let routes = layers::with_error_pages(routes, errors::shown);
     match BasePath::of(config) {
         Some(path) => path.serve(routes),
         None => routes,

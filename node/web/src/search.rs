@@ -27,16 +27,18 @@ use super::changes::{changing, in_history};
 use super::chosen::removable;
 use super::counts::{facets, others};
 use super::facets::{documents_of, nouns_of};
-use super::frame::{Frame, Pages, html, page, page_with_status, render_part, streamed};
+use super::frame::{
+    Frame, Html, Pages, html, page, page_with_status, render_part, streamed, unrendered,
+};
 use super::notices::{Advice, Notices};
 use super::phrase::{self, Phrase};
-use super::results::{Group, Kind, Listing, PAGE_BYTES};
+use super::results::{Kind, Listing, PAGE_BYTES};
 use super::search_box::{self, Toggle};
 use super::searches::{request, within_limits};
 use super::start::{self, Searched};
 use super::switches::{Switch, switches};
 use super::visitor::Visitor;
-use super::{filters, links, text};
+use super::{links, text};
 
 const CONTEXT: i64 = 1;
 /// Results per page: few enough to render at each keystroke.
@@ -96,7 +98,7 @@ struct Results {
     filters: Vec<(String, String)>,
     switches: Vec<Switch>,
     total: String,
-    groups: Vec<Group>,
+    groups: Html,
     /// The heading of the results, if the query was taken as pasted text.
     pasted: Option<&'static str>,
     /// A link to the exact matches, if the query was taken as a question or a message.
@@ -121,7 +123,7 @@ struct Results {
 
 /// The best files for a question.
 struct Related {
-    groups: Vec<Group>,
+    groups: Html,
     /// A link to more related results; `None` if they are the page's main results.
     more: Option<String>,
 }
@@ -140,7 +142,7 @@ struct Nothing {
 
 /// The newest commits that added or removed a text that no current file contains.
 struct InHistory {
-    groups: Vec<Group>,
+    groups: Html,
     /// A link to all such commits.
     all: String,
 }
@@ -285,12 +287,12 @@ async fn pasted(
     let exact = typed.with_pattern_type(PatternType::Literal);
     let has_words =
         kind == PastedKind::Message && !exact.text().contains('\n') && exact.tree().is_ok();
-    let listing = Listing::new(visitor, typed.clone(), Kind::Places);
+    let listing = Listing::new(visitor.is_local, typed.clone(), Kind::Places);
     Ok(Results {
         notices: Notices::new(typed, alerts, skipped, true),
         filters: linked(typed),
         total: format!("{places} in {:.0} ms", stats.duration_ms.ceil()),
-        groups: blocking::run(move || listing.groups(related, PAGE_BYTES)).await?,
+        groups: listed(listing, related, PAGE_BYTES).await?,
         pasted: Some(kind.heading()),
         exactly: has_words.then(|| links::search(exact.text())),
         ..Results::default()
@@ -355,16 +357,10 @@ async fn shown(
     let bytes = if has_matches && files > 0 { PAGE_BYTES / 2 } else { PAGE_BYTES };
     let related = Related::new(visitor, typed, answer.related, bytes).await?;
     let list = links::search(query.text());
-    let listing = Listing::new(visitor, query, Kind::Matches);
-    // Highlighting takes a while, and must not block other requests.
-    let mut groups = blocking::run(move || listing.groups(answer.results, bytes)).await?;
-    if let Some(place) = FilePlace::find(typed.text()).filter(|_| corrected.is_some()) {
-        let hits = groups.iter_mut().flat_map(|group| &mut group.files);
-        for hit in hits.filter(|hit| hit.chunks.is_empty()) {
-            hit.link = format!("{}#L{}", hit.link, place.line);
-            hit.about.insert(0, format!("line {}", place.line));
-        }
-    }
+    let listing = Listing::new(visitor.is_local, query, Kind::Matches);
+    let place = FilePlace::find(typed.text()).filter(|_| corrected.is_some());
+    let listing = listing.at_line(place.map(|place| place.line));
+    let groups = listed(listing, answer.results, bytes).await?;
     Ok(Results {
         error: None,
         notices: Notices::new(typed, answer.alerts, answer.skipped, !is_empty),
@@ -385,6 +381,15 @@ async fn shown(
         related,
         counted,
     })
+}
+
+/// Highlighting takes a while, and must not block other requests.
+async fn listed(
+    listing: Listing,
+    results: Vec<SearchResult>,
+    bytes: usize,
+) -> Result<Html, Problem> {
+    blocking::run(move || listing.render(results, bytes)).await?.map_err(unrendered)
 }
 
 async fn nothing(visitor: &Visitor, query: &Query) -> Result<Nothing, Problem> {
@@ -418,14 +423,14 @@ async fn history(visitor: &Visitor, query: &Query) -> Option<InHistory> {
     request.limits.ranges_per_document = request.limits.ranges_per_document.min(MATCHES);
     request.limits.deadline = request.limits.deadline.min(HISTORY_DEADLINE);
     let all = links::search(query.text());
-    let listing = Listing::new(visitor, query, Kind::Matches);
+    let listing = Listing::new(visitor.is_local, query, Kind::Matches);
     let groups = within_limits(visitor, request, move |state, caller, request| {
         let mut results = Collected::default();
         find_one_kind(state, caller, request, &mut results)?;
-        Ok(listing.groups(results.take(), PAGE_BYTES / 4))
+        listing.render(results.take(), PAGE_BYTES / 4).map_err(unrendered)
     });
     // Not every query is valid for the history.
-    let groups = groups.await.ok().filter(|groups| !groups.is_empty())?;
+    let groups = groups.await.ok().filter(|groups| !groups.0.is_empty())?;
     Some(InHistory { groups, all })
 }
 
@@ -467,8 +472,8 @@ impl Related {
         let is_question = Intent::from(query) == Intent::Question;
         let question = if is_question { query.clone() } else { query.as_question() };
         let more = (!is_question).then(|| links::search(question.text()));
-        let listing = Listing::new(visitor, question, Kind::Passages);
-        let groups = blocking::run(move || listing.groups(results, bytes)).await?;
+        let listing = Listing::new(visitor.is_local, question, Kind::Passages);
+        let groups = listed(listing, results, bytes).await?;
         Ok(Some(Self { groups, more }))
     }
 }

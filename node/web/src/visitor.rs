@@ -16,6 +16,7 @@ use aeterna_node_request::proxy::person;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::SignInFailure;
 use aeterna_node_service::telemetry::request::current;
+use aeterna_repo_send_sync::SendSync;
 use axum::Router;
 use axum::extract::{FromRequestParts, MatchedPath, Request, State};
 use axum::http::request::Parts;
@@ -53,7 +54,7 @@ pub struct PageState {
     pub overviews: Arc<Overviews>,
 }
 
-#[derive(Clone)]
+#[derive(Clone, SendSync)]
 pub struct Visitor {
     pub caller: Arc<Actor>,
     pub state: Arc<ServerState>,

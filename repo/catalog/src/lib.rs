@@ -105,6 +105,7 @@ use std::time::Duration;
 
 use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::DatabaseUrl;
+use aeterna_repo_send_sync::SendSync;
 use sqlx::Connection as _;
 use sqlx::sqlite::{
     SqliteConnectOptions, SqliteConnection, SqliteJournalMode, SqlitePool, SqlitePoolOptions,
@@ -336,7 +337,7 @@ enum Pool {
 }
 
 /// Clones share the connection pool.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, SendSync)]
 pub struct Catalog {
     pool: Pool,
     /// Held during a transaction in SQLite, which would make other writers sleep and try again.

@@ -281,10 +281,12 @@ impl Folder {
     }
 
     pub fn unlisted(&self) -> impl Iterator<Item = (Vec<u8>, Unlisted)> {
-        self.all().filter_map(|(parent, name, entry)| match entry {
+        let unlisted = self.all().filter_map(|(parent, name, entry)| match entry {
             Entry::Unlisted(kind) => Some((join(parent, name), kind)),
             Entry::File { .. } | Entry::Directory => None,
-        })
+        });
+        // A lazy iterator would be compiled in the caller's crate, which is cold.
+        Vec::from_iter(unlisted).into_iter()
     }
 
     /// Returns `None` unless the path is a listed file.

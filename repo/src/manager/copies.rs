@@ -29,6 +29,7 @@ const MAX_CATCH_UPS: usize = 3;
 impl RepoManager {
     /// Updates the copies among these shards that are stale, or in which a visible repository is outdated. Returns the
     /// names and ids of the visible repositories that are still outdated after at most two seconds, sorted by name.
+    #[inline]
     pub async fn update_copies(
         &self,
         shards: &[u32],

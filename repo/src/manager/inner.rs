@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use aeterna_index::{IndexError, RepositoryId, Shard, ShardSet, Sharing};
+use aeterna_repo_send_sync::SendSync;
 use tokio::sync::Notify;
 
 use super::backlog::Backlog;
@@ -34,6 +35,7 @@ use crate::config::ManagerConfig;
 use crate::repository::Repository;
 use crate::shards::Shards;
 
+#[derive(SendSync)]
 pub(crate) struct Inner {
     pub(crate) config: ManagerConfig,
     pub(crate) remotes: RemoteAccess,

@@ -76,6 +76,7 @@ impl RepoManager {
     }
 
     /// Returns the copy of a shard that searches may use, even while this node takes the shard over.
+    #[inline]
     pub fn searched_copy(&self, shard: u32) -> Option<SearchedCopy> {
         self.inner.cluster.as_ref()?.searched_copy(shard)
     }
@@ -180,6 +181,7 @@ impl RepoManager {
     }
 
     /// Returns the epoch under which searches may read a shard on this node; `None` if they may not.
+    #[inline]
     pub fn searches(&self, shard: u32) -> Option<u64> {
         self.inner.cluster.as_ref()?.searches(shard)
     }

@@ -1,4 +1,6 @@
 //! Shards that a node of a cluster holds, and their states.
+//!
+//! A search looks up each of its shards several times. These lookups are `#[inline]`, because this crate is cold.
 
 use std::collections::{BTreeMap, HashMap};
 use std::pin::pin;
@@ -208,6 +210,7 @@ impl ShardHandle {
     }
 
     /// Returns the lag of a copy, or `None` if it cannot be searched.
+    #[inline]
     pub(crate) fn behind(&self) -> Option<Duration> {
         let (is_open, has_failed) = match *self.state.lock() {
             ShardState::Replica | ShardState::Restoring { .. } => (true, false),
@@ -244,6 +247,7 @@ impl ShardHandle {
     }
 
     /// Returns whether this node owns the shard and may search it. For copies, see [`Shards::searched_copy`].
+    #[inline]
     pub fn is_searched(&self) -> bool {
         matches!(*self.state.lock(), ShardState::Serving | ShardState::HandedOver)
     }
@@ -392,6 +396,7 @@ impl Shards {
     }
 
     /// Returns the epoch under which searches may read a shard here, or `None` if they may not.
+    #[inline]
     pub fn searches(&self, shard: u32) -> Option<u64> {
         let held = self.held(shard)?;
         held.is_searched().then_some(held.epoch)
@@ -405,6 +410,7 @@ impl Shards {
 
     /// Returns the copy of a shard that may be searched here, also while this node becomes its
     /// owner.
+    #[inline]
     pub fn searched_copy(&self, shard: u32) -> Option<SearchedCopy> {
         let held = self.held(shard)?;
         let behind = held.behind()?;
@@ -533,6 +539,7 @@ impl Shards {
         self.shard_locks.lock().entry(shard).or_default().clone()
     }
 
+    #[inline]
     pub fn held(&self, shard: u32) -> Option<Arc<ShardHandle>> {
         self.held.lock().get(&shard).cloned()
     }

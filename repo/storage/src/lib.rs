@@ -76,6 +76,7 @@ mod verify;
 
 use std::sync::Arc;
 
+use aeterna_repo_send_sync::SendSync;
 use object_store::ObjectStore;
 
 pub use self::audit::{Audit, AuditProgress, ScopeGarbage};
@@ -111,7 +112,7 @@ pub use self::compat::*;
 /// Receives the finished and the total number of bytes.
 pub type ColdProgress = Arc<dyn Fn(u64, u64) + Send + Sync>;
 
-#[derive(Debug)]
+#[derive(Debug, SendSync)]
 pub struct ColdStorage {
     calls: Arc<Calls>,
 }

@@ -26,6 +26,7 @@ use aeterna_node_service::config::Config;
 use aeterna_node_service::telemetry::Metrics;
 use aeterna_repo::RepoManager;
 use aeterna_repo::catalog::alerts::Alert;
+use aeterna_repo_send_sync::SendSync;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -37,6 +38,7 @@ pub const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 /// Number of test messages that a person can request from a node in an hour.
 pub const TESTS_PER_HOUR: u64 = 20;
 
+#[derive(SendSync)]
 pub struct Alerts {
     manager: Arc<RepoManager>,
     access: Arc<Access>,

@@ -2,13 +2,13 @@
 //! that for the first page, so the command does not wait for them one after the other.
 
 use aeterna_node_api::search::{Count, SearchAnswer, SearchParameters};
+use aeterna_node_cli_print::listing::total;
 use aeterna_query::tree::ResultType;
 use aeterna_query::{About, Query, TicketKind};
 use reqwest::{Method, StatusCode};
 use tokio::task::JoinHandle;
 
 use crate::client::{Client, ClientError};
-use crate::listing::total;
 use crate::terminal::printable;
 
 #[derive(Default)]

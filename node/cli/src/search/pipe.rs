@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 use aeterna_index::search::GapReason;
 use aeterna_node_api::lines::MAX_LINES_PAGE;
 use aeterna_node_api::search::{Count, Relation, SearchAnswer};
+use aeterna_node_cli_print::listing::{Listing, PAGE};
+use aeterna_node_cli_print::spool::SpooledAnswer;
 use aeterna_query::Query;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -16,9 +18,7 @@ use tokio::time::sleep;
 use super::{Order, Search};
 use crate::CommandError;
 use crate::client::ClientError;
-use crate::listing::{Listing, PAGE};
 use crate::outcome::is_cut_short;
-use crate::spool::SpooledAnswer;
 
 /// Time that the server should take for a large page, in milliseconds. It is far below the usual deadline.
 const PAGE_MS: f64 = 1_000.0;
@@ -70,7 +70,8 @@ impl<'a> Pipe<'a> {
     ) -> Result<(Listing, SpooledAnswer), CommandError> {
         let size = size_after(&page);
         let printing = spawn_blocking(move || listing.page(&mut page).map(|()| listing));
-        let printed = async { printing.await.map_err(CommandError::other)? };
+        let printed =
+            async { printing.await.map_err(CommandError::other)?.map_err(CommandError::from) };
         // A closed pipe ends the request, but a failed request does not end the printing.
         let asked = async { Ok::<_, CommandError>(self.next(query, size, cursor).await) };
         let (listing, next) = tokio::try_join!(printed, asked)?;

@@ -6,11 +6,12 @@ use std::io::{self, IsTerminal, Write};
 use aeterna_index::search::reads_as_sentence;
 use aeterna_node_api::pasted::{Certainty, PastedKind, PastedText, may_be_pasted};
 use aeterna_node_api::search::SearchResult;
+use aeterna_node_cli_print::listing::PAGE;
 use aeterna_query::Query;
 use anstyle::Style;
 
 use super::{Search, print_facets_or_plan, print_notices};
-use crate::listing::{Listing, PAGE};
+use crate::listing::listing_for;
 use crate::outcome::{exit_status, is_cut_short};
 use crate::query::{count, wants_all};
 use crate::terminal::{paint, use_colors};
@@ -29,7 +30,7 @@ impl Search<'_> {
         let args = self.args;
         let default = count(query).is_none().then_some(DEFAULT_RESULTS);
         let wants_all = wants_all(query, self.limit);
-        let mut listing = Listing::new(args, self.limit.or(default), self.paths.for_query(query));
+        let mut listing = listing_for(args, self.limit.or(default), self.paths.for_query(query));
         let (mut cursor, mut is_first, mut is_cut) = (args.cursor.clone(), true, false);
         loop {
             let answer = self.ask(query, listing.left(), cursor.take()).await?.rest;
@@ -83,7 +84,7 @@ impl Search<'_> {
         let mut out = io::stdout().lock();
         paint(&mut out, Style::new().bold(), use_colors(self.args.color), heading.as_bytes())?;
         out.write_all(b"\n\n")?;
-        let mut listing = Listing::new(self.args, None, self.paths.for_query(&typed.as_question()));
+        let mut listing = listing_for(self.args, None, self.paths.for_query(&typed.as_question()));
         listing.passages(&answer.related)?;
         listing.finish()?;
         if answer.stats.document_count.value > 0 {
@@ -102,7 +103,7 @@ impl Search<'_> {
             return Ok(None);
         };
         print_notices(&answer);
-        let mut listing = Listing::new(self.args, None, self.paths.for_query(&question));
+        let mut listing = listing_for(self.args, None, self.paths.for_query(&question));
         listing.passages(&answer.related)?;
         listing.finish()?;
         eprintln!(
@@ -143,7 +144,7 @@ impl Search<'_> {
             true => related.len().min(MAX_AFTER_MATCHES),
             false => related.len(),
         };
-        let mut listing = Listing::new(self.args, None, self.paths.for_query(&typed.as_question()));
+        let mut listing = listing_for(self.args, None, self.paths.for_query(&typed.as_question()));
         listing.passages(&related[..shown])?;
         listing.finish()?;
         eprintln!("these are not matches; `--question` shows more of them, and `--exact` none");

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use aeterna_node_interop_zoekt::ZoektOptions;
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::in_process::{InProcess, Routes};
 use aeterna_node_request::problem::Problem;
@@ -24,7 +25,6 @@ use tower::ServiceExt;
 use super::list::list;
 use super::query::Query;
 use super::stream::stream;
-use super::types::ZoektOptions;
 use super::{Requester, answer, message, names_of, refused};
 
 /// Zoekt's gRPC service `zoekt.webserver.v1.WebserverService`: `Search`, `StreamSearch` and `List`.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aeterna_access::Actor;
+use aeterna_node_interop_zoekt::{ZoektError, ZoektListReply, ZoektListRequest, read};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::execute::check_query;
@@ -14,7 +15,6 @@ use axum::extract::rejection::BytesRejection;
 use axum::response::Response;
 
 use super::query::Query;
-use super::types::{ZoektError, ZoektListReply, ZoektListRequest, read};
 use super::{
     answered, body_of, matching_repositories, parse, refused, replace_repositories,
     repositories_where,
@@ -31,7 +31,10 @@ pub async fn zoekt_list(
     Authorized { caller, .. }: Authorized,
     body: Result<Bytes, BytesRejection>,
 ) -> Response {
-    answered(async { run(&state, &caller, &body_of(body)?).await }.await).await
+    answered(async { run(&state, &caller, &body_of(body)?).await }.await, |reply| {
+        aeterna_node_api::json(&reply)
+    })
+    .await
 }
 
 async fn run(

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use aeterna_node_api::limits::MAX_IDS;
+use aeterna_node_interop_zoekt::current;
 use aeterna_proto::zoekt::q::Query as Message;
 use aeterna_proto::zoekt::raw_config::Flag;
 use aeterna_proto::zoekt::r#type::Kind;
@@ -13,7 +14,6 @@ use roaring::RoaringBitmap;
 use super::parse::{branch, language, repository};
 use super::query::{Case, Pattern, Query, Scope, all_of, any_of, filter, not, repositories};
 use super::regex;
-use super::types::current;
 
 /// Returns the repository ids in a query. Fails if they cannot be decoded, or are too many.
 pub fn ids_in(query: &Q) -> Result<BTreeSet<u32>, String> {

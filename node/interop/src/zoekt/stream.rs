@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use aeterna_index::search::Ranked;
 use aeterna_node_api::search::SearchResult;
+use aeterna_node_interop_zoekt::{Returned, ZoektOptions, ZoektReply};
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::answer::read_results;
@@ -21,7 +22,6 @@ use tonic::Status;
 
 use super::grpc::status;
 use super::query::Query;
-use super::types::{Returned, ZoektOptions, ZoektReply};
 use super::{Requester, plan, whole_files};
 
 /// Number of results whose files are read and sent together.

@@ -8,11 +8,9 @@ use aeterna_access::policy::{PerActor, PolicyEvaluator, RepositoryAttributes};
 use aeterna_access::{Action, Actor};
 use aeterna_index::RepositoryId;
 use aeterna_index::search::Visible;
+use aeterna_node_service_cache::visible::{Ceiling, forges_allow};
 use aeterna_repo::catalog::{AccountSource, Readers};
 use uuid::Uuid;
-
-use super::readers::forges_allow;
-use super::visitors::Ceiling;
 
 /// Visible accounts, cached for recent callers.
 #[derive(Default)]

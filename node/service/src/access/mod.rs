@@ -23,7 +23,6 @@ mod replay;
 mod sessions;
 mod settings;
 mod sign_in;
-mod visible;
 mod visitors;
 
 use std::collections::{HashMap, HashSet};
@@ -37,10 +36,13 @@ use aeterna_access::session::StoredSession;
 use aeterna_access::{Action, Actor, SignInMethod, any_actor};
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{EVERY_ACCOUNT, Visible};
+pub use aeterna_node_service_cache::visible::attributes_of;
+use aeterna_node_service_cache::visible::{Inputs, VisibleSets, forges_allow};
 use aeterna_query::About;
 use aeterna_repo::catalog::CatalogError;
 use aeterna_repo::collection::{ACCOUNTS, ISSUES, collection, is_of_issues, tenant_of};
 use aeterna_repo::{RepoManager, Repository};
+use aeterna_repo_send_sync::SendSync;
 use parking_lot::RwLock;
 use time::OffsetDateTime;
 
@@ -57,19 +59,18 @@ pub use self::links::is_valid_login;
 use self::policies::Policies;
 pub use self::policies::{PolicyChange, PolicyChangeError};
 pub use self::proxy::ProxyFailure;
-use self::readers::{ForgeReaders, forges_allow};
+use self::readers::ForgeReaders;
 pub use self::replay::Preview;
 pub use self::settings::AccessError;
 use self::sign_in::SignInMethods;
 pub use self::sign_in::{SignInFailure, encode_caller};
-pub use self::visible::attributes_of;
-use self::visible::{Inputs, VisibleSets};
 use self::visitors::Visitors;
 pub use crate::compat::request_resource;
 use crate::config::suggestion;
 
 const EXPIRE_EVERY: Duration = Duration::from_secs(3600);
 
+#[derive(SendSync)]
 pub struct Access {
     manager: Arc<RepoManager>,
     /// `None` if access control is off.
@@ -227,9 +228,13 @@ impl Access {
         };
         if let Some(control) = self.control_of(caller) {
             let known_as = caller.clone().with_tenant(collection);
-            let read = || Inputs::now(&self.manager, control, &known_as);
+            let read = || {
+                let (policies, ceiling) = (control.policies.now(), control.ceiling(&known_as));
+                let readers = control.readers.with_changes();
+                Inputs::now(&self.manager, &known_as.tenant, policies, ceiling, readers)
+            };
             let unindexed = || self.manager.unindexed();
-            return Visible::Only(control.visible.of((caller, &known_as), read, unindexed));
+            return Visible::Only(control.visible.of((caller, &known_as), &read, &unindexed));
         }
         let of_tenant = self.manager.visible(&collection);
         match self.confinement(caller) {

@@ -15,8 +15,8 @@ use time::OffsetDateTime;
 use uuid::Uuid;
 
 use super::Access;
+use super::attributes_of;
 use super::policies::PolicyChangeError;
-use super::visible::attributes_of;
 use crate::compat::read_request_resource;
 
 const REPLAY_PERIOD: time::Duration = time::Duration::DAY;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use aeterna_access::oidc::{ClaimNames, Provider, Settings, SettingsError};
 use aeterna_access::token::AdministratorTokenError;
+use aeterna_node_service_cache::visible::VisibleSets;
 use aeterna_repo::RepoManager;
 
 use super::accounts::VisibleAccounts;
@@ -19,7 +20,6 @@ use super::policies::{LoadError, Policies, PolicySource};
 use super::proxy::TrustedProxy;
 use super::readers::ForgeReaders;
 use super::sign_in::SignInMethods;
-use super::visible::VisibleSets;
 use super::visitors::Visitors;
 use super::{Access, Control};
 use crate::cache::Cache;

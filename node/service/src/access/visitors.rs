@@ -13,6 +13,7 @@ use aeterna_access::caller::{DEFAULT_TENANT, VISITOR};
 use aeterna_access::networks::Networks;
 use aeterna_access::policy::PolicyEvaluator;
 use aeterna_index::RepositoryId;
+use aeterna_node_service_cache::visible::Ceiling;
 use aeterna_repo::catalog::open_repositories::OpenVersion;
 use aeterna_repo::catalog::{Catalog, CatalogError};
 use parking_lot::RwLock;
@@ -26,27 +27,6 @@ const PAUSE_PER_READ: u32 = 4;
 const MAX_PAUSE: Duration = Duration::from_secs(5);
 
 type Ids = Arc<HashSet<RepositoryId>>;
-
-/// The only repositories that a caller can find, whatever the policies say. `None` for callers who have signed in.
-#[derive(Clone, Default)]
-pub(super) struct Ceiling(Option<Ids>);
-
-impl Ceiling {
-    pub(super) fn allows(&self, id: RepositoryId) -> bool {
-        self.0.as_ref().is_none_or(|ids| ids.contains(&id))
-    }
-
-    pub(super) fn is_limited(&self) -> bool {
-        self.0.is_some()
-    }
-}
-
-/// Compares addresses, because a set is only replaced when it has changed.
-impl PartialEq for Ceiling {
-    fn eq(&self, other: &Self) -> bool {
-        self.0.as_ref().map(Arc::as_ptr) == other.0.as_ref().map(Arc::as_ptr)
-    }
-}
 
 #[derive(Default)]
 pub(super) struct Visitors {

@@ -3,43 +3,31 @@
 //! A value's key is a digest of everything that the value depends on, so a cached value is never
 //! out of date. The cache never causes errors: if it fails, the value is computed.
 
-mod flights;
-mod key;
-mod memory;
 mod redis;
-mod sets;
-mod value;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aeterna_node_service_cache::flights::{Flight, FlightState, Flights};
+pub use aeterna_node_service_cache::key::{Digester, Key, Kind};
+pub use aeterna_node_service_cache::memory::Memory;
+pub use aeterna_node_service_cache::sets::RepositorySets;
+use aeterna_node_service_cache::store::{Store, Unavailable};
+use aeterna_node_service_cache::value;
+pub use aeterna_node_service_cache::value::Value;
+use aeterna_node_service_cache::visible::SharedSets;
 use axum::body::Bytes;
 use tokio::task::block_in_place;
 
-use self::flights::{Flight, FlightState, Flights};
-pub use self::key::{Digester, Key, Kind};
-pub use self::memory::Memory;
 use self::redis::Redis;
-pub use self::sets::RepositorySets;
-pub use self::value::Value;
 use crate::config::Config;
 use crate::telemetry::Metrics;
 
 /// Maximum size of a cached value.
 pub const MAX_VALUE_BYTES: usize = 1 << 20;
-const EXPIRES_AFTER: Duration = Duration::from_secs(3600);
-
-trait Store: Send + Sync {
-    /// May block for a short time.
-    fn get(&self, key: &Key) -> Result<Option<Bytes>, Unavailable>;
-
-    /// Stores a value if possible, without blocking.
-    fn put(&self, key: &Key, value: Bytes);
-}
-
-#[derive(Debug)]
-struct Unavailable;
+/// How long to wait for another thread that computes the same visible set.
+const VISIBLE_SET_WAIT: Duration = Duration::from_secs(1);
 
 pub struct Cache {
     /// `None` if caching is disabled.
@@ -132,6 +120,27 @@ impl Cache {
             Some(Ok(Some(bytes))) => (Some(bytes), "hit"),
             Some(Ok(None)) | None => (None, "miss"),
             Some(Err(Unavailable)) => (None, "unavailable"),
+        }
+    }
+}
+
+impl SharedSets for Cache {
+    fn digests(&self) -> &RepositorySets {
+        &self.sets
+    }
+
+    fn is_shared(&self) -> bool {
+        self.is_shared
+    }
+
+    fn read_or_find(&self, key: Key, find: &dyn Fn() -> Vec<u128>) -> Vec<u128> {
+        match self.look_up(key, Instant::now() + VISIBLE_SET_WAIT, &|| true) {
+            Lookup::Found(ids) => ids,
+            Lookup::Missing(computation) => {
+                let ids = find();
+                computation.share(&ids, true);
+                ids
+            }
         }
     }
 }

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aeterna_node_service_cache::store::{EXPIRES_AFTER, Store, Unavailable};
 use axum::body::Bytes;
 use parking_lot::Mutex;
 use redis::aio::{ConnectionManager, ConnectionManagerConfig};
@@ -19,8 +20,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 use url::Url;
 
-use super::key::Key;
-use super::{EXPIRES_AFTER, MAX_VALUE_BYTES, Store, Unavailable};
+use super::{Key, MAX_VALUE_BYTES};
 
 /// Time limit of a read, which delays a request.
 const READ_DEADLINE: Duration = Duration::from_millis(50);

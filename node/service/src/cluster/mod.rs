@@ -47,6 +47,7 @@ use aeterna_proto as proto;
 use aeterna_repo::RepoManager;
 use aeterna_repo::cold_storage::{ClusterClaim, ColdStorage};
 use aeterna_repo::manager::ShardChoice;
+use aeterna_repo_send_sync::SendSync;
 use tokio::net::TcpListener;
 use tonic::Status;
 use uuid::Uuid;
@@ -146,6 +147,7 @@ impl Opening {
     }
 }
 
+#[derive(SendSync)]
 pub struct Cluster {
     claim: ClusterClaim,
     name: NodeName,

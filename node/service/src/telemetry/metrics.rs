@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use aeterna_repo::manager::HistoryTotals;
 use aeterna_repo::{DiskSpace, RemoteCall};
+use aeterna_repo_send_sync::SendSync;
 use prometheus_client::encoding::{EncodeLabelSet, text};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -104,7 +105,7 @@ pub struct RepositoryGauges {
     pub healthy: u64,
 }
 
-#[derive(Debug)]
+#[derive(Debug, SendSync)]
 pub struct Metrics {
     registry: Registry,
     pub deliveries: DeliveryMetrics,

@@ -1,31 +1,26 @@
 //! Logs, metrics and traces.
 
-mod access_lines;
 mod deliveries;
 mod evaluation;
 mod metrics;
 mod otel;
-pub mod request;
 mod statements;
-pub mod stderr;
 mod targets;
 pub mod traces;
 mod uncached_filter;
 
 use std::io::IsTerminal;
 
-use tracing::Subscriber;
+use aeterna_node_service_log::lines;
+pub use aeterna_node_service_log::{request, stderr};
 use tracing_subscriber::filter::{FilterExt, filter_fn};
 use tracing_subscriber::layer::SubscriberExt;
-use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer};
 
 pub use metrics::{Metrics, RepositoryGauges};
 
-use self::access_lines::AccessLines;
 use self::statements::Statements;
-use self::stderr::LogWriter;
 use self::traces::Traces;
 use self::uncached_filter::UncachedFilter;
 use crate::config::{Config, LogFormat};
@@ -56,7 +51,7 @@ pub fn start(config: &Config) -> Option<Traces> {
         Err(error) => (None, Some(error)),
     };
     match &traces {
-        None => tracing_subscriber::registry().with(filter).with(lines(human)).init(),
+        None => aeterna_node_service_log::start(filter, human),
         Some(traces) => {
             let tracer = traces.tracer();
             let spans = tracing_opentelemetry::layer()
@@ -85,20 +80,6 @@ pub fn start(config: &Config) -> Option<Traces> {
         tracing::warn!(%error, "no traces are sent: correct `traces.endpoint` and the variables `OTEL_…`");
     }
     traces
-}
-
-fn lines<S>(human: bool) -> Box<dyn Layer<S> + Send + Sync>
-where
-    S: Subscriber + for<'a> LookupSpan<'a>,
-{
-    let lines = tracing_subscriber::fmt::layer().with_writer(LogWriter);
-    if human {
-        let colour = std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none();
-        lines.with_ansi(colour).with_target(false).boxed()
-    } else {
-        let lines = lines.json().flatten_event(true).with_current_span(true).with_span_list(false);
-        lines.map_event_format(AccessLines).boxed()
-    }
 }
 
 /// Writes panics to the log, so that log collectors find them.

@@ -34,13 +34,31 @@ mod tests {
 
     /// Returns the crates that a build would compile, each with its features and profile. The stable `cargo tree`
     /// merges some variants of a crate for the host and for the target.
-    fn units(build: &mut Command) -> BTreeSet<String> {
+    fn graph(build: &mut Command) -> Vec<Value> {
         build.args(["--unit-graph", "-Zunstable-options", "--locked"]);
         build.env("RUSTC_BOOTSTRAP", "1").env("CARGO_CACHE_RUSTC_INFO", "0");
         let graph: Value = serde_json::from_str(&children::output(build).unwrap()).unwrap();
+        graph["units"].as_array().unwrap().clone()
+    }
+
+    fn units(build: &mut Command) -> BTreeSet<String> {
         let describe =
             |unit: &Value| format!("{} {} {}", unit["pkg_id"], unit["features"], unit["profile"]);
-        graph["units"].as_array().unwrap().iter().map(describe).collect()
+        graph(build).iter().map(describe).collect()
+    }
+
+    #[test]
+    fn packages_optimise_every_crate() {
+        let root = paths::workspace().unwrap();
+        // With a target, cargo tells the program's crates from those that only run during the build.
+        let build = ["build", "--profile=dist", "--target=host-tuple"];
+        let all = graph(cargo(&root).args(build));
+        let linked = all.iter().filter(|unit| !unit["platform"].is_null());
+        let (hot, cold): (Vec<_>, Vec<_>) =
+            linked.partition(|unit| unit["profile"]["opt_level"] == "3");
+        let cold = Vec::from_iter(cold.iter().map(|unit| unit["pkg_id"].as_str().unwrap()));
+        assert!(!hot.is_empty());
+        assert!(cold.is_empty(), "add these to `[profile.dist.package]`: {cold:#?}");
     }
 
     #[test]

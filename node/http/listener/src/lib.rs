@@ -1,0 +1,14 @@
+//! An internal crate with the HTTP listener and the layers that every request passes.
+//!
+//! It is a hot crate, unlike those of most handlers. [`listener::serve`] accepts connections, and [`layers`] wraps the
+//! routers that answer them. `aeterna_node_http` describes the way of a request, and exports [`guard`], [`listener`] and
+//! [`tls`], whose public items are therefore released.
+
+mod admission;
+pub mod base_path;
+pub mod context;
+pub mod guard;
+pub mod layers;
+pub mod listener;
+mod overflow;
+pub mod tls;

@@ -1,0 +1,69 @@
+//! The restrictions that hold beside the policies: those of visitors, and those from forges.
+
+use std::sync::Arc;
+
+use aeterna_access::{Actor, SignInMethod};
+use aeterna_index::RepositoryId;
+use aeterna_repo::catalog::Readers;
+
+use super::Ids;
+
+/// The only repositories that a caller can find, whatever the policies say. `None` for callers who have signed in.
+#[derive(Clone, Default)]
+pub struct Ceiling(pub Option<Ids>);
+
+impl Ceiling {
+    pub fn allows(&self, id: RepositoryId) -> bool {
+        self.0.as_ref().is_none_or(|ids| ids.contains(&id))
+    }
+
+    pub(super) fn is_limited(&self) -> bool {
+        self.0.is_some()
+    }
+}
+
+/// Compares addresses, because a set is only replaced when it has changed.
+impl PartialEq for Ceiling {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.as_ref().map(Arc::as_ptr) == other.0.as_ref().map(Arc::as_ptr)
+    }
+}
+
+/// Returns whether the forges allow the caller to find a repository. A repository that the catalog
+/// does not list yet is hidden.
+pub fn forges_allow(readers: Option<&Readers>, caller: &Actor, id: RepositoryId) -> bool {
+    let decides = |readers: &&Readers| {
+        readers.by_forge && !matches!(caller.sign_in, SignInMethod::Local | SignInMethod::Node)
+    };
+    let Some(readers) = readers.filter(decides) else { return true };
+    match readers.of.get(&id) {
+        Some(names) => !caller.is_visitor() && names.contains(&caller.principal.to_lowercase()),
+        None => readers.known.contains(&id),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use uuid::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn only_readers_find_restricted_repositories() {
+        let [shown, kept, new] = [1, 2, 3].map(|number| RepositoryId(Uuid::from_u128(number)));
+        let readers = Readers {
+            by_forge: true,
+            known: [shown, kept].into(),
+            of: [(kept, Arc::new(["ann".to_owned()].into()))].into(),
+            ..Readers::default()
+        };
+        let caller =
+            |name: &str| Actor::local().with_principal(name).with_sign_in(SignInMethod::OpenId);
+        let found =
+            |name| [shown, kept, new].map(|id| forges_allow(Some(&readers), &caller(name), id));
+        assert_eq!(found("Ann"), [true, true, false]);
+        assert_eq!(found("bob"), [true, false, false]);
+        assert!(forges_allow(None, &caller("bob"), kept));
+        assert!(forges_allow(Some(&readers), &Actor::local(), kept));
+    }
+}

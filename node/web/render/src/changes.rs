@@ -1,0 +1,105 @@
+//! Prepares results of `type:diff` and `type:commit` for the search page.
+
+use aeterna_node_api::change_lines::{name_of, short_commit};
+use aeterna_node_api::changes::{Change, LineChange};
+use aeterna_node_api::search::{ResultType, SearchResult};
+use aeterna_query::{Qualifier, Query, all_of, quoted};
+
+use super::code::marked;
+use super::html::Html;
+use super::links;
+use super::snippets::{Line, Room, Snippets};
+
+/// Number of changed lines shown above and below a match.
+const CONTEXT: usize = 2;
+const SUBJECT_BYTES: usize = 300;
+
+/// A commit with its consecutive results.
+pub struct CommitHit {
+    pub id: String,
+    pub link: String,
+    pub subject: Html,
+    /// Abbreviated id, author and day.
+    pub about: String,
+    /// Lines of the message with matches, without the subject.
+    pub message: Vec<Vec<Line>>,
+    pub files: Vec<ChangedFile>,
+}
+
+pub struct ChangedFile {
+    pub path: String,
+    pub link: String,
+    pub note: Option<String>,
+    /// Adjacent lines, each with the class `ins` or `del`.
+    pub chunks: Vec<(&'static str, Vec<Line>)>,
+    /// Whether the commit changed more of the file than the page shows.
+    pub is_cut: bool,
+}
+
+/// Converts a search for files to a search for the same text in the history. Returns `None` for other searches.
+pub fn in_history(query: &Query) -> Option<Query> {
+    let is_for_files = !query.has(Qualifier::Type) && !query.has(Qualifier::Select);
+    let history = is_for_files.then(|| query.with_filter(&Qualifier::Type.with("diff")))?;
+    history.history_kind().map(|_| history)
+}
+
+/// Prints the search for the commits of a repository that added or removed exactly this text.
+pub fn changing(repository: &str, text: &str) -> String {
+    all_of([
+        Qualifier::Type.with("diff"),
+        Qualifier::Case.with("yes"),
+        Qualifier::Repository.quoting(repository),
+        quoted(text),
+    ])
+}
+
+/// Appends a result to the last entry if both have the same commit, and otherwise starts a new entry.
+pub fn add(commits: &mut Vec<CommitHit>, result: &SearchResult, change: &Change, room: &mut Room) {
+    if commits.last().is_none_or(|last| last.id != result.commit) {
+        commits.push(commit(result, change, room));
+    }
+    if let (Some(last), ResultType::Diff) = (commits.last_mut(), result.kind) {
+        last.files.push(file(result, change, room));
+    }
+}
+
+fn commit(result: &SearchResult, change: &Change, room: &mut Room) -> CommitHit {
+    let link = links::commit(&result.repository, &result.commit);
+    let snippets = Snippets { page: &link, language: "", is_passage: false, is_brief: false };
+    let (mut message, ..) = snippets.chosen(&result.chunks, room);
+    let subject = match message.first_mut().filter(|lines| lines[0].number == 1) {
+        Some(lines) => lines.remove(0).code,
+        None => {
+            let end = change.subject.floor_char_boundary(SUBJECT_BYTES);
+            marked(&change.subject.as_bytes()[..end], &[])
+        }
+    };
+    message.retain(|lines| lines.iter().any(|line| line.is_match));
+    let about = [short_commit(&result.commit), name_of(&change.author), change.day()].join(" · ");
+    CommitHit { id: result.commit.clone(), link, subject, about, message, files: Vec::new() }
+}
+
+fn file(result: &SearchResult, change: &Change, room: &mut Room) -> ChangedFile {
+    let path = links::bytes(&result.path, result.path_base64.as_deref());
+    let after = links::path("file", &result.repository, &path, &result.commit);
+    let old_path = change.old_path.as_ref().map_or(&*path, String::as_bytes);
+    let before = links::path("file", &result.repository, old_path, &format!("{}~1", result.commit));
+    let language = result.language.as_deref().unwrap_or_default();
+    let (mut chunks, mut is_cut) = (Vec::new(), result.ranges_cut);
+    for (kind, chunk) in result.changed_chunks(CONTEXT) {
+        let (class, page) = match kind {
+            LineChange::Added => ("ins", &after),
+            LineChange::Removed => ("del", &before),
+        };
+        // `is_passage` keeps changed lines that have no match.
+        let snippets = Snippets { page, language, is_passage: true, is_brief: false };
+        let (shown, lacks_lines) = snippets.chosen(&[chunk], room);
+        chunks.extend(shown.into_iter().map(|lines| (class, lines)));
+        if lacks_lines {
+            is_cut = true;
+            break;
+        }
+    }
+    let link = if change.status.as_deref() == Some("deleted") { before } else { after };
+    ChangedFile { path: result.path.clone(), link, note: change.file_note(), chunks, is_cut }
+}

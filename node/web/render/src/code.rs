@@ -1,0 +1,250 @@
+//! Renders source code as HTML with line numbers, colours and marks. Text is escaped only here and
+//! in the templates.
+
+use std::borrow::Cow;
+use std::fmt::Write;
+use std::ops::Range;
+
+use super::highlight::{Style, Styles};
+use super::html::Html;
+
+/// Lines per block. A browser lays out a block only when it comes near the viewport.
+const LINES_OF_BLOCK: usize = 200;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mark {
+    pub range: Range<usize>,
+    pub is_definition: bool,
+}
+
+/// A text with its colours and marks, both ascending and without overlaps. Colours are left out inside a mark.
+#[derive(Clone, Copy)]
+pub struct Code<'a> {
+    /// The text; bytes that are not UTF-8 are shown as U+FFFD.
+    pub text: &'a [u8],
+    pub styles: &'a Styles,
+    pub marks: &'a [Mark],
+}
+
+impl Code<'_> {
+    pub fn write(&self, part: Range<usize>, into: &mut Html) {
+        let end = part.end.min(self.text.len());
+        let mut at = part.start;
+        let mut style = self.styles.partition_point(|(range, _)| range.end <= at);
+        let mut mark = self.marks.partition_point(|mark| mark.range.end <= at);
+        while at < end {
+            while self.styles.get(style).is_some_and(|(range, _)| range.end <= at) {
+                style += 1;
+            }
+            while self.marks.get(mark).is_some_and(|mark| mark.range.end <= at) {
+                mark += 1;
+            }
+            let (styled, marked) = (self.styles.get(style), self.marks.get(mark));
+            let next = |range: Option<&Range<usize>>| match range {
+                Some(range) if range.start > at => range.start,
+                Some(range) => range.end,
+                None => end,
+            };
+            let mut until = end.min(next(marked.map(|mark| &mark.range)));
+            let marked = marked.filter(|mark| mark.range.start <= at);
+            if marked.is_none() {
+                until = until.min(next(styled.map(|(range, _)| range)));
+            }
+            let styled = styled.filter(|(range, _)| range.start <= at).map(|(_, style)| *style);
+            piece(self.text.get(at..until).unwrap_or_default(), styled, marked, into);
+            at = until;
+        }
+    }
+}
+
+fn piece(text: &[u8], style: Option<Style>, mark: Option<&Mark>, into: &mut Html) {
+    let end = match (mark, style) {
+        (Some(mark), _) => {
+            into.0.push_str(if mark.is_definition { "<mark class=\"def\">" } else { "<mark>" });
+            "</mark>"
+        }
+        (None, Some(style)) => {
+            into.0.push_str("<span class=\"");
+            into.0.push_str(style.class());
+            into.0.push_str("\">");
+            "</span>"
+        }
+        (None, None) => "",
+    };
+    escape(&String::from_utf8_lossy(text), into);
+    into.0.push_str(end);
+}
+
+/// Returns whether a character could break a line or change the reading direction.
+fn is_hidden(character: char) -> bool {
+    matches!(
+        character,
+        '\0'
+            | '\r'
+            | '\u{b}'
+            | '\u{c}'
+            | '\u{85}'
+            | '\u{2028}'
+            | '\u{2029}'
+            | '\u{202a}'..='\u{202e}'
+            | '\u{2066}'..='\u{2069}'
+    )
+}
+
+/// Replaces hidden characters by their names, for attributes and titles, which allow no markup.
+pub fn plain(text: &str) -> Cow<'_, str> {
+    if !text.contains(is_hidden) {
+        return text.into();
+    }
+    let name = |character| match is_hidden(character) {
+        true => format!("U+{:04X}", u32::from(character)),
+        false => character.to_string(),
+    };
+    text.chars().map(name).collect::<String>().into()
+}
+
+/// Escapes text for the content of an element, including characters that break lines or change the
+/// reading direction. Attributes need [`plain`].
+pub fn escape(text: &str, into: &mut Html) {
+    let mut from = 0;
+    for (at, character) in text.char_indices() {
+        let instead: Cow<'_, str> = match character {
+            '&' => "&amp;".into(),
+            '<' => "&lt;".into(),
+            '>' => "&gt;".into(),
+            '"' => "&quot;".into(),
+            '\'' => "&#39;".into(),
+            // A carriage return before a line feed is part of the line's end.
+            '\r' if text[at + 1..].starts_with('\n') => "".into(),
+            _ if is_hidden(character) => {
+                format!("<span class=\"hidden-char\">U+{:04X}</span>", u32::from(character)).into()
+            }
+            _ => continue,
+        };
+        into.0.push_str(&text[from..at]);
+        into.0.push_str(&instead);
+        from = at + character.len_utf8();
+    }
+    into.0.push_str(&text[from..]);
+}
+
+/// Renders an API message, with backquoted parts as code.
+pub fn message(text: &str) -> Html {
+    let mut html = Html::default();
+    let mut rest = text;
+    while let Some((before, code, after)) = rest
+        .split_once('`')
+        .and_then(|(before, rest)| rest.split_once('`').map(|(code, after)| (before, code, after)))
+    {
+        escape(before, &mut html);
+        html.0.push_str("<code>");
+        escape(code, &mut html);
+        html.0.push_str("</code>");
+        rest = after;
+    }
+    escape(rest, &mut html);
+    html
+}
+
+/// Renders a whole file in blocks: the annotations in `beside`, linked line numbers, and the code.
+pub fn file(code: &Code<'_>, beside: &[Html]) -> Html {
+    let mut page = Html(String::with_capacity(code.text.len() * 2));
+    let mut starts = vec![0];
+    starts.extend(
+        code.text.iter().enumerate().filter(|(_, byte)| **byte == b'\n').map(|(at, _)| at + 1),
+    );
+    // A line feed at the end of the text does not start another line.
+    if starts.len() > 1 && starts.last() == Some(&code.text.len()) {
+        starts.pop();
+    }
+    for (block, lines) in starts.chunks(LINES_OF_BLOCK).enumerate() {
+        let first = block * LINES_OF_BLOCK;
+        page.0.push_str("<div class=\"block\">");
+        if !beside.is_empty() {
+            page.0.push_str("<pre class=\"beside\">\n");
+            for line in first..first + lines.len() {
+                page.0.push_str(beside.get(line).map_or("", |html| &html.0));
+                page.0.push('\n');
+            }
+            page.0.push_str("</pre>");
+        }
+        page.0.push_str("<pre class=\"numbers\">");
+        for number in first + 1..=first + lines.len() {
+            // Writing to a String cannot fail.
+            let _ = writeln!(
+                page.0,
+                "<a id=\"L{number}\" href=\"#L{number}\" tabindex=\"-1\">{number}</a>"
+            );
+        }
+        // Browsers ignore a line feed directly after `<pre>`.
+        page.0.push_str("</pre><pre class=\"text\">\n");
+        let end = starts.get(first + lines.len()).copied().unwrap_or(code.text.len());
+        code.write(lines[0]..end, &mut page);
+        page.0.push_str("</pre></div>\n");
+    }
+    page
+}
+
+/// Renders a short text, such as a path, with its matches marked.
+pub fn marked(text: &[u8], marks: &[Mark]) -> Html {
+    let mut html = Html::default();
+    Code { text, styles: &Vec::new(), marks }.write(0..text.len(), &mut html);
+    html
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn mark(range: Range<usize>) -> Mark {
+        Mark { range, is_definition: false }
+    }
+
+    #[test]
+    fn text_is_escaped() {
+        let mut html = Html::default();
+        escape("<script>alert(\"1\" & '2')</script>\r\na\rb\u{202e}", &mut html);
+        let expected = "&lt;script&gt;alert(&quot;1&quot; &amp; &#39;2&#39;)&lt;/script&gt;\n\
+             a<span class=\"hidden-char\">U+000D</span>b<span class=\"hidden-char\">U+202E</span>";
+        assert_eq!(html.0, expected);
+    }
+
+    #[test]
+    fn backquoted_text_becomes_code() {
+        for (text, expected) in [
+            ("a `(` is <not> closed", "a <code>(</code> is &lt;not&gt; closed"),
+            ("`<b>` and `x", "<code>&lt;b&gt;</code> and `x"),
+            ("nothing", "nothing"),
+        ] {
+            assert_eq!(message(text).0, expected);
+        }
+    }
+
+    #[test]
+    fn marks_and_colours_may_overlap() {
+        let styles = vec![(0..4, Style::Comment), (5..7, Style::Keyword)];
+        let marks = [mark(2..6), mark(6..6), mark(8..20)];
+        let code = Code { text: b"abcd<fgh\xffj", styles: &styles, marks: &marks };
+        let mut html = Html::default();
+        code.write(1..10, &mut html);
+        let expected = "<span class=\"c\">b</span><mark>cd&lt;f</mark><span class=\"k\">g</span>h\
+             <mark>\u{fffd}j</mark>";
+        assert_eq!(html.0, expected);
+    }
+
+    #[test]
+    fn every_line_of_a_file_has_a_number() {
+        let lines = |text: &str| {
+            let page = file(&Code { text: text.as_bytes(), styles: &Vec::new(), marks: &[] }, &[]);
+            page.0.matches("<a id=").count()
+        };
+        assert_eq!(
+            (lines(""), lines("a"), lines("a\n"), lines("a\n\n"), lines("a\nb")),
+            (1, 1, 1, 2, 2)
+        );
+        let text = "x\n".repeat(2 * LINES_OF_BLOCK + 1);
+        assert_eq!(lines(&text), 2 * LINES_OF_BLOCK + 1);
+        let page = file(&Code { text: b"\n\na", styles: &Vec::new(), marks: &[] }, &[]);
+        assert!(page.0.contains("<pre class=\"text\">\n\n\na</pre>"), "{page}");
+    }
+}

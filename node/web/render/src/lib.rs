@@ -1,0 +1,26 @@
+//! An internal crate that turns results, code and diffs into the HTML of the web UI.
+//!
+//! Its work grows with the size of a page, so it is a hot crate. The handlers and all other templates are in
+//! `aeterna_node_web`.
+//!
+//! - [`results::Listing`] renders the results of a search, from the lines that [`snippets`] chooses.
+//! - [`facets::Facets`] renders the filters beside them.
+//! - [`code`] escapes, colours and marks source code; [`hunks`] does so for a diff.
+
+pub mod amount;
+pub mod changes;
+pub mod chosen;
+pub mod code;
+pub mod facets;
+pub mod filters;
+mod folders;
+pub mod fuzzy;
+pub mod highlight;
+pub mod html;
+pub mod hunks;
+pub mod links;
+pub mod outline;
+mod people;
+pub mod results;
+pub mod snippets;
+pub mod text;

@@ -1,0 +1,344 @@
+//! Groups search results by repository, and fits their lines into the size limit of a page.
+
+use aeterna_node_api::bytes_of;
+use aeterna_node_api::search::{Count, ForgePage, Relation, ResultType, SearchResult};
+use aeterna_query::regex::escaped;
+use aeterna_query::{Qualifier, Query};
+use askama::Template;
+
+use super::changes::{self, CommitHit};
+use super::chosen::{Removable, qualified, removable};
+use super::code::{Mark, marked};
+use super::facets::nouns_of;
+use super::html::Html;
+use super::snippets::{Line, Room, Snippets, best, definition};
+use super::{filters, links, text};
+
+/// Minimum number of lines allotted to each file, regardless of the number of files on the page.
+const FILE_LINES: usize = 12;
+/// Lines per page, shared by its files: few enough to render at each keystroke.
+const PAGE_LINES: usize = 360;
+/// Bytes of HTML for the results of a page. With the facets and the frame, a page stays below 150 KB.
+pub const PAGE_BYTES: usize = 100_000;
+/// Minimum number of bytes allotted to the lines of each file, as long as the page has space left.
+const FILE_BYTES: usize = 1_500;
+/// Estimated bytes of markup around a file's lines, excluding its names and the query.
+const HEADING_BYTES: usize = 620;
+const SHOWN_BRANCHES: usize = 3;
+
+#[derive(Template)]
+#[template(path = "groups.html")]
+struct Groups {
+    groups: Vec<Group>,
+}
+
+/// Consecutive results from one repository.
+struct Group {
+    repository: String,
+    link: String,
+    /// The description from the forge, in searches for repositories.
+    description: Option<String>,
+    /// In searches for repositories: the number of matching files, and a link to them.
+    matching: Option<(String, String)>,
+    files: Vec<Hit>,
+    commits: Vec<CommitHit>,
+}
+
+struct Hit {
+    /// Whether the chunks are the passage of a related result, instead of matches.
+    is_passage: bool,
+    /// Link to the best match in the file.
+    link: String,
+    path: Html,
+    /// Language, number of matches and branches.
+    about: Vec<String>,
+    /// The commit from which the browser loads more context lines; empty if the result is not a file.
+    commit: String,
+    /// Link to the commit that last changed the file, if the query filters by that change.
+    last_change: Option<String>,
+    chunks: Vec<Vec<Line>>,
+    /// Whether the file has more lines than the page shows.
+    is_cut: bool,
+    /// Link to a search in this file alone, if the page has other files too.
+    all: Option<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    Matches,
+    /// The related results of a question.
+    Passages,
+    /// The lines that pasted text leads to.
+    Places,
+}
+
+/// What a list of results answers.
+pub struct Listing {
+    query: Query,
+    kind: Kind,
+    /// Whether the results are from working folders, and not from branches.
+    is_on_disk: bool,
+    /// The line at which the files without matching lines open.
+    line: Option<u32>,
+}
+
+impl Listing {
+    /// `is_local` says whether the results come from the local server.
+    pub fn new(is_local: bool, query: Query, kind: Kind) -> Self {
+        Self { is_on_disk: is_local && !query.names_revision(), query, kind, line: None }
+    }
+
+    pub fn at_line(self, line: Option<u32>) -> Self {
+        Self { line, ..self }
+    }
+
+    /// Renders results in about `bytes` of HTML at most. The HTML is empty if there are none.
+    pub fn render(&self, results: Vec<SearchResult>, bytes: usize) -> askama::Result<Html> {
+        let mut groups = self.groups(results, bytes);
+        if let Some(line) = self.line {
+            let hits = groups.iter_mut().flat_map(|group| &mut group.files);
+            for hit in hits.filter(|hit| hit.chunks.is_empty()) {
+                hit.link = format!("{}#L{line}", hit.link);
+                hit.about.insert(0, format!("line {line}"));
+            }
+        }
+        Groups { groups }.render().map(Html)
+    }
+
+    /// Groups consecutive results by repository, in their order.
+    fn groups(&self, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
+        let query = &self.query;
+        let mut groups: Vec<Group> = Vec::new();
+        let narrowed = (results.len() > 1).then(|| query.grouped());
+        let lines = (PAGE_LINES / results.len().max(1)).max(FILE_LINES);
+        let in_links = 2 * links::value(self.carried()).len();
+        let heading = |result: &SearchResult| {
+            HEADING_BYTES + in_links + 6 * result.repository.len() + 4 * result.path.len()
+        };
+        let mut left = bytes.saturating_sub(results.iter().map(heading).sum());
+        for (files_left, result) in (1..=results.len()).rev().zip(results) {
+            let share = (left / files_left).max(FILE_BYTES.min(left));
+            let mut room = Room { lines, bytes: share };
+            let is_same = |group: &mut Group| group.repository == result.repository;
+            let mut group = groups.pop_if(is_same).unwrap_or_else(|| Group {
+                matching: matching(query, &result),
+                repository: result.repository.clone(),
+                link: links::repository(&result.repository),
+                description: result.description.clone(),
+                files: Vec::new(),
+                commits: Vec::new(),
+            });
+            if let Some(change) = &result.change {
+                changes::add(&mut group.commits, &result, change, &mut room);
+            } else if result.kind != ResultType::Repository {
+                group.files.push(hit(&result, self, narrowed.as_ref(), &mut room));
+            }
+            left -= share - room.bytes;
+            groups.push(group);
+        }
+        groups
+    }
+
+    /// Returns the query whose matches the page of a file marks. Pasted text has none.
+    fn carried(&self) -> &str {
+        if self.kind == Kind::Places { "" } else { self.query.text() }
+    }
+}
+
+fn matching(query: &Query, result: &SearchResult) -> Option<(String, String)> {
+    if result.kind != ResultType::Repository || result.match_count == 0 {
+        return None;
+    }
+    let is_reduction = |one: &Removable| {
+        qualified(one.text).is_some_and(|(qualifier, value)| {
+            matches!(qualifier, Qualifier::Select | Qualifier::Type) && value == "repo"
+        })
+    };
+    let files = removable(query).into_iter().find(is_reduction)?.without;
+    let (one, several) = nouns_of(&files);
+    let count = Count { value: result.match_count, relation: Relation::Eq };
+    let query = files.with_filter(&Qualifier::Repository.with(&result.repository));
+    Some((text::counted(count, one, several), links::search(query.text())))
+}
+
+/// Prepares a file with as many lines as fit. `narrowed` is given if the page also has other files.
+fn hit(result: &SearchResult, listing: &Listing, narrowed: Option<&Query>, room: &mut Room) -> Hit {
+    let (query, is_passage) = (&listing.query, listing.kind != Kind::Matches);
+    let path = bytes_of(&result.path, result.path_base64.as_deref());
+    let revision = result.branches.first().map_or("", String::as_str);
+    let marks: Vec<Mark> = result
+        .path_ranges
+        .iter()
+        .map(|span| Mark { range: span.start as usize..span.end as usize, is_definition: false })
+        .collect();
+    let (page, name) = match &result.page {
+        Some(page) => (links::forge(&page.url), marked(page.title.as_bytes(), &[])),
+        None => {
+            let file = links::path("file", &result.repository, &path, revision);
+            (links::with_query(&file, listing.carried()), marked(&path, &marks))
+        }
+    };
+    let language = result.language.as_deref().unwrap_or_default();
+    let snippets = Snippets { page: &page, language, is_passage, is_brief: narrowed.is_some() };
+    let (mut chunks, is_cut) = snippets.chosen_for(query.text(), &result.chunks, room);
+    if chunks.is_empty() {
+        chunks.extend(result.symbol.as_ref().map(|symbol| vec![definition(symbol, &page)]));
+    }
+    let first = best(&chunks);
+    let is_cut = is_cut || result.ranges_cut;
+    let is_file = result.page.is_none() && result.path_base64.is_none();
+    let all =
+        narrowed.filter(|_| is_cut && is_file && listing.kind != Kind::Places).map(|narrowed| {
+            let path = Qualifier::Path.matching(&format!("^{}$", escaped(&result.path)));
+            let repository = Qualifier::Repository.with(&result.repository);
+            links::search(narrowed.with_filter(&repository).with_filter(&path).text())
+        });
+    let has_last_change =
+        result.page.is_none() && (query.has(Qualifier::Updated) || query.has(Qualifier::Author));
+    Hit {
+        is_passage,
+        last_change: has_last_change
+            .then(|| links::path("last-change", &result.repository, &path, revision)),
+        link: first.map_or_else(|| page.clone(), |line| line.link.clone()),
+        path: name,
+        about: about(result, listing),
+        commit: result.commit.clone(),
+        chunks: split_at_gaps(chunks),
+        is_cut,
+        all,
+    }
+}
+
+/// Returns runs of adjacent lines, so that the page can mark the gaps between them.
+fn split_at_gaps(chunks: Vec<Vec<Line>>) -> Vec<Vec<Line>> {
+    let mut runs: Vec<Vec<Line>> = Vec::new();
+    for line in chunks.into_iter().flatten() {
+        let continues =
+            |run: &mut Vec<Line>| run.last().is_some_and(|last| last.number + 1 >= line.number);
+        let mut run = runs.pop_if(continues).unwrap_or_default();
+        run.push(line);
+        runs.push(run);
+    }
+    runs
+}
+
+fn about(result: &SearchResult, listing: &Listing) -> Vec<String> {
+    if let Some(page) = &result.page {
+        return about_page(page);
+    }
+    let mut about: Vec<String> = result.language.iter().cloned().collect();
+    if result.kind == ResultType::Content && result.match_count > 1 && listing.kind == Kind::Matches
+    {
+        about.push(format!("{} matches", text::number(result.match_count)));
+    }
+    if listing.is_on_disk {
+        about.push("on disk".to_owned());
+        return about;
+    }
+    let mut branches = result.branches.iter().take(SHOWN_BRANCHES).cloned().collect::<Vec<_>>();
+    let more = result.branches.len().saturating_sub(SHOWN_BRANCHES);
+    if more > 0 {
+        branches.push(format!("{more} more"));
+    }
+    about.push(branches.join(", "));
+    about
+}
+
+fn about_page(page: &ForgePage) -> Vec<String> {
+    let mut about: Vec<String> = page.number.iter().map(|number| format!("#{number}")).collect();
+    about.extend(page.state.clone());
+    about.extend(Some(&page.author).filter(|author| !author.is_empty()).cloned());
+    about.extend(page.labels.iter().cloned());
+    about.extend(page.milestone.clone());
+    about.extend(Some(&page.updated_at).filter(|at| !at.is_empty()).map(|at| text::time(at)));
+    about
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_index::search::new_query;
+    use serde_json::json;
+
+    use super::*;
+
+    fn groups(query: &Query, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
+        Listing::new(false, query.clone(), Kind::Matches).groups(results, bytes)
+    }
+
+    fn result(repository: &str, changes: &serde_json::Value) -> SearchResult {
+        let mut result = json!({
+            "type": "content", "repository": repository, "repositoryId": "", "commit": "c", "branches": ["main"],
+            "path": "a/<b>.rs", "pathRanges": [{"start": 2, "end": 5}], "language": "Rust", "indexedAt": "",
+            "chunks": [], "matchCount": 2, "score": 1.0,
+        });
+        result.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+        serde_json::from_value(result).unwrap()
+    }
+
+    #[test]
+    fn matches_are_marked_and_lead_to_their_lines() {
+        let at = |offset, line, column| json!({"offset": offset, "line": line, "column": column});
+        let name = json!({"start": at(103, 7, 4), "end": at(107, 7, 8)});
+        let chunk = json!({
+            "content": "fn main() {}\r\n// <i>\n", "start": at(100, 7, 1), "ranges": [name],
+            "symbols": [{"name": "main", "kind": "method", "container": "A", "range": name}],
+        });
+        let groups = groups(
+            &new_query("main"),
+            vec![result("o/r", &json!({"chunks": [chunk]})), result("o/r", &json!({}))],
+            PAGE_BYTES,
+        );
+        assert_eq!((groups.len(), groups[0].files.len()), (1, 2));
+        let hit = &groups[0].files[0];
+        assert_eq!(hit.link, "/r/o/r/-/file/a/%3Cb%3E.rs?rev=main&q=main#L7");
+        assert_eq!(hit.path.0, "a/<mark>&lt;b&gt;</mark>.rs");
+        assert_eq!(hit.about, ["Rust", "2 matches", "main"]);
+        let lines = &hit.chunks[0];
+        assert!(lines[0].code.0.contains("<mark class=\"def\">"), "{}", lines[0].code);
+        assert!(lines[1].code.0.contains("// &lt;i&gt;"), "{}", lines[1].code);
+        assert_eq!((lines[0].number, lines[0].defines.as_deref()), (7, Some("method of A")));
+        assert_eq!((lines[1].number, lines[1].defines.as_deref()), (8, None));
+    }
+
+    #[test]
+    fn the_order_of_rank_is_kept() {
+        let names = ["a/a", "b/b", "b/b", "a/a"];
+        let groups =
+            groups(&new_query("x"), names.map(|name| result(name, &json!({}))).into(), PAGE_BYTES);
+        let names: Vec<_> =
+            groups.iter().map(|group| (&*group.repository, group.files.len())).collect();
+        assert_eq!(names, [("a/a", 1), ("b/b", 2), ("a/a", 1)]);
+    }
+    #[test]
+    fn files_share_the_lines_of_a_page() {
+        let line = |number: usize| {
+            let start = json!({"offset": number * 2, "line": number, "column": 1});
+            let name = json!({"start": start, "end": start});
+            let symbol = json!({"name": "x", "kind": "function", "range": name});
+            let symbols = if number == 399 { vec![symbol] } else { Vec::new() };
+            json!({"content": "x\n", "start": start, "ranges": [name], "symbols": symbols})
+        };
+        let chunks = json!({"chunks": (1..=400).map(line).collect::<Vec<_>>()});
+        let shape = |files: usize| {
+            let results = (0..files).map(|_| result("o/r", &chunks)).collect();
+            let hit = groups(&new_query("x OR y"), results, PAGE_BYTES)
+                .swap_remove(0)
+                .files
+                .swap_remove(0);
+            let count = |chunks: &[Vec<Line>]| chunks.iter().map(Vec::len).sum::<usize>();
+            (count(&hit.chunks), hit.is_cut, hit.all)
+        };
+        let results = vec![result("o/r", &chunks), result("o/r", &chunks)];
+        let first =
+            groups(&new_query("x"), results, PAGE_BYTES).swap_remove(0).files.swap_remove(0).chunks;
+        let numbers: Vec<u64> = first.iter().flatten().map(|line| line.number).collect();
+        assert_eq!(numbers, [1, 2, 3, 399], "the definition is among them");
+        assert_eq!(Vec::from_iter(first.iter().map(Vec::len)), [3, 1], "the gap is marked");
+        assert_eq!(shape(1), (PAGE_LINES, true, None));
+        let all =
+            "/search?q=repo%3Ao%2Fr%20%28x%20OR%20y%29%20path%3A%2F%5Ea%5C%2F%3Cb%3E%5C.rs%24%2F"
+                .to_owned();
+        assert_eq!(shape(10), (4, true, Some(all.clone())));
+        assert_eq!(shape(100), (4, true, Some(all)));
+    }
+}
