@@ -1,4 +1,4 @@
-//! Compares the signatures of a release's items with the current ones, whichever crates define them.
+//! Compares the signatures of a release's items with the current ones, also if they have moved to other crates.
 //!
 //! Each workspace is reduced to facts, such as the type of a parameter. Every fact of the release must still hold.
 
@@ -10,8 +10,8 @@ use super::accepted::is_accepted;
 use super::surface::{Item, Name, Workspace, crate_of, list, tagged};
 use super::types::{Moves, Printer, joined, paths_in, shortened};
 
-/// Stable Rust cannot name these traits.
-const UNSTABLE_TRAITS: [&str; 3] = ["Freeze", "TrivialClone", "UnsafeUnpin"];
+/// Programs cannot call `Drop`, and stable Rust cannot name the other traits.
+const IGNORED_TRAITS: [&str; 4] = ["Drop", "Freeze", "TrivialClone", "UnsafeUnpin"];
 
 enum Fact {
     Exists,
@@ -20,7 +20,6 @@ enum Fact {
     Requires(BTreeSet<String>),
 }
 
-/// Facts by their subjects.
 struct Facts(BTreeMap<String, Fact>);
 
 pub(super) fn changes(released: &Workspace, current: &Workspace) -> Vec<String> {
@@ -110,7 +109,7 @@ impl Facts {
             let inner = block.inner().1;
             let name = printer.path(&inner["trait"]);
             let subject = format!("impl {name} for {}", printer.print(&inner["for"]));
-            if UNSTABLE_TRAITS.contains(&shortened(&name).as_str())
+            if IGNORED_TRAITS.contains(&shortened(&name).as_str())
                 || paths_in(&subject).any(is_private)
             {
                 continue;

@@ -212,8 +212,9 @@ impl Workspace {
             let named = entry.json["inner"].get("use").unwrap_or(entry.json);
             let Some(definition) = entry.definition_of(&named["id"]) else { continue };
             let item = self.item(&definition);
-            let is_promised =
-                is_promised && !entry.is_hidden() && !item.is_some_and(Item::is_hidden);
+            // A hidden glob keeps the released names of a `compat` module out of the documentation.
+            let is_hidden = entry.is_hidden() && !is_glob(&entry);
+            let is_promised = is_promised && !is_hidden && !item.is_some_and(Item::is_hidden);
             let path = match (is_glob(&entry), item) {
                 (true, Some(item)) => {
                     self.add_exports(path, item, is_promised, &ancestors, exports);

@@ -154,6 +154,13 @@ fn other_spellings_and_wider_bounds_are_compatible() {
 }
 
 #[test]
+fn names_behind_a_hidden_glob_are_promised() {
+    let hidden = "mod compat { pub const OLD: u8 = 0; } #[doc(hidden)] pub use compat::*;";
+    assert_eq!(changed("pub const OLD: u8 = 0;", hidden), [""; 0]);
+    assert_eq!(changed(hidden, ""), ["shop::OLD is missing"]);
+}
+
+#[test]
 fn a_namesake_is_another_type() {
     let source = |module| {
         format!(
