@@ -107,6 +107,19 @@ def indexing(setups: Setups) -> Work:
     return work
 
 
+def start(setups: Setups) -> Work:
+    def work(deployment: Deployment) -> Iterator[Turn]:
+        while True:
+            setups.lost_shards(deployment)
+            before = deployment.seconds()
+            deployment.start_cluster(**RESTORED_CLUSTER)
+            seconds = deployment.seconds() - before
+            deployment.kill()
+            yield seconds, []
+
+    return work
+
+
 def restore(setups: Setups) -> Work:
     def work(deployment: Deployment) -> Iterator[Turn]:
         def is_restored() -> bool:
@@ -115,8 +128,8 @@ def restore(setups: Setups) -> Work:
 
         while True:
             setups.lost_shards(deployment)
-            before = deployment.seconds()
             deployment.start_cluster(**RESTORED_CLUSTER)
+            before = deployment.seconds()
             deployment.settle("the restore", is_restored)
             yield deployment.seconds() - before, [deployment.fetch(api_path("sym:alloc"))]
 
@@ -190,5 +203,6 @@ def all_rows(setups: Setups) -> dict[str, Row]:
         "visible-names": Row(setups.catalog_by_name, new_callers, results, 6, 1),
         "grep": Row(setups.local, grep, sorted_lines, 20, 10, runs_commands=True, is_parallel=True),
         "indexing": Row(None, indexing(setups), results, 4),
-        "restore": Row(None, restore(setups), results, 4),
+        "start": Row(None, start(setups), results, 8),
+        "restore": Row(None, restore(setups), results, 8),
     }

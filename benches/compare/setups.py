@@ -116,7 +116,7 @@ class Setups:
         def prepare(old: Deployment) -> None:
             old.start_cluster(**RESTORED_CLUSTER)
             old.wait_for("a green cluster", old.is_green)
-            old.index(self.corpus.repositories(RESTORED_REPOSITORIES, step=3))
+            old.index(self.corpus.repositories(RESTORED_REPOSITORIES))
             old.settle("uploads", old.is_green)
             old.kill()
             for name in ("index", "repositories"):
