@@ -70,6 +70,7 @@ pub static PAGES: &[Page] = pages![
         "decisions/0012-searches-read-single-pages"
         "decisions/0013-derived-sections"
         "decisions/0014-segments-wait-together"
+        "decisions/0015-hot-and-cold-crates"
     ];
 ];
 
