@@ -103,7 +103,7 @@ def profile(row: Row, new: Deployment, turns: Iterator[Turn], file: Path) -> Non
 
 def compare(options: argparse.Namespace) -> bool:
     """Returns whether all rows succeeded."""
-    rows = all_rows(Setups(options.old, Corpus(options.corpus, options.work)))
+    rows = all_rows(Setups(options.old, Corpus(options.corpus, options.work), options.s3))
     chosen = options.rows.split(",") if options.rows else list(rows)
     require(set(chosen) <= set(rows), f"unknown row; choose from {', '.join(rows)}")
     print(COLUMNS.format("row", "old, ms", "new, ms", "ratio of means", "median ratio", "95 % interval", "seconds"))
@@ -121,6 +121,9 @@ def compare(options: argparse.Namespace) -> bool:
                 list(pool.map(lambda deployment: deployment.settle("an idle server"), (old, new)))
             for name in names:
                 row = rows[name]
+                if row.needs_s3 and not options.s3:
+                    print(f"{name}: skipped; it needs --s3 URL", file=sys.stderr)
+                    continue
                 try:
                     work = [row.work(old), row.work(new)]
                     # This also starts pools of threads, whose size depends on the allowed processors.
@@ -154,10 +157,13 @@ def main() -> None:
     parser.add_argument("--copies", type=path, default="/dev/shm", metavar="DIR", help="temporary data; default: /dev/shm")
     parser.add_argument("--rows", help="names of rows, separated by commas; default: all")
     parser.add_argument("--rounds", type=int, metavar="N", help="number of rounds; the default depends on the row")
+    parser.add_argument("--s3", default="", metavar="URL", help="disposable S3 server that checks no credentials")
     parser.add_argument("--profile", type=path, metavar="DIR", help="record the new program with perf into DIR/ROW.data")
     options = parser.parse_args()
     if options.rounds is not None and options.rounds < 1:
         parser.error("--rounds must be at least 1")
+    if options.s3 and not options.s3.startswith(("http://", "https://")):
+        parser.error("--s3 must start with http:// or https://")
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, interrupt)
     try:

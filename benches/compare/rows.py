@@ -39,6 +39,7 @@ class Row:
     warm_up_turns: int = 0
     runs_commands: bool = False
     is_parallel: bool = False
+    needs_s3: bool = False
 
 
 def timed(deployment: Deployment, operations: Iterator[bytes]) -> Turn:
@@ -120,14 +121,14 @@ def start(setups: Setups) -> Work:
     return work
 
 
-def restore(setups: Setups) -> Work:
+def restore(lose_shards: Callable[[Deployment], None]) -> Work:
     def work(deployment: Deployment) -> Iterator[Turn]:
         def is_restored() -> bool:
             metric = f'code_search_mirrors_restored_total{{source="bundle"}} {RESTORED_REPOSITORIES}'
             return deployment.is_green() and metric.encode() in deployment.fetch("/metrics")
 
         while True:
-            setups.lost_shards(deployment)
+            lose_shards(deployment)
             deployment.start_cluster(**RESTORED_CLUSTER)
             before = deployment.seconds()
             deployment.settle("the restore", is_restored)
@@ -204,5 +205,6 @@ def all_rows(setups: Setups) -> dict[str, Row]:
         "grep": Row(setups.local, grep, sorted_lines, 20, 10, runs_commands=True, is_parallel=True),
         "indexing": Row(None, indexing(setups), results, 4),
         "start": Row(None, start(setups), results, 8),
-        "restore": Row(None, restore(setups), results, 8),
+        "restore": Row(None, restore(setups.lost_shards), results, 8),
+        "restore-s3": Row(None, restore(setups.lost_shards_in_s3), results, 8, needs_s3=True),
     }

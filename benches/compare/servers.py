@@ -69,6 +69,8 @@ class Deployment:
         self.servers: list[subprocess.Popen[bytes]] = []
         self.addresses: list[str] = []
         self.administrator: dict[str, str] = {}
+        # Settings that replace the folder `cold` with a bucket.
+        self.bucket: dict[str, str] = {}
         self.ended_seconds = 0.0
 
     def __enter__(self) -> Self:
@@ -87,6 +89,7 @@ class Deployment:
 
     def reset(self, prepared: Path | None = None) -> None:
         self.kill()
+        self.bucket = {}
         shutil.rmtree(self.folder, ignore_errors=True)
         self.folder.mkdir(parents=True)
         if prepared:
@@ -154,7 +157,13 @@ class Deployment:
                 "AETERNA_CLUSTER_SHARDS": str(shards),
                 "AETERNA_REBALANCE_AUTO": "false",
             }
-            self.start_node(settings["SHARD_ID"], settings)
+            self.start_node(settings["SHARD_ID"], settings | self.bucket)
+
+    def lose_shards(self) -> None:
+        """Kills the nodes, and deletes the index and mirrors of the first."""
+        self.kill()
+        for name in ("index", "repositories"):
+            shutil.rmtree(self.folder / "node-0" / name)
 
     def secret(self, name: str) -> Path:
         file = self.folder / name

@@ -9,6 +9,7 @@ from contextlib import closing
 from hashlib import sha256
 from pathlib import Path
 
+from bucket import copy_to_new_bucket
 from corpus import Corpus, kept
 from servers import Deployment, require
 
@@ -21,9 +22,10 @@ PREPARATION = threading.Lock()
 
 
 class Setups:
-    def __init__(self, old: Path, corpus: Corpus) -> None:
+    def __init__(self, old: Path, corpus: Corpus, s3: str) -> None:
         self.old = old
         self.corpus = corpus
+        self.s3 = s3
 
     def prepared(self, name: str, prepare: Callable[[Deployment], None]) -> Path:
         def fill(folder: Path) -> None:
@@ -118,8 +120,15 @@ class Setups:
             old.wait_for("a green cluster", old.is_green)
             old.index(self.corpus.repositories(RESTORED_REPOSITORIES))
             old.settle("uploads", old.is_green)
-            old.kill()
-            for name in ("index", "repositories"):
-                shutil.rmtree(old.folder / "node-0" / name)
+            old.lose_shards()
 
         deployment.reset(self.prepared("restore", prepare))
+
+    def lost_shards_in_s3(self, deployment: Deployment) -> None:
+        """Uploads once. Later turns keep the node's Raft log and catalog, which must match the bucket."""
+        if deployment.bucket:
+            deployment.lose_shards()
+        else:
+            self.lost_shards(deployment)
+            deployment.bucket = copy_to_new_bucket(deployment.folder / "cold", self.s3)
+            shutil.rmtree(deployment.folder / "cold")
