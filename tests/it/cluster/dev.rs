@@ -67,8 +67,8 @@ fn one_command_runs_a_cluster_and_keeps_its_folder_to_itself() {
     send_signal(dev.child.id(), "-INT");
     assert_eq!(dev.child.wait().unwrap().code(), Some(0));
     for node in &dev.nodes {
-        let mut probe = Command::new("kill");
-        assert_ne!(run(probe.args(["-0", &node["pid"].to_string()])).code, 0, "{node} still runs");
+        let probe = format!("kill -0 {}", node["pid"]);
+        assert_ne!(run(Command::new("sh").args(["-c", &probe])).code, 0, "{node} still runs");
     }
 }
 

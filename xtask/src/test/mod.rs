@@ -107,7 +107,7 @@ fn run_all(root: &Path, options: &Options, summary: &mut Summary) -> Result<()> 
         let background = Vec::from_iter(commands.into_iter().map(start));
         let mut excluded = format!("binary(={MISTAKES})");
         if options.quick {
-            let report = summary.timed(QUICK_TESTS, || quick::run(root, &built))?;
+            let report = summary.timed(QUICK_TESTS, || quick::run_before_nextest(root, &built))?;
             summary.note(report.check())?;
             report.print();
             excluded = format!("{excluded} | {}", report.filterset());

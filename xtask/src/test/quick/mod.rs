@@ -3,6 +3,7 @@
 //! There is no list of the tests that need a server or tool: such a test ends when it asks for one, and counts as left
 //! out. The rest of the suite is every test that has neither passed nor failed here, so none can be missed.
 
+mod cluster_group;
 mod release_build;
 mod runner;
 
@@ -11,8 +12,9 @@ use std::path::Path;
 
 use anyhow::{Result, bail};
 
+use self::cluster_group::ClusterGroup;
 pub(super) use self::release_build::build;
-use self::runner::{Outcome, Runner, Test};
+use self::runner::{Outcome, Queue, Runner, Test};
 use crate::build::Artifacts;
 
 struct Target {
@@ -26,45 +28,54 @@ const ENGINE: Target =
     Target { package: "aeterna-index-tests", name: "index", folder: "index/tests" };
 const TARGETS: [&Target; 2] = [&BLACK_BOX, &ENGINE];
 
-/// Prefixes of the black-box tests that must not be left out. They include the only clusters of the quick tests.
+/// Prefixes of the black-box tests that must not be left out.
 const REQUIRED: [&str; 3] = [
     "released::",
     "cluster::any_node_answers_and_a_killed_one_is_replaced",
     "cluster::with_copies_of_shards_no_answer_misses_anything_when_a_node_is_killed",
 ];
-/// Words in the names of tests that start a cluster, as in `.config/nextest.toml`. They spend minutes waiting.
-const CLUSTER_WORDS: [&str; 8] = [
-    "cluster",
-    "node",
-    "shard",
-    "replica",
-    "owner_is_killed",
-    "dashboards::",
-    "parts::",
-    "storage::",
-];
 /// As `test-threads` in `.config/nextest.toml`, where a large cluster takes two slots.
 const SLOTS: usize = 4;
+/// A cluster of the release build mostly waits, and uses a quarter of a core on average.
+const RELEASE_CLUSTER_SLOTS: usize = 4;
+/// Together with the clusters, these tests keep two cores busy.
+const RELEASE_OTHER_SLOTS: usize = 3;
 
 pub(super) struct Report {
     outcomes: Vec<(Test, Outcome)>,
     clusters_left_out: usize,
 }
 
+/// Runs all quick tests on the release build.
 pub(super) fn run(root: &Path, built: &Artifacts) -> Result<Report> {
+    let runner = Runner::start(root, built)?;
+    let (clusters, mut others) = split_clusters(runner.list(&BLACK_BOX)?)?;
+    // The engine's tests only compute, so they run last, when most clusters have ended.
+    others.extend(runner.list(&ENGINE)?);
+    let queues =
+        [Queue::new(clusters, RELEASE_CLUSTER_SLOTS), Queue::new(others, RELEASE_OTHER_SLOTS)];
+    Ok(Report { outcomes: runner.run(&queues)?, clusters_left_out: 0 })
+}
+
+/// Runs the quick tests on the debug build, whose nodes miss their deadlines beside tests that compute. So only the
+/// required clusters run here. nextest runs the others, beside tests that wait.
+pub(super) fn run_before_nextest(root: &Path, built: &Artifacts) -> Result<Report> {
     let runner = Runner::start(root, built)?;
     let (required, others): (Vec<_>, Vec<_>) = runner
         .list(&BLACK_BOX)?
         .into_iter()
         .partition(|test| REQUIRED.iter().any(|prefix| test.name.starts_with(prefix)));
-    let (clusters, mut others): (Vec<_>, Vec<_>) = others
-        .into_iter()
-        .partition(|test| CLUSTER_WORDS.iter().any(|word| test.name.contains(word)));
+    let (clusters, mut others) = split_clusters(others)?;
     others.extend(runner.list(&ENGINE)?);
-    // Nodes miss their deadlines beside tests that compute.
-    let mut outcomes = runner.run(required, SLOTS / 2)?;
-    outcomes.extend(runner.run(others, SLOTS)?);
+    let mut outcomes = runner.run(&[Queue::new(required, SLOTS / 2)])?;
+    outcomes.extend(runner.run(&[Queue::new(others, SLOTS)])?);
     Ok(Report { outcomes, clusters_left_out: clusters.len() })
+}
+
+/// Returns the tests of clusters, and the others.
+fn split_clusters(tests: Vec<Test>) -> Result<(Vec<Test>, Vec<Test>)> {
+    let group = ClusterGroup::configured()?;
+    Ok(tests.into_iter().partition(|test| group.contains(&test.name)))
 }
 
 impl Report {
@@ -118,7 +129,9 @@ impl Report {
         let needs = Vec::from_iter(needs.into_keys()).join(", ");
         println!("\n{passed} quick tests passed, {failed} failed. Left out:");
         println!("- {count} black-box tests that need a server or tool: {needs}");
-        println!("- {} further black-box tests of clusters", self.clusters_left_out);
+        if self.clusters_left_out > 0 {
+            println!("- {} tests of clusters, which nextest runs next", self.clusters_left_out);
+        }
         println!("- unit tests, doc tests, fail points, and the other crates' integration tests");
         println!("- the simulation and the chaos run");
     }

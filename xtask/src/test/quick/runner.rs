@@ -41,6 +41,22 @@ pub(super) enum Outcome {
     Needs(String),
 }
 
+/// Tests that start in order, and the number of slots that begin with them.
+pub(super) struct Queue {
+    tests: Mutex<std::vec::IntoIter<Test>>,
+    slots: usize,
+}
+
+impl Queue {
+    pub(super) fn new(tests: Vec<Test>, slots: usize) -> Self {
+        Self { tests: Mutex::new(tests.into_iter()), slots }
+    }
+
+    fn pop(&self) -> Option<Test> {
+        self.tests.lock().next()
+    }
+}
+
 pub(super) struct Runner<'a> {
     root: &'a Path,
     built: &'a Artifacts,
@@ -62,14 +78,19 @@ impl<'a> Runner<'a> {
         Ok(tests)
     }
 
-    pub(super) fn run(&self, tests: Vec<Test>, at_once: usize) -> Result<Vec<(Test, Outcome)>> {
-        let queue = Mutex::new(tests.into_iter());
-        let work = || -> Result<Vec<(Test, Outcome)>> {
-            let tests = std::iter::from_fn(|| queue.lock().next());
+    /// Runs the queues side by side. The slots of an empty queue serve the later queues, never the earlier ones.
+    pub(super) fn run(&self, queues: &[Queue]) -> Result<Vec<(Test, Outcome)>> {
+        let work = |first: usize| -> Result<Vec<(Test, Outcome)>> {
+            let tests = std::iter::from_fn(|| queues[first..].iter().find_map(Queue::pop));
             tests.map(|test| self.run_one(test)).collect()
         };
         std::thread::scope(|scope| {
-            let workers = Vec::from_iter((0..at_once).map(|_| scope.spawn(work)));
+            let mut workers = Vec::new();
+            for (first, queue) in queues.iter().enumerate() {
+                for _ in 0..queue.slots {
+                    workers.push(scope.spawn(move || work(first)));
+                }
+            }
             let mut outcomes = Vec::new();
             for worker in workers {
                 outcomes.extend(worker.join().map_err(|_| anyhow!("the test runner panicked"))??);
