@@ -3,6 +3,8 @@
 //! Deref coercion let `&Caller` accept `&Rc<Caller>`, but [`AsActor`] requires `Sync`, and programs rely on that. One
 //! trait cannot be implemented both for every `AsActor` and for `Rc`, because coherence assumes that `Rc` may become
 //! `Sync`. So [`ToActor`] has a parameter that separates the two, and that the compiler infers at each call.
+//!
+//! These items are internal: only the crates of this workspace may name them.
 
 use std::borrow::Cow;
 use std::cell::{LazyCell, Ref, RefMut};
@@ -14,6 +16,7 @@ use crate::caller::{Actor, AsActor};
 /// The type of a parameter that accepts any [`AsActor`], also behind an `Rc` or a `RefCell`'s guard.
 ///
 /// It serves released functions. New functions take `&Actor`.
+#[doc(hidden)]
 #[macro_export]
 macro_rules! any_actor {
     () => {

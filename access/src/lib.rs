@@ -43,6 +43,7 @@
 //! ```
 
 pub mod action;
+#[doc(hidden)]
 pub mod any_actor;
 pub mod audit;
 pub mod caller;
