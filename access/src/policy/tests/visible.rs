@@ -244,6 +244,39 @@ proptest! {
 }
 
 #[test]
+fn each_predicate_separates_a_match_from_a_near_miss() {
+    let named = |name| RepositoryAttributes { name, ..repository("acme") };
+    let described = |description| RepositoryAttributes { description, ..repository("acme") };
+    let tagged = |list: usize| RepositoryAttributes { topics: &TOPICS[list], ..repository("acme") };
+    let caller = ada(&[]);
+    for (condition, matching, other) in [
+        (r#"resource.description like "a*a""#, described("aa"), described("a")),
+        (r#"resource.description like "*a*b*""#, described("a\nb"), described("ba")),
+        (r#"resource.description like "*aa*aa*""#, described("aaaa"), described("aaa")),
+        (r#"resource.description like "a\*""#, described("a*"), described("ab")),
+        (r#"resource.description like """#, described(""), described("a")),
+        (r#"resource.description == "a*""#, described("a*"), described("a*b")),
+        (r#"resource.description == "\u{e9}\n""#, described("é\n"), described("É\n")),
+        (r#"resource.description like "\u{e9}*""#, described("é"), described("e\u{301}")),
+        (r#""a" != resource.owner"#, named("ab/c"), named("a/b/c")),
+        ("principal.groups.contains(resource.owner)", named("payments/a"), named("Payments/a")),
+        (r#"resource.topics.contains("secret")"#, tagged(3), tagged(2)),
+        ("resource.topics.containsAny(principal.groups)", tagged(3), tagged(1)),
+        ("principal.groups.containsAny(resource.topics)", tagged(2), tagged(0)),
+    ] {
+        let text = format!("permit (principal, action, resource) when {{ {condition} }};");
+        let plain: PolicySet = text.parse().unwrap();
+        let allows = |one: RepositoryAttributes<'_>| {
+            by_cedar(&plain, &caller, Action::SearchRepository, &one)
+        };
+        assert!(allows(matching) && !allows(other), "{condition}");
+        let predicate = predicates(plain.policies().next().unwrap()).remove(0);
+        let holds = |one: RepositoryAttributes<'_>| predicate.holds(&caller, &one);
+        assert_ne!(holds(matching), holds(other), "{condition}");
+    }
+}
+
+#[test]
 fn any_number_of_patterns_tells_repositories_apart() {
     let names = Vec::from_iter((0..140).rev().map(|number| format!("team-{number}/api")));
     let all = Vec::from_iter(
