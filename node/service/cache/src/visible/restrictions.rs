@@ -8,7 +8,7 @@ use aeterna_repo::catalog::Readers;
 
 use super::Ids;
 
-/// The only repositories that a caller can find, whatever the policies say. `None` for callers who have signed in.
+/// Upper bound on a visitor's visible repositories; policies can only narrow it. `None` for signed-in callers.
 #[derive(Clone, Default)]
 pub struct Ceiling(pub Option<Ids>);
 
