@@ -404,6 +404,10 @@ impl Catalog {
             .execute(&mut *tx)
             .await
             .map_err(CatalogError::database("changing a state"))?;
+            // Answers from copies name the repositories that have failed.
+            if to == State::Error {
+                count_change!(self, tx, id.0);
+            }
         });
         Ok(())
     }

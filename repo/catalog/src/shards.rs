@@ -7,9 +7,15 @@ use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::rows::{Record, RepositoryRow, repository_columns};
-use super::{Catalog, CatalogError, in_transaction, on};
+use super::{Catalog, CatalogError, Pool, in_transaction, on};
 
 const ASSIGN_BATCH: i64 = 1_000;
+
+macro_rules! total_changes {
+    () => {
+        "SELECT CAST(SUM(changes + deletions) AS BIGINT) FROM codesearch_shard_epochs"
+    };
+}
 
 /// The right to change the repositories of a shard while it is owned under an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -185,10 +191,65 @@ impl Catalog {
         )
         .fetch_all(pool)
         .await);
-        let rows = rows.map_err(CatalogError::database("counting changes"))?;
-        let row = |(shard, changes, deletions)| {
-            Some((u32::try_from(shard).ok()?, Changes { changes, deletions }))
-        };
-        Ok(rows.into_iter().filter_map(row).collect())
+        rows.map(by_shard).map_err(CatalogError::database("counting changes"))
     }
+
+    /// Like [`Self::changes`], for the shards whose two counters do not add up to their entry in `sums`.
+    #[doc(hidden)]
+    pub async fn changes_other_than(
+        &self,
+        sums: &[i64],
+    ) -> Result<BTreeMap<u32, Changes>, CatalogError> {
+        let Pool::Postgres(connections) = &self.pool else {
+            let mut all = self.changes().await?;
+            all.retain(|shard, now| {
+                sums.get(*shard as usize) != Some(&(now.changes + now.deletions))
+            });
+            return Ok(all);
+        };
+        let rows: Result<Vec<(i64, i64, i64)>, _> = sqlx::query_as(
+            "SELECT shard, changes, deletions FROM codesearch_shard_epochs \
+             WHERE changes + deletions IS DISTINCT FROM ($1::BIGINT[])[shard::INTEGER + 1]",
+        )
+        .bind(sums.to_vec())
+        .fetch_all(connections)
+        .await;
+        rows.map(by_shard).map_err(CatalogError::database("counting changes"))
+    }
+
+    /// Returns the sum of all shards' change counters, which grows with each of them.
+    ///
+    /// # Errors
+    /// [`CatalogError::Emptied`] if the catalog knows neither a shard nor a cluster.
+    #[doc(hidden)]
+    pub async fn total_changes(&self) -> Result<i64, CatalogError> {
+        if let Pool::Postgres(connections) = &self.pool
+            && self.is_available()
+            && let Some(mut lease) = connections.lease_unchecked()
+        {
+            // The condition replaces the check of the connection, which would be a second statement.
+            let sql = concat!(
+                total_changes!(),
+                " WHERE current_setting('transaction_read_only') = 'off'"
+            );
+            let row: Option<(Option<i64>,)> = lease.fetch_or_close(sqlx::query_as(sql)).await;
+            if let Some((Some(total),)) = row {
+                return Ok(total);
+            }
+        }
+        let row: Result<(Option<i64>,), _> =
+            on!(self, pool => sqlx::query_as(total_changes!()).fetch_one(pool).await);
+        let (total,) = row.map_err(CatalogError::database("counting changes"))?;
+        if total.is_none() && !self.has_cluster().await? {
+            return Err(CatalogError::Emptied);
+        }
+        Ok(total.unwrap_or(0))
+    }
+}
+
+fn by_shard(rows: Vec<(i64, i64, i64)>) -> BTreeMap<u32, Changes> {
+    let row = |(shard, changes, deletions): (i64, i64, i64)| {
+        Some((u32::try_from(shard).ok()?, Changes { changes, deletions }))
+    };
+    rows.into_iter().filter_map(row).collect()
 }

@@ -2,11 +2,9 @@
 //!
 //! Each component owns its locks and does not depend on [`Inner`]. The methods here coordinate several components.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
-use std::time::Instant;
 
 use aeterna_index::{IndexError, RepositoryId, Shard, ShardSet, Sharing};
 use aeterna_repo_send_sync::SendSync;
@@ -14,6 +12,7 @@ use tokio::sync::Notify;
 
 use super::backlog::Backlog;
 use super::batches::Batches;
+use super::comparison::Comparisons;
 use super::counters::{MirrorCounters, UsageCounters};
 use super::folders::Folders;
 use super::mirrors::MirrorQueue;
@@ -29,7 +28,7 @@ use super::types::PartPlacer;
 use super::visibility::Visibility;
 use super::watchers::Watchers;
 use crate::ManagerError;
-use crate::catalog::{Catalog, Changes, Fence, Job};
+use crate::catalog::{Catalog, Fence, Job};
 use crate::cold_storage::ColdStorage;
 use crate::config::ManagerConfig;
 use crate::repository::Repository;
@@ -60,7 +59,7 @@ pub(crate) struct Inner {
     /// Wakes the evaluation of alerts.
     pub(crate) pushed: Notify,
     pub(crate) planned_jobs: QueryCache<Vec<Job>>,
-    pub(crate) compared: tokio::sync::Mutex<LastComparison>,
+    pub(crate) comparisons: Comparisons,
     pub(crate) mirrors_restored: MirrorCounters,
     pub(crate) ancestries: Arc<Ancestries>,
     pub(crate) lineages: Lineages,
@@ -68,15 +67,6 @@ pub(crate) struct Inner {
     pub(crate) place_parts: OnceLock<Arc<PartPlacer>>,
     /// Maximum number of indexed commits of a repository. No commits are indexed until this is set.
     pub(crate) max_commits: OnceLock<u64>,
-}
-
-#[derive(Debug, Default)]
-pub(crate) struct LastComparison {
-    /// Start of the last successful comparison.
-    pub(crate) began: Option<Instant>,
-    /// Change counters of each shard, as of the last comparison or earlier. [`Inner::forget_shard`] leaves the entry:
-    /// it is read only for copies, and `copies::show_new` resets it before a shard becomes a copy again.
-    pub(crate) shards: BTreeMap<u32, Changes>,
 }
 
 impl Inner {
@@ -103,7 +93,7 @@ impl Inner {
             scheduler: Notify::new(),
             pushed: Notify::new(),
             planned_jobs: QueryCache::default(),
-            compared: Default::default(),
+            comparisons: Comparisons::default(),
             mirrors_restored: MirrorCounters::default(),
             ancestries: Arc::default(),
             lineages: Lineages::default(),

@@ -13,6 +13,7 @@ mod code_owners;
 mod commit_index;
 mod commits;
 mod committed_files;
+mod comparison;
 mod content_check;
 mod copies;
 mod counters;
@@ -187,7 +188,7 @@ impl RepoManager {
             start_task("scheduler", &failed, scheduler::run(inner.clone())),
             start_task("uploads", &failed, uploads(inner.clone())),
             start_task("replicas", &failed, follow_copies(inner.clone())),
-            start_task("comparison", &failed, copies::run(inner.clone())),
+            start_task("comparison", &failed, comparison::run(inner.clone())),
             start_task("freshness", &failed, polling::run(inner.clone())),
             start_task("watermark", &failed, watermark::run(inner.clone())),
             start_task("usage", &failed, usage::run(inner.clone())),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use aeterna_index::{IndexError, RemoteFiles};
 
 use super::inner::Inner;
-use super::{blocking, commit_index, content_check, copies, mirrors, reconcile};
+use super::{blocking, commit_index, comparison, content_check, mirrors, reconcile};
 use crate::ManagerError;
 use crate::catalog::{CatalogError, Fence};
 use crate::shards::{Exchange, ShardBackend, ShardHandle, ShardPaths, ShardStatus};
@@ -127,11 +127,12 @@ impl ShardBackend for Inner {
     }
 
     async fn show_copy(&self, held: &ShardHandle) -> Result<(), ManagerError> {
-        copies::show_new(self, held).await
+        comparison::show_new(self, held).await
     }
 
     async fn show_newer(&self, held: &ShardHandle) -> Result<(), ManagerError> {
-        copies::show_newer(self, held).await
+        comparison::show_newer(self, held.shard).await;
+        Ok(())
     }
 
     async fn spare_files(&self, shard: u32) -> Result<(Exchange, bool), ManagerError> {

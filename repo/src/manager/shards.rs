@@ -9,9 +9,11 @@ use tracing::Instrument;
 use tracing::field::Empty;
 
 use super::counters::RestoredMirrors;
-use super::{RepoManager, copies};
+use super::{RepoManager, comparison};
 use crate::cold_storage::ColdProgress;
-use crate::shards::{self, Activated, DiskReport, NewestUpload, SearchedCopy, ShardStatus, Shards};
+use crate::shards::{
+    self, Activated, DiskReport, NewestUpload, SearchedCopy, ShardEntry, ShardStatus, Shards,
+};
 use crate::{ManagerError, spans};
 
 /// Longest interval at which the owners of copies are asked for their newest uploads.
@@ -81,6 +83,20 @@ impl RepoManager {
         self.inner.cluster.as_ref()?.searched_copy(shard)
     }
 
+    /// Returns the state of each shard, indexed by its number. Empty outside of a cluster.
+    #[doc(hidden)]
+    pub fn shard_table(&self) -> Arc<Vec<ShardEntry>> {
+        self.inner.cluster.as_ref().map(|cluster| cluster.table.entries()).unwrap_or_default()
+    }
+
+    /// Has a copy updated in the background.
+    #[doc(hidden)]
+    pub fn request_poll(&self, shard: u32) {
+        if let Some(cluster) = &self.inner.cluster {
+            cluster.request_poll(shard);
+        }
+    }
+
     /// Lists the shards that are searched while [`Self::activate_shard`] downloads them, or after that has failed.
     pub fn searched_restores(&self) -> Vec<u32> {
         self.inner.cluster.iter().flat_map(|cluster| cluster.searched_restores()).collect()
@@ -127,7 +143,7 @@ impl RepoManager {
 
     /// Compares copies with the catalog immediately, so that [`Self::outdated`] is up to date.
     pub async fn compare_copies(&self) -> Result<(), ManagerError> {
-        copies::compare_with_catalog(&self.inner, &*self.cluster()?).await
+        comparison::compare_with_catalog(&self.inner, &*self.cluster()?).await
     }
 
     /// Releases a shard: cancels its jobs, uploads changes if `upload` is set, and closes it. A

@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::Instant;
 
+use super::table::CopyEntry;
 use crate::cold_storage::{ColdManifest, Position, SparseRestore};
 use crate::config::ClusterShards;
 
@@ -87,6 +88,8 @@ pub(crate) struct CopyState {
     /// Whether to poll at once.
     pub(super) is_wanted: bool,
     pub(super) failing: bool,
+    /// Whether this node is to own the shard, but its takeover has failed or waits for the catalog.
+    pub(super) awaits_takeover: bool,
 }
 
 impl CopyState {
@@ -101,6 +104,7 @@ impl CopyState {
             reported: None,
             is_wanted: false,
             failing: false,
+            awaits_takeover: false,
         }
     }
 
@@ -170,8 +174,21 @@ impl CopyState {
         (self.current_at.max(self.polled_at) >= time).then_some(self.current_at >= time)
     }
 
+    fn is_fenced(&self) -> bool {
+        self.restore.as_ref().is_some_and(|restore| restore.is_fenced)
+    }
+
+    pub(super) fn entry(&self, follows: Option<u64>, stale_after: Duration) -> CopyEntry {
+        CopyEntry {
+            follows: follows.filter(|_| !self.awaits_takeover),
+            generation: self.polled.content.as_ref().map_or(0, |content| content.generation),
+            current_at: self.current_at,
+            stale_at: self.current_at.checked_add(stale_after).filter(|_| !self.is_fenced()),
+        }
+    }
+
     pub(crate) fn behind(&self) -> Duration {
-        match self.restore.as_ref().is_some_and(|restore| restore.is_fenced) {
+        match self.is_fenced() {
             true => Duration::ZERO,
             false => self.current_at.elapsed(),
         }

@@ -113,6 +113,7 @@ async fn keep_copy(
             tracing::warn!(shard = held.shard, %error, "cannot sync a restored shard");
             return held.drop_copy();
         }
+        held.change_copy_state(|copy| copy.awaits_takeover = true);
         shards.hold(Arc::new(held.under(epoch, ShardState::Replica)));
     } else if let Some(error) = error {
         match error.is_fenced() || backend.is_stopping() {
@@ -208,6 +209,7 @@ pub async fn replicate(
             return Err(ManagerError::StaleEpoch { shard, asked: epoch, held: held.epoch });
         }
         if held.is_replica() {
+            held.change_copy_state(|copy| copy.awaits_takeover = false);
             shards.hold(Arc::new(held.under(epoch, ShardState::Replica)));
             return Ok(());
         }

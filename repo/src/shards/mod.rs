@@ -14,6 +14,7 @@ pub mod mistakes;
 mod registry;
 mod report;
 mod restoring;
+mod table;
 mod turns;
 mod uploads;
 
@@ -30,6 +31,8 @@ pub use self::registry::{
     Activated, SearchedCopy, ShardHandle, ShardSource, ShardState, ShardStatus, Shards,
 };
 pub use self::report::DiskReport;
+#[doc(hidden)]
+pub use self::table::{CopyEntry, ShardEntry};
 pub use self::uploads::upload;
 pub(crate) use self::uploads::upload_now;
 

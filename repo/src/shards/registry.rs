@@ -1,6 +1,6 @@
 //! Shards that a node of a cluster holds, and their states.
 //!
-//! A search looks up each of its shards several times. These lookups are `#[inline]`, because this crate is cold.
+//! Each change of a state is published in the table of shards, which searches read.
 
 use std::collections::{BTreeMap, HashMap};
 use std::pin::pin;
@@ -15,6 +15,7 @@ use tokio::sync::{Mutex as AsyncMutex, Notify, OwnedMutexGuard, OwnedSemaphorePe
 use tokio::time::Instant;
 
 use super::copy_state::{CopyState, CopyStatus, NewestUpload};
+use super::table::ShardTable;
 use super::turns::Turns;
 use crate::ManagerError;
 use crate::catalog::CatalogError;
@@ -138,6 +139,8 @@ pub struct ShardHandle {
     opening: Mutex<Option<OwnedSemaphorePermit>>,
     /// Cancels a running poll, or the download of a takeover.
     pub(crate) stop: Notify,
+    /// Set while this is the shard's current handle. Locked before `state` and `copied`.
+    table: Mutex<Option<Arc<ShardTable>>>,
 }
 
 /// The upload that an owned shard's folder is based on.
@@ -175,7 +178,19 @@ impl ShardHandle {
             copied: Mutex::default(),
             opening: Mutex::default(),
             stop: Notify::new(),
+            table: Mutex::default(),
         }
+    }
+
+    fn publish(&self) {
+        let table = self.table.lock();
+        let Some(table) = table.as_ref() else { return };
+        let follows = self.is_replica().then_some(self.epoch);
+        // In this order, a copy that becomes an owned shard is listed as at least one of them.
+        let copy = self.with_copy_state(|copy| copy.entry(follows, table.stale_after));
+        let copy = copy.filter(|_| self.behind().is_some());
+        let owned = self.is_searched().then_some(self.epoch);
+        table.change(self.shard, |entry| (entry.owned, entry.copy) = (owned, copy));
     }
 
     /// Returns a handle with the same copy state, under another epoch.
@@ -202,11 +217,14 @@ impl ShardHandle {
         &self,
         change: impl FnOnce(&mut CopyState) -> T,
     ) -> Option<T> {
-        self.copied.lock().as_mut().map(change)
+        let changed = self.copied.lock().as_mut().map(change);
+        self.publish();
+        changed
     }
 
     pub(crate) fn set_copy_state(&self, copied: Option<CopyState>) {
         *self.copied.lock() = copied;
+        self.publish();
     }
 
     /// Returns the lag of a copy, or `None` if it cannot be searched.
@@ -233,6 +251,7 @@ impl ShardHandle {
     /// Stops searching the shard as a copy, and ends the fetches of its restore.
     pub(super) fn drop_copy(&self) {
         let copy = self.copied.lock().take();
+        self.publish();
         if let Some(restore) = copy.and_then(|copy| copy.restore) {
             restore.files.end();
         }
@@ -258,6 +277,7 @@ impl ShardHandle {
 
     pub(crate) fn set_state(&self, to: ShardState) {
         *self.state.lock() = to;
+        self.publish();
     }
 
     pub(crate) fn uploaded(&self) -> Option<u64> {
@@ -352,6 +372,7 @@ impl ShardHandle {
 pub struct Shards {
     pub config: ClusterShards,
     held: Mutex<BTreeMap<u32, Arc<ShardHandle>>>,
+    pub(crate) table: Arc<ShardTable>,
     /// Number of handles that each shard has had.
     times_held: Mutex<HashMap<u32, u64>>,
     is_claim_checked: AtomicBool,
@@ -372,6 +393,7 @@ impl Shards {
         let (held, shard_locks, is_claim_checked) = Default::default();
         let (upload, follow, followed, catalog_retry_at) = Default::default();
         Self {
+            table: Arc::new(ShardTable::new(&config)),
             config,
             held,
             times_held: Mutex::default(),
@@ -477,6 +499,15 @@ impl Shards {
         }
     }
 
+    /// Has a copy polled at once. A failed poll is only repeated at its usual time, however many searches ask.
+    pub(crate) fn request_poll(&self, shard: u32) {
+        let Some(held) = self.held(shard) else { return };
+        if held.with_copy_state(|copy| copy.is_wanted || copy.failing) == Some(false) {
+            held.change_copy_state(|copy| copy.is_wanted = true);
+            self.follow.notify_one();
+        }
+    }
+
     /// Returns whether any shard is being uploaded, taken over or released.
     pub fn is_uploading(&self) -> bool {
         self.all_held().iter().any(|held| held.fence.try_lock().is_err())
@@ -550,7 +581,13 @@ impl Shards {
 
     pub(crate) fn hold(&self, held: Arc<ShardHandle>) {
         let shard = held.shard;
-        self.held.lock().insert(shard, held);
+        let mut all = self.held.lock();
+        if let Some(before) = all.insert(shard, Arc::clone(&held)) {
+            *before.table.lock() = None;
+        }
+        *held.table.lock() = Some(Arc::clone(&self.table));
+        held.publish();
+        drop(all);
         *self.times_held.lock().entry(shard).or_default() += 1;
     }
 
@@ -559,6 +596,10 @@ impl Shards {
     }
 
     pub(crate) fn forget(&self, shard: u32) {
-        self.held.lock().remove(&shard);
+        let mut all = self.held.lock();
+        if let Some(before) = all.remove(&shard) {
+            *before.table.lock() = None;
+        }
+        self.table.change(shard, |entry| (entry.owned, entry.copy) = (None, None));
     }
 }

@@ -60,6 +60,7 @@ async fn a_dead_nodes_shards_are_searched_during_a_catalog_outage() {
     for shard in 0..SHARDS {
         assert_eq!((b.holds(shard), b.searches(shard)), (None, None));
         assert!(b.searched_copy(shard).is_some());
+        assert_eq!(b.shard_table()[shard as usize].copy.unwrap().follows, None);
     }
     assert!(b.shard_states().iter().all(|held| held.state == ShardState::Replica));
     // Nothing was claimed: the former owner keeps the shards until the catalog answers.

@@ -97,6 +97,7 @@ async fn a_copy_follows_its_owner_and_claims_nothing() {
 
     b.release_shard(shard, true).await.unwrap();
     assert_eq!(b.searched_copy(shard), None);
+    assert!(b.shard_table()[shard as usize].copy.is_none());
     assert!(b.shard_states().iter().all(|held| held.shard != shard));
     assert!(search(&b, "needle count:all").len() < after.len());
     a.shutdown().await;
@@ -191,6 +192,8 @@ async fn searches_of_a_copy_miss_nothing_while_it_is_replaced_and_taken_over() {
             for shard in 0..shards {
                 let copy = searching.searched_copy(shard).is_some();
                 assert!(copy || searching.searches(shard).is_some(), "nobody answers for {shard}");
+                let entry = searching.shard_table()[shard as usize];
+                assert!(entry.copy.is_some() || entry.owned.is_some(), "{shard} is not listed");
             }
         }
         least

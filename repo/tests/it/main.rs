@@ -10,6 +10,7 @@ mod catalog;
 mod catalog_outage;
 mod clock;
 mod cold_storage;
+mod comparison;
 mod content_check;
 mod copies;
 mod deliveries;

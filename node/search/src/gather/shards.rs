@@ -1,7 +1,6 @@
 //! Determines which of the requested shards a node can search.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use aeterna_access::Actor;
 use aeterna_cluster::name::ShardId;
@@ -11,8 +10,9 @@ use aeterna_index::search::{Gap, GapReason, Visible};
 use aeterna_node_service::access::Access;
 use aeterna_query::Query;
 use aeterna_repo::RepoManager;
+use aeterna_repo::shards::ShardEntry;
 use tokio::runtime::Handle;
-use tokio::time::timeout;
+use tokio::time::Instant;
 
 use super::ShardEpochs;
 
@@ -54,8 +54,9 @@ pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Gap> {
 /// repositories is complete only for shards that are open both times, so a shard that was opened or
 /// closed in between is not searched.
 ///
-/// Copies of shards are first compared with the catalog and updated if they are behind, so that they contain or report
-/// everything that was indexed before the search. If the catalog does not answer, the copies are reported as possibly
+/// Copies of shards are first compared with the catalog. With `declines_stale`, a replica that might not answer as its
+/// owner would is left to the owner. All other copies are updated if they are behind, so that they contain or report
+/// everything that was indexed before the search. If the catalog does not answer, they are reported as possibly
 /// outdated.
 pub fn searchable_shards(
     manager: &RepoManager,
@@ -64,15 +65,36 @@ pub fn searchable_shards(
     wanted: &ShardEpochs,
     caller: &Actor,
     query: &Query,
+    declines_stale: bool,
 ) -> (LocalShards, Visible) {
-    let before = classify(manager, map, wanted, true);
-    let is_copy = |shard: u32| manager.searched_copy(shard).is_some();
-    let are_compared = !before.serving.iter().copied().any(is_copy) || compare_copies(manager);
+    let newest = wanted.iter().map(|(shard, epoch)| {
+        (*shard, map.shard(ShardId(*shard)).map_or(0, |shard| shard.epoch.0).max(*epoch))
+    });
+    let mut selection = Selection::new(newest, &manager.shard_table(), declines_stale);
+    let needs_copies = selection.has(Role::Copy);
+    let are_compared = !(needs_copies || selection.has(Role::Replica))
+        || Handle::current().block_on(manager.compare_for_search(!needs_copies));
+    // Permissions depend on the attributes in the index, so replicas are judged before these are read.
+    let (table, now) = (manager.shard_table(), Instant::now());
+    selection.retain_replicas(|shard| {
+        let entry = entry_of(&table, shard);
+        if entry.needs_poll(now) {
+            manager.request_poll(shard);
+        }
+        let open = manager.index().shard(shard).map(|open| open.generation());
+        are_compared && entry.equals_owner(now, open)
+    });
     let mut visible = access.visible(caller, query.about());
-    let mut outdated = Handle::current().block_on(manager.update_copies(&before.serving, &visible));
-    let serving = before.serving.iter().filter_map(|shard| Some((*shard, *wanted.get(shard)?)));
-    let mut local = classify(manager, map, &serving.collect(), are_compared);
-    local.away.extend(before.away);
+    let others = selection.without_replicas();
+    let mut outdated = match selection.has_stale_copy(&table, now)
+        || !manager.outdated_of(&others, &visible).is_empty()
+    {
+        true => Handle::current().block_on(manager.update_copies(&others, &visible)),
+        false => Vec::new(),
+    };
+    let table = manager.shard_table();
+    let mut local = selection.finish(&table, are_compared);
+    let is_copy = |shard: u32| entry_of(&table, shard).copy.is_some();
     let shard_of = |(_, id): &(String, RepositoryId)| manager.index().number_of(*id);
     outdated.retain(|one| local.serving.contains(&shard_of(one)));
     let (in_copies, lost): (Vec<_>, Vec<_>) =
@@ -92,25 +114,6 @@ pub fn searchable_shards(
     (local, visible)
 }
 
-/// Compares copies of shards with the catalog, and returns whether the catalog answered. Failures
-/// are logged by the task that updates the copies.
-fn compare_copies(manager: &RepoManager) -> bool {
-    let compared = async { timeout(CATALOG_TIMEOUT, manager.compare_copies()).await };
-    match Handle::current().block_on(compared) {
-        Ok(Ok(())) => true,
-        Ok(Err(error)) => {
-            tracing::debug!(%error, "cannot compare copies of shards with the catalog; they may be outdated");
-            false
-        }
-        Err(_) => {
-            tracing::debug!("the catalog does not answer; copies of shards may be outdated");
-            false
-        }
-    }
-}
-
-/// How long a search of copies waits for the catalog.
-const CATALOG_TIMEOUT: Duration = Duration::from_millis(500);
 /// Maximum number of outdated repositories that a warning names.
 const LISTED: usize = 10;
 
@@ -125,42 +128,156 @@ fn warning(outdated: Vec<(String, RepositoryId)>, what: &str) -> Option<Gap> {
         .filter(|gap| !gap.items.is_empty())
 }
 
-/// Checks each requested shard against the newer of the caller's shard map and this node's. A shard
-/// that this map assigns to another node is not searched, even if it is still open here.
-///
-/// Copies are searched regardless of the current owner, as they follow the uploads of every owner.
-/// A copy is reported as stale if it is too old, or if it could not be compared with the catalog.
-fn classify(
-    manager: &RepoManager,
-    map: &ShardMap,
-    wanted: &ShardEpochs,
-    are_compared: bool,
-) -> LocalShards {
-    let mut local = LocalShards::default();
-    let mut stale = Vec::new();
-    for (shard, epoch) in wanted {
-        let newest = map.shard(ShardId(*shard)).map_or(0, |shard| shard.epoch.0).max(*epoch);
-        let is_newest = |open: Option<u64>| open.is_some_and(|epoch| epoch >= newest);
-        let open = manager.searches(*shard);
-        if is_newest(open) {
-            local.serving.push(*shard);
-        } else if let Some(copy) = manager.searched_copy(*shard) {
-            local.serving.push(*shard);
-            if copy.is_stale || !are_compared {
-                stale.push(*shard);
+fn entry_of(table: &[ShardEntry], shard: u32) -> ShardEntry {
+    table.get(shard as usize).copied().unwrap_or_default()
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    Owner,
+    /// A copy whose owner can be asked instead.
+    Replica,
+    /// A copy that is searched even if it is behind.
+    Copy,
+}
+
+struct SelectedShard {
+    shard: u32,
+    /// Epoch in the newer of the caller's shard map and this node's.
+    epoch: u64,
+    role: Role,
+}
+
+struct Selection {
+    shards: Vec<SelectedShard>,
+    away: Vec<UnservedShard>,
+}
+
+impl Selection {
+    fn new(
+        wanted: impl Iterator<Item = (u32, u64)>,
+        table: &[ShardEntry],
+        declines_stale: bool,
+    ) -> Self {
+        let selected = wanted.map(|(shard, epoch)| {
+            let role = match entry_of(table, shard).copy {
+                // Under an epoch that the copy does not follow yet, this node itself may be the owner.
+                Some(copy) if declines_stale && copy.follows >= Some(epoch) => Role::Replica,
+                Some(_) => Role::Copy,
+                None => Role::Owner,
+            };
+            SelectedShard { shard, epoch, role }
+        });
+        let mut selection = Self { shards: selected.collect(), away: Vec::new() };
+        selection.retain_open(table);
+        selection
+    }
+
+    /// Copies are searched regardless of the current owner, as they follow the uploads of every owner.
+    fn retain_open(&mut self, table: &[ShardEntry]) {
+        self.shards.retain(|one| {
+            let ShardEntry { owned, copy, .. } = entry_of(table, one.shard);
+            let is_open = owned >= Some(one.epoch) || copy.is_some();
+            if !is_open {
+                // A shard that is open under an older epoch belongs to another node now. A shard that
+                // is not open is about to be opened here.
+                self.away.push(UnservedShard { shard: one.shard, elsewhere: owned.is_some() });
             }
-        } else if is_newest(manager.searches(*shard)) {
-            // This node held a copy of the shard, and became its owner between the two checks.
-            local.serving.push(*shard);
-        } else {
-            // A shard that is open under an older epoch belongs to another node now. A shard that
-            // is not open is about to be opened here.
-            local.away.push(UnservedShard { shard: *shard, elsewhere: open.is_some() });
+            is_open
+        });
+    }
+
+    fn retain_replicas(&mut self, keep: impl Fn(u32) -> bool) {
+        self.shards.retain(|one| {
+            let is_kept = one.role != Role::Replica || keep(one.shard);
+            if !is_kept {
+                self.away.push(UnservedShard { shard: one.shard, elsewhere: true });
+            }
+            is_kept
+        });
+    }
+
+    fn has(&self, role: Role) -> bool {
+        self.shards.iter().any(|one| one.role == role)
+    }
+
+    fn has_stale_copy(&self, table: &[ShardEntry], now: Instant) -> bool {
+        let mut copies = self.shards.iter().filter(|one| one.role == Role::Copy);
+        copies.any(|one| entry_of(table, one.shard).copy.is_some_and(|copy| copy.is_stale(now)))
+    }
+
+    fn without_replicas(&self) -> Vec<u32> {
+        self.shards.iter().filter(|one| one.role != Role::Replica).map(|one| one.shard).collect()
+    }
+
+    /// A copy is reported as stale if it is too old, or if it could not be compared with the catalog.
+    fn finish(mut self, table: &[ShardEntry], are_compared: bool) -> LocalShards {
+        self.retain_open(table);
+        let (mut old, now) = (self.without_replicas(), Instant::now());
+        old.retain(|shard| {
+            entry_of(table, *shard).copy.is_some_and(|copy| !are_compared || copy.is_stale(now))
+        });
+        let mut stale = Vec::new();
+        if !old.is_empty() {
+            let message = "a part of the index was searched in copies that may be old";
+            stale.push(Gap::new(GapReason::IndexStale, message).with_shards(old));
         }
+        let serving = self.shards.iter().map(|one| one.shard).collect();
+        LocalShards { serving, away: self.away, stale }
     }
-    if !stale.is_empty() {
-        let message = "a part of the index was searched in copies that may be old";
-        local.stale.push(Gap::new(GapReason::IndexStale, message).with_shards(stale));
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_repo::shards::CopyEntry;
+
+    use super::*;
+
+    const EPOCH: u64 = 2;
+
+    fn owned(epoch: u64) -> ShardEntry {
+        ShardEntry { owned: Some(epoch), ..ShardEntry::default() }
     }
-    local
+
+    fn copy(follows: Option<u64>) -> ShardEntry {
+        let copy = CopyEntry { follows, generation: 1, current_at: Instant::now(), stale_at: None };
+        ShardEntry { copy: Some(copy), ..ShardEntry::default() }
+    }
+
+    fn select(table: &[ShardEntry], declines_stale: bool) -> Selection {
+        Selection::new((0..).take(table.len()).map(|shard| (shard, EPOCH)), table, declines_stale)
+    }
+
+    fn without_catalog(table: &[ShardEntry], declines_stale: bool) -> LocalShards {
+        let mut selection = select(table, declines_stale);
+        selection.retain_replicas(|_| false);
+        selection.finish(table, false)
+    }
+
+    #[test]
+    fn a_doubtful_replica_is_left_to_its_owner_or_reported() {
+        let table = [owned(EPOCH), copy(Some(EPOCH))];
+        let declined = without_catalog(&table, true);
+        assert_eq!(declined.away, [UnservedShard { shard: 1, elsewhere: true }]);
+        assert_eq!((declined.serving, declined.stale.len()), (vec![0], 0));
+        let searched = without_catalog(&table, false);
+        assert_eq!((searched.serving, searched.stale.len()), (vec![0, 1], 1));
+    }
+
+    #[test]
+    fn a_copy_that_this_node_may_own_is_not_declined() {
+        let local = without_catalog(&[copy(None), copy(Some(EPOCH - 1))], true);
+        assert_eq!((local.serving, local.stale.len()), (vec![0, 1], 1));
+    }
+
+    #[test]
+    fn a_shard_must_be_open_under_the_newest_epoch_both_times() {
+        let closed = ShardEntry::default();
+        let before = [owned(EPOCH - 1), closed, owned(EPOCH), copy(None)];
+        let after = [owned(EPOCH - 1), owned(EPOCH), closed, owned(EPOCH)];
+        let local = select(&before, true).finish(&after, true);
+        assert_eq!(local.serving, [3]);
+        let away: Vec<_> = local.away.iter().map(|away| (away.shard, away.elsewhere)).collect();
+        assert_eq!(away, [(0, true), (1, false), (2, false)]);
+    }
 }

@@ -1,0 +1,227 @@
+//! Tests of the conditions under which a copy may answer in place of its owner.
+
+use std::fs;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_index::RepositoryId;
+use aeterna_index::search::NotInIndex;
+use aeterna_repo::catalog::naming::RepositoryChanges;
+use aeterna_repo::catalog::{Catalog, CatalogError, Fence, ForgeDescription, IndexedFacts};
+use aeterna_repo::{DEFAULT_TENANT, RepoManager, State};
+use futures_util::FutureExt;
+use tokio::time::{Instant, sleep};
+
+use crate::catalog::{inserted, new, postgres};
+use crate::shared::{SharedStorage, activate_all, quiet, search, settled};
+use crate::silent_database::DatabaseProxy;
+use crate::support::{Origin, TIMEOUT, add, sync, wait};
+
+const NEVER: Duration = Duration::from_secs(3600);
+
+async fn until(what: &str, holds: impl AsyncFn() -> bool) {
+    let deadline = Instant::now() + TIMEOUT;
+    while !holds().await {
+        assert!(Instant::now() < deadline, "not {what}");
+        sleep(Duration::from_millis(5)).await;
+    }
+}
+
+/// An owner with one repository, and a node whose copy is polled only on request.
+struct Pair {
+    owner: Arc<RepoManager>,
+    replica: Arc<RepoManager>,
+    origin: Origin,
+    id: RepositoryId,
+    shard: u32,
+    _shared: SharedStorage,
+}
+
+impl Pair {
+    async fn start() -> Self {
+        let shared = SharedStorage::new();
+        let owner = shared.open("a").await;
+        activate_all(&owner, 1).await;
+        let origin = Origin::with_file("lib.rs", "fn needle() {}\n");
+        let id = add(&owner, &origin.url(), &[]).await.id;
+        settled(&owner).await;
+        let mut config = shared.config("b");
+        let cluster = config.cluster.as_mut().unwrap();
+        (cluster.follow_every, cluster.stale_after) = (NEVER, NEVER);
+        let replica = RepoManager::open(config).await.unwrap();
+        let shard = owner.index().number_of(id);
+        replica.replicate_shard(shard, 1, quiet()).await.unwrap();
+        let pair = Self { owner, replica, origin, id, shard, _shared: shared };
+        pair.catch_up().await;
+        pair
+    }
+
+    async fn are_equal(&self) -> bool {
+        self.replica.compare_copies().await.unwrap();
+        let open = self.replica.index().shard(self.shard).map(|open| open.generation());
+        self.replica.shard_table()[self.shard as usize].equals_owner(Instant::now(), open)
+    }
+
+    async fn are_equal_after_poll(&self) -> bool {
+        self.replica.compare_copies().await.unwrap();
+        let asked = Instant::now();
+        self.replica.request_poll(self.shard);
+        let copy = || self.replica.shard_table()[self.shard as usize].copy.unwrap();
+        until("polled", async || copy().current_at >= asked).await;
+        self.are_equal().await
+    }
+
+    async fn catch_up(&self) {
+        until("equal", async || self.are_equal_after_poll().await).await;
+    }
+
+    /// Stops the owner's jobs and returns its catalog, for changes that no upload has.
+    async fn catalog(&self) -> Catalog {
+        self.owner.hand_over_shard(self.shard).await.unwrap();
+        self.owner.catalog().under(Fence { shard: self.shard, epoch: 1 })
+    }
+
+    async fn stop(self) {
+        self.owner.shutdown().await;
+        self.replica.shutdown().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_equals_its_owner_once_it_has_a_push_with_its_symbols_and_last_changes() {
+    let pair = Pair::start().await;
+    pair.origin.write("more.rs", b"fn pushed() {}\n");
+    pair.origin.commit("more");
+    sync(&pair.owner, pair.id).await;
+    assert!(!pair.are_equal().await);
+    pair.catch_up().await;
+    assert_eq!(search(&pair.replica, "sym:pushed").len(), 1);
+    assert!(!pair.replica.index().shard_of(pair.id).unwrap().history_pending(pair.id));
+
+    // An indexing of the same commits may have changed the index too.
+    sync(&pair.owner, pair.id).await;
+    assert!(!pair.are_equal().await);
+    pair.catch_up().await;
+    pair.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_differs_if_commits_or_exclusions_were_recorded_without_an_upload() {
+    let pair = Pair::start().await;
+    let catalog = pair.catalog().await;
+    let indexed = pair.owner.index().shard_of(pair.id).unwrap().revisions(pair.id).unwrap();
+    let pushed = indexed.keys().map(|name| (name.clone(), "1".repeat(40))).collect();
+    for (revisions, document_count, is_same) in
+        [(pushed, 1, false), (indexed.clone(), 0, false), (indexed, 1, true)]
+    {
+        catalog.set_state(pair.id, State::Cloning).await.unwrap();
+        catalog.set_state(pair.id, State::Indexing).await.unwrap();
+        let facts = IndexedFacts { revisions, document_count };
+        catalog.set_indexed(pair.id, &facts, None, -1).await.unwrap();
+        assert_eq!(pair.are_equal_after_poll().await, is_same, "{facts:?}");
+    }
+    pair.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_with_other_attributes_differs() {
+    let pair = Pair::start().await;
+    let to = RepositoryChanges { name: Some("acme/shop".to_owned()), branches: None };
+    pair.owner.for_tenant(DEFAULT_TENANT).update_repository(pair.id, to, |_| true).await.unwrap();
+    pair.catch_up().await;
+    assert_eq!(search(&pair.replica, "needle repo:acme/shop").len(), 1);
+
+    let catalog = pair.catalog().await;
+    for (public, topics, is_same) in
+        [(true, vec![], false), (false, vec!["secret".to_owned()], false), (false, vec![], true)]
+    {
+        let to = ForgeDescription {
+            name: "acme/shop".to_owned(),
+            url: pair.origin.url(),
+            url_key: pair.origin.url(),
+            public,
+            fork: false,
+            archived: false,
+            topics,
+            description: String::new(),
+        };
+        catalog.describe(pair.id, &to).await.unwrap();
+        assert_eq!(pair.are_equal_after_poll().await, is_same, "{to:?}");
+    }
+    pair.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_equal_copy_names_archived_and_failed_repositories() {
+    let pair = Pair::start().await;
+    pair.owner.for_tenant(DEFAULT_TENANT).archive(pair.id).await.unwrap();
+    wait(&pair.owner, pair.id, |now| now.state == State::Archived).await;
+    pair.catch_up().await;
+    assert_eq!(search(&pair.replica, "needle"), [""; 0]);
+    assert_eq!(pair.replica.unindexed()[&pair.id].why, NotInIndex::Archived);
+
+    let (catalog, mut other) = (pair.catalog().await, new("acme/other", "u"));
+    let index = pair.owner.index();
+    let is_in_shard = |id: &RepositoryId| index.number_of(*id) == pair.shard;
+    other.id = index.new_ids(DEFAULT_TENANT, "other").find(is_in_shard).unwrap();
+    inserted(&catalog, &other).await;
+    for (state, why) in [(State::Cloning, NotInIndex::Waiting), (State::Error, NotInIndex::Failed)]
+    {
+        catalog.set_state(other.id, state).await.unwrap();
+        pair.catch_up().await;
+        assert_eq!(pair.replica.unindexed()[&other.id].why, why);
+    }
+    pair.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_with_a_damaged_segment_differs() {
+    let pair = Pair::start().await;
+    for entry in fs::read_dir(pair.replica.index().folder_of(pair.shard)).unwrap() {
+        let path = entry.unwrap().path();
+        if path.extension().is_some_and(|extension| extension == "segment") {
+            // The open file is mapped, and must keep its length.
+            fs::remove_file(&path).unwrap();
+            fs::write(&path, [0; 4096]).unwrap();
+        }
+    }
+    pair.replica.index().shard_of(pair.id).unwrap().scrub().unwrap();
+    assert!(!pair.are_equal().await);
+    pair.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_first_search_waits_for_a_silent_catalog() {
+    let proxy = DatabaseProxy::to(&postgres().await).await;
+    let shared = SharedStorage::new();
+    let mut config = shared.config("b");
+    config.database = proxy.url.clone();
+    let replica = RepoManager::open(config).await.unwrap();
+    replica.replicate_shard(0, 1, quiet()).await.unwrap();
+    proxy.silence();
+    assert!(!replica.compare_for_search(true).await);
+    assert_eq!(replica.compare_for_search(true).now_or_never(), Some(false));
+    proxy.resume();
+    until("compared", async || replica.compare_for_search(true).await).await;
+    replica.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_counters_of_changed_shards_are_returned() {
+    let shared = SharedStorage::new();
+    for url in [postgres().await, shared.database()] {
+        let catalog = Catalog::open(&url, 2, 5).await.unwrap();
+        assert!(matches!(catalog.total_changes().await, Err(CatalogError::Emptied)));
+        for shard in 0..3 {
+            catalog.raise_epoch(Fence { shard, epoch: 1 }).await.unwrap();
+        }
+        let (fenced, one) = (catalog.under(Fence { shard: 1, epoch: 1 }), new("acme/shop", "u"));
+        inserted(&fenced, &one).await;
+        fenced.delete(one.id).await.unwrap();
+        assert_eq!(catalog.total_changes().await.unwrap(), 2);
+        let changed = catalog.changes_other_than(&[0, 1, 0]).await.unwrap();
+        assert_eq!(changed.into_keys().collect::<Vec<_>>(), [1]);
+        assert!(catalog.changes_other_than(&[0, 2, 0]).await.unwrap().is_empty());
+        catalog.close().await;
+    }
+}
