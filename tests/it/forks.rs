@@ -14,12 +14,13 @@ use crate::credentials::PLAIN;
 use crate::forges::Forge;
 use crate::harness::{Git, Server, ServerOptions, wait_until_whole};
 
+const FILES: u64 = 200;
 const NAMES: [&str; 2] = ["a/project", "b/project"];
 
 /// Creates a repository of 600 kB, always with the same files. Segments are merged if they share at least 256 KiB.
 fn project() -> Git {
     let (git, mut random) = (Git::new("project"), Random::new(1));
-    for number in 0..200 {
+    for number in 0..FILES {
         let lines: String = (0..100).map(|_| format!("// {:027x}\n", random.next_u64())).collect();
         git.write(
             &format!("{number}.rs"),
@@ -40,6 +41,17 @@ fn segments(server: &Server) -> usize {
     files.filter(|file| file.extension().is_some_and(|ending| ending == "segment")).count()
 }
 
+/// Returns the number of contents in all segments.
+fn contents(server: &Server) -> u64 {
+    let of_shard = |shard: &PathBuf| {
+        let text = fs::read_to_string(shard.join("manifest")).ok()?;
+        let manifest: Value = serde_json::from_str(text.split_once('\n')?.1).unwrap();
+        let segments = manifest["segments"].as_array()?;
+        Some(segments.iter().filter_map(|one| one["contents"].as_u64()).sum::<u64>())
+    };
+    entries(&server.data().join("index")).iter().filter_map(of_shard).sum()
+}
+
 #[test]
 fn forks_share_a_segment() {
     let (forks, server) = ([project(), project()], Server::start());
@@ -48,11 +60,12 @@ fn forks_share_a_segment() {
         assert_eq!(added.code, 0, "{added:?}");
     }
     wait_until(|| segments(&server) == 1);
+    assert_eq!(contents(&server), FILES);
     assert_eq!(server.paths("file_7_end"), ["a/project:7.rs", "b/project:7.rs"]);
 }
 
 #[test]
-fn private_forks_share_a_segment_only_if_the_setting_allows_it() {
+fn private_forks_share_contents_only_if_the_setting_allows_it() {
     let forks = [project(), project()];
     for (settings, expected) in [(&[][..], 2), (&["indexing.share_private_files=true"][..], 1)] {
         let guarded = Guarded::start_with(&[settings, &["git.allow_local_paths=true"]].concat());
@@ -63,10 +76,11 @@ fn private_forks_share_a_segment_only_if_the_setting_allows_it() {
             let added = guarded.cli(ADMINISTRATOR, &add);
             assert_eq!(added.code, 0, "{added:?}");
             let repository: Value = serde_json::from_str(&added.stdout).unwrap();
-            // Maintenance merges overlapping segments before it extracts symbols, so no merge is pending after this.
             wait_until_whole(repository["id"].as_str().unwrap(), get);
         }
-        wait_until(|| segments(&guarded.server) == expected);
+        // Segments that may not share contents are merged once the shard is quiet.
+        wait_until(|| segments(&guarded.server) == 1);
+        assert_eq!(contents(&guarded.server), expected * FILES);
         assert_eq!(guarded.found(ADMINISTRATOR, "file_7_end"), NAMES);
     }
 }

@@ -50,6 +50,7 @@ struct World {
     guarded: Guarded,
     visible: Vec<Git>,
     secret: Git,
+    filler: Git,
     ann: String,
     lea: String,
     /// URL of the connected forge, and the id of its connection.
@@ -91,8 +92,8 @@ impl World {
             ],
         );
         secret.git(&["branch", "falcon"]);
-        let connected = Default::default();
-        Self { visible: visible.collect(), guarded, secret, ann, lea, connected }
+        let (filler, connected) = (Git::new("filler"), Default::default());
+        Self { visible: visible.collect(), guarded, secret, filler, ann, lea, connected }
     }
 
     /// Connects a forge with a public repository.
@@ -155,7 +156,12 @@ impl World {
         answer["explain"]["segments"].as_u64().unwrap()
     }
 
-    fn wait_for_merge(&self) {
+    /// Merges all segments, by adding a hidden repository. Tiny ones alone would join the largest only after hours.
+    fn merge_segments(&self) {
+        let text = format!("{}\n", "0".repeat(99)).repeat(10_000);
+        self.filler.write("filler.txt", text.as_bytes());
+        self.filler.commit("filler");
+        self.add(&self.filler, "secret/filler");
         let begun = Instant::now();
         while self.segments() > 1 {
             assert!(begun.elapsed() < PATIENCE, "nothing was merged");
@@ -322,7 +328,7 @@ fn answers_do_not_depend_on_a_hidden_repository() {
     world.hide_on(&forge);
     world.add(&world.secret, "secret/plans");
     // After the merge, the hidden repository shares a segment with all other repositories.
-    world.wait_for_merge();
+    world.merge_segments();
     for ((request, without), (_, with)) in without.into_iter().zip(world.answers()) {
         assert_eq!(with, without, "{request}");
     }

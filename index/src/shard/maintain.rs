@@ -1,5 +1,8 @@
 //! Background work: extracting symbols, and merging and recompressing segments, one step at a time.
 
+mod policy;
+mod quiet;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -51,7 +54,7 @@ impl Shard {
     ///
     /// 1. merging many small segments, or segments with many of the same contents;
     /// 2. extracting the symbols of a segment that has none;
-    /// 3. any other merge;
+    /// 3. any other merge, including that of [`Shard::request_quiet_merge`];
     /// 4. recompressing a segment that was compressed quickly;
     /// 5. extracting symbols again, because an older extractor found them or [`Shard::retry_symbols`] was called.
     ///
@@ -59,7 +62,7 @@ impl Shard {
     ///
     /// # Errors
     /// [`IndexError::Cancelled`] when `cancelled` returns true, [`IndexError::Closed`], or the error of the failed
-    /// step. Nothing has changed then, and the step is still due.
+    /// step. Nothing has changed then, and the step is still due unless it is a quiet merge.
     pub fn maintain(
         &self,
         cancelled: &(dyn Fn() -> bool + Sync),
@@ -224,7 +227,11 @@ impl Shard {
     ) -> Result<Maintenance, IndexError> {
         match self.due_task(groups, except)? {
             None => Ok(Maintenance::Idle),
-            Some(Task::Merge(inputs)) => self.merge(&inputs, groups, cancelled),
+            Some(Task::Merge(inputs)) => {
+                // A quiet merge is optional, so it is not repeated if it fails.
+                self.quiet_merge.lock().clear();
+                self.merge(&inputs, groups, cancelled)
+            }
             Some(Task::Symbols(loaded)) => {
                 self.read_symbols(&loaded, cancelled).map(|()| Maintenance::Symbols)
             }
@@ -256,6 +263,8 @@ impl Shard {
         } else if let Some(loaded) = smallest(|loaded| loaded.symbols.is_none()) {
             Some(Task::Symbols(loaded))
         } else if let Some(inputs) = self.due_merge(&snapshot) {
+            Some(Task::Merge(inputs))
+        } else if let Some(inputs) = self.requested_merge(&snapshot) {
             Some(Task::Merge(inputs))
         } else if let Some(loaded) = smallest(|loaded| loaded.segment.meta.is_quick) {
             Some(Task::Recompress(loaded))
@@ -374,29 +383,36 @@ impl Shard {
     /// merge of the next class. They are merged before their symbols are extracted, because each new repository adds a
     /// segment, and thousands of segments slow down every search.
     fn many_small(&self, snapshot: &Snapshot) -> Option<Vec<Loaded>> {
-        if !self.has_many_small(snapshot) {
-            return None;
-        }
+        let small = self.balanced_small(snapshot)?;
         let factor = self.options.merge_factor.max(2);
-        let limit = self.small_limit();
-        let size = |loaded: &&Loaded| loaded.entry.content_bytes;
-        let mut small: Vec<&Loaded> =
-            snapshot.segments.iter().filter(|loaded| size(loaded) < limit).collect();
-        small.order_by_key(size);
-        let most = self.merge_limit().min(limit.saturating_mul(factor as u64));
+        let most = self.merge_limit().min(self.small_limit().saturating_mul(factor as u64));
         let mut together = 0;
         let of_one_merge = small.into_iter().enumerate().take_while(|(place, loaded)| {
             let is_taken = *place < factor || together < most;
-            together += size(loaded);
+            together += loaded.entry.content_bytes;
             is_taken
         });
         Some(of_one_merge.map(|(_, loaded)| loaded.clone()).collect())
     }
 
     pub(super) fn has_many_small(&self, snapshot: &Snapshot) -> bool {
-        let limit = self.small_limit();
-        let small = snapshot.segments.iter().filter(|loaded| loaded.entry.content_bytes < limit);
-        small.count() >= self.options.merge_factor.max(2)
+        self.balanced_small(snapshot).is_some()
+    }
+
+    /// Returns the small segments in ascending order of size, except those that are much larger than all before them.
+    /// Returns `None` if they are fewer than the merge factor.
+    fn balanced_small<'a>(&self, snapshot: &'a Snapshot) -> Option<Vec<&'a Loaded>> {
+        let (factor, limit) = (self.options.merge_factor.max(2), self.small_limit());
+        if snapshot.segments.len() < factor {
+            return None;
+        }
+        let size = |loaded: &&Loaded| loaded.entry.content_bytes;
+        let mut small: Vec<&Loaded> =
+            snapshot.segments.iter().filter(|loaded| size(loaded) < limit).collect();
+        small.order_by_key(size);
+        let sizes = Vec::from_iter(small.iter().map(size));
+        small.truncate(policy::balanced_count(&sizes));
+        (small.len() >= factor).then_some(small)
     }
 
     /// Segments with less content than this are small.

@@ -95,6 +95,8 @@ pub struct Shard {
     commit: Mutex<()>,
     /// Held while symbols are extracted or segments are merged.
     maintenance: Mutex<()>,
+    /// The segments of [`Shard::request_quiet_merge`].
+    quiet_merge: Mutex<Vec<u64>>,
     /// Repositories that are being updated.
     busy: Mutex<HashSet<RepositoryId>>,
     /// The repositories of [`Shard::expect_queries`].
@@ -169,6 +171,7 @@ impl Shard {
             past: Mutex::default(),
             commit: Mutex::default(),
             maintenance: Mutex::default(),
+            quiet_merge: Mutex::default(),
             busy: Mutex::default(),
             queried: Mutex::default(),
             gate: Gate::default(),

@@ -35,7 +35,10 @@ fn indexed(hidden: &str) -> (tempfile::TempDir, ShardSet) {
         set.shards()[0].apply(&update, &source, &NoProgress).unwrap();
     }
     settle(&set);
-    assert_eq!(set.shards()[0].stats().segments, 1);
+    let shard = &set.shards()[0];
+    shard.request_quiet_merge(shard.next_quiet_merge().unwrap());
+    settle(&set);
+    assert_eq!(shard.stats().segments, 1);
     (folder, set)
 }
 

@@ -1,13 +1,16 @@
 //! Low-priority background thread for index maintenance: extracts symbols, merges segments, requests reindexing after
 //! damage is detected, and returns free memory to the system.
 
+mod schedule;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use aeterna_index::{IndexError, Maintenance, Shard};
 use tokio::runtime::Handle;
 
+use self::schedule::MergeSchedule;
 use super::bulk::{CHECK_INTERVAL, Deferral, MAINTENANCE_DELAY, MAX_NEW_SEGMENTS};
 use super::content_check;
 use super::inner::Inner;
@@ -31,12 +34,10 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
     let mut swept = None::<Instant>;
     let mut released = Instant::now();
     let mut deferrals = Deferrals::new();
+    let mut schedule = MergeSchedule::default();
+    let (mut next_merge, mut timeout) = (Instant::now(), Duration::ZERO);
     while !inner.stopping() {
-        let woken = inner.backlog.maintenance.wait(if swept.is_none() {
-            Duration::ZERO
-        } else {
-            DAMAGE_CHECK_INTERVAL
-        });
+        let woken = inner.backlog.maintenance.wait(timeout);
         if inner.stopping() {
             return;
         }
@@ -45,13 +46,22 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
             true => is_older(CHECK_INTERVAL) || !inner.backlog.bulk.is_running(),
             false => woken || is_older(SWEEP_INTERVAL),
         };
-        if is_due {
+        let started = Instant::now();
+        let is_merging = started >= next_merge && request_quiet_merge(inner, &mut schedule);
+        if is_due || is_merging {
             if let Err(error) = sweep(inner, runtime, &mut deferrals) {
                 deferrals.clear();
                 publish_deferrals(inner, &deferrals);
                 handle_failure(inner, &error);
             }
+            update_schedule(inner, &mut schedule);
             swept = Some(Instant::now());
+        }
+        timeout = DAMAGE_CHECK_INTERVAL;
+        if is_merging {
+            // Quiet merges take at most half of the time, so that uploads and copies keep up.
+            let pause = started.elapsed();
+            (next_merge, timeout) = (Instant::now() + pause, timeout.min(pause));
         }
         if let Err(error) = reindex_damaged(inner, runtime) {
             tracing::error!(%error, "cannot record damage to the index");
@@ -61,6 +71,28 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
             released = Instant::now();
         }
     }
+}
+
+fn update_schedule(inner: &Inner, schedule: &mut MergeSchedule) {
+    let shards = inner.owned_shards();
+    let owned = shards.iter().map(|shard| (shard.number(), shard.generation()));
+    let due_time = |number| inner.index.shard(number)?.next_quiet_merge();
+    schedule.update(owned, due_time, SystemTime::now());
+}
+
+/// Returns whether the merge of a quiet shard is due. The next sweep runs it.
+fn request_quiet_merge(inner: &Inner, schedule: &mut MergeSchedule) -> bool {
+    if inner.backlog.bulk.is_running() || inner.pauses.current().is_some() {
+        return false;
+    }
+    let now = SystemTime::now();
+    let Some(number) = schedule.take_due(now) else { return false };
+    if let Some(shard) = inner.index.shard(number).filter(|_| inner.owns_shard(number)) {
+        // If the merge kills the node, it is not yet pending at the next start, and so would never be counted.
+        inner.running.attempts.watch_maintenance(number);
+        shard.request_quiet_merge(now);
+    }
+    true
 }
 
 fn sweep(

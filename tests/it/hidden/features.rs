@@ -145,7 +145,7 @@ fn features_and_pages_do_not_depend_on_a_hidden_repository() {
     }
     let before = answers();
     world.add_with_history(&hidden, "secret/plans");
-    world.wait_for_merge();
+    world.merge_segments();
 
     let mut faults = Vec::new();
     for (((outsider, target), before), after) in requests.iter().zip(before).zip(answers()) {

@@ -1,5 +1,7 @@
 //! Tests for extracting symbols again, merging small segments, and choosing the repositories that share contents.
 
+use std::time::Duration;
+
 use super::*;
 use crate::document::{
     ContentId, ContentReader, ContentSource, FileEntry, PathAttributes, ReadError, RepositoryInfo,
@@ -171,6 +173,41 @@ fn segments_that_do_not_fit_into_one_are_not_merged() {
     }
     assert_eq!(shard.maintain(&|| false).unwrap(), Maintenance::Idle);
     assert_eq!(shard.stats().segments, 4);
+    assert_eq!(shard.next_quiet_merge(), None);
+}
+
+#[test]
+fn tiny_segments_join_a_large_one_only_after_a_long_quiet_time_also_across_a_restart() {
+    let folder = tempfile::tempdir().unwrap();
+    let options = ShardOptions { nice: 0, ..ShardOptions::default() };
+    let settle = |shard: &Shard| while shard.maintain(&|| false).unwrap() != Maintenance::Idle {};
+    let due = {
+        let set = ShardSet::open(folder.path(), 1, options.clone()).unwrap();
+        let shard = &set.shards()[0];
+        add_content(&set, 100, [2; 20], &b"// a line of a long comment\n".repeat(20_000));
+        settle(shard);
+        let large = shard.snapshot().segments[0].entry.id;
+        for number in 1..=10 {
+            add(&set, number);
+            settle(shard);
+        }
+        assert!(shard.snapshot().segment(large).is_some());
+        shard.next_quiet_merge().unwrap()
+    };
+    let set = ShardSet::open(folder.path(), 1, options).unwrap();
+    let shard = &set.shards()[0];
+    let segments_at = |now| {
+        shard.request_quiet_merge(now);
+        settle(shard);
+        shard.stats().segments
+    };
+    let hour = Duration::from_secs(3600);
+    assert_eq!(shard.next_quiet_merge(), Some(due));
+    assert_eq!(segments_at(due - Duration::from_secs(1)), 4);
+    assert_eq!(segments_at(due + hour), 2);
+    assert_eq!(segments_at(due + hour * 24), 1);
+    assert_eq!(shard.next_quiet_merge(), None);
+    assert_eq!(found(&set).0, 10);
 }
 
 #[test]

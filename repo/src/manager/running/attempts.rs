@@ -151,6 +151,10 @@ impl Attempts {
         self.known.lock().watched.get(&(id, work)).is_some_and(|one| one.count.unfinished > 0)
     }
 
+    pub(crate) fn watch_maintenance(&self, shard: u32) {
+        self.known.lock().shards.insert(shard);
+    }
+
     pub(crate) fn watches_maintenance(&self, shard: u32) -> bool {
         self.known.lock().shards.contains(&shard)
     }

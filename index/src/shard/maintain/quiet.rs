@@ -1,0 +1,64 @@
+//! Merges that wait until a shard has had no update for a while, and finally leave it with one segment.
+
+use std::time::{Duration, SystemTime};
+
+use super::policy::quiet_times;
+use crate::shard::Shard;
+use crate::shard::snapshot::{Loaded, Snapshot};
+use crate::sort::SharedSort;
+
+/// A merge holds its documents in memory.
+const MAX_DOCUMENTS: u64 = 1 << 20;
+
+impl Shard {
+    /// Returns the time from which [`Shard::request_quiet_merge`] finds a merge, unless the shard changes before.
+    ///
+    /// Segments of similar size wait for some seconds after the last update. A tiny segment joins a large one only after
+    /// a day, as that rewrites both.
+    pub fn next_quiet_merge(&self) -> Option<SystemTime> {
+        let snapshot = self.snapshot();
+        let merges = due_times(&snapshot, &self.mergeable(&snapshot));
+        merges.into_iter().map(|(_, time)| time).min()
+    }
+
+    /// Makes [`Shard::maintain`] try the largest merge for which the shard has been without updates long enough at `now`.
+    pub fn request_quiet_merge(&self, now: SystemTime) {
+        let snapshot = self.snapshot();
+        let segments = self.mergeable(&snapshot);
+        let due = due_times(&snapshot, &segments).into_iter().rfind(|(_, time)| *time <= now);
+        let inputs = &segments[..due.map_or(0, |(count, _)| count)];
+        *self.quiet_merge.lock() = inputs.iter().map(|loaded| loaded.entry.id).collect();
+    }
+
+    /// Returns the inputs of the requested merge, if the snapshot has all of them.
+    pub(super) fn requested_merge(&self, snapshot: &Snapshot) -> Option<Vec<Loaded>> {
+        let ids = self.quiet_merge.lock();
+        let inputs: Option<Vec<Loaded>> =
+            ids.iter().map(|id| snapshot.segment(*id).cloned()).collect();
+        inputs.filter(|inputs| !inputs.is_empty())
+    }
+
+    /// Returns the smallest segments that fit into one, in ascending order of size.
+    fn mergeable<'a>(&self, snapshot: &'a Snapshot) -> Vec<&'a Loaded> {
+        let mut segments: Vec<&Loaded> =
+            snapshot.segments.iter().filter(|loaded| !self.has_text_only(loaded)).collect();
+        segments.order_by_key(|loaded| loaded.entry.content_bytes);
+        let (mut units, mut documents) = (0, 0);
+        segments.retain(|loaded| {
+            units += u64::from(loaded.segment.meta.units);
+            documents += u64::from(loaded.entry.documents);
+            units <= u64::from(self.options.max_segment_units) && documents <= MAX_DOCUMENTS
+        });
+        segments
+    }
+}
+
+/// Returns the number of segments and the due time of each possible merge. The last update is in the manifest, so a
+/// restart or a move of the shard does not change these times.
+fn due_times(snapshot: &Snapshot, segments: &[&Loaded]) -> Vec<(usize, SystemTime)> {
+    let sizes = Vec::from_iter(segments.iter().map(|loaded| loaded.entry.content_bytes));
+    let revisions = snapshot.manifest.repositories.values().flat_map(|one| one.revisions.values());
+    let updated = revisions.map(|revision| revision.indexed_at).max().unwrap_or(0);
+    let updated = SystemTime::UNIX_EPOCH + Duration::from_millis(updated);
+    quiet_times(&sizes).into_iter().map(|(count, time)| (count, updated + time)).collect()
+}
