@@ -4,13 +4,11 @@ use regex_syntax::hir::{Class, Hir, HirKind, Look};
 
 use super::fours::beginnings;
 
-/// Too many names begin with a shorter text.
-const MIN_PREFIX_BYTES: usize = 3;
 /// The table lacks names of more than 256 bytes, and folding can make a name half as long again.
 const MAX_MATCH_BYTES: usize = 170;
 
 /// Returns folded prefixes: every name that the pattern matches starts with one of them. The pattern also matches such a
-/// name's folded form if that is ASCII. Returns `None` if this is not certain, if a prefix is too short, or if the pattern
+/// name's folded form if that is ASCII. Returns `None` if this is not certain, if a prefix is empty, or if the pattern
 /// can match a part of a name.
 pub(crate) fn name_prefixes(syntax: &Hir) -> Option<Vec<Vec<u8>>> {
     let properties = syntax.properties();
@@ -19,8 +17,7 @@ pub(crate) fn name_prefixes(syntax: &Hir) -> Option<Vec<Vec<u8>>> {
         && !properties.look_set().contains_word()
         && properties.maximum_len().is_some_and(|length| length <= MAX_MATCH_BYTES)
         && survives_folding(syntax);
-    let is_selective =
-        |all: &Vec<Vec<u8>>| all.iter().all(|prefix| prefix.len() >= MIN_PREFIX_BYTES);
+    let is_selective = |all: &Vec<Vec<u8>>| all.iter().all(|prefix| !prefix.is_empty());
     suits.then(|| beginnings(syntax)).filter(is_selective)
 }
 
@@ -55,6 +52,7 @@ mod tests {
     #[test]
     fn patterns_for_whole_names_have_folded_prefixes() {
         assert_eq!(prefixes("^Task.{1,3}e$").unwrap(), ["task"]);
+        assert_eq!(prefixes("^t.ke$").unwrap(), ["t"]);
         assert_eq!(prefixes("^_?_?get.$").unwrap(), ["__get", "_get", "get"]);
         assert_eq!(prefixes("^mut[_-]?l.$").unwrap(), ["mut-l", "mut_l", "mutl"]);
         assert_eq!(prefixes("^stra[ßé]e$").unwrap(), ["stra"]);
@@ -65,7 +63,7 @@ mod tests {
         for source in [
             "task.e$",
             "^task.e",
-            "^ta.ke$",
+            "^_?.ake$",
             "^task.*e$",
             "^task.{50}$",
             "^task.$|other",

@@ -49,8 +49,6 @@ const NAME_TABLE: &str = "names";
 const GRAM_TABLE: &str = "grams";
 /// Longer names are not indexed, since nobody types them. Text searches still find them.
 const MAX_NAME_BYTES: usize = 256;
-/// Maximum size of the names that are compared with one pattern. That takes a few milliseconds.
-const MAX_COMPARED_BYTES: usize = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StoredSymbol {
@@ -386,6 +384,15 @@ impl SymbolFile {
         Ok(near.unwrap_or_else(|| decode_symbols(bytes, end)))
     }
 
+    /// Returns at least the symbols that start in the ascending `ranges`. They may lack their containers.
+    pub(crate) fn symbols_within(
+        &self,
+        blob: u32,
+        ranges: &[Range<u32>],
+    ) -> Result<Vec<StoredSymbol>, IndexError> {
+        Ok(self.long_lists.decode_within(blob, self.file.bytes(self.range_of(blob)?)?, ranges))
+    }
+
     /// Returns the blobs that define a folded name.
     pub(crate) async fn defining(&self, name: &str) -> Result<Vec<u32>, IndexError> {
         Ok(self.look_up(name, false).await?.name)
@@ -414,10 +421,11 @@ impl SymbolFile {
     }
 
     /// Returns the blobs, in ascending order, that define a folded name which starts with one of `prefixes` and passes
-    /// `accepts`. Returns `None` if too many names have these prefixes, or if the file has no tables of names.
+    /// `accepts`. Returns `None` if the names with these prefixes exceed `max_bytes`, or if the file has no tables of names.
     pub(crate) async fn defining_any(
         &self,
         prefixes: &[Vec<u8>],
+        max_bytes: usize,
         accepts: impl Fn(&[u8]) -> bool,
     ) -> Result<Option<Vec<u32>>, IndexError> {
         let (mut asked, mut lookups) = (Vec::new(), Vec::new());
@@ -430,7 +438,7 @@ impl SymbolFile {
         }
         let found = rounds::all(lookups).await;
         let leaves = found.into_iter().collect::<Result<Vec<Range<usize>>, _>>()?;
-        if leaves.iter().map(ExactSizeIterator::len).sum::<usize>() > MAX_COMPARED_BYTES {
+        if leaves.iter().map(ExactSizeIterator::len).sum::<usize>() > max_bytes {
             return Ok(None);
         }
         fetch(&self.file, leaves.clone()).await;

@@ -215,6 +215,21 @@ fn a_pattern_for_whole_names_reads_only_the_files_that_define_one() {
 }
 
 #[test]
+fn a_large_file_is_not_read_for_a_whole_name_that_it_lacks() {
+    let line = |number| format!("#define REGISTER_{number:05}_MASK {:80}\n", 1);
+    let text: String = (0..6_000).map(line).collect();
+    let (_folder, set) = indexed(&[("registers.h", text.as_bytes())]);
+    settle(&set);
+    let query = "sym:/^r.{1,3}ister$/ count:all";
+    let found = search(&set, &SearchRequest { explain: true, ..request(query) }).unwrap();
+    assert!(found.results.is_empty());
+    assert_eq!(found.explain.unwrap().bytes_read, 0);
+    for query in ["sym:ter_059", "sym:/^r.{1,3}ister_059.._mask$/"] {
+        assert_eq!(all(&set, query).counts.matches.value, 100, "{query}");
+    }
+}
+
+#[test]
 fn definitions_on_long_lines_are_all_found() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());

@@ -8,9 +8,14 @@ use super::units::sifted_again;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::search::compile::query::{Atom, Finds};
+use crate::segment::block::UNIT_BYTES;
 
-/// With more candidates than this, it pays to compare a pattern with the table of names.
-const MANY_DOCUMENTS: u32 = 16;
+/// With more candidate documents or units than this, it pays to compare a pattern with the table of names.
+const MANY_CANDIDATES: u32 = 16;
+/// A byte of that table costs about as much as two of text, so the size of the candidate units limits the comparison,
+/// within these bounds. The clock is not checked meanwhile.
+const MIN_COMPARED_BYTES: usize = 256 << 10;
+const MAX_COMPARED_BYTES: usize = 4 << 20;
 
 /// Where the matches of one atom can be. `None` rules nothing out.
 pub(super) struct Shortcuts {
@@ -37,13 +42,14 @@ impl Finder<'_, '_> {
         units: &Bits,
         documents: &Bits,
     ) -> Result<Shortcuts, IndexError> {
-        let units = sifted_again(&self.view, atom, units).await?;
-        Ok(Shortcuts { units, blobs: self.blobs_by_names(atom, documents).await? })
+        let sifted = sifted_again(&self.view, atom, units).await?;
+        Ok(Shortcuts { units: sifted, blobs: self.blobs_by_names(atom, units, documents).await? })
     }
 
     async fn blobs_by_names(
         &self,
         atom: &Atom,
+        units: &Bits,
         documents: &Bits,
     ) -> Result<Option<Vec<u32>>, IndexError> {
         let (Some(scope), Finds::Regex(expression), Some(symbols)) =
@@ -51,10 +57,12 @@ impl Finder<'_, '_> {
         else {
             return Ok(None);
         };
-        if scope.name.is_some() || documents.count() <= MANY_DOCUMENTS {
+        let (units, documents) = (units.count(), documents.count());
+        if scope.name.is_some() || documents == 0 || units.max(documents) <= MANY_CANDIDATES {
             return Ok(None);
         }
         let Some(prefixes) = expression.name_prefixes() else { return Ok(None) };
-        symbols.defining_any(&prefixes, |name| expression.may_match_folded(name)).await
+        let limit = (units as usize * UNIT_BYTES / 2).clamp(MIN_COMPARED_BYTES, MAX_COMPARED_BYTES);
+        symbols.defining_any(&prefixes, limit, |name| expression.may_match_folded(name)).await
     }
 }

@@ -50,6 +50,8 @@ impl Caseless {
     }
 
     /// Tests 32 places at a time. Returns the start of the first match, or else the first place that it has not tested.
+    ///
+    /// On source code, this is twice as fast as [`Self::find_by_eights`], which saves about 5 % of a first page.
     #[cfg(target_arch = "x86_64")]
     #[target_feature(enable = "sse2")]
     fn find_with_sse2(&self, text: &[u8], from: usize) -> Result<usize, usize> {

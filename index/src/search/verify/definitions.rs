@@ -25,11 +25,15 @@ impl Verifier<'_> {
         }
         let record = view.blobs.get(blob);
         let pieces = self.candidate_pieces(number, segment, &record);
-        let Some((offset, last)) = pieces.last() else { return Ok(found) };
-        // A generated file can have a hundred thousand definitions after the last candidate. Only a container's own
-        // container may be needed of those.
-        let until = if scope.container.is_empty() { offset + last.length } else { u32::MAX };
-        let symbols = self.stored_symbols(segment, blob, until)?;
+        let file = self.segments[segment as usize].loaded.symbols.as_ref();
+        let Some(file) = file.filter(|_| !pieces.is_empty()) else { return Ok(found) };
+        // A generated file can have a hundred thousand definitions in other pieces. They matter only as containers.
+        let symbols = if scope.container.is_empty() {
+            let ranges = pieces.iter().map(|(offset, piece)| *offset..offset + piece.length);
+            file.symbols_within(blob, &Vec::from_iter(ranges))?
+        } else {
+            file.symbols(blob)?
+        };
         let mut containers = Containers::new(&atom.pattern, &symbols, segment, document);
         // Letters that differ only in case can differ in length.
         let name = scope.name.as_ref().filter(|_| atom.pattern.case == Case::Sensitive);

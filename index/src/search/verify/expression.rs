@@ -5,8 +5,8 @@ use std::sync::OnceLock;
 use aeterna_query::QueryError;
 use aeterna_query::regex::compile_syntax;
 use aeterna_query::tree::Pattern;
-use regex_automata::Input;
 use regex_automata::meta::Regex;
+use regex_automata::{Anchored, Input};
 use regex_syntax::hir::{Hir, HirKind};
 
 use super::caseless::Caseless;
@@ -119,7 +119,13 @@ impl Expression {
 
     /// Returns `false` if no name with this folded form matches.
     pub(crate) fn may_match_folded(&self, name: &[u8]) -> bool {
-        !name.is_ascii() || self.regex(true).ok().is_none_or(|regex| regex.is_match(name))
+        if !name.is_ascii() || memchr::memchr2(b'\n', b'\r', name).is_some() {
+            return true;
+        }
+        // A match is the whole name. Most generated names are too long for that.
+        let input = Input::new(name).anchored(Anchored::Yes);
+        self.syntax.properties().maximum_len().is_none_or(|most| name.len() <= most)
+            && self.regex(true).ok().is_none_or(|regex| regex.is_match(input))
     }
 
     /// Returns the slower, interruptible search for texts in which an ordinary one could take long.

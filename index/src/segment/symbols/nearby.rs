@@ -15,8 +15,8 @@ use crate::segment::grams::read_varint;
 /// A shorter list is decoded from its start.
 const LONG_BYTES: usize = 8 << 10;
 const BLOCK_SYMBOLS: usize = 64;
-/// The blocks of a file's lists take 2 MiB at most. All are forgotten when this number is exceeded.
-const MAX_BLOCKS: usize = 1 << 16;
+/// The blocks of a file's lists take 4 MiB at most. All are forgotten when this number is exceeded.
+const MAX_BLOCKS: usize = 1 << 17;
 
 struct Block {
     bytes: Range<usize>,
@@ -25,6 +25,17 @@ struct Block {
     first: u32,
     last: u32,
     has_containers: bool,
+}
+
+impl Block {
+    /// Appends the block's symbols without their containers. `bytes` is the whole list.
+    fn decode(&self, bytes: &[u8], symbols: &mut Vec<StoredSymbol>) {
+        for symbol in decode_symbols(&bytes[self.bytes.clone()], u32::MAX) {
+            let start = self.before.saturating_add(symbol.start);
+            let length = symbol.length.min(u32::MAX - start);
+            symbols.push(StoredSymbol { start, length, container: None, ..symbol });
+        }
+    }
 }
 
 /// The blocks of the long lists that were read from one file.
@@ -61,14 +72,30 @@ impl LongLists {
             return None;
         }
         let mut symbols = Vec::new();
-        for (block, _) in wanted {
-            for symbol in decode_symbols(bytes.get(block.bytes.clone())?, u32::MAX) {
-                let start = block.before.saturating_add(symbol.start);
-                let length = symbol.length.min(u32::MAX - start);
-                symbols.push(StoredSymbol { start, length, ..symbol });
-            }
-        }
+        wanted.for_each(|(block, _)| block.decode(bytes, &mut symbols));
         Some(symbols)
+    }
+
+    /// Returns ascending symbols of a blob, including all that start in the ascending `ranges`. They may lack their
+    /// containers.
+    pub(super) fn decode_within(
+        &self,
+        blob: u32,
+        bytes: &[u8],
+        ranges: &[Range<u32>],
+    ) -> Vec<StoredSymbol> {
+        if bytes.len() < LONG_BYTES {
+            return decode_symbols(bytes, ranges.last().map_or(0, |range| range.end));
+        }
+        let blocks = self.blocks(blob, bytes);
+        let (mut symbols, mut rest) = (Vec::new(), &blocks[..]);
+        for range in ranges {
+            rest = &rest[rest.partition_point(|block| block.last < range.start)..];
+            let count = rest.partition_point(|block| block.first < range.end);
+            rest[..count].iter().for_each(|block| block.decode(bytes, &mut symbols));
+            rest = &rest[count..];
+        }
+        symbols
     }
 
     fn blocks(&self, blob: u32, bytes: &[u8]) -> Arc<[Block]> {
@@ -135,6 +162,13 @@ mod tests {
         }
         let starts = all.iter().map(|symbol| symbol.start);
         assert!(lists.decode_near(0, &bytes, starts).unwrap() == all);
+        for start in (0..1_002).flat_map(|step| [7, 8].map(|near| step * 200 + near)) {
+            let ranges = [start..start + 200, start + 200..start + 5_000, 300_000..300_001];
+            let is_within = |one: &&StoredSymbol| (start..start + 5_000).contains(&one.start);
+            let decoded = lists.decode_within(0, &bytes, &ranges);
+            assert!(decoded.len() <= 3 * BLOCK_SYMBOLS, "{start}");
+            assert!(decoded.iter().filter(is_within).eq(all.iter().filter(is_within)), "{start}");
+        }
         all[1].container = Some(2_999);
         let bytes = encode_symbols(&all);
         assert!(lists.decode_near(1, &bytes, [7].into_iter()).is_none());
