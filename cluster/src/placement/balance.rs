@@ -1,7 +1,8 @@
-//! Balances owned shards first, and then moves replicas off overloaded nodes, copying as few bytes as possible.
+//! Balances owned shards first, and then moves replicas into groups and off overloaded nodes, copying as few bytes as possible.
 
+use super::groups::Groups;
 use super::planner::Planner;
-use super::{Reason, owners};
+use super::{Reason, gather, owners};
 
 /// Resolution of [`smallest_sum`]: the excess is divided into this many steps.
 const STEPS: u64 = 4_096;
@@ -9,24 +10,37 @@ const STEPS: u64 = 4_096;
 /// Maximum number of passes over owners and copies. A moved copy may make room for an owner.
 const ROUNDS: usize = 8;
 
-/// Spreads replicas over zones, balances owned shards, and then moves replicas off overloaded nodes, fullest first.
+/// Spreads replicas over zones, balances owned shards, gathers scattered ones, and then moves replicas off overloaded nodes, fullest first.
 pub(super) fn run(planner: &mut Planner) {
     for shard in 0..planner.shards.len() {
         separate(planner, shard);
     }
     for _ in 0..ROUNDS {
         let before = planner.moves_left;
+        planner.groups = Groups::find(planner);
+        let shards = 0..planner.shards.len();
+        // An owner that hands a shard to a partner without a copy would drop its own, and download it again.
+        let early =
+            shards.clone().filter(|shard| has_underloaded_partner(planner, *shard)).collect();
+        gather::run(planner, early);
         owners::run(planner);
+        gather::run(planner, shards.collect());
         let mut nodes: Vec<usize> =
             (0..planner.names.len()).filter(|node| planner.may_keep_shards(*node)).collect();
         nodes.sort_by_key(|node| (std::cmp::Reverse(planner.fullness(*node)), *node));
         for node in nodes {
             relieve(planner, node);
         }
-        if planner.moves_left == before {
+        if planner.moves_left == before || planner.moves_left == 0 {
             return;
         }
     }
+}
+
+fn has_underloaded_partner(planner: &Planner, shard: usize) -> bool {
+    planner.shards[shard].owner.is_some_and(|owner| {
+        planner.groups.of(owner).iter().any(|node| *node != owner && planner.is_underloaded(*node))
+    })
 }
 
 /// Moves replicas that share a zone with another holder.
@@ -37,9 +51,11 @@ fn separate(planner: &mut Planner, shard: usize) {
         if planner.is_in_other_zone(&others, node) {
             continue;
         }
-        if let Some(new) =
-            planner.pick(shard, &others).filter(|new| planner.is_in_other_zone(&others, *new))
-        {
+        let partner = planner.pick_group(&others, |node| planner.can_take(shard, node));
+        let new = partner
+            .and_then(|mut nodes| nodes.pop())
+            .or_else(|| planner.pick(shard, &others, |_| true));
+        if let Some(new) = new.filter(|new| planner.is_in_other_zone(&others, *new)) {
             hand_over(planner, shard, node, new, Reason::Apart);
         }
     }
@@ -91,11 +107,7 @@ fn relieve(planner: &mut Planner, node: usize) {
 fn receiver(planner: &Planner, shard: usize, from: usize) -> Option<usize> {
     let others = others_of(planner, shard, from);
     let can_take = |node: &usize| {
-        *node != from
-            && planner.is_active(*node)
-            && planner.fits(shard, *node)
-            && planner.is_in_other_zone(&others, *node)
-            && planner.load(*node).saturating_add(planner.weight(shard)) <= planner.bound(*node)
+        *node != from && planner.can_take(shard, *node) && planner.is_in_other_zone(&others, *node)
     };
     let nodes = (0..planner.names.len()).filter(can_take);
     nodes.min_by_key(|node| (planner.fullness(*node), *node))

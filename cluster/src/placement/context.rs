@@ -31,6 +31,10 @@ pub(crate) struct Context {
     pub space: BTreeMap<NodeName, Space>,
     /// The previous owner of each shard that has just changed its owner and lacks a copy. It still has the files.
     pub former_owners: BTreeMap<ShardId, NodeName>,
+    /// Shards that are being moved or have just been moved. Their replicas follow the owner.
+    pub moved: BTreeSet<ShardId>,
+    /// Replicas that were added to replace others, which are still in the map.
+    pub successors: BTreeMap<ShardId, Vec<NodeName>>,
     /// Leaving or dead nodes that are expected back. They remain holders, so nothing is copied to replace them.
     pub restarting: BTreeSet<NodeName>,
     /// Nodes that are about to exit, whether or not their shards have successors.

@@ -4,13 +4,18 @@
 //! [`repair`] finds holders for shards that have too few and moves nothing else. [`rebalance`] also moves shards until
 //! each node holds at most [`OVERLOAD_PERCENT`] and owns at least [`UNDERLOAD_PERCENT`] of its share.
 //!
-//! Preferences come from a consistent-hash ring, so they hardly change when nodes come and go. The bound on a node's
-//! load is that of "Consistent Hashing with Bounded Loads" (Mirrokni, Thorup, Zadimoghaddam, 2018).
+//! Nodes form groups of up to [`Input::copies`], and all members of one group hold a shard. So any choice of one node
+//! from each group is a *cover*: it has all shards. Zones and bounds come first, and may leave a shard *scattered*.
+//!
+//! Owners and the remaining copies come from a consistent-hash ring, so they hardly change when nodes come and go. The
+//! bound on a node's load is that of "Consistent Hashing with Bounded Loads" (Mirrokni, Thorup, Zadimoghaddam, 2018).
 //!
 //! The same input always gives the same plan, so any node can compute what the leader proposes.
 
 mod balance;
 mod context;
+mod gather;
+mod groups;
 mod owners;
 mod planner;
 mod repair;
@@ -84,7 +89,7 @@ pub enum Reason {
     Copies,
     /// Copies of the shard share a zone.
     Apart,
-    /// A holder has more than its share.
+    /// A holder has more than its share, or the replicas move to nodes that hold the same shards.
     Balance,
 }
 
@@ -118,11 +123,17 @@ pub fn repair(input: &Input) -> Plan {
 pub(crate) fn repair_in(input: &Input, context: &Context) -> Plan {
     let mut planner = planner::Planner::new(input, context);
     repair::run(&mut planner);
+    // The first placement may leave shards scattered, and moves cost nothing before it is carried out.
+    let is_first = input.shards.iter().all(|shard| shard.owner.is_none());
+    let has_database = context.holdings.values().all(|report| report.reaches_database);
+    if is_first && has_database && !planner.groups.is_empty() {
+        balance::run(&mut planner);
+    }
     planner.plan()
 }
 
 /// Like [`repair`], but also separates copies that share a zone, and moves shards from nodes that own or hold too much
-/// to those with too little. A node with a copy is preferred as the new owner.
+/// to those with too little. A node with a copy is preferred as the new owner. Scattered shards are gathered in groups.
 pub fn rebalance(input: &Input) -> Plan {
     rebalance_limited(input, &Context::default(), usize::MAX)
 }

@@ -1,5 +1,4 @@
-//! Balances owned shards. Owning a shard costs more than holding a copy, since the owner writes it and serves its
-//! searches.
+//! Balances owned shards. Owning a shard costs more than holding a copy, since the owner writes it.
 //!
 //! Each move reduces the imbalance, so once a plan is carried out, the next plan is empty.
 
@@ -70,7 +69,7 @@ fn next_move_from(planner: &Planner, lists: &ShardLists, from: usize, excess: u6
     let with_copy = owned.iter().flat_map(|shard| {
         let copies = planner.shards[*shard].replicas.iter();
         copies
-            .filter(|copy| planner.is_active(**copy) && planner.has_copy(*shard, **copy))
+            .filter(|copy| planner.is_active(**copy) && planner.can_promote(*shard, **copy))
             .map(|copy| (*shard, *copy))
     });
     let emptiest =
@@ -87,7 +86,7 @@ fn next_move_from(planner: &Planner, lists: &ShardLists, from: usize, excess: u6
 fn next_move_to(planner: &Planner, lists: &ShardLists, to: usize) -> Option<Move> {
     let missing = planner.missing(to)?;
     let is_nearer = |shard: &usize| planner.weight(*shard) / 2 < missing;
-    let copies = lists.copies[to].iter().copied().filter(|shard| planner.has_copy(*shard, to));
+    let copies = lists.copies[to].iter().copied().filter(|shard| planner.can_promote(*shard, to));
     let copies = copies.filter(is_nearer).map(|shard| (shard, to));
     let fullest = |(shard, _): &Move| {
         let owner = planner.shards[*shard].owner.map(|owner| planner.ownership(owner));
@@ -104,7 +103,8 @@ fn next_move_to(planner: &Planner, lists: &ShardLists, to: usize) -> Option<Move
     })
 }
 
-/// Returns the shard whose weight is closest to `wanted`, among those that may be copied to a node.
+/// Returns the shard whose weight is closest to `wanted`, among those that may be copied to a node. Shards that the node's
+/// group already holds are preferred, and then those whose replicas must move anyway.
 fn best_copy_move(planner: &Planner, shards: &[usize], to: usize, wanted: u64) -> Option<Move> {
     let is_eligible = |shard: usize| {
         let held = &planner.shards[shard];
@@ -114,7 +114,16 @@ fn best_copy_move(planner: &Planner, shards: &[usize], to: usize, wanted: u64) -
     };
     let moves = shards.iter().map(|shard| (*shard, to));
     let moves = moves.filter(|next| is_eligible(next.0) && is_better(planner, *next));
-    moves.min_by_key(|(shard, _)| (distance(planner, *shard, wanted), *shard))
+    moves.min_by_key(|(shard, _)| {
+        let holders = planner.holders(*shard);
+        let downloads = planner.groups.of(to).iter().filter(|node| !holders.contains(node)).count();
+        (
+            downloads,
+            !planner.groups.is_scattered(&holders),
+            distance(planner, *shard, wanted),
+            *shard,
+        )
+    })
 }
 
 fn distance(planner: &Planner, shard: usize, wanted: u64) -> u64 {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use super::groups::Groups;
 use super::ring::Ring;
 use super::{
     Change, Context, Input, Node, NodeState, OVERLOAD_PERCENT, Plan, Reason, SHARD_OVERHEAD,
@@ -26,7 +27,8 @@ pub(super) struct Planner<'a> {
     owned: Vec<u64>,
     /// Weight that each node should own.
     own_share: Vec<u64>,
-    zones: usize,
+    pub(super) zones: usize,
+    pub(super) groups: Groups,
     ring: Ring<'a>,
     context: &'a Context,
     reports: Vec<Option<&'a Holdings>>,
@@ -65,6 +67,7 @@ impl<'a> Planner<'a> {
             owned: vec![0; names.len()],
             own_share: vec![0; names.len()],
             zones: 0,
+            groups: Groups::default(),
             ring: Ring::new(&input.nodes),
             nodes: input.nodes.values().collect(),
             reports: names
@@ -113,7 +116,7 @@ impl<'a> Planner<'a> {
         self.numbers.get(name).copied()
     }
 
-    fn capacity(&self, node: usize) -> u128 {
+    pub(super) fn capacity(&self, node: usize) -> u128 {
         u128::from(self.nodes[node].capacity.max(1))
     }
 
@@ -159,6 +162,17 @@ impl<'a> Planner<'a> {
         Some((self.number(&planned.to)?, planned.is_due))
     }
 
+    pub(super) fn was_moved(&self, shard: usize) -> bool {
+        self.context.moved.contains(&id(shard))
+    }
+
+    pub(super) fn is_successor(&self, shard: usize, node: usize) -> bool {
+        self.context
+            .successors
+            .get(&id(shard))
+            .is_some_and(|names| names.contains(self.names[node]))
+    }
+
     fn holds(&self, shard: usize, node: usize) -> bool {
         let held = &self.shards[shard];
         held.owner == Some(node) || held.replicas.contains(&node)
@@ -168,6 +182,12 @@ impl<'a> Planner<'a> {
     pub(super) fn has_copy(&self, shard: usize, node: usize) -> bool {
         self.reports[node]
             .map_or_else(|| self.holds(shard, node), |report| report.has_copy(id(shard)))
+    }
+
+    /// Returns whether a replica has a current copy, or gets one by this plan.
+    pub(super) fn can_promote(&self, shard: usize, replica: usize) -> bool {
+        self.has_copy(shard, replica)
+            || !self.input.shards[shard].replicas.contains(self.names[replica])
     }
 
     /// Returns the bytes of a shard that are not on a node's disk.
@@ -204,7 +224,7 @@ impl<'a> Planner<'a> {
         active.filter_map(left).max().map(|(_, node)| node)
     }
 
-    fn zone(&self, node: usize) -> &'a Option<String> {
+    pub(super) fn zone(&self, node: usize) -> &'a Option<String> {
         &self.nodes[node].zone
     }
 
@@ -295,10 +315,35 @@ impl<'a> Planner<'a> {
         self.zones < self.copies() || others.iter().all(|other| self.zone(*other) != zone)
     }
 
-    /// Returns the active node for another copy of a shard: the first in the shard's order of preference that has room,
-    /// otherwise the least full one.
-    pub(super) fn pick(&self, shard: usize, others: &[usize]) -> Option<usize> {
-        let has_room = |node: usize| self.has_room(shard, node);
+    /// Returns the nodes that `holders`, owner first, need to include a whole group. The least full ones are preferred.
+    pub(super) fn pick_group(
+        &self,
+        holders: &[usize],
+        may_hold: impl Fn(usize) -> bool,
+    ) -> Option<Vec<usize>> {
+        if !self.groups.is_scattered(holders) {
+            return Some(Vec::new());
+        }
+        let missing = |group: &[usize]| -> Vec<usize> {
+            group.iter().copied().filter(|node| !holders.contains(node)).collect()
+        };
+        let is_allowed = |nodes: &Vec<usize>| {
+            holders.len() + nodes.len() <= self.copies()
+                && nodes.iter().all(|node| may_hold(*node) && self.is_in_other_zone(holders, *node))
+        };
+        let allowed = self.groups.open_to(*holders.first()?).map(missing).filter(is_allowed);
+        allowed.min_by_key(|nodes| nodes.iter().map(|node| self.fullness(*node)).max())
+    }
+
+    /// Returns the active node for another copy of a shard: the first in the shard's order of preference that has room
+    /// and is preferred, otherwise the least full one.
+    pub(super) fn pick(
+        &self,
+        shard: usize,
+        others: &[usize],
+        is_preferred: impl Fn(usize) -> bool,
+    ) -> Option<usize> {
+        let has_room = |node: usize| self.has_room(shard, node) && is_preferred(node);
         self.pick_by(shard, others, |_| true, has_room, |node| self.fullness(node))
     }
 
@@ -317,7 +362,12 @@ impl<'a> Planner<'a> {
         (stays && self.is_in_other_zone(others, former)).then_some(former)
     }
 
-    fn has_room(&self, shard: usize, node: usize) -> bool {
+    /// Returns whether a node can take another copy within its bound and its disk's high watermark.
+    pub(super) fn can_take(&self, shard: usize, node: usize) -> bool {
+        self.is_active(node) && self.has_room(shard, node) && self.fits(shard, node)
+    }
+
+    pub(super) fn has_room(&self, shard: usize, node: usize) -> bool {
         self.load[node].saturating_add(self.weight(shard)) <= self.bound(node)
     }
 

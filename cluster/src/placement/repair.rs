@@ -1,7 +1,11 @@
 //! Finds holders for shards that have too few.
 
-use super::Reason;
+use super::groups::Groups;
 use super::planner::Planner;
+use super::{Reason, gather};
+
+/// Limit of the missing copies that one node makes, in percent of an even part.
+const QUOTA_PERCENT: u128 = 150;
 
 /// Repairs all shards, largest first, because small ones fit into the remaining gaps.
 pub(super) fn run(planner: &mut Planner) {
@@ -14,9 +18,20 @@ pub(super) fn run(planner: &mut Planner) {
     for shard in &shards {
         find_owner(planner, *shard);
     }
-    for shard in &shards {
-        find_replicas(planner, *shard);
+    planner.groups = Groups::find(planner);
+    shards.retain(|shard| planner.shards[*shard].owner.is_some());
+    // Surplus replicas must not count as load while those of another shard are chosen.
+    let undecided: Vec<Vec<usize>> =
+        shards.iter().map(|shard| take_undecided(planner, *shard)).collect();
+    for (shard, replicas) in shards.iter().zip(undecided) {
+        keep_replicas(planner, *shard, replicas);
     }
+    let limits = load_limits(planner, &shards);
+    for shard in &shards {
+        add_replicas(planner, *shard, &limits);
+    }
+    shards.retain(|shard| planner.was_moved(*shard));
+    gather::run(planner, shards);
 }
 
 /// Removes lost holders. Replicas on leaving nodes are removed at once, but a leaving owner stays until the shard has a
@@ -133,40 +148,90 @@ fn first_owner_without_space(planner: &Planner, shard: usize) -> Option<usize> {
         .min_by_key(|node| (planner.ownership(*node), *node))
 }
 
-fn find_replicas(planner: &mut Planner, shard: usize) {
-    let Some(owner) = planner.shards[shard].owner else { return };
-    let mut left = planner.shards[shard].replicas.clone();
-    let mut kept: Vec<usize> = Vec::new();
-    if let Some((node, _)) = planner.returns_to(shard).filter(|(node, _)| *node != owner) {
-        match left.iter().position(|replica| *replica == node) {
-            Some(place) => _ = left.swap_remove(place),
-            None => planner.take(node, shard),
+/// Removes and returns the replicas of a shard that has too many. Successors stay, as does the node that gets the
+/// shard back.
+fn take_undecided(planner: &mut Planner, shard: usize) -> Vec<usize> {
+    let owner = planner.shards[shard].owner;
+    let mut replicas = std::mem::take(&mut planner.shards[shard].replicas);
+    replicas.iter().for_each(|node| planner.give(*node, shard));
+    let returning =
+        planner.returns_to(shard).map(|(node, _)| node).filter(|node| Some(*node) != owner);
+    replicas.retain(|node| Some(*node) != owner && Some(*node) != returning);
+    replicas.sort_unstable();
+    replicas.dedup();
+    returning.into_iter().for_each(|node| add(planner, shard, node));
+    let has_surplus = replicas.len() > missing(planner, shard);
+    replicas.retain(|node| {
+        let stays =
+            !has_surplus || planner.is_successor(shard, *node) && missing(planner, shard) > 0;
+        if stays {
+            add(planner, shard, *node);
         }
-        kept.push(node);
+        !stays
+    });
+    replicas
+}
+
+/// Keeps the replicas that are in other zones, have room, complete a group and are least full. Rebalancing has the same
+/// aims, so the replica that it replaces is removed.
+fn keep_replicas(planner: &mut Planner, shard: usize, undecided: Vec<usize>) {
+    if undecided.is_empty() {
+        return;
     }
-    // Surplus replicas are removed from shared zones and from the fullest nodes. Rebalancing has the same aims, so the
-    // replica that it adds is kept, and the one that it replaces is removed.
-    while kept.len() + 1 < planner.copies() {
-        let others: Vec<usize> = [owner].into_iter().chain(kept.iter().copied()).collect();
-        let places = (0..left.len()).filter(|place| !others.contains(&left[*place]));
-        let best = places.min_by_key(|place| {
-            let node = left[*place];
-            (!planner.is_in_other_zone(&others, node), planner.fullness(node), node)
+    planner.set_reason(shard, Reason::Copies);
+    let may_stay = |node: usize| undecided.contains(&node) && planner.has_room(shard, node);
+    for node in planner.pick_group(&planner.holders(shard), may_stay).unwrap_or_default() {
+        add(planner, shard, node);
+    }
+    while missing(planner, shard) > 0 {
+        let others = planner.holders(shard);
+        let left = undecided.iter().copied().filter(|node| !others.contains(node));
+        let best = left.min_by_key(|node| {
+            let is_apart = planner.is_in_other_zone(&others, *node);
+            (!is_apart, !planner.has_room(shard, *node), planner.fullness(*node), *node)
         });
         let Some(best) = best else { break };
-        kept.push(left.swap_remove(best));
+        add(planner, shard, best);
     }
-    for replica in left {
-        planner.give(replica, shard);
+}
+
+/// Returns the load at which each node has made its part of the missing copies. Without this limit, a survivor's new
+/// partner would download all shards of a lost node alone.
+fn load_limits(planner: &Planner, shards: &[usize]) -> Vec<u128> {
+    let nodes = 0..planner.names.len();
+    if planner.groups.is_empty() {
+        return vec![u128::MAX; nodes.len()];
+    }
+    let weight =
+        |shard: &usize| u128::from(planner.weight(*shard)) * missing(planner, *shard) as u128;
+    let quotas = shards.iter().map(weight).sum::<u128>() * QUOTA_PERCENT / 100;
+    let active = nodes.clone().filter(|node| planner.is_active(*node));
+    let capacity = active.map(|node| planner.capacity(node)).sum::<u128>().max(1);
+    nodes
+        .map(|node| u128::from(planner.load(node)) + quotas * planner.capacity(node) / capacity)
+        .collect()
+}
+
+fn add_replicas(planner: &mut Planner, shard: usize, limits: &[u128]) {
+    while missing(planner, shard) > 0 {
+        let others = planner.holders(shard);
+        let has_quota = |node: usize| u128::from(planner.load(node)) < limits[node];
+        let may_hold = |node: usize| has_quota(node) && planner.can_take(shard, node);
+        let new = planner
+            .former_owner(shard, &others)
+            .or_else(|| planner.pick_group(&others, may_hold)?.pop())
+            .or_else(|| planner.pick(shard, &others, has_quota));
+        let Some(new) = new else { break };
+        add(planner, shard, new);
         planner.set_reason(shard, Reason::Copies);
     }
-    while kept.len() + 1 < planner.copies() {
-        let others: Vec<usize> = [owner].into_iter().chain(kept.iter().copied()).collect();
-        let former = planner.former_owner(shard, &others);
-        let Some(new) = former.or_else(|| planner.pick(shard, &others)) else { break };
-        planner.take(new, shard);
-        kept.push(new);
-        planner.set_reason(shard, Reason::Copies);
-    }
-    planner.shards[shard].replicas = kept;
+}
+
+fn missing(planner: &Planner, shard: usize) -> usize {
+    planner.copies().saturating_sub(planner.shards[shard].replicas.len() + 1)
+}
+
+fn add(planner: &mut Planner, shard: usize, node: usize) {
+    planner.take(node, shard);
+    planner.shards[shard].replicas.push(node);
 }

@@ -71,10 +71,11 @@ impl Leader {
             now,
         };
         let actions = decide(&situation);
-        let is_moving =
-            |action: &Action| matches!(action, Action::Propose(Command::BeginMove { .. }));
-        // The cluster counts as balanced only after a check that begins no move, because one batch of moves may not be
-        // enough.
+        let is_moving = |action: &Action| {
+            matches!(action, Action::Propose(Command::BeginMove { .. } | Command::Assign { .. }))
+        };
+        // The cluster counts as balanced only after a check that moves no owner and no replica, because one batch of moves
+        // may not be enough.
         let has_balanced =
             raft.leads && decide::checks_balance(&situation) && !actions.iter().any(is_moving);
         if has_balanced && (is_confirmed || actions.is_empty()) {

@@ -16,6 +16,7 @@
 
 mod activity;
 mod adapters;
+mod changes;
 mod cleanup;
 pub mod decide;
 mod drain;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::changes::Changes;
 use super::reports::Reports;
 use super::restarts::Intent;
 use super::rules::Rules;
@@ -40,9 +41,7 @@ pub struct Observations {
     sizes: Sizes,
     reports: Reports,
     balanced_at: Option<Duration>,
-    /// A version of the map, and the owner of each shard in that version.
-    owners: (u64, Vec<Option<NodeName>>),
-    former_owners: BTreeMap<ShardId, (NodeName, Duration)>,
+    changes: Changes,
 }
 
 /// A set of stopping or stopped voters without which the group has no majority. At least one of them still votes.
@@ -107,7 +106,9 @@ impl Observations {
         self.observe_nodes(map, peers, now, rules);
         self.observe_intents(map, peers, raft, now, rules);
         self.observe_disks(peers, now, rules);
-        self.observe_owners(map, now);
+        let is_dead =
+            |name: &NodeName| self.nodes.get(name).is_none_or(|seen| seen.dead_since.is_some());
+        self.changes.observe(map, rules.copies, is_dead, now);
         self.forget_former_owners(map, peers, now, rules);
         self.observe_voters(map, peers, raft, now);
         self.observe_departure(map, peers, raft, now);
@@ -125,6 +126,10 @@ impl Observations {
 
     pub(super) fn reports(&self) -> &Reports {
         &self.reports
+    }
+
+    pub(super) fn changes(&self) -> &Changes {
+        &self.changes
     }
 
     pub(super) fn learn_sizes(&mut self, map: &ShardMap, peers: &PeersView) {
@@ -197,27 +202,11 @@ impl Observations {
         now: Duration,
         rules: &Rules,
     ) {
-        self.former_owners.retain(|number, (_, since)| {
+        self.changes.former_owners.retain(|number, (_, since)| {
             let replicas = map.shard(*number).into_iter().flat_map(|shard| &shard.replicas);
             let current = replicas.filter(|name| self.reports.has_copy(peers, name, *number));
             current.count() + 1 < rules.copies && now.saturating_sub(*since) < FORMER_OWNER_FOR
         });
-    }
-
-    fn observe_owners(&mut self, map: &ShardMap, now: Duration) {
-        let (version, owners) = &mut self.owners;
-        if *version == map.version() {
-            return;
-        }
-        *version = map.version();
-        owners.resize(map.shards().len(), None);
-        for (number, (shard, owner)) in (0u32..).map(ShardId).zip(map.shards().iter().zip(owners)) {
-            if shard.owner != *owner
-                && let Some(former) = std::mem::replace(owner, shard.owner.clone())
-            {
-                self.former_owners.insert(number, (former, now));
-            }
-        }
     }
 
     fn observe_departure(
@@ -336,11 +325,11 @@ impl Observations {
     }
 
     pub(super) fn former_owner(&self, shard: ShardId) -> Option<&NodeName> {
-        self.former_owners.get(&shard).map(|(owner, _)| owner)
+        self.changes.former_owners.get(&shard).map(|(owner, _)| owner)
     }
 
     pub(super) fn former_owners(&self) -> BTreeMap<ShardId, NodeName> {
-        let former = self.former_owners.iter();
+        let former = self.changes.former_owners.iter();
         former.map(|(shard, (owner, _))| (*shard, owner.clone())).collect()
     }
 

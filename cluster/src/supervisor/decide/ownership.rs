@@ -91,6 +91,8 @@ pub(super) fn context(situation: &Situation) -> Context {
         holdings: Arc::clone(&reports.holdings),
         space: reports.space.clone(),
         former_owners: situation.memory.former_owners(),
+        moved: moved(situation),
+        successors: situation.memory.changes().successors.clone(),
         restarting: members()
             .filter(|name| returns::is_restarting(situation, name))
             .cloned()
@@ -99,6 +101,19 @@ pub(super) fn context(situation: &Situation) -> Context {
         unwritable: members().filter(|name| is_unwritable(situation, name)).cloned().collect(),
         returns: returns::pending(situation),
     }
+}
+
+/// Returns the shards whose replicas follow their owners. While a node is on probation, this is left to automatic
+/// rebalancing, which gives that node nothing.
+fn moved(situation: &Situation) -> BTreeSet<ShardId> {
+    let Situation { map, peers, memory, rules, now, .. } = situation;
+    let mut alive = peers.iter().filter(|(_, peer)| peer.alive());
+    if rules.rebalance && alive.any(|(name, _)| !memory.is_past_probation(name, *now, rules)) {
+        return BTreeSet::new();
+    }
+    let shards = (0u32..).map(ShardId).zip(map.shards());
+    let moving = shards.filter(|(_, shard)| shard.moving_to.is_some()).map(|(number, _)| number);
+    moving.chain(memory.changes().moved.keys().copied()).collect()
 }
 
 /// Returns whether a change is a move that must not begin yet.
@@ -152,7 +167,8 @@ fn balance(situation: &Situation, mut nodes: Nodes) -> Plan {
     placement::rebalance_limited(&input_of(situation, nodes), &context(situation), BALANCED_AT_ONCE)
 }
 
-/// Returns whether every shard has the wanted number of holders, and all of them may keep their copies.
+/// Returns whether every shard has the wanted number of holders, all of them may keep their copies, and no replica may have to
+/// follow its owner.
 fn is_settled(situation: &Situation, nodes: &Nodes) -> bool {
     let state = |name: &NodeName| nodes.get(name).map(|node| node.state);
     let stays = |name: &NodeName| matches!(state(name), Some(NodeState::Active | NodeState::Full));
@@ -160,6 +176,7 @@ fn is_settled(situation: &Situation, nodes: &Nodes) -> bool {
     let holders = nodes.keys().filter(is_holder).count();
     let copies = situation.rules.copies.clamp(1, holders.max(1));
     situation.map.returning().is_empty()
+        && (copies == 1 || situation.memory.changes().moved.is_empty())
         && situation.map.shards().iter().all(|shard| {
             let owner = shard.owner.as_ref();
             let target = shard.moving_to.as_ref().filter(|to| stays(to)).or(owner);

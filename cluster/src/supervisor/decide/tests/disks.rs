@@ -17,7 +17,7 @@ pub(super) struct Disks {
     space: BTreeMap<NodeName, Space>,
     /// Number of shards that were copied to a disk without their files.
     pub downloads: usize,
-    are_downloads_stuck: bool,
+    pub are_downloads_stuck: bool,
     are_hand_overs_stuck: bool,
 }
 
@@ -114,7 +114,7 @@ impl Disks {
     }
 
     /// Returns for each shard how many of its holders are alive and have a current copy.
-    fn copies(&self) -> BTreeSet<usize> {
+    pub fn copies(&self) -> BTreeSet<usize> {
         let copies = (0..).map(ShardId).zip(self.placement()).map(|(number, holders)| {
             let has_copy = |name: &&NodeName| {
                 self.world.peers[*name].alive() && self.reports[*name].has_copy(number)

@@ -1,6 +1,7 @@
 //! Tests the leader's decisions in small clusters.
 
 mod balance;
+mod covers;
 mod disks;
 mod restarts;
 mod voters;

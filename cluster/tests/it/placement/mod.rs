@@ -1,5 +1,7 @@
 //! Tests shard placement in randomly generated clusters.
 
+mod covers;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use aeterna_cluster::name::{NodeName, ShardId};
