@@ -12,6 +12,9 @@ use anyhow::{Context, Result, bail};
 
 const PACKAGE: &str = "linux-source-6.1";
 const ARCHIVE: &str = "/usr/src/linux-source-6.1.tar.xz";
+/// Folders with about 150 MB of Linux.
+const CORE: [&str; 9] =
+    ["block", "crypto", "fs", "include", "kernel", "lib", "mm", "net", "security"];
 
 pub(crate) struct Corpus {
     pub(crate) name: String,
@@ -36,8 +39,7 @@ pub(crate) struct Source {
 impl Corpus {
     /// Finds or creates the tree and the repository, and checks that they have the same files.
     pub(crate) fn prepare(source: &Source) -> Result<Self> {
-        let cache = paths::cache()?.join("bench/corpora");
-        fs::create_dir_all(&cache)?;
+        let cache = cache_folder()?;
         let (tree, git_dir) = match (&source.corpus, &source.git_dir) {
             (Some(tree), Some(git_dir)) => (absolute(tree)?, absolute(git_dir)?),
             (None, Some(git_dir)) => {
@@ -61,6 +63,31 @@ impl Corpus {
         let name = tree.file_name().unwrap_or(OsStr::new("corpus")).to_string_lossy().into_owned();
         Ok(Self { name, tree, git_dir, commit, files, bytes })
     }
+
+    /// Prepares `tree`, or else the core of Linux.
+    pub(crate) fn small(tree: Option<PathBuf>) -> Result<Self> {
+        Self::prepare(&Source { corpus: Some(tree.map_or_else(linux_core, Ok)?), git_dir: None })
+    }
+}
+
+fn cache_folder() -> Result<PathBuf> {
+    let cache = paths::cache()?.join("bench/corpora");
+    fs::create_dir_all(&cache)?;
+    Ok(cache)
+}
+
+fn linux_core() -> Result<PathBuf> {
+    let cache = cache_folder()?;
+    let tree = cache.join("linux-core");
+    if !tree.is_dir() {
+        let (linux, partial) = (debian_sources(&cache)?, tree.with_extension("partial"));
+        crate::indexing::empty(&partial)?;
+        children::run(
+            Command::new("cp").arg("-al").args(CORE.map(|name| linux.join(name))).arg(&partial),
+        )?;
+        fs::rename(&partial, &tree)?;
+    }
+    Ok(tree)
 }
 
 fn absolute(path: &Path) -> Result<PathBuf> {

@@ -29,7 +29,7 @@ pub(crate) fn clone_bare(git_dir: &Path, to: &Path) -> Result<()> {
 }
 
 pub(super) fn init_bare(git_dir: &Path) -> Result<()> {
-    let arguments = ["init", "--quiet", "--bare", "--initial-branch=main"];
+    let arguments = ["init", "--quiet", "--bare", "--template=", "--initial-branch=main"];
     children::output(Command::new("git").args(arguments).arg(git_dir))?;
     Ok(())
 }

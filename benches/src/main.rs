@@ -31,8 +31,10 @@ mod relevance;
 mod report;
 mod results;
 mod scale;
+mod scaling;
 mod structure;
 mod subject;
+mod turns;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -94,6 +96,8 @@ enum Instead {
     Idle(idle::Options),
     /// Definitions and references in given folders, compared with those of compilers
     Navigation(navigation::Options),
+    /// Processor time of a first page with more repositories, nodes and copies
+    Scaling(scaling::Options),
     /// Structural patterns, `in:` and trends, compared with ast-grep and git
     Structure(structure::Options),
     /// A search under access control right after a push, among 20,000 repositories
@@ -198,6 +202,7 @@ fn run(options: &Options) -> Result<()> {
         Some(Instead::History(options)) => history::run(options),
         Some(Instead::Idle(options)) => idle::run(options),
         Some(Instead::Navigation(options)) => navigation::run(options),
+        Some(Instead::Scaling(options)) => scaling::run(options),
         Some(Instead::Structure(options)) => structure::run(options),
         Some(Instead::Visible(options)) => access::after_push::run(options),
         Some(Instead::Measured(measured)) => measured.run(),

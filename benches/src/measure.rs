@@ -7,7 +7,8 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use aeterna_xtask::{children, processes};
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
+use nix::libc;
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
@@ -84,6 +85,27 @@ pub(crate) fn usage_of(command: &Command, folder: &Path) -> Result<Usage> {
     let usage = serde_json::from_slice(&fs::read(&result)?)?;
     fs::remove_file(&result)?;
     Ok(usage)
+}
+
+/// Time after an answer in which a server's threads finish. Linux counts a thread's time when it stops running.
+pub(crate) const SETTLING: Duration = Duration::from_millis(2);
+
+/// Returns the processor time of a process, with its ended threads and without its children. Unlike the figure in
+/// `/proc`, it has no steps of 10 ms.
+pub(crate) fn processor_time(process: Pid) -> Result<Duration> {
+    let mut clock = 0;
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: each call only writes to a local variable of the expected type.
+    let is_read = unsafe {
+        libc::clock_getcpuclockid(process.as_raw(), &raw mut clock) == 0
+            && libc::clock_gettime(clock, &raw mut time) == 0
+    };
+    ensure!(is_read, "process {process} is gone");
+    Ok(Duration::new(u64::try_from(time.tv_sec)?, u32::try_from(time.tv_nsec)?))
+}
+
+pub(crate) fn milliseconds(time: Duration) -> f64 {
+    time.as_secs_f64() * 1000.0
 }
 
 /// A process is idle if it uses less than a tenth of a processor for this long.

@@ -116,9 +116,7 @@ impl Aeterna {
     }
 
     pub(crate) fn sync(&self, repository: &Value) -> Result<()> {
-        let id = repository["id"].as_str().context("a repository without an id")?;
-        self.client.post(&format!("/api/v1/repos/{id}/sync"), &json!({}))?.json()?;
-        Ok(())
+        sync(&self.client, repository)
     }
 
     /// Returns the indexing time in seconds from the server's metrics, excluding fetches; `None` if the metric is
@@ -129,21 +127,7 @@ impl Aeterna {
     }
 
     pub(crate) fn repositories(&self) -> Result<Vec<Value>> {
-        let mut all = Vec::new();
-        let mut cursor: Option<String> = None;
-        loop {
-            let mut query = vec![("limit", "1000")];
-            if let Some(cursor) = &cursor {
-                query.push(("cursor", cursor));
-            }
-            let page = self.client.get("/api/v1/repos", &query)?.json()?;
-            let entries = page["repositories"].as_array();
-            all.extend(entries.context("a list without `repositories`")?.iter().cloned());
-            match page["nextCursor"].as_str() {
-                Some(next) => cursor = Some(next.to_owned()),
-                None => return Ok(all),
-            }
-        }
+        repositories(&self.client)
     }
 
     /// Waits until `count` repositories have reached `stage`.
@@ -210,7 +194,30 @@ impl Aeterna {
     }
 }
 
-fn has_reached(repository: &Value, stage: Stage) -> bool {
+pub(crate) fn repositories(client: &Client) -> Result<Vec<Value>> {
+    let mut all = Vec::new();
+    let mut cursor: Option<String> = None;
+    loop {
+        let mut query = vec![("limit", "1000")];
+        if let Some(cursor) = &cursor {
+            query.push(("cursor", cursor));
+        }
+        let page = client.get("/api/v1/repos", &query)?.json()?;
+        let entries = page["repositories"].as_array();
+        all.extend(entries.context("a list without `repositories`")?.iter().cloned());
+        match page["nextCursor"].as_str() {
+            Some(next) => cursor = Some(next.to_owned()),
+            None => return Ok(all),
+        }
+    }
+}
+
+pub(crate) fn sync(client: &Client, repository: &Value) -> Result<()> {
+    let id = repository["id"].as_str().context("a repository without an id")?;
+    client.post(&format!("/api/v1/repos/{id}/sync"), &json!({}))?.json().map(drop)
+}
+
+pub(crate) fn has_reached(repository: &Value, stage: Stage) -> bool {
     let ready = repository["state"] == "ready";
     match stage {
         Stage::Text => ready,

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use aeterna_xtask::children::Running;
+use aeterna_xtask::children::{self, Running};
 use aeterna_xtask::http::{self, Client};
 use aeterna_xtask::paths;
 use aeterna_xtask::tools::{self, DebianProgram};
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use nix::unistd::Pid;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -66,6 +66,27 @@ pub(crate) fn index(
     measure::usage_of(command.arg(git_dir), scratch)
 }
 
+/// Indexes many bare repositories without symbols, and without measuring it.
+pub(crate) fn index_all(git_dirs: &[PathBuf], folder: &Path) -> Result<()> {
+    let (indexer, _) = programs().context("zoekt-git-index and zoekt-webserver are not in PATH")?;
+    let index_some = |git_dirs: &[PathBuf]| -> Result<()> {
+        let mut command = Command::new(&indexer);
+        command.args(["-submodules=false", "-disable_ctags", "-index"]).arg(folder).args(git_dirs);
+        // Fewer garbage collections make the same index sooner.
+        children::output(command.env("GOGC", "400")).map(drop)
+    };
+    // One process indexes one small repository at a time.
+    let share = git_dirs.len().div_ceil(std::thread::available_parallelism()?.get());
+    std::thread::scope(|scope| -> Result<()> {
+        let threads: Vec<_> =
+            git_dirs.chunks(share).map(|some| scope.spawn(move || index_some(some))).collect();
+        for thread in threads {
+            thread.join().map_err(|_| anyhow!("a thread that runs Zoekt panicked"))??;
+        }
+        Ok(())
+    })
+}
+
 /// A running `zoekt-webserver`, which is stopped when this is dropped.
 pub(crate) struct Zoekt {
     server: Running,
@@ -107,7 +128,7 @@ pub(crate) fn first_page(connection: &mut Connection, pattern: &Pattern) -> Resu
     connection.post("/api/search", &request(pattern, Want::FirstPage))
 }
 
-fn request(pattern: &Pattern, want: Want) -> serde_json::Value {
+pub(crate) fn request(pattern: &Pattern, want: Want) -> serde_json::Value {
     request_within(pattern, want, WALL_TIME)
 }
 

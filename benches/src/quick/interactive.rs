@@ -1,12 +1,9 @@
 //! The rows about requests that people wait for besides results: filters, `sym:`, suggestions and sentences.
 
-use std::collections::HashMap;
-use std::fs;
 use std::time::Duration;
 
 use aeterna_xtask::children;
 use anyhow::{Result, ensure};
-use nix::unistd::Pid;
 
 use super::table::Figure::Milliseconds;
 use super::table::Table;
@@ -14,13 +11,11 @@ use crate::Bench;
 use crate::connection::Connection;
 use crate::engines::PAGE;
 use crate::engines::aeterna::Aeterna;
-use crate::measure::Distribution;
+use crate::measure::{Distribution, SETTLING, processor_time};
 use crate::patterns::Sampler;
 use crate::questions::questions_about_linux;
 
 const NAMES: usize = 100;
-/// Time after an answer in which the server's threads finish. Linux counts a thread's time when it stops running.
-const SETTLING: Duration = Duration::from_millis(2);
 const SLOWEST_SHOWN: usize = 5;
 
 type Parameters = Vec<(&'static str, String)>;
@@ -111,12 +106,12 @@ impl Timer<'_> {
         let mut processor = elapsed.clone();
         for _ in 0..self.passes {
             for (number, parameters) in requests.iter().enumerate() {
-                let before = thread_times(self.server.pid())?;
+                let before = processor_time(self.server.pid())?;
                 let answer = connection.get(path, parameters)?;
                 let status = answer.status;
                 ensure!(status == 200, "{path} with {parameters:?} has the status {status}");
                 std::thread::sleep(SETTLING);
-                let used = time_between(&before, &thread_times(self.server.pid())?);
+                let used = processor_time(self.server.pid())? - before;
                 elapsed[number] = elapsed[number].min(answer.elapsed);
                 processor[number] = processor[number].min(used);
             }
@@ -134,37 +129,9 @@ impl Timer<'_> {
     }
 }
 
-/// Returns the nanoseconds that each thread of a process has run. The process's own figure has steps of 10 ms.
-fn thread_times(process: Pid) -> Result<HashMap<String, u64>> {
-    let mut times = HashMap::new();
-    for thread in fs::read_dir(format!("/proc/{process}/task"))? {
-        let thread = thread?;
-        // A thread may have ended since it was listed.
-        let Ok(statistics) = fs::read_to_string(thread.path().join("schedstat")) else { continue };
-        let time = statistics.split(' ').next().unwrap_or_default().parse()?;
-        times.insert(thread.file_name().to_string_lossy().into_owned(), time);
-    }
-    ensure!(!times.is_empty(), "this system does not report the processor time of threads");
-    Ok(times)
-}
-
-fn time_between(before: &HashMap<String, u64>, after: &HashMap<String, u64>) -> Duration {
-    let used = |(thread, time): (&String, &u64)| {
-        time.saturating_sub(before.get(thread).copied().unwrap_or_default())
-    };
-    Duration::from_nanos(after.iter().map(used).sum())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn new_threads_count_and_ended_ones_do_not() {
-        let times = |all: [(&str, u64); 2]| all.map(|(id, time)| (id.to_owned(), time)).into();
-        let (before, after) = (times([("1", 50), ("2", 900)]), times([("1", 70), ("3", 5)]));
-        assert_eq!(time_between(&before, &after), Duration::from_nanos(25));
-    }
 
     #[test]
     fn suggestions_are_asked_for_words_and_qualifiers() {

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use aeterna_xtask::children;
+use aeterna_xtask::{children, paths};
 use anyhow::{Context, Result};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -35,16 +35,27 @@ struct Inputs {
 
 impl Inputs {
     fn of(corpus: &Corpus, program: &Path) -> Result<Self> {
-        let sum = children::output(Command::new("sha256sum").arg(program))?;
         let machine = machine::with_versions(Vec::new())?;
         Ok(Self {
             commit: corpus.commit.clone(),
-            program: sum.split(' ').next().unwrap_or_default().to_owned(),
+            program: checksum(program)?,
             git: children::output(Command::new("git").arg("--version"))?.trim().to_owned(),
             processor: machine.processor,
             cores: machine.cores,
         })
     }
+}
+
+pub(crate) fn checksum(program: &Path) -> Result<String> {
+    let sum = children::output(Command::new("sha256sum").arg(program))?;
+    Ok(sum.split(' ').next().unwrap_or_default().to_owned())
+}
+
+/// Returns the folder in which quick runs keep their data.
+pub(crate) fn folder_of(corpus: &Corpus) -> Result<PathBuf> {
+    let folder = paths::cache()?.join("bench").join(&corpus.name).join("quick");
+    fs::create_dir_all(&folder)?;
+    Ok(folder)
 }
 
 /// A file beside an index, which exists only while that index is complete.

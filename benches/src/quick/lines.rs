@@ -1,6 +1,7 @@
 //! The rows that compare matching lines with ripgrep's: their time, and whether they are the same.
 
 use std::ffi::OsStr;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -25,13 +26,20 @@ const RUNS: usize = 3;
 /// Commands that take longer are not repeated.
 const LONGEST_REPEATED: Duration = Duration::from_secs(5);
 /// Number of literals, and of regexes, whose answers are compared in addition to the typed regexes.
-const COMPARED: usize = 12;
+pub(crate) const COMPARED: usize = 12;
 /// Longer answers are not compared: they are slow to sort, and may exceed the limit on the matches of one file.
-const MAX_COMPARED_LINES: u64 = 100_000;
+pub(crate) const MAX_COMPARED_LINES: u64 = 100_000;
 const DIFFERENCES_SHOWN: usize = 3;
 
-fn word(text: &str) -> Pattern {
+pub(crate) fn word(text: &str) -> Pattern {
     Pattern { text: text.to_owned(), kind: Kind::Literal }
+}
+
+pub(crate) fn search_command(binary: &Path, server: SocketAddr, pattern: &Pattern) -> Command {
+    let mut command = Command::new(binary);
+    command.args(["search", "--server", &format!("http://{server}"), "--"]);
+    command.arg(aeterna::query(pattern, Want::FirstPage));
+    command
 }
 
 /// Runs `aeterna search` against a server.
@@ -44,10 +52,7 @@ pub(super) struct Commands<'a> {
 
 impl Commands<'_> {
     fn search(&self, pattern: &Pattern) -> Command {
-        let mut command = Command::new(self.binary);
-        command.args(["search", "--server", &format!("http://{}", self.server.address()), "--"]);
-        command.arg(aeterna::query(pattern, Want::FirstPage));
-        command
+        search_command(self.binary, self.server.address(), pattern)
     }
 
     pub(super) fn pipes(&self, ripgrep: &Ripgrep, table: &mut Table) -> Result<()> {
@@ -153,7 +158,7 @@ fn time_pipe(search: &Command) -> Result<(f64, u64)> {
 }
 
 /// Saves the sorted `path:line` of a search's lines, which follow the first `separator`, and returns their number.
-fn save_places(search: &Command, separator: char, file: &Path) -> Result<u64> {
+pub(crate) fn save_places(search: &Command, separator: char, file: &Path) -> Result<u64> {
     let filter = format!(r#"cut -d{separator} -f2- | cut -d: -f1,2 | sort | tee "$0" | wc -l"#);
     count_piped(search, &filter, file.as_os_str())
 }
@@ -173,7 +178,7 @@ fn count_piped(search: &Command, pipeline: &str, argument: &OsStr) -> Result<u64
 }
 
 /// Returns the lines that only one of two sorted files has.
-fn differences(ours: &Path, theirs: &Path) -> Result<Vec<String>> {
+pub(crate) fn differences(ours: &Path, theirs: &Path) -> Result<Vec<String>> {
     let only =
         children::output(Command::new("comm").arg("-3").args([ours, theirs]).env("LC_ALL", "C"))?;
     let described = only.lines().map(|line| match line.strip_prefix('\t') {

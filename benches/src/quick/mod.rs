@@ -4,13 +4,14 @@ mod folder;
 mod indexing;
 mod interactive;
 pub(crate) mod kept;
-mod lines;
+pub(crate) mod lines;
+pub(crate) mod literals;
 mod pages;
-mod table;
+pub(crate) mod table;
 
 use std::path::{Path, PathBuf};
 
-use aeterna_xtask::{build, children, paths, processes};
+use aeterna_xtask::{build, children, processes};
 use anyhow::{Result, bail};
 use clap::ValueEnum;
 
@@ -112,8 +113,7 @@ pub(crate) fn run(options: &Measure) -> Result<()> {
     let whole = children::section("bench: quick run");
     let corpus = Corpus::prepare(&options.source)?;
     let ripgrep = Ripgrep::new(&corpus.tree)?;
-    let folder = paths::cache()?.join("bench").join(&corpus.name).join("quick");
-    std::fs::create_dir_all(&folder)?;
+    let folder = kept::folder_of(&corpus)?;
     let bench = Bench { options, corpus, folder, aeterna: None, zoekt: true };
     if quick.prepare {
         kept::zoekt_index(&bench.corpus, &bench.folder)?;

@@ -15,9 +15,10 @@ use crate::engines::aeterna::{self, Aeterna};
 use crate::engines::zoekt::{self, Zoekt};
 use crate::engines::{PAGE, Want};
 use crate::latency::Sets;
-use crate::measure::Distribution;
+use crate::measure::{Distribution, milliseconds};
 use crate::patterns::Pattern;
 use crate::report::grouped;
+use crate::turns::Target;
 
 /// Time limit of Zoekt's single searches. Some regexes would take half a minute.
 const ZOEKT_LIMIT: Duration = Duration::from_secs(3);
@@ -61,10 +62,11 @@ impl<'a> Servers<'a> {
         let timed = self.time(&patterns, Want::FirstPage)?;
         let (literals, regexes) = timed.split_at(sets.literals.len());
         percentiles(table, "first page", &timed);
-        for (kind, timed) in [("literals", literals), ("regexes", regexes)] {
-            percentiles(table, &format!("of these, the {} {kind}", timed.len()), timed);
-            slower_than_zoekt(table, kind, timed)?;
-        }
+        percentiles(table, &format!("of these, the {} literals", literals.len()), literals);
+        let ours = Target::aeterna(vec![(self.aeterna.address(), self.aeterna.pid())]);
+        super::literals::compare(&[("", &ours)], self.zoekt, &sets.literals, self.passes, table)?;
+        percentiles(table, &format!("of these, the {} regexes", regexes.len()), regexes);
+        slower_than_zoekt(table, "regexes", regexes)?;
         self.explain(table);
         print_worst(&timed);
         section.done();
@@ -188,10 +190,6 @@ pub(super) fn count_files(
         bail!("the counts of {} are incomplete", pattern.text);
     }
     Ok((counts.results.len() as u64, answer.elapsed))
-}
-
-fn milliseconds(time: Duration) -> f64 {
-    time.as_secs_f64() * 1000.0
 }
 
 fn percentiles(table: &mut Table, what: &str, timed: &[Timed<'_>]) {

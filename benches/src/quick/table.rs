@@ -26,13 +26,17 @@ pub(super) enum Figure {
     Milliseconds(f64),
     Seconds(f64),
     PerSecond(f64),
+    Count(f64),
     Bytes(u64),
 }
 
 impl Figure {
     fn value(self) -> f64 {
         match self {
-            Self::Milliseconds(value) | Self::Seconds(value) | Self::PerSecond(value) => value,
+            Self::Milliseconds(value)
+            | Self::Seconds(value)
+            | Self::PerSecond(value)
+            | Self::Count(value) => value,
             Self::Bytes(count) => to_f64(count),
         }
     }
@@ -43,7 +47,7 @@ impl Display for Figure {
         match *self {
             Self::Milliseconds(time) => write!(to, "{} ms", rounded(time)),
             Self::Seconds(time) => write!(to, "{} s", rounded(time)),
-            Self::PerSecond(rate) => write!(to, "{}", rounded(rate)),
+            Self::PerSecond(number) | Self::Count(number) => write!(to, "{}", rounded(number)),
             Self::Bytes(count) => write!(to, "{}", bytes(count)),
         }
     }
@@ -55,7 +59,7 @@ fn rounded(number: f64) -> String {
     format!("{number:.decimals$}")
 }
 
-pub(super) struct Table {
+pub(crate) struct Table {
     machine: Machine,
     corpus: CorpusFacts,
     rows: Vec<String>,
@@ -63,7 +67,7 @@ pub(super) struct Table {
 }
 
 impl Table {
-    pub(super) fn new(machine: Machine, corpus: CorpusFacts) -> Self {
+    pub(crate) fn new(machine: Machine, corpus: CorpusFacts) -> Self {
         Self { machine, corpus, rows: Vec::new(), method: Vec::new() }
     }
 
