@@ -199,7 +199,7 @@ impl Membership {
         }
     }
 
-    /// Returns the reports of all nodes, this one included.
+    /// Returns the reports of all nodes, this one included. The `Arc` stays the same until a report changes.
     pub fn holdings(&self) -> Arc<HoldingsView> {
         Arc::clone(&self.holdings.borrow())
     }
@@ -385,7 +385,9 @@ impl PeerWatcher {
                 published = Instant::now();
                 log_changes(&self.peers.borrow(), &peers);
                 // First, so that no node is seen without its report.
-                self.holdings.send_replace(Arc::new(self.observer.holdings().clone()));
+                if **self.holdings.borrow() != *self.observer.holdings() {
+                    self.holdings.send_replace(Arc::new(self.observer.holdings().clone()));
+                }
                 self.peers.send_replace(Arc::new(peers));
             }
             if let Some(other) = self.observer.superseded()
@@ -416,7 +418,10 @@ fn log_changes(before: &BTreeMap<NodeName, Peer>, now: &BTreeMap<NodeName, Peer>
     }
 }
 
-fn differ_in_age_only(before: &BTreeMap<NodeName, Peer>, now: &BTreeMap<NodeName, Peer>) -> bool {
+pub(crate) fn differ_in_age_only(
+    before: &BTreeMap<NodeName, Peer>,
+    now: &BTreeMap<NodeName, Peer>,
+) -> bool {
     let same = |(one, other): (&Peer, &Peer)| {
         one.name == other.name
             && (one.generation, one.gossip) == (other.generation, other.gossip)

@@ -33,6 +33,7 @@ pub use facts::Facts;
 pub use group::{GroupFacts, KnownVoters};
 pub use holdings::{Holdings, HoldingsView};
 pub use membership::Membership;
+pub(crate) use membership::differ_in_age_only;
 pub use observe::{Liveness, Peer};
 pub use restores::RestoreProgress;
 

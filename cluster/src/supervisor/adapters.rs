@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
@@ -10,7 +11,9 @@ use tokio::sync::watch;
 use super::view::{PeerView, PeersView, RaftView};
 use super::{ConsensusApi, MembershipApi, ProposeFailure};
 use crate::consensus::{Consensus, Electorate, ProposeError, RaftId, RaftNode};
-use crate::gossip::{Facts, Holdings, HoldingsView, KnownVoters, Membership, Peer};
+use crate::gossip::{
+    Facts, Holdings, HoldingsView, KnownVoters, Membership, Peer, differ_in_age_only,
+};
 use crate::name::NodeName;
 use crate::placement::Space;
 use crate::shard_map::{Command, Outcome, ShardMap};
@@ -84,12 +87,13 @@ pub struct GossipAdapter {
     holdings: watch::Receiver<Arc<HoldingsView>>,
     /// Usage, in thousandths, above which a disk is full.
     disk_full_permille: u64,
-    /// The last view, which is reused until gossip changes.
+    /// The last view. Its `Arc` is the key of caches, so it is replaced only when the view or the holdings change.
     made: Mutex<Option<CachedView>>,
 }
 
 struct CachedView {
     of: Arc<BTreeMap<NodeName, Peer>>,
+    holdings: Arc<HoldingsView>,
     view: Arc<PeersView>,
 }
 
@@ -124,7 +128,7 @@ impl GossipAdapter {
             map_version: *map_version,
             shards_serving: peer.facts.shards_serving,
             shard_bytes: sizes.collect(),
-            heartbeat_age: peer.heartbeat_age,
+            heartbeat_age: if peer.suspected { peer.heartbeat_age } else { Duration::ZERO },
             suspected: peer.suspected,
             liveness: peer.liveness,
         }
@@ -152,9 +156,18 @@ impl MembershipApi for GossipAdapter {
             return Arc::clone(&made.view);
         }
         let holdings = self.holdings();
-        let view = of.iter().map(|(name, peer)| (name.clone(), self.view(peer, &holdings)));
-        let view = Arc::new(view.collect::<PeersView>());
-        *made = Some(CachedView { of, view: Arc::clone(&view) });
+        let before = made.take().filter(|before| Arc::ptr_eq(&before.holdings, &holdings));
+        let has_suspects = of.values().any(|peer| peer.suspected);
+        let view = match before {
+            Some(before) if !has_suspects && differ_in_age_only(&before.of, &of) => before.view,
+            before => {
+                let view = of.iter().map(|(name, peer)| (name.clone(), self.view(peer, &holdings)));
+                let view = Arc::new(view.collect::<PeersView>());
+                // Some facts, such as the load, are not in the view.
+                before.map(|before| before.view).filter(|before| *before == view).unwrap_or(view)
+            }
+        };
+        *made = Some(CachedView { of, holdings, view: Arc::clone(&view) });
         view
     }
 
@@ -168,5 +181,43 @@ impl MembershipApi for GossipAdapter {
         let space =
             |facts: &Facts| Space::new(facts.disk_total, facts.disk_free, self.disk_full_permille);
         known.map(|(name, peer)| (name.clone(), space(&peer.facts))).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::gossip::Liveness;
+
+    #[test]
+    fn the_view_is_replaced_only_when_it_or_the_holdings_change() {
+        let mut peer = Peer {
+            name: "a".parse().unwrap(),
+            generation: 1,
+            gossip: ([127, 0, 0, 1], 1).into(),
+            facts: Arc::default(),
+            heartbeat_age: Duration::ZERO,
+            liveness: Liveness::Alive,
+            suspected: false,
+            phi: None,
+        };
+        let (gossip, peers) = watch::channel(Arc::default());
+        let (reports, holdings) = watch::channel(Arc::default());
+        let adapter =
+            GossipAdapter { peers, holdings, disk_full_permille: 900, made: Mutex::default() };
+        let mut replaces_view = |change: fn(&mut Peer)| {
+            let before = adapter.peers();
+            change(&mut peer);
+            gossip.send_replace(Arc::new(BTreeMap::from([(peer.name.clone(), peer.clone())])));
+            !Arc::ptr_eq(&before, &adapter.peers())
+        };
+        assert!(replaces_view(|_| {}));
+        assert!(!replaces_view(|peer| peer.heartbeat_age = Duration::from_secs(1)));
+        assert!(!replaces_view(|peer| Arc::make_mut(&mut peer.facts).load_permille = 7));
+        assert!(replaces_view(|peer| Arc::make_mut(&mut peer.facts).map_version = 2));
+        reports.send_replace(Arc::default());
+        assert!(replaces_view(|_| {}));
+        assert!(replaces_view(|peer| peer.suspected = true));
+        assert!(replaces_view(|peer| peer.heartbeat_age = Duration::from_secs(9)));
     }
 }

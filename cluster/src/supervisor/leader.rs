@@ -61,7 +61,7 @@ impl Leader {
         let now = start.elapsed();
         self.activity.set_leads(raft.leads);
         memory.set_reports(self.membership.holdings(), self.membership.space());
-        memory.observe(&map, &peers, &raft, now, &self.rules);
+        memory.observe_shared(&map, &peers, &raft, now, &self.rules);
         let situation = Situation {
             map: &map,
             peers: &peers,

@@ -12,6 +12,8 @@ use crate::name::NodeName;
 use crate::router::{NoNewerMap, Router};
 
 const REFRESH_DEADLINE: Duration = Duration::from_secs(5);
+/// Delay after a failed pull, unless the gossip changes earlier.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// How long this node's map may be older than that of others before a warning is logged.
 const BEHIND_GRACE: Duration = Duration::from_secs(10);
@@ -53,6 +55,7 @@ async fn follow_gossip(
     tick: Duration,
 ) {
     let mut seen = None;
+    let mut retry_at: Option<Instant> = None;
     // When to log the next warning that the map is behind.
     let mut warn_at = None;
     let mut ticks = interval(tick);
@@ -60,11 +63,13 @@ async fn follow_gossip(
     loop {
         ticks.tick().await;
         let view = membership.peers();
-        if !seen.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, &view)) {
+        let is_retry_due = retry_at.is_some_and(|at| at <= Instant::now());
+        if is_retry_due || !seen.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, &view)) {
             peers.set_addresses(addresses(&view));
             match pull(router).await {
-                Ok(()) => warn_at = None,
+                Ok(()) => (retry_at, warn_at) = (None, None),
                 Err(error) => {
+                    retry_at = Some(Instant::now() + RETRY_DELAY);
                     let at = *warn_at.get_or_insert_with(|| Instant::now() + BEHIND_GRACE);
                     if Instant::now() >= at {
                         tracing::warn!(%error, "the shard map is older than that of other nodes");
@@ -91,7 +96,7 @@ fn addresses(view: &PeersView) -> BTreeMap<NodeName, String> {
     present.map(|(name, peer)| (name.clone(), peer.grpc.clone())).collect()
 }
 
-/// Pulls the newest map that gossip shows. After a failure, the next change of the gossip triggers another attempt.
+/// Pulls the newest map that gossip shows.
 async fn pull(router: &Router) -> Result<(), NoNewerMap> {
     let newest = router.newest_gossiped_version();
     if newest > router.map().version() {

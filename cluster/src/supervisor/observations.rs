@@ -98,6 +98,31 @@ impl Observations {
         now: Duration,
         rules: &Rules,
     ) {
+        self.observe_states(map, peers, raft, now, rules);
+        self.learn_sizes(map, peers);
+    }
+
+    /// Like [`Self::observe`], but does not read the sizes of an unchanged view again.
+    pub(super) fn observe_shared(
+        &mut self,
+        map: &ShardMap,
+        peers: &Arc<PeersView>,
+        raft: &RaftView,
+        now: Duration,
+        rules: &Rules,
+    ) {
+        self.observe_states(map, peers, raft, now, rules);
+        self.sizes.learn_if_changed(map, peers);
+    }
+
+    fn observe_states(
+        &mut self,
+        map: &ShardMap,
+        peers: &PeersView,
+        raft: &RaftView,
+        now: Duration,
+        rules: &Rules,
+    ) {
         let was_paused = now.saturating_sub(self.looked_at) > rules.heartbeat_timeout / 2;
         if self.watching_since.is_none() || was_paused {
             self.watching_since = Some(now);
@@ -112,7 +137,6 @@ impl Observations {
         self.forget_former_owners(map, peers, now, rules);
         self.observe_voters(map, peers, raft, now);
         self.observe_departure(map, peers, raft, now);
-        self.learn_sizes(map, peers);
     }
 
     /// Stores the nodes' reports for the next observation and decision.

@@ -81,8 +81,23 @@ struct ReconcilerState {
     interruptions: BTreeMap<ShardId, AbortOnDropHandle<()>>,
     retries: BTreeMap<ShardId, Retry>,
     sizes: Sizes,
-    /// The view from which sizes were last read.
-    seen: Option<Arc<PeersView>>,
+    /// The inputs of the last pass, if no step was needed or running.
+    idle: Option<PassInputs>,
+}
+
+struct PassInputs {
+    map_version: u64,
+    mode: Mode,
+    held: Vec<HostedShard>,
+    peers: Arc<PeersView>,
+}
+
+impl PassInputs {
+    fn is_same(&self, other: &Self) -> bool {
+        (self.map_version, self.mode) == (other.map_version, other.mode)
+            && Arc::ptr_eq(&self.peers, &other.peers)
+            && self.held == other.held
+    }
 }
 
 struct Retry {
@@ -124,9 +139,19 @@ impl Reconciler {
         // Before the shards are listed, so that the list shows what these releases have done.
         let ReconcilerState { interruptions, busy, .. } = &mut *memory;
         interruptions.retain(|shard, release| !release.is_finished() || busy.contains_key(shard));
+        let mode = *self.mode.borrow();
+        let inputs = PassInputs {
+            map_version: map.version(),
+            mode,
+            held: self.host.held(),
+            peers: self.membership.peers(),
+        };
+        if memory.idle.as_ref().is_some_and(|idle| idle.is_same(&inputs)) {
+            return;
+        }
         let held: BTreeMap<ShardId, HostedShard> =
-            self.host.held().into_iter().map(|held| (held.shard, held)).collect();
-        memory.learn(map, &held, self.membership.peers());
+            inputs.held.iter().map(|held| (held.shard, held.clone())).collect();
+        memory.learn(map, &held, &inputs.peers);
         self.interrupt_activations(map, &held, memory);
         let me = self.router.me();
         memory.handed_over.retain(|shard, epoch| {
@@ -142,10 +167,11 @@ impl Reconciler {
         });
         let holding =
             LocalShards { held: &held, handed_over: &memory.handed_over, copied: &memory.copied };
-        let mut steps = match *self.mode.borrow() {
+        let mut steps = match mode {
             Mode::Follow => next_steps(map, me, holding),
             Mode::Close => closing_steps(map, me, holding),
         };
+        memory.idle = (steps.is_empty() && memory.busy.is_empty()).then_some(inputs);
         steps.retain(|shard, step| self.is_useful(map, *shard, *step));
         for shard in memory.retries.keys().copied().collect::<Vec<_>>() {
             if !steps.contains_key(&shard) && !memory.busy.contains_key(&shard) {
@@ -309,12 +335,9 @@ impl ReconcilerState {
         &mut self,
         map: &ShardMap,
         held: &BTreeMap<ShardId, HostedShard>,
-        peers: Arc<PeersView>,
+        peers: &Arc<PeersView>,
     ) {
-        if !self.seen.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, &peers)) {
-            self.sizes.learn(map, &peers);
-            self.seen = Some(peers);
-        }
+        self.sizes.learn_if_changed(map, peers);
         for held in held.values().filter(|held| held.bytes > 0) {
             self.sizes.set(held.shard, held.bytes);
         }
