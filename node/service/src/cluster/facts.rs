@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use aeterna_cluster::consensus;
@@ -14,6 +15,10 @@ use aeterna_repo::{DiskSpace, RepoManager, ShardState, ShardStatus};
 use super::Cluster;
 
 pub const PUBLISH_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Counted once, because that reads several files of the cgroup.
+static PROCESSORS: LazyLock<usize> =
+    LazyLock::new(|| std::thread::available_parallelism().map_or(1, usize::from));
 
 /// Returns the space on a folder's disk; zeros if the system does not report it.
 pub fn disk(folder: &Path) -> DiskSpace {
@@ -28,8 +33,7 @@ pub fn disk(folder: &Path) -> DiskSpace {
 pub fn load_permille() -> u32 {
     let text = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
     let load: f64 = text.split(' ').next().and_then(|load| load.parse().ok()).unwrap_or(0.0);
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    (load * 1000.0 / processors as f64) as u32
+    (load * 1000.0 / *PROCESSORS as f64) as u32
 }
 
 /// A leader has lost its quorum after this many milliseconds without an answer from a majority.

@@ -48,6 +48,7 @@ impl Hedging {
         known.allowed = (known.allowed + self.share).min(BURST);
     }
 
+    #[inline]
     pub fn record_latency(&self, elapsed: Duration) {
         let mut known = self.known.lock();
         if known.recent.len() < RECENT {
@@ -65,6 +66,7 @@ impl Hedging {
     }
 
     /// Returns how long a node may take before it counts as slow; `None` if hedging is disabled.
+    #[inline]
     pub fn bound(&self) -> Option<Duration> {
         if self.share == 0.0 {
             return None;

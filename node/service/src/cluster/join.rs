@@ -183,6 +183,7 @@ impl Opening {
             ),
             busy: Busy::default(),
             unreachable: Unreachable::default(),
+            summary: Default::default(),
             timeline: Default::default(),
             peer_timeout: Duration::from_millis(config.peer_timeout_ms),
         });

@@ -444,10 +444,12 @@ impl ClusterMetrics {
         self.scatter_width.observe(nodes as f64);
     }
 
+    #[inline]
     pub fn part(&self, outcome: &'static str) {
         self.parts.get_or_create(&OutcomeLabels { outcome }).inc();
     }
 
+    #[inline]
     pub fn waited_for(&self, node: &str, elapsed: Duration) {
         let labels = NodeLabels { node: node.to_owned() };
         self.part_wait.get_or_create(&labels).observe(elapsed.as_secs_f64());

@@ -179,6 +179,7 @@ pub struct Cluster {
     hedging: Hedging,
     busy: Busy,
     unreachable: Unreachable,
+    summary: status::SummaryCache,
     timeline: timeline::Timeline,
     peer_timeout: Duration,
 }

@@ -3,6 +3,7 @@
 mod copies;
 mod outside;
 mod rollout;
+mod summary;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,9 +16,12 @@ use aeterna_cluster::shard_map::{self, ShardMap};
 use aeterna_node_api::cluster::{
     ClusterReport, ClusterStatus, Health, Move, Node, Raft, Restore, Shard, ShardList,
 };
+use aeterna_node_api::cluster_events::ClusterFacts;
 use aeterna_repo::{DiskSpace, ShardStatus};
 
 use self::outside::raft_from_gossip;
+use self::summary::ShardSummary;
+pub(super) use self::summary::SummaryCache;
 use super::facts::leads;
 use super::metrics::ClusterGauges;
 use super::{Cluster, OperationError};
@@ -30,6 +34,7 @@ struct Counts {
 }
 
 /// A consistent snapshot of the inputs of a status report.
+#[derive(Clone)]
 struct StatusInputs {
     map: std::sync::Arc<ShardMap>,
     peers: std::sync::Arc<BTreeMap<NodeName, Peer>>,
@@ -54,12 +59,20 @@ impl Cluster {
     }
 
     pub fn status(&self) -> ClusterStatus {
-        self.status_of(&self.view())
+        let view = self.view();
+        self.status_of(&view, &self.summary.get(&view))
+    }
+
+    pub(super) fn timeline_facts(&self) -> ClusterFacts {
+        let view = self.view();
+        let summary = self.summary.get(&view);
+        ClusterFacts::new(&self.status_of(&view, &summary), &summary.shards)
     }
 
     pub fn report(&self) -> ClusterReport {
         let view = self.view();
-        ClusterReport::new(self.status_of(&view), view.node_holdings(), view.missing_copies())
+        let status = self.status_of(&view, &self.summary.get(&view));
+        ClusterReport::new(status, view.node_holdings(), view.missing_copies())
     }
 
     /// Sets the metrics of the cluster's state.
@@ -69,13 +82,11 @@ impl Cluster {
         self.metrics.set_missing_copies(self.view().missing_copies().len());
     }
 
-    fn status_of(&self, view: &StatusInputs) -> ClusterStatus {
+    fn status_of(&self, view: &StatusInputs, summary: &ShardSummary) -> ClusterStatus {
         let raft = self.raft();
         let nodes = view.nodes();
-        let shards: Vec<Shard> = view.shards();
-        let unhealthy: Vec<Shard> =
-            shards.iter().filter(|shard| shard.waits_for.is_some()).cloned().collect();
-        let (status, reasons) = self.health(view, &nodes, &unhealthy, &raft);
+        let shards = &summary.shards;
+        let (status, reasons) = self.health(view, &nodes, summary, &raft);
         ClusterStatus {
             cluster_id: self.id().to_string(),
             node: self.name().to_string(),
@@ -88,7 +99,7 @@ impl Cluster {
             shards: u32::try_from(shards.len()).unwrap_or(u32::MAX),
             nodes,
             moves: shards.iter().filter_map(|shard| view.moving(shard)).collect(),
-            unhealthy_shards: unhealthy,
+            unhealthy_shards: summary.unhealthy.clone(),
             restores: view.restores(),
             last_failure: self.last_failure(),
         }
@@ -367,7 +378,7 @@ impl StatusInputs {
 impl StatusInputs {
     /// Returns the progress of a move, as its receiving node gossips it.
     fn moving(&self, shard: &Shard) -> Option<Move> {
-        let (from, to) = (shard.owner.clone()?, shard.moving_to.clone()?);
+        let (to, from) = (shard.moving_to.clone()?, shard.owner.clone()?);
         let id = ShardId(shard.shard);
         let is_copied = self.map.shard(id).is_some_and(|shard| shard.copied);
         let target = to.parse::<NodeName>().ok().and_then(|to| self.peers.get(&to));
@@ -404,10 +415,11 @@ impl Cluster {
         &self,
         view: &StatusInputs,
         nodes: &[Node],
-        unhealthy: &[Shard],
+        summary: &ShardSummary,
         raft: &Raft,
     ) -> (Health, Vec<String>) {
         let shards = view.map.shards().len();
+        let unhealthy = &summary.unhealthy;
         let mut reasons = Vec::new();
         let mut health = Health::Green;
         let of = |state: &str| unhealthy.iter().filter(|shard| shard.state == state).count();
@@ -443,7 +455,7 @@ impl Cluster {
                 yellow(format!("{count} of {shards} shards {what}"));
             }
         }
-        view.copy_warnings().into_iter().for_each(&mut yellow);
+        summary.copy_warnings.iter().cloned().for_each(&mut yellow);
         if raft.leader.is_none() {
             yellow(no_leader_warning(nodes, raft));
         }

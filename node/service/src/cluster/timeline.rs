@@ -26,7 +26,7 @@ impl Cluster {
         let mut before = ClusterFacts::default();
         loop {
             tokio::time::sleep(INTERVAL).await;
-            let now = ClusterFacts::new(&self.status(), &self.shards().shards);
+            let now = self.timeline_facts();
             let at = time_of(OffsetDateTime::now_utc());
             let mut events = self.timeline.0.lock();
             for message in now.changes_since(&before) {
