@@ -33,6 +33,8 @@ pub(super) struct Inventory {
     mirrors: BTreeMap<u32, ShardMirrors>,
     unmeasured: BTreeSet<(u32, RepositoryId)>,
     indexes: BTreeMap<u32, Option<IndexSize>>,
+    /// Whether a listing or a measurement is newer than the last totals.
+    has_changed: bool,
 }
 
 #[derive(Default)]
@@ -55,6 +57,7 @@ impl Inventory {
         if let Some(names) = self.mirror_listing.names_if_changed(&inner.config.base_path) {
             let ids = names.iter().filter_map(|name| leftovers::id_of(name));
             self.keep_mirrors(inner, &ids.collect());
+            self.has_changed = true;
         }
         if let Some(names) = self.index_listing.names_if_changed(&inner.config.index_path) {
             let shards = names.iter().filter_map(|name| name.split('.').next()?.parse().ok());
@@ -63,6 +66,7 @@ impl Inventory {
             let mut before = std::mem::take(&mut self.indexes);
             self.indexes =
                 shards.into_iter().map(|shard| (shard, before.remove(&shard).flatten())).collect();
+            self.has_changed = true;
         }
         let written = inner.mirrors.take_written().into_iter();
         self.unmeasured.extend(written.map(|id| (inner.index.number_of(id), id)));
@@ -94,6 +98,7 @@ impl Inventory {
             let Some(known) = shard.sizes.get_mut(&id) else { continue };
             let bytes = folder_size(&inner.mirror_path(id));
             shard.bytes = shard.bytes - known.replace(bytes).unwrap_or(0) + bytes;
+            self.has_changed = true;
         }
     }
 
@@ -114,11 +119,16 @@ impl Inventory {
             let (generations, at) = (generations(*shard), Instant::now());
             let bytes = folder_size(&inner.index.folder_of(*shard));
             *size = Some(IndexSize { generations, at, bytes });
+            self.has_changed = true;
         }
         false
     }
 
-    pub(super) fn bytes(&self) -> BTreeMap<u32, u64> {
+    pub(super) fn bytes_if_changed(&mut self) -> Option<BTreeMap<u32, u64>> {
+        std::mem::take(&mut self.has_changed).then(|| self.bytes())
+    }
+
+    fn bytes(&self) -> BTreeMap<u32, u64> {
         let indexes = self.indexes.iter();
         let mut all: BTreeMap<u32, u64> = indexes
             .map(|(shard, size)| (*shard, size.as_ref().map_or(0, |size| size.bytes)))

@@ -28,25 +28,38 @@ pub(crate) struct Survey {
 pub(super) fn run(inner: &Arc<Inner>, cluster: &Shards, runtime: &Handle) {
     let (mut inventory, mut strays) = (Inventory::default(), Strays::default());
     let mut copies: BTreeMap<u32, Completeness> = BTreeMap::new();
+    let mut listed: Vec<u32> = Vec::new();
     while !inner.stopping() {
         let has_more = inventory.update(inner);
-        let mut before = std::mem::take(&mut copies);
-        for number in cluster.current_copies() {
-            let mut copy = before.remove(&number).unwrap_or_default();
+        let current = cluster.current_copies();
+        let mut has_changed = current != listed;
+        if has_changed {
+            let mut before = std::mem::take(&mut copies);
+            let kept = |number: &u32| (*number, before.remove(number).unwrap_or_default());
+            copies = current.iter().map(kept).collect();
+            listed = current;
+        }
+        for (&number, copy) in &mut copies {
             if copy.is_due()
                 && (copy.is_complete || inventory.is_measured(number))
                 && let Some(shard) = inner.index.shard(number)
             {
                 let lack = find_lack(inner, cluster, &shard, &mut copy.found);
+                let was_complete = copy.is_complete;
                 copy.note(lack, Instant::now());
+                has_changed |= copy.is_complete != was_complete;
                 let mirrors = inventory.mirrors_of(number);
                 strays.add(mirrors.filter(|id| !copy.found.is_indexed(*id)));
             }
-            copies.insert(number, copy);
         }
-        let complete = copies.iter().filter(|(_, copy)| copy.is_complete).map(|(shard, _)| *shard);
-        let survey = Survey { complete: complete.collect(), bytes: inventory.bytes() };
-        *inner.mirrors.survey.lock() = survey;
+        // First, so that no copy is complete without its size.
+        if let Some(bytes) = inventory.bytes_if_changed() {
+            inner.mirrors.survey.lock().bytes = bytes;
+        }
+        if has_changed {
+            let complete = copies.iter().filter(|(_, copy)| copy.is_complete);
+            inner.mirrors.survey.lock().complete = complete.map(|(shard, _)| *shard).collect();
+        }
         strays.remove_unneeded(inner, runtime, cluster.config.mirrors_every);
         if !has_more {
             inner.mirrors.sleep(INTERVAL);
