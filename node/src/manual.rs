@@ -16,34 +16,42 @@ pub static PAGES: &[Page] = pages![
     Some("Searching") => [
         "local"
         "query-language"
+        "switching"
         "command-line"
         "web"
         "history"
         "navigation"
         "questions"
+        "pasted-errors"
         "structure"
         "saved-searches"
         "search-alerts"
+        "ci"
         "agents-and-editors"
+        "missing-files"
     ];
     Some("Running a server") => [
         "single-server"
         "packages"
         "repositories"
+        "github"
         "forges"
         "access"
         "sign-in"
         "observability"
         "upgrades"
+        "uninstall"
     ];
     Some("Running a cluster") => [
         "cluster"
+        "three-machines"
         "kubernetes"
         "recovery"
         "runbooks"
         "cluster-internals"
     ];
     Some("Reference") => [
+        "glossary"
         "configuration"
         "http-api"
         "languages"
