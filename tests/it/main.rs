@@ -62,6 +62,7 @@ mod plain_folders;
 mod policies;
 mod public_forge;
 mod questions;
+mod readme;
 mod redis;
 mod released;
 mod remotes;
