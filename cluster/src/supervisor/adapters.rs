@@ -87,6 +87,7 @@ pub struct GossipAdapter {
     holdings: watch::Receiver<Arc<HoldingsView>>,
     /// Usage, in thousandths, above which a disk is full.
     disk_full_permille: u64,
+    has_all_ages: bool,
     /// The last view. Its `Arc` is the key of caches, so it is replaced only when the view or the holdings change.
     made: Mutex<Option<CachedView>>,
 }
@@ -99,8 +100,22 @@ struct CachedView {
 
 impl GossipAdapter {
     pub fn new(membership: &Membership, disk_full_permille: u64) -> Arc<Self> {
+        Self::with_ages(membership, disk_full_permille, true)
+    }
+
+    /// Without `has_all_ages`, only suspected peers have the age of their heartbeat, so that the view seldom changes.
+    #[doc(hidden)]
+    pub fn with_ages(
+        membership: &Membership,
+        disk_full_permille: u64,
+        has_all_ages: bool,
+    ) -> Arc<Self> {
         let (peers, holdings) = (membership.peers(), membership.watch_holdings());
-        Arc::new(Self { peers, holdings, disk_full_permille, made: Mutex::default() })
+        Arc::new(Self { peers, holdings, disk_full_permille, has_all_ages, made: Mutex::default() })
+    }
+
+    fn shows_age(&self, peer: &Peer) -> bool {
+        self.has_all_ages || peer.suspected || peer.gone()
     }
 
     fn view(&self, peer: &Peer, holdings: &HoldingsView) -> PeerView {
@@ -128,7 +143,7 @@ impl GossipAdapter {
             map_version: *map_version,
             shards_serving: peer.facts.shards_serving,
             shard_bytes: sizes.collect(),
-            heartbeat_age: if peer.suspected { peer.heartbeat_age } else { Duration::ZERO },
+            heartbeat_age: if self.shows_age(peer) { peer.heartbeat_age } else { Duration::ZERO },
             suspected: peer.suspected,
             liveness: peer.liveness,
         }
@@ -157,9 +172,9 @@ impl MembershipApi for GossipAdapter {
         }
         let holdings = self.holdings();
         let before = made.take().filter(|before| Arc::ptr_eq(&before.holdings, &holdings));
-        let has_suspects = of.values().any(|peer| peer.suspected);
+        let has_ages = of.values().any(|peer| self.shows_age(peer));
         let view = match before {
-            Some(before) if !has_suspects && differ_in_age_only(&before.of, &of) => before.view,
+            Some(before) if !has_ages && differ_in_age_only(&before.of, &of) => before.view,
             before => {
                 let view = of.iter().map(|(name, peer)| (name.clone(), self.view(peer, &holdings)));
                 let view = Arc::new(view.collect::<PeersView>());
@@ -203,8 +218,13 @@ mod tests {
         };
         let (gossip, peers) = watch::channel(Arc::default());
         let (reports, holdings) = watch::channel(Arc::default());
-        let adapter =
-            GossipAdapter { peers, holdings, disk_full_permille: 900, made: Mutex::default() };
+        let adapter = GossipAdapter {
+            peers,
+            holdings,
+            disk_full_permille: 900,
+            has_all_ages: false,
+            made: Mutex::default(),
+        };
         let mut replaces_view = |change: fn(&mut Peer)| {
             let before = adapter.peers();
             change(&mut peer);

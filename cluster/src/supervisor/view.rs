@@ -46,8 +46,7 @@ pub struct PeerView {
     pub shards_serving: u32,
     /// Sizes of the shards that the node owns.
     pub shard_bytes: BTreeMap<ShardId, u64>,
-    /// Time since its heartbeat last changed, by this node's clock. May be zero while the node is alive and not
-    /// suspected.
+    /// Time since its heartbeat last changed, by this node's clock.
     pub heartbeat_age: Duration,
     /// Whether the node is probably down, before its heartbeat has timed out. Used for reads only.
     pub suspected: bool,

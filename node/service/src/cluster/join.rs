@@ -114,7 +114,7 @@ impl Opening {
         let membership = Membership::start_reporting(gossip_config, facts.clone(), &report).await?;
         let membership = Arc::new(membership);
         let adapter: Arc<dyn MembershipApi> =
-            GossipAdapter::new(&membership, config.disk_high_percent * 10);
+            GossipAdapter::with_ages(&membership, config.disk_high_percent * 10, false);
         let router = Router::new(
             self.name.clone(),
             id,
