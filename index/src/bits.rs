@@ -1,21 +1,30 @@
 //! A fixed-size set of small numbers, such as the units or documents of a segment.
 
 use roaring::RoaringBitmap;
+use smallvec::{SmallVec, smallvec};
 
 /// A bitset over `0..len`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Bits {
-    words: Vec<u64>,
+    /// A search makes dozens of sets for each segment, so those of small segments are not allocated.
+    words: SmallVec<[u64; 6]>,
     len: u32,
+}
+
+impl Clone for Bits {
+    fn clone(&self) -> Self {
+        // `SmallVec::clone` copies word by word.
+        Self { words: SmallVec::from_slice(&self.words), len: self.len }
+    }
 }
 
 impl Bits {
     pub(crate) fn none(len: u32) -> Self {
-        Self { words: vec![0; len.div_ceil(64) as usize], len }
+        Self { words: smallvec![0; len.div_ceil(64) as usize], len }
     }
 
     pub(crate) fn all(len: u32) -> Self {
-        let mut set = Self { words: vec![!0; len.div_ceil(64) as usize], len };
+        let mut set = Self { words: smallvec![!0; len.div_ceil(64) as usize], len };
         set.trim();
         set
     }
@@ -30,6 +39,11 @@ impl Bits {
 
     pub(crate) fn len(&self) -> u32 {
         self.len
+    }
+
+    /// Returns the bitmap, in which the caller may clear bits.
+    pub(crate) fn words_mut(&mut self) -> &mut [u64] {
+        &mut self.words
     }
 
     /// Adds a member, which must be below `len`.

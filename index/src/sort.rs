@@ -9,7 +9,6 @@ use std::cmp::Ordering;
 pub(crate) trait SharedSort<T> {
     fn order_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering);
 
-    /// Computes each key once.
     fn order_by_key<K: Ord>(&mut self, key: impl FnMut(&T) -> K);
 }
 

@@ -62,7 +62,7 @@ pub(crate) struct BlockOutput {
     pub(crate) unlisted: Vec<u32>,
     /// Runs, each with its first unit.
     pub(crate) runs: Vec<(u32, Run)>,
-    /// Rows of the units' sieve; empty if there are few units.
+    /// Rows of the units' sieve; empty in a temporary segment.
     pub(crate) sieve: Vec<u8>,
     /// How many times the number of rows was halved.
     pub(crate) narrowing: usize,

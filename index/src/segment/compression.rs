@@ -91,6 +91,10 @@ pub(crate) fn decompress(
     dictionary: &[u8],
     unit: &mut Vec<u8>,
 ) -> bool {
+    if dictionary.is_empty() && stored.len() != length {
+        unit.resize(length, 0);
+        return decode(stored, &[], unit);
+    }
     unit.clear();
     if stored.len() == length {
         unit.extend_from_slice(stored);
@@ -136,21 +140,26 @@ impl Decoder {
         }
         let (dictionary, unit) = self.bytes.split_at_mut(self.dictionary_length);
         let unit = &mut unit[..length];
-        let lengths = (length_of(stored), length_of(unit), length_of(dictionary));
-        let (Ok(stored_length), Ok(wanted), Ok(dictionary_length)) = lengths else { return None };
-        // SAFETY: pointers and lengths belong to three slices. The library stays within them, whatever the bytes are.
-        let written = unsafe {
-            LZ4_decompress_safe_usingDict(
-                stored.as_ptr().cast(),
-                unit.as_mut_ptr().cast(),
-                stored_length,
-                wanted,
-                dictionary.as_ptr().cast(),
-                dictionary_length,
-            )
-        };
-        (written == wanted).then_some(unit)
+        decode(stored, dictionary, unit).then_some(unit)
     }
+}
+
+/// Returns whether `stored` fills `unit` exactly.
+fn decode(stored: &[u8], dictionary: &[u8], unit: &mut [u8]) -> bool {
+    let lengths = (length_of(stored), length_of(unit), length_of(dictionary));
+    let (Ok(stored_length), Ok(wanted), Ok(dictionary_length)) = lengths else { return false };
+    // SAFETY: pointers and lengths belong to three slices. The library stays within them, whatever the bytes are.
+    let written = unsafe {
+        LZ4_decompress_safe_usingDict(
+            stored.as_ptr().cast(),
+            unit.as_mut_ptr().cast(),
+            stored_length,
+            wanted,
+            dictionary.as_ptr().cast(),
+            dictionary_length,
+        )
+    };
+    written == wanted
 }
 
 #[cfg(test)]

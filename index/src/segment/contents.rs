@@ -4,7 +4,6 @@ use std::ops::Range;
 
 use super::View;
 use super::compression::decompress;
-use super::sieve::Strip;
 use super::tables::{Layout, Unit, section};
 use super::zstd_units::ZstdDecompressor;
 use crate::IndexError;
@@ -27,9 +26,9 @@ pub(crate) struct LastUnit {
 }
 
 impl View<'_> {
-    /// Whether there are sieves. Segments of earlier versions and small segments have none.
+    /// Whether there are sieves. Temporary segments and some of earlier versions have none.
     pub(crate) fn has_sieves(&self) -> bool {
-        self.sieves.iter().any(|sieves| sieves.len() > 0)
+        !self.outline.strips.is_empty()
     }
 
     /// Removes the units whose sieve bits do not satisfy `rows`.
@@ -44,10 +43,10 @@ impl View<'_> {
             }
         }
         let mut held = Vec::new();
-        for strip in self.strips() {
+        for strip in &self.outline.strips {
             if units.any_in(strip.first, strip.first + strip.units) {
                 units.copy_from(strip.first, strip.units, &mut held);
-                rows.narrow(&mut held, &|row, held| self.and_row(&strip, row, held))?;
+                rows.narrow(&mut held, &|row, held| strip.and_row(&self.segment.file, row, held))?;
                 units.keep_from(strip.first, strip.units, &held);
             }
         }
@@ -62,30 +61,15 @@ impl View<'_> {
         units: &Bits,
     ) -> Result<Vec<Range<usize>>, IndexError> {
         let (mut held, mut wanted, mut places) = (Vec::new(), Vec::new(), Vec::new());
-        for strip in self.strips() {
+        for strip in &self.outline.strips {
             if units.any_in(strip.first, strip.first + strip.units) {
                 units.copy_from(strip.first, strip.units, &mut held);
-                let and_row = |row, held: &mut [u64]| self.and_row(&strip, row, held);
+                let and_row = |row, held: &mut [u64]| strip.and_row(&self.segment.file, row, held);
                 rows.look_ahead(&mut held, depths.clone(), &and_row, &mut wanted)?;
                 places.extend(wanted.drain(..).map(|row| strip.place_of_row(row)));
             }
         }
         Ok(places)
-    }
-
-    fn strips(&self) -> impl Iterator<Item = Strip> {
-        let content = self.content.start;
-        self.sieves.iter().enumerate().flat_map(move |(narrowing, sieves)| {
-            (0..sieves.len()).flat_map(move |number| sieves.get(number).strips(narrowing, content))
-        })
-    }
-
-    fn and_row(&self, strip: &Strip, row: u32, held: &mut [u64]) -> Result<(), IndexError> {
-        let bytes = self.segment.file.bytes(strip.place_of_row(row))?;
-        for (held, word) in held.iter_mut().zip(bytes.as_chunks().0) {
-            *held &= u64::from_le_bytes(*word);
-        }
-        Ok(())
     }
 
     pub(super) fn place_of_text(&self, unit: &Unit) -> Range<usize> {

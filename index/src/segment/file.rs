@@ -94,7 +94,9 @@ impl SectionFile {
 
     /// Returns the range of a section in the file; empty if there is no such section.
     pub(crate) fn range(&self, section: u32) -> Range<usize> {
-        let found = self.footer.sections.iter().find(|(number, _)| *number == section);
+        let Footer { sections, places, .. } = &self.footer;
+        let place = places.get(section as usize).map_or(0, |place| usize::from(*place));
+        let found = sections.iter().skip(place).find(|(number, _)| *number == section);
         found.map_or(0..0, |(_, range)| range.clone())
     }
 

@@ -16,6 +16,7 @@ mod fours;
 pub(crate) mod grams;
 mod lz4_encoder;
 mod mailmaps;
+mod outline;
 mod paged;
 pub(crate) mod postings;
 pub(crate) mod prefetch;
@@ -41,11 +42,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock, OnceLock};
 
 use parking_lot::Mutex;
+use smallvec::SmallVec;
 
 pub(crate) use self::binary_names::has_binary_name;
 use self::commits::{Commits, FormerPath};
 pub(crate) use self::contents::LastUnit;
 use self::file::SectionFile;
+pub(crate) use self::outline::Outline;
 use self::sketch::Sketch;
 use self::summary::Summary;
 use self::tables::{Blob, Document, Encoded, Meta, Piece, READING, Record, Unit, section};
@@ -79,6 +82,7 @@ pub(crate) struct Segment {
     directories: postings::Directories,
     /// This field and the next ones are read or computed when first needed.
     summary: OnceLock<Summary>,
+    outline: OnceLock<Outline>,
     /// Derived sections that the file lacks.
     unit_documents: OnceLock<Box<[u8]>>,
     language_sets: OnceLock<Box<[u8]>>,
@@ -122,6 +126,7 @@ impl Segment {
             is_checked: AtomicBool::new(false),
             directories: postings::Directories::default(),
             summary: OnceLock::new(),
+            outline: OnceLock::new(),
             unit_documents: OnceLock::new(),
             language_sets: OnceLock::new(),
             document_hashes: OnceLock::new(),
@@ -180,7 +185,7 @@ impl Segment {
         view: &View,
         is_kept: impl Fn(&RepositoryId) -> bool,
     ) -> Option<Bits> {
-        let is_kept: Vec<bool> = self.meta.repositories.iter().map(is_kept).collect();
+        let is_kept: SmallVec<[bool; 16]> = self.meta.repositories.iter().map(is_kept).collect();
         is_kept.contains(&false).then(|| view.summary.owners.units(&is_kept))
     }
 

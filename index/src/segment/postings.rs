@@ -261,6 +261,10 @@ pub(crate) struct Directories {
 }
 
 impl Segment {
+    pub(crate) fn has_content_directory(&self) -> bool {
+        self.directories.contents.0.get().is_some()
+    }
+
     /// Requests what opening the lists reads.
     pub(crate) fn request_directories(&self) {
         self.directories.contents.request(&self.file, CONTENT_LISTS);

@@ -123,9 +123,9 @@ fn write_sieves(
     writer: &mut SectionWriter,
 ) -> Result<[Vec<Sieve>; NARROWEST + 1], IndexError> {
     let mut written: [Vec<Sieve>; NARROWEST + 1] = Default::default();
-    for (narrowing, sieves) in view.sieves.iter().enumerate() {
-        for sieve in (0..sieves.len()).map(|number| sieves.get(number)) {
-            written[narrowing].push(Sieve { offset: writer.section_length(), ..sieve });
+    for (narrowing, records) in written.iter_mut().enumerate() {
+        for sieve in view.segment.sieves(narrowing)?.iter() {
+            records.push(Sieve { offset: writer.section_length(), ..sieve });
             let start = view.content.start + sieve.offset as usize;
             copy(view, start..start + sieve.bytes(narrowing), writer)?;
         }

@@ -5,20 +5,23 @@
 //! also has bits for three and four characters in their original case if these include an upper-case letter. Rows are
 //! stored one after another, so one row covers all units of one or several blocks.
 //!
-//! For small units, a *narrow* sieve has half as many rows or fewer: adjacent rows are combined.
+//! For small units, a *narrow* sieve has half as many rows or fewer: adjacent rows are combined. A segment with few
+//! units has one *packed* sieve, whose rows are not padded to whole words.
 
 use std::ops::Range;
 
+use super::file::SectionFile;
 use super::tables::Record;
+use crate::IndexError;
 use crate::fourgram::{ROWS, folded_row, upper_case_bits, written_row};
 
 const WORDS: usize = ROWS / 64;
-/// Blocks with fewer units have no sieve, since a row takes at least 64 bits. All of their units are read.
-const LEAST_UNITS: usize = 48;
+/// A sieve with fewer units is packed, since other rows take at least 64 bits.
+pub(super) const LEAST_UNITS: u32 = 48;
 /// How many times the number of rows may be halved.
 pub(crate) const NARROWEST: usize = 3;
 /// Number of units that are sifted together, and no further once none of them is left. A multiple of 64.
-const STRIP_UNITS: u32 = 40 * 64;
+pub(super) const STRIP_UNITS: u32 = 40 * 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Sieve {
@@ -44,10 +47,15 @@ impl Sieve {
             first: self.first + skipped,
             units: STRIP_UNITS.min(self.units - skipped),
             start: content + self.offset as usize + skipped as usize / 8,
-            stride: self.stride(),
+            stride_bits: self.stride() * 8,
             narrowing,
         })
     }
+}
+
+/// Returns the size of a packed sieve. It ends with a spare word, so that each row can be read as one.
+pub(super) fn packed_bytes(units: u32, narrowing: usize) -> usize {
+    (ROWS >> narrowing) * units as usize / 8 + 8
 }
 
 /// Adjacent units of a sieve.
@@ -56,14 +64,39 @@ pub(super) struct Strip {
     pub(super) units: u32,
     /// Place of the strip's part of the first row in the file.
     start: usize,
-    stride: usize,
+    stride_bits: usize,
     narrowing: usize,
 }
 
 impl Strip {
+    /// Returns the packed sieve in a section, if there is one.
+    pub(super) fn packed(section: Range<usize>, units: u32) -> Option<Self> {
+        let fits = |narrowing: &usize| packed_bytes(units, *narrowing) == section.len();
+        let narrowing = (0..=NARROWEST).find(fits).filter(|_| units < LEAST_UNITS)?;
+        Some(Self { first: 0, units, start: section.start, stride_bits: units as usize, narrowing })
+    }
+
+    fn first_bit(&self, row: u32) -> usize {
+        (row as usize >> self.narrowing) * self.stride_bits
+    }
+
     pub(super) fn place_of_row(&self, row: u32) -> Range<usize> {
-        let at = self.start + (row as usize >> self.narrowing) * self.stride;
+        let at = self.start + self.first_bit(row) / 8;
         at..at + self.units.div_ceil(64) as usize * 8
+    }
+
+    /// Intersects `held`, which has a bit for each unit of the strip and no others, with a row.
+    pub(super) fn and_row(
+        &self,
+        file: &SectionFile,
+        row: u32,
+        held: &mut [u64],
+    ) -> Result<(), IndexError> {
+        let (bytes, shift) = (file.bytes(self.place_of_row(row))?, self.first_bit(row) % 8);
+        for (held, word) in held.iter_mut().zip(bytes.as_chunks().0) {
+            *held &= u64::from_le_bytes(*word) >> shift;
+        }
+        Ok(())
     }
 }
 
@@ -134,8 +167,8 @@ impl SieveBuilder {
         self.unit.fill(0);
     }
 
-    /// Returns the rows of the completed units and starts a new sieve. Empty if there are few units. `narrowing` is how
-    /// many times the number of rows is halved.
+    /// Returns the rows of the completed units and starts a new sieve. `narrowing` is how many times the number of rows is
+    /// halved.
     pub(crate) fn take(&mut self, narrowing: usize) -> Vec<u8> {
         let rows = self.rows(narrowing);
         self.ended.clear();
@@ -145,9 +178,6 @@ impl SieveBuilder {
     fn rows(&mut self, narrowing: usize) -> Vec<u8> {
         let units = &mut self.ended;
         let count = units.len() / WORDS;
-        if count < LEAST_UNITS {
-            return Vec::new();
-        }
         let words = WORDS >> narrowing;
         if narrowing > 0 {
             *units = units.chunks(WORDS).flat_map(|unit| narrowed(unit, narrowing)).collect();
@@ -243,6 +273,6 @@ mod tests {
                 assert!(others < 5 << narrowing, "{others} units share the row of {unit}");
             }
         }
-        assert!(builder.take(0).is_empty(), "few units have no sieve");
+        assert!(builder.take(0).is_empty(), "no units are left");
     }
 }

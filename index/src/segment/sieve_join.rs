@@ -1,7 +1,8 @@
 //! Joins the sieves of adjacent blocks, so that a row of all of them is in one page and not in a page for each.
 
 use super::file::SectionWriter;
-use super::sieve::{NARROWEST, Sieve};
+use super::sieve::{LEAST_UNITS, NARROWEST, Sieve, packed_bytes};
+use super::tables::section;
 use crate::IndexError;
 use crate::fourgram::ROWS;
 
@@ -17,6 +18,23 @@ pub(super) struct BlockSieve {
     pub(super) rows: Vec<u8>,
 }
 
+impl BlockSieve {
+    /// Changes the number of rows. A new row has the bits of all rows that it overlaps.
+    fn set_narrowing(&mut self, narrowing: usize) {
+        if narrowing == self.narrowing {
+            return;
+        }
+        let stride = self.units.div_ceil(64) as usize * 8;
+        let mut rows = vec![0; (ROWS >> narrowing) * stride];
+        for row in 0..ROWS {
+            let old = &self.rows[(row >> self.narrowing) * stride..][..stride];
+            let new = &mut rows[(row >> narrowing) * stride..][..stride];
+            new.iter_mut().zip(old).for_each(|(new, old)| *new |= old);
+        }
+        (self.rows, self.narrowing) = (rows, narrowing);
+    }
+}
+
 /// Appends sieves to the content section, which must be open.
 #[derive(Default)]
 pub(super) struct SieveWriter {
@@ -29,9 +47,16 @@ pub(super) struct SieveWriter {
 impl SieveWriter {
     pub(super) fn push(
         &mut self,
-        sieve: BlockSieve,
+        mut sieve: BlockSieve,
         writer: &mut SectionWriter,
     ) -> Result<(), IndexError> {
+        // Few units join their neighbours, as a sieve of their own would be mostly padding.
+        let before = units_of(&self.pending);
+        if before < LEAST_UNITS.min(sieve.units) {
+            self.pending.iter_mut().for_each(|block| block.set_narrowing(sieve.narrowing));
+        } else if let Some(last) = self.pending.last().filter(|_| sieve.units < LEAST_UNITS) {
+            sieve.set_narrowing(last.narrowing);
+        }
         let continues = |last: &BlockSieve| {
             last.first + last.units == sieve.first && last.narrowing == sieve.narrowing
         };
@@ -45,12 +70,19 @@ impl SieveWriter {
         }
     }
 
-    /// Writes the remaining sieves, and returns the records of all.
+    /// Writes the remaining sieves, and returns the records of all. This may end the content section.
     pub(super) fn finish(
         &mut self,
         writer: &mut SectionWriter,
     ) -> Result<[Vec<Sieve>; NARROWEST + 1], IndexError> {
-        self.flush(writer)?;
+        match self.pending.first() {
+            Some(&BlockSieve { first: 0, narrowing, .. })
+                if units_of(&self.pending) < LEAST_UNITS =>
+            {
+                writer.section(section::PACKED_SIEVE, &packed(&self.pending, narrowing))?;
+            }
+            _ => self.flush(writer)?,
+        }
         Ok(std::mem::take(&mut self.written))
     }
 
@@ -70,6 +102,22 @@ impl SieveWriter {
 
 fn units_of(blocks: &[BlockSieve]) -> u32 {
     blocks.iter().map(|block| block.units).sum()
+}
+
+/// Puts all rows of blocks with few units behind each other, without padding.
+fn packed(blocks: &[BlockSieve], narrowing: usize) -> Vec<u8> {
+    let size = packed_bytes(units_of(blocks), narrowing);
+    let (mut bytes, mut rest, mut bits) = (Vec::with_capacity(size), 0_u64, 0);
+    for row in 0..ROWS >> narrowing {
+        for block in blocks {
+            rest |= u64::from_le_bytes(block.rows.as_chunks().0[row]) << bits;
+            bits += block.units;
+            bytes.extend_from_slice(&rest.to_le_bytes()[..bits as usize / 8]);
+            (rest, bits) = (rest >> (bits / 8 * 8), bits % 8);
+        }
+    }
+    bytes.resize(size, 0);
+    bytes
 }
 
 /// Puts the bits of one row of all blocks behind each other. Rows are padded to whole words with zeros.
@@ -100,6 +148,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::segment::file::SectionFile;
+    use crate::segment::sieve::Strip;
 
     fn row_of(bits: &[bool]) -> Vec<u8> {
         let mut row = vec![0; bits.len().div_ceil(64) * 8];
@@ -107,6 +157,59 @@ mod tests {
             row[at / 8] |= u8::from(*bit) << (at % 8);
         }
         row
+    }
+
+    /// Returns a sieve in which each unit is in one row.
+    fn sieve_of(first: u32, units: u32, narrowing: usize) -> BlockSieve {
+        let stride = units.div_ceil(64) as usize * 8;
+        let mut rows = vec![0; (ROWS >> narrowing) * stride];
+        for unit in 0..units {
+            let row = row_of_unit(first + unit) as usize >> narrowing;
+            rows[row * stride + unit as usize / 8] |= 1 << (unit % 8);
+        }
+        BlockSieve { first, units, narrowing, rows }
+    }
+
+    fn row_of_unit(unit: u32) -> u32 {
+        ROWS as u32 - 1 - unit * 101
+    }
+
+    #[test]
+    fn blocks_of_few_units_share_one_sieve() {
+        let cases: [&[(u32, usize)]; 6] = [
+            &[(1, 3)],
+            &[(47, 0)],
+            &[(3, 2), (20, 0), (2, 3)],
+            &[(30, 1), (1, 0)],
+            &[(2, 0), (60, 2)],
+            &[(50, 0), (5, 3)],
+        ];
+        for blocks in cases {
+            let folder = tempfile::tempdir().unwrap();
+            let path = folder.path().join("sieve");
+            let mut writer = SectionWriter::create(&path).unwrap();
+            writer.begin(section::CONTENT);
+            let (mut sieves, mut count) = (SieveWriter::default(), 0);
+            for (units, narrowing) in blocks {
+                sieves.push(sieve_of(count, *units, *narrowing), &mut writer).unwrap();
+                count += units;
+            }
+            let written = sieves.finish(&mut writer).unwrap();
+            writer.finish_unsynced().unwrap();
+            let file = SectionFile::open(&path).unwrap();
+            let mut strips =
+                Vec::from_iter(Strip::packed(file.range(section::PACKED_SIEVE), count));
+            assert_eq!(strips.is_empty(), count >= LEAST_UNITS);
+            for (narrowing, sieves) in written.iter().enumerate() {
+                strips.extend(sieves.iter().flat_map(|sieve| sieve.strips(narrowing, 0)));
+            }
+            assert_eq!(strips.len(), 1, "{blocks:?}");
+            for unit in 0..count {
+                let mut held = [(1 << count) - 1];
+                strips[0].and_row(&file, row_of_unit(unit), &mut held).unwrap();
+                assert_eq!(held, [1 << unit], "{blocks:?}");
+            }
+        }
     }
 
     proptest! {

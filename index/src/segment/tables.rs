@@ -41,6 +41,8 @@ pub(crate) mod section {
     /// compressed units. Sieves with half as many rows are in the next section, and so on up to
     /// [`NARROWEST`](crate::segment::sieve::NARROWEST).
     pub(crate) const SIEVES: u32 = 14;
+    /// The rows of a [packed sieve](crate::segment::sieve) of all units; may be missing.
+    pub(crate) const PACKED_SIEVE: u32 = 18;
     /// What every search needs. This section and the next ones are [derived](crate::segment::derived), and may be
     /// missing.
     pub(crate) const SUMMARY: u32 = 30;

@@ -9,12 +9,12 @@ use super::codec::{Decoder, runs, union};
 use super::commits::Commits;
 use super::derived::{COMMITS, LANGUAGES, SUMMARY, UNIT_DOCUMENTS};
 use super::paged::{Paged, Reader};
-use super::sieve::{NARROWEST, Sieve};
+use super::sieve::NARROWEST;
 use super::summary::Summary;
 use super::tables::{
     Blob, Document, Encoded, Layout, Piece, READING, Table, Unit, section, unpadded,
 };
-use super::{Segment, TextId, has_binary_name, once};
+use super::{Outline, Segment, TextId, has_binary_name, once};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{ContentId, OmitReason, RepositoryId};
@@ -45,8 +45,7 @@ pub(crate) struct View<'a> {
     pub(super) content: Range<usize>,
     pub(super) dictionary_range: Range<usize>,
     pub(super) encoded: Table<'a, Encoded>,
-    /// Indexed by how many times their rows were halved.
-    pub(super) sieves: [Table<'a, Sieve>; NARROWEST + 1],
+    pub(crate) outline: &'a Outline,
 }
 
 impl Segment {
@@ -69,10 +68,7 @@ impl Segment {
         let summary = once(&self.summary, || {
             self.decoded(SUMMARY, |decoder| Summary::decode(decoder, &self.meta))
         })?;
-        let mut sieves = [Table::new(&[]); NARROWEST + 1];
-        for (number, sieves) in (section::SIEVES..).zip(&mut sieves) {
-            *sieves = Table::new(file.section(number)?);
-        }
+        let outline = once(&self.outline, || Outline::read(self, summary))?;
         let reader = Arc::new(Reader::new(file));
         let unit_documents = match self.stores(UNIT_DOCUMENTS) {
             true => Paged::new(&reader, section::UNIT_DOCUMENTS, false),
@@ -98,7 +94,7 @@ impl Segment {
             content: file.range(section::CONTENT),
             dictionary_range: file.range(section::DICTIONARY),
             encoded: Table::new(file.section(section::ENCODED)?),
-            sieves,
+            outline,
             reader,
         })
     }

@@ -103,6 +103,7 @@ impl CommitViews {
             code: mailmaps.get().is_none().then(|| Arc::clone(code)),
             mailmaps,
             past: Default::default(),
+            memo: Default::default(),
             manifest: Manifest { stamp: self.stamp(code, commits), ..code.manifest.clone() },
             segments,
             infos: code.infos.clone(),

@@ -31,6 +31,7 @@ pub(crate) mod past;
 mod renumbering;
 mod restoring;
 mod scratch;
+pub(crate) mod search_memo;
 mod set;
 mod sharing;
 pub(crate) mod snapshot;

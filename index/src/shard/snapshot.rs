@@ -12,6 +12,7 @@ use super::history::{Changed, Histories, History};
 use super::live::Live;
 use super::manifest::{Manifest, SegmentEntry};
 use super::own_contents;
+use super::search_memo::SearchMemo;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
@@ -29,7 +30,7 @@ pub(crate) struct Loaded {
     pub(crate) alive: Arc<Bits>,
     pub(crate) symbols: Option<Arc<SymbolFile>>,
     /// Whether live documents may have contents of other repositories.
-    pub(super) is_unchecked: bool,
+    pub(crate) is_unchecked: bool,
     /// Last changes of the documents in this snapshot, set by the first search that needs all of them.
     changes: Arc<OnceLock<Changes>>,
 }
@@ -52,6 +53,7 @@ pub struct Snapshot {
     pub(super) mailmaps: OnceLock<Mailmaps>,
     /// For a search of the history, the snapshot of the code, if its mailmaps could not be read yet.
     pub(super) code: Option<Arc<Snapshot>>,
+    pub(super) memo: SearchMemo,
 }
 
 pub(crate) struct Broken {
@@ -104,7 +106,7 @@ impl Snapshot {
         let parts = infos.iter().filter(is_part).map(|(id, _)| *id).collect();
         let folders = manifest.repositories.values().filter(|state| state.has_working_folders());
         let folders = folders.map(|state| state.info.id).collect();
-        let (gaps, past, mailmaps, code) = Default::default();
+        let (gaps, past, mailmaps, code, memo) = Default::default();
         Ok((
             Self {
                 manifest,
@@ -117,6 +119,7 @@ impl Snapshot {
                 past,
                 mailmaps,
                 code,
+                memo,
             },
             broken,
         ))

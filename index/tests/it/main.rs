@@ -26,6 +26,7 @@ mod hidden_text;
 mod in_parts;
 mod languages;
 mod many_segments;
+mod many_shards;
 mod naive;
 mod notebooks;
 mod omitted_files;

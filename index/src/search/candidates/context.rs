@@ -8,9 +8,11 @@ use self_cell::self_cell;
 use super::file_order::FileOrder;
 use super::first_window::{Widening, order_and_widen};
 use super::order::Order;
+use super::screen;
 use super::segment::{SegmentCandidates, candidates};
 use super::units::{is_visible, rarest_first, request_tables};
 use crate::IndexError;
+use crate::rounds;
 use crate::search::compile::mode::Mode;
 use crate::search::compile::query::{Compiled, Expr, compile};
 use crate::search::counting::CountMethod;
@@ -31,11 +33,11 @@ use crate::search::running::shared::Running;
 use crate::search::running::steps::Steps;
 use crate::search::running::workers::Workers;
 use crate::search::snapshots::past::add_commits;
-use crate::search::snapshots::pin::{Pinned, not_open, pin};
+use crate::search::snapshots::pin::{Pinned, ShardPlaces, not_open, pin};
 use crate::search::snapshots::rewind::rewind;
 use crate::shard::past::PastRevisions;
 use crate::shard::snapshot::Loaded;
-use crate::shard::{Shard, Snapshot, shard_number};
+use crate::shard::{Shard, Snapshot};
 use crate::sort::SharedSort;
 
 /// Number of segments whose lists are read at once, to estimate how common a match is.
@@ -69,6 +71,7 @@ pub(crate) struct Planned {
     budget: Arc<Budget>,
     pub(crate) pinned: Pinned,
     report: Report,
+    places: ShardPlaces,
     has_failed_lookups: bool,
 }
 
@@ -91,6 +94,7 @@ pub(crate) struct Context {
     segments: Segments,
     shortlist: Option<Shortlist>,
     unit_cache: UnitCache,
+    places: ShardPlaces,
     has_failed_lookups: bool,
 }
 
@@ -134,10 +138,8 @@ impl Planned {
         let mode = Mode { file_order, ..Mode::new(&query, request, task.count, &pinned) };
         steps.end("plan");
 
-        let is_searched = |id| {
-            let number = shard_number(id, count);
-            pinned.shards.iter().any(|shard| shard.number() == number)
-        };
+        let places = ShardPlaces::new(&pinned.shards, count);
+        let is_searched = |id| places.of(id).is_some();
         let missed = unindexed::missed(&query, request, &pinned.snapshots, is_searched);
         let skipped = unfetched.into_iter().chain(missed.skipped);
         let report = Report {
@@ -149,7 +151,7 @@ impl Planned {
             plan: if request.explain { query.plan_text() } else { String::new() },
             steps,
         };
-        Ok(Self { query, mode, budget, pinned, report, has_failed_lookups })
+        Ok(Self { query, mode, budget, pinned, report, places, has_failed_lookups })
     }
 
     /// Finds the candidates and their order. Call it during the search's turn.
@@ -157,7 +159,8 @@ impl Planned {
         self,
         task: &Task,
     ) -> Result<(Context, Order, Report), SearchFailure> {
-        let Self { mut query, mut mode, budget, pinned, mut report, has_failed_lookups } = self;
+        let Self { mut query, mut mode, budget, pinned, mut report, places, has_failed_lookups } =
+            self;
         let Pinned { shards, snapshots, closed, is_enlarged, .. } = pinned;
         let Task { request, workers, .. } = task;
         if !closed.is_empty() && !task.closed_elsewhere {
@@ -194,8 +197,16 @@ impl Planned {
         };
         report.steps.end("candidates");
         let unit_cache = UnitCache::default();
-        let context =
-            Context { query, mode, budget, segments, shortlist, unit_cache, has_failed_lookups };
+        let context = Context {
+            query,
+            mode,
+            budget,
+            segments,
+            shortlist,
+            unit_cache,
+            places,
+            has_failed_lookups,
+        };
         Ok((context, order, report))
     }
 }
@@ -208,6 +219,7 @@ impl Context {
             request: &task.request,
             snapshots: self.segments.borrow_owner(),
             segments: self.segments.borrow_dependent(),
+            places: &self.places,
             budget: &self.budget,
             serializer: task.serializer.as_ref(),
             parts_elsewhere: task.parts_elsewhere,
@@ -229,22 +241,26 @@ fn all_candidates<'a>(
     skipped: &mut Vec<Gap>,
 ) -> Result<Vec<SegmentCandidates<'a>>, SearchFailure> {
     let Task { request, workers, .. } = task;
-    let parts: Vec<(usize, &Snapshot, &Loaded)> = snapshots
-        .iter()
-        .enumerate()
-        .flat_map(|(shard, snapshot)| {
-            snapshot.segments.iter().map(move |loaded| (shard, &**snapshot, loaded))
-        })
-        .collect();
     let wants_all = mode.exhaustive
         || query.about != About::Code
         || query.history.is_some()
         || query.atoms.iter().any(|atom| atom.symbol.is_some());
     // An explanation has the number of all candidates.
     let may_defer = !wants_all && mode.file_order.is_none() && !request.explain;
-    let parts = parts.into_iter().enumerate();
-    let parts = parts.filter(|(_, (.., loaded))| is_visible(loaded, &request.visible));
-    let works = parts.map(|(number, (shard, snapshot, loaded))| async move {
+    // An estimate needs the repositories that pass the filters.
+    let screens = screen::applies_to(query)
+        && !request.explain
+        && (mode.count.is_none() || query.filters.is_empty());
+    let all = snapshots.iter().enumerate().flat_map(|(shard, snapshot)| {
+        snapshot.segments.iter().map(move |loaded| (shard, &**snapshot, loaded))
+    });
+    let (ruled_out, parts): (Vec<_>, Vec<_>) = all
+        .filter(|(.., loaded)| is_visible(loaded, &request.visible))
+        .partition(|(_, snapshot, loaded)| screens && screen::rules_out(query, snapshot, loaded));
+    let prepare = |(number, (shard, snapshot, loaded)): (
+        usize,
+        (usize, &'a Snapshot, &'a Loaded),
+    )| async move {
         let pace = Pace::new(budget, workers);
         let mut found = candidates(query, snapshot, loaded, &request.visible, pace).await;
         if let Ok(segment) = &mut found {
@@ -257,8 +273,20 @@ fn all_candidates<'a>(
             found = Err(error.into());
         }
         (shard, found)
-    });
-    let found = workers.in_rounds(works.collect());
+    };
+    let mut found = workers.in_rounds(parts.into_iter().enumerate(), prepare);
+    // The alert about languages without definitions depends on all files, until one has a language with definitions.
+    let settles_alert = |(_, found): &(usize, Result<SegmentCandidates, SearchFailure>)| {
+        found.as_ref().is_ok_and(definitions::has_supported_language)
+    };
+    if query.asks_for_definitions() && !found.iter().any(settles_alert) {
+        for part in (found.len()..).zip(ruled_out) {
+            found.push(rounds::complete(prepare(part)));
+            if found.last().is_some_and(settles_alert) {
+                break;
+            }
+        }
+    }
     let mut segments = Vec::with_capacity(found.len());
     for (shard, result) in found {
         match result {

@@ -23,7 +23,7 @@ impl Finder<'_, '_> {
         let mut allowed = self.of_visible_repositories(visible);
         self.remove_other_folders(&mut allowed);
         if self.query.about.is_of_accounts() {
-            let tickets = self.loaded.segment.tickets(&self.view);
+            let tickets = self.loaded.segment.tickets(self.view);
             allowed.and(
                 &tickets.visible_accounts(|id| visible.contains_account(id), self.documents()),
             );
@@ -71,7 +71,7 @@ impl Finder<'_, '_> {
                 name.is_match(revision) || default == Some(revision) && name.is_match("HEAD")
             }),
             CompiledFilter::Ticket(test) => {
-                self.loaded.segment.tickets(&self.view).passing(test, self.documents())
+                self.loaded.segment.tickets(self.view).passing(test, self.documents())
             }
             CompiledFilter::Other(filter) => self.other_filter(filter)?,
         })
@@ -90,7 +90,7 @@ impl Finder<'_, '_> {
             Filter::Language(name) => {
                 let wanted = Language::from_name(name);
                 let is_wanted = |language| wanted.is_some_and(|wanted| wanted.includes(language));
-                self.query.of_files(&self.view, self.view.documents_in_languages(is_wanted))
+                self.query.of_files(self.view, self.view.documents_in_languages(is_wanted))
             }
             Filter::Vendored => self.with_flag(flag::VENDORED),
             Filter::Generated => self.with_flag(flag::GENERATED),
@@ -127,7 +127,7 @@ impl Finder<'_, '_> {
         &self,
         keep: impl Fn(RepositoryId, &Changed) -> bool,
     ) -> Result<Bits, IndexError> {
-        let changes = self.snapshot.changes(self.loaded, &self.view)?;
+        let changes = self.snapshot.changes(self.loaded, self.view)?;
         let mut set = Bits::none(self.documents());
         for id in &self.loaded.segment.meta.repositories {
             for document in self.view.documents_in(*id) {
@@ -140,7 +140,7 @@ impl Finder<'_, '_> {
     }
 
     fn with_flag(&self, flag: u8) -> Bits {
-        self.query.of_files(&self.view, self.view.documents_with_flag(flag))
+        self.query.of_files(self.view, self.view.documents_with_flag(flag))
     }
 
     fn of_revisions(&self, keep: impl Fn(Option<&str>, &str) -> bool) -> Bits {

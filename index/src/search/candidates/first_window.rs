@@ -3,6 +3,11 @@
 //! Searches that share the work on a query divide the first window among them. But the best candidates may all be in
 //! the shards of one search, or be more than any window holds. The first results would then depend on where and in
 //! which order the documents are stored.
+//!
+//! Repositories are placed at random. So if a search has candidates in many of its shards, the others have about as
+//! many, and it keeps to its part of the window.
+
+use std::collections::BTreeMap;
 
 use super::order::{Candidate, Order, unordered};
 use super::segment::{SegmentCandidates, read_all_lists};
@@ -12,7 +17,7 @@ use crate::search::compile::query::Compiled;
 use crate::search::paging::cursor::Cursor;
 use crate::search::running::workers::Workers;
 use crate::search::snapshots::pin::ENLARGED;
-use crate::search::verify::read_ahead::fetch_blobs;
+use crate::search::verify::read_ahead::{fetch_blobs, may_be_cold};
 use crate::search::verify::window_size::MAX_PROMISING_BYTES;
 
 /// Bytes that a candidate counts for in a window besides its content.
@@ -22,6 +27,8 @@ const FIRST_SIZES: usize = 48;
 /// Each later step fetches this many times more sizes, up to [`MAX_SIZES`].
 const SIZES_GROWTH: usize = 4;
 const MAX_SIZES: usize = 4 << 10;
+/// The candidates in this many shards of a search may have no counterpart in other searches.
+const OUTLYING_SHARDS: usize = 3;
 
 /// How the size of the first window is decided.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -35,7 +42,7 @@ pub(crate) enum Widening {
 /// Returns the order of the candidates, sets the size of the windows in `mode`, and records that size in `cursor`.
 ///
 /// The first window holds all candidates of a rare word, and otherwise all promising ones. If even these are too many,
-/// it has the size that it has on a single server.
+/// it has the size that it has on a single server, or this search's part of that.
 pub(crate) fn order_and_widen(
     query: &Compiled,
     mode: &mut Mode,
@@ -49,17 +56,34 @@ pub(crate) fn order_and_widen(
         && cursor.share > 1
         && !mode.exhaustive
         && query.history.is_none();
-    if is_divided && fit(query, segments, unordered(segments), undivided.first_bytes) {
+    let share = if is_divided { cursor.share } else { 1 };
+    let are_all_read = read_while_rare(query, mode, undivided.first_bytes, segments, workers)?;
+    if is_divided
+        && are_all_read
+        && !exceed_together(query, segments, unordered(segments), share, undivided.first_bytes)
+    {
         (mode.window_size, cursor.share) = (undivided, 1);
     }
-    let mut order = order_of(query, mode, segments, workers)?;
+    // The order within a window does not matter.
+    let is_one_window = mode.exhaustive
+        || are_all_read
+            && (cursor.share <= 1
+                || fit(query, segments, unordered(segments), mode.window_size.first_bytes));
+    if is_one_window {
+        return Ok(Order::plain(segments));
+    }
+    let mut order = Order::by_prior(query, segments, workers)?;
     if widening == (Widening::AsBefore { is_enlarged: false }) {
         return Ok(order);
     }
     let promising = promising_bytes(query, &mut order, segments, workers)?;
     if is_divided && promising.is_none_or(|bytes| bytes >= mode.window_size.first_bytes) {
-        // Later pages have the same order, since the candidates exceed the undivided window too.
-        (mode.window_size, cursor.share) = (undivided, 1);
+        if exceed_together(query, segments, order.promising(), share, MAX_PROMISING_BYTES) {
+            return Ok(order);
+        }
+        if promising.is_none() {
+            (mode.window_size, cursor.share) = (undivided, 1);
+        }
     }
     if let Some(bytes) = promising.filter(|bytes| *bytes > mode.window_size.first_bytes) {
         mode.window_size.first_bytes = bytes;
@@ -70,27 +94,51 @@ pub(crate) fn order_and_widen(
     Ok(order)
 }
 
-/// Chooses the order of the candidates. If they exceed the first window, they are ordered by prior, and further
-/// segments are read only as needed. Otherwise, or if every candidate is verified anyway, all segments are read and the
-/// order does not matter.
-fn order_of(
+/// Reads the lists of more and more segments, until their candidates exceed `bytes`. Returns whether all
+/// candidates fit, or are verified anyway.
+fn read_while_rare(
     query: &Compiled,
     mode: &Mode,
+    bytes: u64,
     segments: &[SegmentCandidates],
     workers: &Workers,
-) -> Result<Order, IndexError> {
-    loop {
-        if !mode.exhaustive
-            && !fit(query, segments, unordered(segments), mode.window_size.first_bytes)
-        {
-            return Order::by_prior(query, segments, workers);
-        }
-        let unread: Vec<_> = segments.iter().filter(|segment| segment.read().is_none()).collect();
+) -> Result<bool, IndexError> {
+    while mode.exhaustive || fit(query, segments, unordered(segments), bytes) {
+        let mut unread: Vec<_> =
+            segments.iter().filter(|segment| segment.read().is_none()).collect();
         if unread.is_empty() {
-            return Ok(Order::plain(segments));
+            return Ok(true);
+        }
+        // Cold pages are better waited for all at once.
+        if unread[0].may_defer && !may_be_cold(segments) {
+            unread.truncate((segments.len() - unread.len()).max(1));
         }
         read_all_lists(query, unread, workers)?;
     }
+    Ok(false)
+}
+
+/// Estimates whether `share` searches have more than `limit` bytes of such candidates, spread over all of them.
+fn exceed_together(
+    query: &Compiled,
+    segments: &[SegmentCandidates],
+    candidates: impl Iterator<Item = Candidate>,
+    share: u32,
+    limit: u64,
+) -> bool {
+    let (mut by_shard, mut own) = (BTreeMap::new(), 0);
+    for (candidate, cost) in with_costs(segments, candidates, query.reads_content()) {
+        let shard = std::ptr::from_ref(segments[candidate.segment as usize].snapshot);
+        *by_shard.entry(shard).or_default() += cost;
+        own += cost;
+        if own > limit {
+            break;
+        }
+    }
+    let mut sizes: Vec<u64> = by_shard.into_values().collect();
+    sizes.sort_unstable();
+    let spread: u64 = sizes.iter().rev().skip(OUTLYING_SHARDS).sum();
+    spread > 0 && own + spread * u64::from(share - 1) > limit
 }
 
 /// Returns the size of a window with all promising candidates, or `None` if it exceeds [`MAX_PROMISING_BYTES`].

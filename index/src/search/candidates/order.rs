@@ -127,8 +127,8 @@ impl Order {
         if query.history.is_some() {
             return Ok(Self { by_time: Some(NewestFirst::new(segments)), ..Self::default() });
         }
-        let works = segments.iter().map(|segment| priors(query, segment));
-        let found = workers.in_rounds(works.collect()).into_iter().zip(0..);
+        let found =
+            workers.in_rounds(segments, |segment| priors(query, segment)).into_iter().zip(0..);
         let unread = found.map(|(documents, segment)| {
             let documents = documents?;
             let highest = documents.last().map(|(prior, _)| *prior);
@@ -168,8 +168,7 @@ impl Order {
             return Ok(false);
         }
         self.taken += next.len();
-        let works = next.into_iter().map(|unread| unread.classes(query, segments));
-        for classes in workers.in_rounds(works.collect()) {
+        for classes in workers.in_rounds(next, |unread| unread.classes(query, segments)) {
             self.later.extend(classes?);
         }
         self.later.sort_by_key(|one| (Reverse(one.prior), Reverse(one.highest), one.segment));
@@ -274,8 +273,9 @@ async fn priors(
     query: &Compiled,
     candidates: &SegmentCandidates<'_>,
 ) -> Result<Vec<(usize, Bits)>, IndexError> {
-    let left = candidates.read().map_or(&candidates.left, |read| &read.may);
-    if left.is_empty() {
+    // The highest prior breaks ties between segments, so it must not depend on whether the lists were read.
+    let left = &candidates.left;
+    if left.is_empty() || candidates.read().is_some_and(|read| read.may.is_empty()) {
         return Ok(Vec::new());
     }
     let gains = gains(query, candidates).await?;
@@ -283,7 +283,7 @@ async fn priors(
     let mut gaining = Bits::none(left.len());
     gains.iter().for_each(|(documents, _)| gaining.or(documents));
     gaining.and(left);
-    let mut by_prior: Vec<Option<Bits>> = vec![None; MAX_PRIOR + 1];
+    let mut by_prior = Vec::new();
     let segment = &candidates.loaded.segment;
     let bases = match query.about {
         About::Code | About::Any => segment.base_priors(&candidates.view),
@@ -296,27 +296,26 @@ async fn priors(
         let mut special = class.clone();
         special.and(&gaining);
         class.and_not(&gaining);
-        match &mut by_prior[usize::from(*base)] {
-            Some(set) => set.or(&class),
-            none => *none = Some(class),
+        if !class.is_empty() {
+            with_prior(&mut by_prior, usize::from(*base), left.len()).or(&class);
         }
         for document in special.iter() {
             let of_document = gains.iter().filter(|(documents, _)| documents.contains(document));
             let gain: usize = of_document.map(|(_, gain)| gain).sum();
             let prior = (usize::from(*base) + gain).min(MAX_PRIOR);
-            by_prior[prior].get_or_insert_with(|| Bits::none(left.len())).insert(document);
+            with_prior(&mut by_prior, prior, left.len()).insert(document);
         }
     }
-    let by_prior = by_prior.into_iter().enumerate();
-    let by_prior = by_prior.filter_map(|(prior, set)| Some((prior, set?)));
-    let mut by_prior: Vec<_> = by_prior.filter(|(_, documents)| !documents.is_empty()).collect();
-    // The highest prior breaks ties between segments, so it must not depend on whether atoms are deferred.
-    while let Some((_, documents)) = by_prior.last()
-        && !documents.iter().any(|document| candidates.is_candidate(document))
-    {
-        by_prior.pop();
-    }
     Ok(by_prior)
+}
+
+/// Returns the set of a prior among ascending ones, and adds an empty set of `len` documents if there is none.
+fn with_prior(sets: &mut Vec<(usize, Bits)>, prior: usize, len: u32) -> &mut Bits {
+    let place = sets.partition_point(|(other, _)| *other < prior);
+    if sets.get(place).is_none_or(|(other, _)| *other != prior) {
+        sets.insert(place, (prior, Bits::none(len)));
+    }
+    &mut sets[place].1
 }
 
 /// Returns sets of documents, each with the gain in prior of its members.

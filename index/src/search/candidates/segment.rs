@@ -121,7 +121,7 @@ impl SegmentCandidates<'_> {
             return Ok(read);
         }
         let Self { snapshot, loaded, view, left, paths, filters, .. } = self;
-        let finder = Finder { query, snapshot, loaded, view: view.clone() };
+        let finder = Finder { query, snapshot, loaded, view };
         let mut read = Read {
             may: left.clone(),
             units: Vec::new(),
@@ -214,8 +214,8 @@ pub(crate) fn read_all_lists(
     segments: Vec<&SegmentCandidates>,
     workers: &Workers,
 ) -> Result<(), IndexError> {
-    let works = segments.into_iter().map(|segment| segment.read_lists(query));
-    workers.in_rounds(works.collect()).into_iter().try_for_each(|read| read.map(drop))
+    let reads = workers.in_rounds(segments, |segment| segment.read_lists(query));
+    reads.into_iter().try_for_each(|read| read.map(drop))
 }
 
 /// Applies the filters and paths to a segment, and leaves the lists of its contents unread. When a limit is reached, no
@@ -227,11 +227,12 @@ pub(crate) async fn candidates<'a>(
     visible: &Visible,
     pace: Pace<'_>,
 ) -> Result<SegmentCandidates<'a>, SearchFailure> {
-    let finder = Finder { query, snapshot, loaded, view: loaded.segment.paged_view()? };
+    let view = loaded.segment.paged_view()?;
+    let finder = Finder { query, snapshot, loaded, view: &view };
     finder.fetch_attributes().await;
     let mut allowed = finder.visible(visible);
     let is_visible = |id: &RepositoryId| visible.contains(id);
-    let withheld = snapshot.withhold(loaded, &finder.view, is_visible, &mut allowed);
+    let withheld = snapshot.withhold(loaded, &view, is_visible, &mut allowed);
     let mut filters = Vec::with_capacity(query.filters.len());
     for filter in &query.filters {
         filters.push(finder.filter(filter)?);
@@ -281,7 +282,6 @@ pub(crate) async fn candidates<'a>(
         omitted.extend((withheld > 0).then(|| (OmitReason::Missing, u64::from(withheld))));
     }
     let left_out = finder.files_left_out(&allowed, &left, &filters, &paths, pace)?;
-    let view = finder.view;
     let seen = if left.is_empty() { None } else { visible_units(snapshot, loaded, &view, visible) };
     view.check()?;
     let read = OnceLock::new();
@@ -309,7 +309,7 @@ pub(crate) struct Finder<'a, 'q> {
     pub(crate) query: &'q Compiled,
     pub(crate) snapshot: &'q Snapshot,
     pub(crate) loaded: &'a Loaded,
-    pub(crate) view: View<'a>,
+    pub(crate) view: &'q View<'a>,
 }
 
 impl Finder<'_, '_> {
@@ -362,7 +362,7 @@ impl Finder<'_, '_> {
         if left.is_empty() || !self.query.searches_text() {
             return Vec::new();
         }
-        let omitted = self.loaded.segment.omitted(&self.view);
+        let omitted = self.loaded.segment.omitted(self.view);
         if omitted.is_empty() {
             return Vec::new();
         }
@@ -434,7 +434,7 @@ impl Finder<'_, '_> {
         may_defer: bool,
     ) -> Result<(AtomUnits, Option<Bits>, u64), IndexError> {
         let (units, bytes) = match atom.in_content || atom.symbol.is_some() {
-            true => units_of(self.loaded, &self.view, atom.into(), seen).await?,
+            true => units_of(self.loaded, self.view, atom.into(), seen).await?,
             false => (AtomUnits::none(self.view.units.len()), 0),
         };
         if may_defer && is_common(&units.units) && !self.view.may_be_cold() {
@@ -484,14 +484,14 @@ impl Finder<'_, '_> {
     ) -> Result<Bits, IndexError> {
         let mut found = Bits::none(self.documents());
         if atom.field.is_some_and(Field::is_person) {
-            return self.snapshot.by_person(&self.view, atom, pace);
+            return self.snapshot.by_person(self.view, atom, pace);
         }
         if !atom.in_path {
-            return Ok(self.query.commits_by_id(atom, &self.view).unwrap_or(found));
+            return Ok(self.query.commits_by_id(atom, self.view).unwrap_or(found));
         }
         for run in runs {
             for document in run.filter(|document| allowed.contains(*document)) {
-                let Some(path) = self.query.path_of(&self.view, document) else { continue };
+                let Some(path) = self.query.path_of(self.view, document) else { continue };
                 match atom.finds.is_match(path, pace) {
                     Ok(true) => found.insert(document),
                     Ok(false) => {}
@@ -499,8 +499,8 @@ impl Finder<'_, '_> {
                 }
             }
         }
-        self.query.add_former_paths(atom, &self.view, allowed, &mut found, pace)?;
-        Ok(self.query.of_files(&self.view, found))
+        self.query.add_former_paths(atom, self.view, allowed, &mut found, pace)?;
+        Ok(self.query.of_files(self.view, found))
     }
 
     /// Returns the documents that may have a definition that the atom matches; `None` if all may. A common name occurs

@@ -42,7 +42,7 @@ impl Finder<'_, '_> {
         units: &Bits,
         documents: &Bits,
     ) -> Result<Shortcuts, IndexError> {
-        let sifted = sifted_again(&self.view, atom, units).await?;
+        let sifted = sifted_again(self.view, atom, units).await?;
         Ok(Shortcuts { units: sifted, blobs: self.blobs_by_names(atom, units, documents).await? })
     }
 

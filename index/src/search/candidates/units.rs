@@ -18,7 +18,7 @@ use crate::shard::Snapshot;
 use crate::shard::snapshot::Loaded;
 use crate::trigram::Gram;
 
-/// With this many units left, reading a further list costs more than it saves.
+/// With this many units left, reading a further list of a large segment costs more than it saves.
 const FEW_UNITS: u32 = 4;
 
 /// If a plan has at least this many sieve rows, the sieve excludes as many units as the lists after the first
@@ -94,7 +94,8 @@ pub(crate) fn is_visible(loaded: &Loaded, visible: &Visible) -> bool {
 /// Requests the tables and directories of each visible segment, which stay in memory after the first search.
 pub(crate) fn request_tables(snapshots: &[Arc<Snapshot>], visible: &Visible) {
     let all = snapshots.iter().flat_map(|snapshot| &snapshot.segments);
-    for loaded in all.filter(|loaded| is_visible(loaded, visible)) {
+    let unread = all.filter(|loaded| !loaded.segment.has_content_directory());
+    for loaded in unread.filter(|loaded| is_visible(loaded, visible)) {
         loaded.segment.request_tables();
         loaded.segment.request_directories();
     }
@@ -223,8 +224,15 @@ pub(crate) async fn blocks_of_paths(
     let blocks = documents.div_ceil(PATH_BLOCK);
     let lists = loaded.segment.path_lists()?;
     let (always, wide) = (Bits::none(blocks), Cow::default());
-    let mut reader =
-        UnitReader { lists: &lists, wide, units: blocks, bytes: 0, always, seen: None };
+    let mut reader = UnitReader {
+        lists: &lists,
+        wide,
+        units: blocks,
+        bytes: 0,
+        always,
+        seen: None,
+        few: FEW_UNITS,
+    };
     let found = reader.read(&plan.expr, None).await?;
     Ok((found, reader.bytes))
 }
@@ -249,6 +257,8 @@ struct UnitReader<'a> {
     /// Units with visible texts, or `None` for all. Intermediate results are restricted to these units, so that hidden
     /// texts do not influence which lists are read.
     seen: Option<&'a Bits>,
+    /// Number of units at which no further lists are read.
+    few: u32,
 }
 
 impl<'a> UnitReader<'a> {
@@ -257,7 +267,8 @@ impl<'a> UnitReader<'a> {
         let (units, wide) = (view.units.len(), view.segment.wide(view, false).into());
         let mut always = Bits::none(units);
         (0..view.unlisted.len()).for_each(|at| always.insert(view.unlisted.get(at)));
-        Self { lists, wide, units, bytes: 0, always, seen }
+        let few = if view.outline.is_small { 0 } else { FEW_UNITS };
+        Self { lists, wide, units, bytes: 0, always, seen, few }
     }
 
     fn visible(&self) -> Bits {
@@ -289,9 +300,12 @@ impl<'a> UnitReader<'a> {
         rows: &RowExpr,
         within: &Bits,
     ) -> Result<Bits, IndexError> {
+        let has_many_rows = match view.outline.is_small {
+            true => view.outline.is_sieved && rows.least_rows() >= FEW_LISTS,
+            false => view.has_sieves() && rows.least_rows() >= MANY_ROWS,
+        };
         // The sieves of the history are too narrow to replace lists.
-        let has_full_sieves = view.has_sieves() && view.segment.meta.layout == Layout::Code;
-        let is_sifted = has_full_sieves && rows.least_rows() >= MANY_ROWS;
+        let is_sifted = has_many_rows && view.segment.meta.layout == Layout::Code;
         let expr = if is_sifted { &rarest_grams(expr) } else { expr };
         let mut units = self.read(expr, Some(Sifting { view, rows, within: Some(within) })).await?;
         units.and(within);
@@ -331,7 +345,7 @@ impl<'a> UnitReader<'a> {
                         rarest.iter_mut().for_each(|rarest| rarest.units.and(&within));
                         let both = rarest.into_iter().chain([found]);
                         rarest = both.min_by_key(|it| it.units.count());
-                        if rarest.as_ref().is_some_and(|it| it.units.count() <= FEW_UNITS) {
+                        if rarest.as_ref().is_some_and(|it| it.units.count() <= self.few) {
                             break;
                         }
                     }
@@ -378,7 +392,7 @@ impl<'a> UnitReader<'a> {
             let counted = self.bytes;
             let left = self.evaluate(&rarest)?.count();
             self.bytes = counted;
-            if left > FEW_UNITS {
+            if left > self.few {
                 self.lists.fetch_lists(&all).await?;
             }
         }
@@ -401,7 +415,7 @@ impl<'a> UnitReader<'a> {
         for child in children {
             match &mut left {
                 None => left = Some(self.evaluate(child)?),
-                Some(units) if units.count() <= FEW_UNITS => break,
+                Some(units) if units.count() <= self.few => break,
                 Some(units) => units.and(&self.evaluate(child)?),
             }
         }

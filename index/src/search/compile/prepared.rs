@@ -1,19 +1,18 @@
 //! Queries that are compiled once and tested against many small indexes.
 
 use aeterna_query::tree::QueryOptions;
-use aeterna_query::{About, Field, HistoryKind, Query};
+use aeterna_query::{About, HistoryKind, Query};
 
-use super::query::{Compiled, Expr, compile};
+use super::query::{Compiled, compile};
 use crate::document::{ForgeTexts, RepositoryInfo};
-use crate::plan::GramExpr;
 use crate::rounds::complete;
+use crate::search::candidates::screen;
 use crate::search::candidates::segment::candidates;
 use crate::search::compat::query::ReleasedParse;
 use crate::search::gaps::unindexed::may_match;
 use crate::search::results::response::{Limits, SearchFailure, Visible};
 use crate::search::running::budget::{Budget, Cancel};
 use crate::search::running::pace::Pace;
-use crate::segment::postings::ListReader;
 use crate::shard::Snapshot;
 
 /// A compiled query. Relative dates in it count from the time at which its [`Query`] was made.
@@ -85,9 +84,8 @@ impl PreparedQuery {
     pub(crate) fn has_candidates(&self, snapshot: &Snapshot) -> Result<bool, SearchFailure> {
         let budget = Budget::start(&Limits::default(), None, Cancel::default());
         for loaded in &snapshot.segments {
-            let (contents, paths) = (loaded.segment.content_lists()?, loaded.segment.path_lists()?);
-            let has_lists = loaded.segment.paged_view()?.unlisted.len() == 0;
-            if has_lists && !self.has_grams(&self.compiled.expr, &contents, &paths) {
+            let outline = loaded.segment.paged_view()?.outline;
+            if !screen::may_match(&self.compiled, &loaded.segment, outline) {
                 continue;
             }
             let pace = Pace::alone(&budget);
@@ -99,29 +97,4 @@ impl PreparedQuery {
         }
         Ok(false)
     }
-
-    /// Returns false if a segment lacks a trigram that every match needs. The search for candidates would miss this,
-    /// since it stops reading lists when few units are left, and a small segment has few from the start.
-    fn has_grams(&self, expr: &Expr, contents: &ListReader<'_>, paths: &ListReader<'_>) -> bool {
-        let has_child = |child: &Expr| self.has_grams(child, contents, paths);
-        match expr {
-            Expr::And(children) => children.iter().all(has_child),
-            Expr::Or(children) => children.iter().any(has_child),
-            Expr::Atom(number) => {
-                let atom = &self.compiled.atoms[*number];
-                atom.field.is_some_and(Field::is_person)
-                    || atom.symbol.is_some()
-                    || atom.owner.is_some()
-                    // The former path of a renamed file is in the content of its change.
-                    || (atom.in_content || atom.in_path && self.history().is_some()) && has_all(&atom.plan.expr, contents)
-                    || atom.in_path && has_all(&atom.plan.expr, paths)
-            }
-            Expr::All | Expr::Nothing | Expr::Not(_) | Expr::Filter(_) => true,
-        }
-    }
-}
-
-/// An unreadable list counts as present, so that the search reports the error.
-fn has_all(grams: &GramExpr, lists: &ListReader<'_>) -> bool {
-    grams.matches(&|gram| !matches!(lists.find(gram.number()), Ok(None)))
 }

@@ -308,16 +308,20 @@ fn entries(
 
 /// Creates a group for each visible repository that the filters leave, unless there are too many.
 fn repository_groups<'a>(running: Running<'a>, groups: &mut Groups) -> HashMap<&'a str, u32> {
+    // Without filters, the search may have ruled out segments by their text, on which no estimate may depend.
+    let is_filtered = !running.query.filters.is_empty();
+    let all = running.snapshots.iter().filter(|_| !is_filtered).flat_map(|one| one.infos.keys());
+    let left = running.segments.iter().filter(|_| is_filtered).flat_map(|segment| {
+        segment.loaded.segment.meta.repositories.iter().filter(|id| {
+            let documents = segment.view.documents_in(**id);
+            segment.left.any_in(documents.start, documents.end)
+        })
+    });
     let mut by_name = HashMap::new();
-    for segment in running.segments {
-        for id in &segment.loaded.segment.meta.repositories {
-            let documents = segment.view.documents_in(*id);
-            if segment.left.any_in(documents.start, documents.end) {
-                by_name.entry(running.name(*id)).or_insert_with(|| groups.add_group());
-                if by_name.len() > MAX_REPOSITORIES {
-                    return HashMap::new();
-                }
-            }
+    for id in all.filter(|id| running.request.visible.contains(id)).chain(left) {
+        by_name.entry(running.name(*id)).or_insert_with(|| groups.add_group());
+        if by_name.len() > MAX_REPOSITORIES {
+            return HashMap::new();
         }
     }
     by_name

@@ -47,6 +47,11 @@ pub(crate) fn alert(query: &Compiled, segments: &[SegmentCandidates<'_>]) -> Opt
     })
 }
 
+/// Returns whether a segment alone rules out the alert for a query that names no language.
+pub(crate) fn has_supported_language(segment: &SegmentCandidates<'_>) -> bool {
+    segment.languages.iter().copied().any(Extractor::supports)
+}
+
 /// Returns the languages to which the expression restricts its matches; empty if any language can match.
 fn asked_for(query: &Compiled, expr: &Expr) -> Vec<Language> {
     match expr {

@@ -69,7 +69,7 @@ impl Finder<'_, '_> {
             |(_, atom): &(usize, &Atom)| atom.positive && matches!(atom.pattern.scope, Scope::Path);
         let places: Vec<(usize, &Atom)> =
             self.query.atoms.iter().enumerate().filter(is_place).collect();
-        for (reason, documents) in self.loaded.segment.omitted(&self.view) {
+        for (reason, documents) in self.loaded.segment.omitted(self.view) {
             let is_submodule = *reason == OmitReason::Submodule;
             if !is_submodule && *reason != OmitReason::LfsPointer {
                 continue;
@@ -117,7 +117,7 @@ impl Finder<'_, '_> {
         };
         let mut unknown = Bits::none(self.documents());
         for id in self.loaded.segment.meta.repositories.iter().filter(has_gaps) {
-            let changes = self.snapshot.changes(self.loaded, &self.view)?;
+            let changes = self.snapshot.changes(self.loaded, self.view)?;
             let documents = self.view.documents_in(*id);
             let documents = documents.filter(|one| changes.get(*one).is_none());
             documents.for_each(|one| unknown.insert(one));

@@ -86,7 +86,8 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
         let found = selected(query, &request.visible, snapshots, keep);
         found.iter().map(|one| GapItem::Name(one.state.info.name.clone())).collect()
     };
-    let mut damaged = names(&|one| one.state.damaged);
+    let has_damage = snapshots.iter().any(|snapshot| snapshot.has_damaged_repository());
+    let mut damaged = if has_damage { names(&|one| one.state.damaged) } else { Vec::new() };
     let lost = snapshots.iter().flat_map(|snapshot| &snapshot.manifest.lost);
     let lost = lost.filter(|id| request.visible.contains(id));
     damaged.extend(lost.map(RepositoryId::to_string).map(GapItem::Name));

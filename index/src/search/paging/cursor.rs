@@ -2,11 +2,9 @@
 
 use xxhash_rust::xxh3::xxh3_64;
 
-const DIGITS: &[u8; 16] = b"0123456789abcdef";
-
 /// Version of the rules that select, order and score candidates, and divide them into windows. A position counts
 /// candidates and results, so it means another place under other rules. Raise this when a release changes any of them.
-pub(crate) const RANKING: u64 = 1;
+pub(crate) const RANKING: u64 = 2;
 /// [`Cursor::ranking`] is encoded as the state of this shard, which does not exist. Earlier releases pass such a cursor
 /// on, and refuse to continue it because they lack the shard.
 const RANKING_SHARD: u64 = 1 << 30;
@@ -61,20 +59,15 @@ impl Cursor {
         let ranking = self.ranking.into_iter().flat_map(|version| [RANKING_SHARD, version]);
         let visible = self.visible.into_iter().flat_map(visible_entry);
         let numbers = place.into_iter().chain(shards).chain(ranking).chain(visible);
-        let mut bytes: Vec<u8> = numbers.flat_map(u64::to_le_bytes).collect();
+        let mut bytes = Vec::with_capacity(16 * (self.shards.len() + 5));
+        numbers.for_each(|number| bytes.extend_from_slice(&number.to_le_bytes()));
         bytes.extend_from_slice(&(xxh3_64(&bytes) as u32).to_le_bytes());
-        let digit = |value: u8| char::from(DIGITS[usize::from(value)]);
-        bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
+        faster_hex::hex_string(&bytes)
     }
 
     pub(crate) fn decode(text: &str) -> Option<Self> {
-        if !text.len().is_multiple_of(2) || !text.is_ascii() {
-            return None;
-        }
-        let bytes: Vec<u8> = (0..text.len() / 2)
-            .map(|at| u8::from_str_radix(&text[at * 2..at * 2 + 2], 16))
-            .collect::<Result<_, _>>()
-            .ok()?;
+        let mut bytes = vec![0; text.len() / 2];
+        faster_hex::hex_decode(text.as_bytes(), &mut bytes).ok()?;
         let (body, sum) = bytes.split_at_checked(bytes.len().checked_sub(4)?)?;
         let (numbers, rest) = body.as_chunks::<8>();
         if (xxh3_64(body) as u32).to_le_bytes() != sum || !rest.is_empty() {

@@ -248,7 +248,8 @@ impl Gatherer {
         let source = &mut self.sources[source];
         source.taken = Vec::new();
         let searched = if pinned.is_empty() { &source.pinned } else { &pinned };
-        let states = states_of(searched).filter(|_| !self.before.is_empty()).unwrap_or_default();
+        let states =
+            (!self.before.is_empty()).then(|| states_of(searched)).flatten().unwrap_or_default();
         let is_other =
             |(shard, state): &(u32, u64)| self.before.get(shard).is_some_and(|was| was != state);
         let other: Vec<_> = states.iter().filter(|state| is_other(state)).collect();

@@ -84,14 +84,14 @@ impl Shortlist {
         segments: &[SegmentCandidates],
         workers: &Workers,
     ) -> Result<Self, IndexError> {
-        let works = segments.iter().enumerate().map(|(number, segment)| async move {
-            let scope = &segment.read_lists(query).await?.may;
-            if scope.is_empty() || question.terms.is_empty() {
-                return Ok(None);
-            }
-            Ok(Some((number, Lookup::new(question, segment, scope).await?)))
-        });
-        let lookups = workers.in_rounds(works.collect());
+        let lookups =
+            workers.in_rounds(segments.iter().enumerate(), |(number, segment)| async move {
+                let scope = &segment.read_lists(query).await?.may;
+                if scope.is_empty() || question.terms.is_empty() {
+                    return Ok(None);
+                }
+                Ok(Some((number, Lookup::new(question, segment, scope).await?)))
+            });
         let lookups: Vec<(usize, Lookup)> =
             lookups.into_iter().filter_map(Result::transpose).collect::<Result<_, IndexError>>()?;
         let all = || lookups.iter().map(|(_, lookup)| lookup);
@@ -102,10 +102,10 @@ impl Shortlist {
         let weights = SetWeights::new(&term_weights(question, pieces, listed, PARAMETERS.rarity));
 
         let (level, is_cut) = lowest_level(all(), &weights);
-        let works = lookups.iter().map(|(number, lookup)| {
+        let entries = workers.in_rounds(&lookups, |(number, lookup)| {
             Estimator { question, lookup, weights: &weights }.best(*number as u32, level)
         });
-        let mut entries = workers.in_rounds(works.collect()).concat();
+        let mut entries = entries.concat();
         let estimated = entries.len();
         keep_best(&mut entries, segments);
         let posting_bytes = all().map(|lookup| lookup.posting_bytes).sum();

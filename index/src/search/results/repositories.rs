@@ -75,8 +75,7 @@ impl Collector {
 impl Running<'_> {
     fn repository_result(&self, id: RepositoryId, documents: u64) -> Option<Finding> {
         let repository = Arc::clone(self.info(id)?);
-        let mut states = self.snapshots.iter();
-        let state = states.find_map(|snapshot| snapshot.manifest.repositories.get(&id))?;
+        let state = self.snapshot_of(id)?.manifest.repositories.get(&id)?;
         let mut branches: Vec<String> = state.revisions.keys().cloned().collect();
         branches.order_by_key(|name| Some(name) != repository.default_branch.as_ref());
         let revision = branches.first().and_then(|name| state.revisions.get(name));

@@ -23,6 +23,7 @@ use crate::search::results::finding::Finding;
 use crate::search::results::response::{Chunk, MatchKind, SearchRequest, SymbolHit};
 use crate::search::results::serializer::Serializer;
 use crate::search::results::unit_cache::UnitCache;
+use crate::search::snapshots::pin::ShardPlaces;
 use crate::search::verify::read_ahead::fetch_results;
 use crate::search::verify::verifier::{Interrupted, Verified, Verifier};
 use crate::search::verify::windows::RANKED_HITS;
@@ -39,6 +40,7 @@ pub(crate) struct Running<'a> {
     pub(crate) mode: &'a Mode,
     pub(crate) request: &'a SearchRequest,
     pub(crate) snapshots: &'a [Arc<Snapshot>],
+    pub(crate) places: &'a ShardPlaces,
     pub(crate) segments: &'a [SegmentCandidates<'a>],
     pub(crate) budget: &'a Budget,
     /// `None` if the response holds the results.
@@ -65,13 +67,19 @@ impl<'a> Running<'a> {
         segment.loaded.segment.meta.repositories[place as usize]
     }
 
+    /// Returns the snapshot that has a repository. A caller of the library may have put it into any shard.
+    pub(crate) fn snapshot_of(&self, id: RepositoryId) -> Option<&'a Arc<Snapshot>> {
+        let usual = self.places.of(id).map(|place| &self.snapshots[place]);
+        usual.into_iter().chain(self.snapshots).find(|snapshot| snapshot.infos.contains_key(&id))
+    }
+
     pub(crate) fn info(&self, id: RepositoryId) -> Option<&'a Arc<RepositoryInfo>> {
-        self.snapshots.iter().find_map(|snapshot| snapshot.infos.get(&id))
+        self.snapshot_of(id)?.infos.get(&id)
     }
 
     pub(crate) fn topics(&self, id: RepositoryId) -> &'a [String] {
-        let mut states = self.snapshots.iter();
-        let state = states.find_map(|snapshot| snapshot.manifest.repositories.get(&id));
+        let state =
+            self.snapshot_of(id).and_then(|snapshot| snapshot.manifest.repositories.get(&id));
         state.map_or(&[], |state| &state.texts.topics)
     }
 
@@ -246,7 +254,7 @@ impl<'a> Running<'a> {
         let segment = &self.segments[verified.segment as usize];
         let document = segment.view.documents.get(verified.document);
         let id = self.repository_of(verified);
-        let state = self.snapshots.iter().find_map(|snapshot| {
+        let state = self.snapshot_of(id).and_then(|snapshot| {
             let state = snapshot.manifest.repositories.get(&id)?;
             Some((Arc::clone(snapshot.infos.get(&id)?), state))
         });

@@ -15,8 +15,8 @@ use crate::rounds;
 use crate::segment::file::is_faulting;
 use crate::sort::SharedSort;
 
-/// A search with less work than this wakes no other thread.
-const LONG_WORK: Duration = Duration::from_millis(1);
+/// A search with less work than this wakes no other thread, which would add a sixth to its processor time.
+const LONG_WORK: Duration = Duration::from_millis(5);
 /// Time that a search works alone on a step, to estimate the rest. Waking another thread takes about as long.
 const ALONE: Duration = Duration::from_micros(100);
 /// Upper bound of that time for a search that shares its query with others.
@@ -171,27 +171,39 @@ impl<'a> Workers<'a> {
         made.into_iter().map(|(_, made)| made).collect()
     }
 
-    /// Runs works in the same [rounds](crate::rounds), and returns their values in order. Call it during the search's
-    /// turn.
-    pub(crate) fn in_rounds<F: Future<Output: Send> + Send>(
+    /// Runs the work of each item in the same [rounds](crate::rounds), and returns the values in order. Call it during the
+    /// search's turn.
+    pub(crate) fn in_rounds<T: Send, F: Future<Output: Send> + Send>(
         &self,
-        works: Vec<F>,
+        items: impl IntoIterator<Item = T>,
+        work_of: impl Fn(T) -> F + Sync,
     ) -> Vec<F::Output> {
-        let mut paused: Vec<_> = works.into_iter().map(Box::pin).enumerate().collect();
-        let mut values = Vec::with_capacity(paused.len());
-        while !paused.is_empty() {
-            let advance = |(): &mut (), (number, mut work): (usize, Pin<Box<F>>)| {
-                (number, rounds::advance(work.as_mut()).ok_or(work))
-            };
-            for (number, outcome) in self.map(mem::take(&mut paused), 1, || (), advance) {
-                match outcome {
-                    Ok(value) => values.push((number, value)),
-                    Err(work) => paused.push((number, work)),
-                }
-            }
+        enum Work<T, F> {
+            New(T),
+            Paused(Pin<Box<F>>),
         }
-        values.order_by_key(|(number, _)| *number);
-        values.into_iter().map(|(_, value)| value).collect()
+        let items = Vec::from_iter(items);
+        let mut values: Vec<Option<F::Output>> = items.iter().map(|_| None).collect();
+        let mut works: Vec<_> = items.into_iter().map(Work::New).zip(&mut values).collect();
+        // A work takes kilobytes. It is made when it is first advanced, so warm works all use the same memory.
+        while !works.is_empty() {
+            let paused = self.map(
+                works,
+                1,
+                || (),
+                |(), (work, value)| {
+                    let mut work = match work {
+                        Work::New(item) => Box::pin(work_of(item)),
+                        Work::Paused(work) => work,
+                    };
+                    *value = rounds::advance(work.as_mut());
+                    value.is_none().then_some((Work::Paused(work), value))
+                },
+            );
+            works = paused.into_iter().flatten().collect();
+        }
+        drop(works);
+        values.into_iter().map_while(|value| value).collect()
     }
 
     /// Gives way to waiting searches if the turn has lasted long enough. Long work on one item must call this
@@ -312,11 +324,11 @@ mod tests {
         let workers = Workers::new(&pool, &turns, 0);
         // Each case has the microseconds before the step and in it, and the items that are left after ten.
         for (before, spent, left, expected) in [
-            (0, 100, 80, false),
-            (0, 100, 100, true),
-            (600, 100, 40, true),
+            (0, 100, 480, false),
+            (0, 100, 500, true),
+            (4_600, 100, 40, true),
             (5_000, 100, 20, false),
-            (0, 1_000, 1, true),
+            (0, 5_000, 1, true),
         ] {
             let began = workers.started + Duration::from_micros(before);
             let is_long = workers.is_long(began, Duration::from_micros(spent), 10, left);

@@ -12,7 +12,8 @@ use crate::search::paging::cursor::{Cursor, RANKING};
 use crate::search::results::response::{EVERY_ACCOUNT, SearchFailure, SearchRequest, Visible};
 use crate::search::verify::window_size::Growth;
 use crate::shard::past::PastRevisions;
-use crate::shard::{Shard, Snapshot};
+use crate::shard::search_memo::hash_of_ids;
+use crate::shard::{Shard, Snapshot, shard_number};
 
 /// Changes the hash in a cursor if its search has enlarged the first window.
 pub(crate) const ENLARGED: u64 = 1;
@@ -30,7 +31,23 @@ pub(crate) struct Pinned {
     pub(crate) is_enlarged: bool,
 }
 
-/// Selects the open shards that a request is for; `count` is the total number of shards.
+/// Finds the shard of a repository among those of a search.
+pub(crate) struct ShardPlaces {
+    numbers: Vec<u32>,
+    count: u32,
+}
+
+impl ShardPlaces {
+    pub(crate) fn new(shards: &[Arc<Shard>], count: u32) -> Self {
+        Self { numbers: shards.iter().map(|shard| shard.number()).collect(), count }
+    }
+
+    pub(crate) fn of(&self, id: RepositoryId) -> Option<usize> {
+        self.numbers.binary_search(&shard_number(id, self.count)).ok()
+    }
+}
+
+/// Selects those of the ascending `open` shards that a request is for; `count` is the total number of shards.
 pub(crate) fn pin(
     open: &[Arc<Shard>],
     count: u32,
@@ -38,10 +55,10 @@ pub(crate) fn pin(
     query: &Query,
     past: &PastRevisions,
 ) -> Result<Pinned, SearchFailure> {
-    let is_asked = |number: u32| match &request.shards {
-        Some(asked) => asked.contains(&number),
-        None => true,
-    };
+    let mut asked = request.shards.clone();
+    asked.iter_mut().for_each(|asked| asked.sort_unstable());
+    let is_asked =
+        |number: u32| asked.as_ref().is_none_or(|all| all.binary_search(&number).is_ok());
     let shards: Vec<_> = open.iter().filter(|shard| is_asked(shard.number())).cloned().collect();
     let mut pinned = match &request.cursor {
         Some(text) => at_cursor(&shards, text, request, query, count, past)?,
@@ -59,13 +76,11 @@ pub(crate) fn pin(
 /// each new repository.
 fn hash_of_visible(visible: &Visible, about: About, snapshots: &[Arc<Snapshot>]) -> Option<u64> {
     let Visible::Only(ids) = visible else { return None };
-    let add = |sum: u64, id: &RepositoryId| sum.wrapping_add(xxh3_64(id.0.as_bytes()));
     if about.is_of_accounts() && !ids.contains(&EVERY_ACCOUNT) {
         // The set also names single accounts, which a snapshot does not list.
-        return Some(ids.iter().fold(0, add));
+        return Some(hash_of_ids(ids.iter()));
     }
-    let searched = snapshots.iter().flat_map(|snapshot| snapshot.infos.keys());
-    Some(searched.filter(|id| ids.contains(id)).fold(0, add))
+    Some(snapshots.iter().map(|snapshot| snapshot.hash_of_visible(ids)).fold(0, u64::wrapping_add))
 }
 
 fn at_current_states(
@@ -90,7 +105,8 @@ fn at_current_states(
         visible: None,
         ranking: Some(RANKING),
     };
-    let is_open = |number: &u32| shards.iter().any(|shard| shard.number() == *number);
+    let is_open =
+        |number: &u32| cursor.shards.binary_search_by_key(number, |(open, _)| *open).is_ok();
     let mut closed: Vec<u32> = request.shards.iter().flatten().copied().collect();
     closed.retain(|number| !is_open(number));
     closed.sort_unstable();
@@ -123,7 +139,7 @@ fn at_cursor(
     }
     let is_of_history = query.history_kind().is_some();
     let found = cursor.shards.iter().map(|(number, state)| {
-        let shard = shards.iter().find(|shard| shard.number() == *number)?;
+        let shard = &shards[shards.binary_search_by_key(number, |shard| shard.number()).ok()?];
         let snapshot = match is_of_history {
             true => shard.commit_view_in(*state),
             false => shard.snapshot_in(*state),

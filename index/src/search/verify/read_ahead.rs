@@ -11,6 +11,7 @@ use crate::search::candidates::order::Candidate;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, Compiled};
 use crate::search::running::shared::Running;
+use crate::segment::file::is_faulting;
 
 /// Number of documents of a long window whose records are fetched together.
 const BATCH_DOCUMENTS: usize = 8 << 10;
@@ -18,7 +19,7 @@ const BATCH_DOCUMENTS: usize = 8 << 10;
 const PART_BYTES: u64 = 8 << 20;
 
 pub(crate) fn may_be_cold(segments: &[SegmentCandidates]) -> bool {
-    segments.iter().any(|segment| segment.view.may_be_cold())
+    is_faulting() || segments.iter().any(|segment| segment.loaded.segment.file().is_remote())
 }
 
 /// Returns the documents of each segment that has candidates and may be cold.

@@ -154,7 +154,7 @@ impl Windows {
         (self.start, self.within) = (end, 0);
         // A search that is merged with others verifies no further window for the second half of its page, as the others
         // may supply the rest.
-        let enough = if pauses { most.div_ceil(2) } else { most };
+        let enough = if pauses && running.request.share > 1 { most.div_ceil(2) } else { most };
         let is_full = page.results.len() >= enough;
         page.next = is_full.then_some((end as u64, 0));
         Ok(is_full)
@@ -197,7 +197,11 @@ impl Windows {
     fn read_ahead(&mut self, running: Running, missing: usize) -> Result<(), IndexError> {
         let verified = self.start - self.first;
         // A search that is merged with others may need far fewer results than it is asked for.
-        let missing = if running.request.first.is_some() { missing / 2 } else { missing };
+        let missing = if running.request.first.is_some() && running.request.share > 1 {
+            missing / 2
+        } else {
+            missing
+        };
         let count =
             (verified.saturating_mul(missing) / self.found.max(1)).min(verified * MAX_AHEAD);
         if count == 0 || self.start < self.requested || !may_be_cold(running.segments) {

@@ -69,6 +69,8 @@ pub(crate) fn tail_of(length: u64) -> Range<u64> {
 pub(super) struct Footer {
     /// All sections but that of fine checksums.
     pub(super) sections: Vec<(u32, Range<usize>)>,
+    /// For each low section number, an index before which `sections` does not have it.
+    pub(super) places: [u8; 40],
     pub(super) coarse: Checksums,
     /// The fine checksums if the file has its own, and else the coarse ones.
     pub(super) finest: Checksums,
@@ -115,7 +117,11 @@ impl Footer {
             _ => check(map, coarse).map(|()| coarse)?,
         };
         sections.retain(|(number, _)| *number != FINE_CHECKSUMS);
-        Ok(Self { sections, coarse, finest })
+        let places = std::array::from_fn(|wanted| {
+            let place = sections.iter().position(|(number, _)| *number as usize == wanted);
+            place.and_then(|place| u8::try_from(place).ok()).unwrap_or(u8::MAX)
+        });
+        Ok(Self { sections, places, coarse, finest })
     }
 }
 
