@@ -183,6 +183,16 @@ impl Router {
         (targets, entry.epoch)
     }
 
+    #[doc(hidden)]
+    pub fn holdings(&self) -> Arc<HoldingsView> {
+        self.membership.holdings()
+    }
+
+    #[doc(hidden)]
+    pub fn target_of(&self, node: &NodeName) -> Option<Target> {
+        self.target(node, &self.membership.peers()).ok()
+    }
+
     /// Records whether a node fails to answer calls. Such a node is suspected, which gossip takes seconds to do.
     pub fn set_unresponsive(&self, node: &NodeName, is_unresponsive: bool) {
         let mut planned = self.planned.lock();
@@ -198,7 +208,7 @@ impl Router {
 
     /// Returns whether a node is suspected or down.
     pub fn is_suspected(&self, node: &NodeName) -> bool {
-        self.target(node, &self.membership.peers()).map_or(true, |target| target.suspected)
+        self.target_of(node).is_none_or(|target| target.suspected)
     }
 
     /// Returns the newest map version that any reachable node reports in its gossip.

@@ -76,7 +76,8 @@ fn a_long_answer_goes_on_when_an_owner_is_killed_while_it_is_read() {
     cluster.copied(12);
     let victim = cluster.owner_of(0, "owner/repository0");
     let via = (victim + 1) % 3;
-    let target = "/api/v1/search?q=haystack+count:all+timeout:60s&facets=true";
+    // A search of a revision goes to the owners.
+    let target = "/api/v1/search?q=haystack+rev:HEAD+count:all+timeout:60s&facets=true";
     let before = cluster.get(via, target).json();
     assert_eq!(before["complete"], true);
     assert_eq!(before["stats"]["documentCount"]["value"], DOCUMENTS + 3 * 3);
@@ -194,7 +195,8 @@ fn a_replica_answers_for_a_slow_node() {
     let repositories = small_repositories(4);
     repositories.iter().for_each(|git| cluster.add_whole(0, &git.url()));
     cluster.copied(12);
-    let ask = || cluster.search(0, "haystack", "&facets=true").json();
+    // A search of a revision goes to the owners, so it needs the slow node.
+    let ask = || cluster.search(0, "haystack rev:HEAD", "&facets=true").json();
     let before = comparable_answer(&ask());
     let won = || counter_value(&cluster, 0, "code_search_hedges_total{outcome=\"won\"}");
     // At most one call in ten is hedged, so these searches build up the budget for a hedge. A busy machine may cause
@@ -214,6 +216,38 @@ fn a_replica_answers_for_a_slow_node() {
     let slow = &cluster.nodes[1].name;
     let waited = format!("code_search_search_part_wait_seconds_sum{{node=\"{slow}\"}}");
     cluster.wait_until("counted as slow", || counter_value(&cluster, 0, &waited) > 1.0);
+}
+
+/// Returns the number of calls that a search takes, with the one to the asked node itself.
+fn calls_of_search(cluster: &Cluster, via: usize) -> f64 {
+    let calls =
+        || counter_value(cluster, via, "code_search_search_parts_total{outcome=\"answered\"}");
+    let before = calls();
+    let answer = cluster.search(via, "haystack", "").json();
+    assert_eq!(answer["stats"]["documentCount"]["value"], 9, "{answer}");
+    calls() - before
+}
+
+#[test]
+fn a_node_with_all_copies_answers_alone_and_finds_each_push() {
+    let cluster = Cluster::start(3, &["cluster.replicas=3"]);
+    cluster.settled(0, 3);
+    let repositories = small_repositories(3);
+    repositories.iter().for_each(|git| cluster.add_whole(0, &git.url()));
+    for (number, git) in repositories.iter().enumerate() {
+        for via in 0..3 {
+            cluster.wait_until("answered alone", || calls_of_search(&cluster, via) == 1.0);
+        }
+        git.write("pushed.txt", b"freshly_pushed\n");
+        git.commit("write a note");
+        let synced =
+            cluster.cli(0, &["repo", "sync", &format!("owner/repository{number}"), "--wait"]);
+        assert_eq!(synced.code, 0, "{synced:?}");
+        for via in 0..3 {
+            let answer = cluster.search(via, "freshly_pushed", "").json();
+            assert_eq!(answer["stats"]["documentCount"]["value"], number + 1, "{answer}");
+        }
+    }
 }
 
 #[test]
@@ -260,7 +294,7 @@ fn a_page_is_full_even_if_one_node_has_all_its_results() {
     };
     let resumed = || counter_value(&cluster, via, "code_search_search_parts_resumed_total");
     assert_eq!(resumed(), 0.0);
-    // For a page of 40, each node sends 20 results at first.
+    // For a page of 40, each node sends 23 results at first.
     for (size, at_least) in [(40, 1.0), (150, 1.0), (7, 20.0)] {
         let before = resumed();
         assert_eq!(page(size).len(), 150);
@@ -302,7 +336,8 @@ fn later_pages_go_on_with_the_copies_of_a_node_that_is_gone() {
     cluster.copied(24);
     let victim = cluster.owner_of(0, "owner/repository0");
     let via = (victim + 1) % 3;
-    let target = "/api/v1/search?q=haystack&pageSize=4&facets=true";
+    // A search of a revision goes to the owners.
+    let target = "/api/v1/search?q=haystack+rev:HEAD&pageSize=4&facets=true";
     let before = pages(target, |target| cluster.get(via, target).json());
     assert!(before.len() > 3, "{} pages", before.len());
     let got = std::cell::Cell::new(0);

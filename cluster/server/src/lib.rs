@@ -9,14 +9,18 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use aeterna_proto::{SearchPart, SearchRequest};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
+use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 use tonic::codegen::tokio_stream::Stream;
-use tonic::codegen::{BoxFuture, Service};
+use tonic::codegen::{BoxFuture, BoxStream, Service};
+use tonic::server::{Grpc, ServerStreamingService};
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
+use tonic_prost::ProstCodec;
 
 /// Limit of concurrent calls per connection of another node.
 const CONCURRENT_CALLS: usize = 256;
@@ -50,6 +54,39 @@ impl Service<Request<Body>> for Handler {
     fn call(&mut self, request: Request<Body>) -> Answer {
         (self.0)(request)
     }
+}
+
+pub type SearchParts = BoxFuture<tonic::Response<BoxStream<SearchPart>>, Status>;
+
+/// The method `Search` of a node.
+#[derive(Clone)]
+pub struct Search(pub Arc<dyn Fn(tonic::Request<SearchRequest>) -> SearchParts + Send + Sync>);
+
+impl ServerStreamingService<SearchRequest> for Search {
+    type Response = SearchPart;
+    type ResponseStream = BoxStream<SearchPart>;
+    type Future = SearchParts;
+
+    fn call(&mut self, request: tonic::Request<SearchRequest>) -> SearchParts {
+        (self.0)(request)
+    }
+}
+
+/// Answers searches, and passes all other calls to `others`. The generated service is generic, so it would decode and
+/// encode their messages in a cold crate.
+#[inline(never)]
+pub fn with_searches(Handler(others): Handler, search: Search, max_bytes: usize) -> Handler {
+    let path = format!("/{}/Search", aeterna_proto::node_server::SERVICE_NAME);
+    Handler(Arc::new(move |request| {
+        if request.uri().path() != path {
+            return others(request);
+        }
+        let grpc = Grpc::new(ProstCodec::<SearchPart, SearchRequest>::default());
+        let mut grpc =
+            grpc.max_decoding_message_size(max_bytes).max_encoding_message_size(max_bytes);
+        let search = search.clone();
+        Box::pin(async move { Ok(grpc.server_streaming(search, request).await) })
+    }))
 }
 
 /// Passes all calls to `handler`. The future ends when `ended` is cancelled and all connections have closed.

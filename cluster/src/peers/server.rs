@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use aeterna_cluster_server::{Answer, Connection, Handler, Incoming};
+use aeterna_cluster_server::{Answer, Connection, Handler, Incoming, Search, with_searches};
 use aeterna_proto::node_server::{Node, NodeServer};
 use aeterna_proto::uploads_server::{self, Uploads, UploadsServer};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
 use tonic::codegen::http::Request;
 use tonic::codegen::tokio_stream::{Stream, StreamExt};
-use tonic::codegen::{BoxFuture, Service};
+use tonic::codegen::{BoxFuture, BoxStream, Service};
 
 use super::{Guard, MAX_DATA_BYTES};
 
@@ -44,11 +44,19 @@ pub fn serve_with_uploads<C: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
 }
 
 fn handler_of(node: impl Node) -> Handler {
-    let service = NodeServer::new(node)
+    let node = Arc::new(node);
+    let service = NodeServer::from_arc(Arc::clone(&node))
         .max_decoding_message_size(MAX_DATA_BYTES)
         .max_encoding_message_size(MAX_DATA_BYTES);
     // Generated services are always ready.
-    Handler(Arc::new(move |request| service.clone().call(request)))
+    let others = Handler(Arc::new(move |request| service.clone().call(request)));
+    let search = Search(Arc::new(move |request| {
+        let node = Arc::clone(&node);
+        Box::pin(async move {
+            Ok(node.search(request).await?.map(|parts| Box::pin(parts) as BoxStream<_>))
+        })
+    }));
+    with_searches(others, search, MAX_DATA_BYTES)
 }
 
 fn boxed<C: AsyncRead + AsyncWrite + Send + Unpin + 'static>(

@@ -255,7 +255,7 @@ pub fn find_one_kind(
                 request
             });
             let request = narrowed.as_ref().unwrap_or(request);
-            gather::find(cluster, &state.access, &state.pages, caller, request, sink)
+            gather::find(cluster, &state.routes, &state.access, &state.pages, caller, request, sink)
                 .map_err(Problem::from)
         }
         None => state.pages.find(request, sink).map_err(Problem::from),

@@ -32,6 +32,8 @@ pub struct ParsedRequest {
     pub file_order: Option<FilePosition>,
     /// Set if the query is too long for a node of an earlier release, which gets a shorter one. Not inherited.
     pub(crate) shard_lists: Option<Arc<ShardLists>>,
+    /// Whether this part of a search leaves copies that are behind to their owners. Not inherited.
+    pub(crate) may_decline: bool,
 }
 
 impl ParsedRequest {
@@ -53,6 +55,7 @@ impl ParsedRequest {
             is_shortened: false,
             file_order: None,
             shard_lists: None,
+            may_decline: false,
         }
     }
 
@@ -81,6 +84,7 @@ impl ParsedRequest {
             is_shortened: self.is_shortened,
             file_order: None,
             shard_lists: None,
+            may_decline: false,
         }
     }
 

@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 
 use crate::execute::MAX_WAITING;
 use crate::first_pages::FirstPages;
-use crate::gather::NameLookups;
+use crate::gather::{NameLookups, Routes};
 use crate::missing::RepositoryLists;
 use crate::paging::Positions;
 use crate::saved::DefaultSets;
@@ -43,6 +43,7 @@ pub struct ServerState {
     pub default_sets: DefaultSets,
     pub(crate) repository_lists: RepositoryLists,
     pub(crate) name_lookups: NameLookups,
+    pub(crate) routes: Routes,
     pub(crate) positions: Positions,
     pub stop: Stop,
     pub started: Instant,
@@ -89,6 +90,7 @@ impl ServerState {
             default_sets: DefaultSets::new(tokio::runtime::Handle::current()),
             repository_lists: RepositoryLists::new(tokio::runtime::Handle::current()),
             name_lookups: NameLookups::default(),
+            routes: Routes::default(),
             positions,
             stop,
             started,

@@ -21,6 +21,7 @@ impl UsageCounters {
         std::mem::take(&mut *self.0.lock()).into_iter().collect()
     }
 
+    #[inline]
     pub(crate) fn add(&self, tenant: &str, repository: Option<RepositoryId>, used: UsageCounts) {
         let mut counts = self.0.lock();
         let key = (tenant.to_owned(), repository);
@@ -39,6 +40,7 @@ impl UsageCounters {
     }
 
     /// Counts a search with results in a repository. Results in collections, such as issues, do not count.
+    #[inline]
     pub(crate) fn found(&self, tenant: &str, repository: RepositoryId) {
         if !is_of_documents(tenant) {
             self.add(tenant, Some(repository), UsageCounts { searches: 1, reads: 0 });

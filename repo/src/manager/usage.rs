@@ -99,6 +99,7 @@ impl RepoManager {
     }
 
     /// Counts a search with results in a repository.
+    #[inline]
     pub fn count_found(&self, tenant: &str, repository: RepositoryId) {
         self.inner.usage.found(tenant, repository);
     }

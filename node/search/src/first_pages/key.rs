@@ -66,12 +66,15 @@ pub fn key_of(
     let options = (page_size, context_lines, chunks, facets, facet_values, require_complete);
     let options = (options, request.takes_lines, request.count_method);
     let budgets = (bytes, matches, documents, ranges_per_document, line_bytes);
-    let place = (share, first, manager.index().count(), &states);
+    let place = (share, first, manager.index().count());
+    let numbers =
+        states.iter().map(|(shard, state)| [u64::from(*shard), *state].map(u64::to_le_bytes));
     let digest = Digester::of_release()
         .with(query)
         .with(format!("{options:?} {budgets:?} {place:?} {weights:?}"))
         .with(visible.as_ref().map_or(&[][..], |digest| digest))
         .with(unindexed)
+        .with(Vec::from_iter(numbers).as_flattened().as_flattened())
         .finish();
     Some((Key { kind: Kind::FirstPage, digest }, states))
 }
@@ -80,8 +83,11 @@ pub fn key_of(
 fn states(manager: &RepoManager, asked: Option<&[u32]>) -> Option<States> {
     let mut open = manager.index().shards();
     if let Some(asked) = asked {
-        open.retain(|shard| asked.contains(&shard.number()));
-        if !asked.iter().all(|number| open.iter().any(|shard| shard.number() == *number)) {
+        let mut asked = asked.to_vec();
+        asked.sort_unstable();
+        asked.dedup();
+        open.retain(|shard| asked.binary_search(&shard.number()).is_ok());
+        if open.len() < asked.len() {
             return None;
         }
     }

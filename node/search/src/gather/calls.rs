@@ -6,9 +6,11 @@ use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
+use aeterna_cluster::name::NodeName;
 use aeterna_index::search::{RankKey, SearchFailure};
 use tokio::time::timeout;
 
+use super::load::PendingCall;
 use super::part::{KEEPALIVE_INTERVAL, PartStream};
 use super::plan::{self, Assignment};
 use super::shards::unserved_warnings;
@@ -35,6 +37,8 @@ pub struct Call {
     silence: Option<Silence>,
     /// Hedged calls to other nodes for the same shards.
     hedges: Vec<Hedge>,
+    /// `None` once the first results have arrived.
+    pending: Option<PendingCall>,
 }
 
 /// The time for which a node has sent nothing.
@@ -124,7 +128,8 @@ impl Gathering<'_> {
         let is_here = self.plan.assignments[place].node == *self.cluster.name();
         let slow_at = slow_after.filter(|_| !is_here).map(|after| Instant::now() + after);
         let silence = self.cluster.hedging().probe_after().filter(|_| !is_here).map(Silence::begin);
-        self.calls.push(Call { parts: Some(parts), slow_at, silence, hedges: Vec::new() });
+        let pending = self.holders.begin_call(&self.plan.assignments[place].node);
+        self.calls.push(Call { parts: Some(parts), slow_at, silence, hedges: Vec::new(), pending });
     }
 
     fn open_stream(&self, assignment: &Assignment) -> PartStream {
@@ -161,8 +166,8 @@ impl Gathering<'_> {
         let call = &mut self.calls[source];
         let Some(parts) = &mut call.parts else { return Ok(()) };
         let next = match parts.parts.try_recv() {
-            Ok(part) => Next::Own(Some(part)),
-            Err(_) => {
+            Some(part) => Next::Own(Some(part)),
+            None => {
                 let check_at = call.silence.as_ref().map(|silence| silence.check_at);
                 let until = call.slow_at.into_iter().chain(check_at).fold(self.until, Ord::min);
                 let left = until.saturating_duration_since(Instant::now());
@@ -196,6 +201,7 @@ impl Gathering<'_> {
         }
         if matches!(part, NodeMessage::Ranked(_) | NodeMessage::Paused(_) | NodeMessage::End(_)) {
             self.calls[source].slow_at = None;
+            self.calls[source].pending = None;
             self.cancel_hedges(source, "lost");
         }
         match part {
@@ -243,7 +249,10 @@ impl Gathering<'_> {
             self.cancel_hedges(source, "failed");
         }
         let shards: Vec<u32> = away.iter().map(|away| away.shard).collect();
-        let left = self.reassign(source, &shards);
+        let assignment = &self.plan.assignments[source];
+        // A replica that has declined a shard must still stand in for an owner that fails.
+        let tried = if assignment.may_decline { Vec::new() } else { assignment.all_tried() };
+        let left = self.reassign(source, &shards, tried);
         let assignment = &mut self.plan.assignments[source];
         assignment.shards.retain(|shard, _| !shards.contains(shard));
         away.retain(|away| left.contains(&away.shard));
@@ -265,6 +274,9 @@ impl Gathering<'_> {
             NodeFailure::Refused(error) if is_for_all(&error) => return Err(error),
             failed => failed,
         };
+        if let Some(pending) = self.calls[source].pending.take() {
+            pending.fail();
+        }
         if let NodeFailure::Refused(error) = &failed
             && let Some(again_after) = error.busy_for()
         {
@@ -274,7 +286,7 @@ impl Gathering<'_> {
             return self.take_over(source);
         }
         let shards: Vec<u32> = self.plan.assignments[source].shards.keys().copied().collect();
-        let left = self.reassign(source, &shards);
+        let left = self.reassign(source, &shards, self.plan.assignments[source].all_tried());
         if left.is_empty() || left.len() < shards.len() {
             tracing::info!(%node, shards = shards.len(), "asking other holders of the shards");
             self.gather.leave_out(source);
@@ -312,16 +324,17 @@ impl Gathering<'_> {
 
     /// Asks other nodes for shards that a node failed to search. Returns the shards that no other
     /// node holds.
-    fn reassign(&mut self, source: usize, shards: &[u32]) -> Vec<u32> {
-        let assignment = self.plan.assignments[source].clone();
+    fn reassign(&mut self, source: usize, shards: &[u32], tried: Vec<NodeName>) -> Vec<u32> {
+        let assignment = &self.plan.assignments[source];
         let is_late = Instant::now() >= self.until;
-        if shards.is_empty() || is_late || assignment.tried.len() + 1 >= MAX_TRIES {
+        if shards.is_empty() || is_late || tried.len() >= MAX_TRIES {
             return shards.to_vec();
         }
         let used_version = self.cluster.router().map().version();
-        let (mut assignments, mut left) = plan::replacements(self.cluster, &assignment, shards);
+        let (mut assignments, mut left) =
+            plan::other_holders(self.cluster, assignment, shards, tried.clone());
         if !left.is_empty() && self.refresh_map() > used_version {
-            let (others, nobody) = plan::replacements(self.cluster, &assignment, &left);
+            let (others, nobody) = plan::other_holders(self.cluster, assignment, &left, tried);
             assignments.extend(others);
             left = nobody;
         }
@@ -472,6 +485,7 @@ impl Gathering<'_> {
     fn take_over(&mut self, source: usize) -> Result<(), GatherFailure> {
         let hedges = std::mem::take(&mut self.calls[source].hedges);
         self.cluster.metrics().hedged("won");
+        self.calls[source].pending = None;
         self.calls[source].parts = None;
         self.gather.leave_out(source);
         self.plan.assignments[source].shards.clear();

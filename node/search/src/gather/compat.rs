@@ -223,5 +223,14 @@ pub fn search(
     request: &ParsedRequest,
     sink: &mut dyn Sink,
 ) -> Result<SearchResponse, GatherError> {
-    Ok(super::find(cluster, access, pages, &Actor::from(caller), request, sink)?.into())
+    Ok(super::find(
+        cluster,
+        &super::Routes::default(),
+        access,
+        pages,
+        &Actor::from(caller),
+        request,
+        sink,
+    )?
+    .into())
 }

@@ -1,4 +1,4 @@
-//! Searches over all nodes: each node searches its shards, and the results are merged in rank
+//! Searches over a cluster: each shard is searched by one of its holders, and the results are merged in rank
 //! order.
 //!
 //! Nodes send keepalives while they search. If a node falls silent, other holders of its shards are
@@ -7,17 +7,20 @@
 
 mod calls;
 mod compat;
+mod cover;
 mod cursor;
 mod earlier;
 mod error;
+mod inbox;
+mod load;
 mod long_lists;
 mod part;
 mod plan;
 mod remote;
 mod scope;
+mod serve;
 mod shards;
 
-use std::collections::HashSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -38,6 +41,8 @@ use self::calls::Call;
 pub use self::compat::{
     GatherError, INCOMPLETE, Message, PartFailure, encoded, search, start_part,
 };
+use self::cover::Holders;
+pub(crate) use self::cover::Routes;
 use self::cursor::{ClusterCursor, NodeCursor};
 pub(crate) use self::error::GatherFailure;
 pub(crate) use self::long_lists::ShardLists;
@@ -49,6 +54,8 @@ pub use self::remote::{
     WITHOUT_ACCESS, refusal_status,
 };
 pub(crate) use self::scope::{NameLookups, shards_of};
+#[doc(hidden)]
+pub use self::serve::PartService;
 use self::shards::{UnservedShard, unserved_warnings};
 use crate::first_pages::FirstPages;
 use crate::parsed::ParsedRequest;
@@ -77,6 +84,12 @@ pub(crate) enum NodeMessage {
     Paused(Box<SourceEnd>),
     End(Box<SourceEnd>),
     Failed(NodeFailure),
+}
+
+impl NodeMessage {
+    fn is_prelude(&self) -> bool {
+        matches!(self, Self::Begin(_) | Self::InParts(_) | Self::Progress(_))
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -129,6 +142,7 @@ impl NodeFailure {
 /// When the query or the cursor is invalid, or when the response must be complete and is not.
 pub(crate) fn find(
     cluster: &Arc<Cluster>,
+    routes: &Routes,
     access: &Arc<Access>,
     pages: &Arc<FirstPages>,
     caller: &Actor,
@@ -138,7 +152,8 @@ pub(crate) fn find(
     let started = Instant::now();
     let runtime = Handle::current();
     runtime.block_on(cluster.refresh_stale_map());
-    let mut plan = Plan::for_request(cluster, request)?;
+    let holders = routes.holders(cluster);
+    let mut plan = Plan::for_request(cluster, &holders, request)?;
     plan.assignments = long_lists::split(cluster, request, plan.assignments);
     if request.require_complete && !plan.skipped.is_empty() {
         return Err(SearchFailure::Incomplete(plan.skipped).into());
@@ -155,6 +170,7 @@ pub(crate) fn find(
         until: started + request.limits.deadline + DEADLINE_SLACK,
         request,
         plan,
+        holders,
         cluster,
         gather: Gatherer::new(&begins, page),
         page,
@@ -205,10 +221,11 @@ pub(crate) fn find(
 /// shard is accounted for, whatever the plan and its replacements did.
 fn unaccounted(cluster: &Cluster, plan: &mut Plan) -> Option<Gap> {
     let assigned = plan.assignments.iter().flat_map(|assignment| assignment.shards.keys());
-    let known: HashSet<u32> = assigned.chain(&plan.missing).copied().collect();
+    let mut known: Vec<u32> = assigned.chain(&plan.missing).copied().collect();
+    known.sort_unstable();
     let all = 0..cluster.manager().index().count();
     let all = all.filter(|shard| plan.scope.as_ref().is_none_or(|scope| scope.contains(shard)));
-    let others: Vec<u32> = all.filter(|shard| !known.contains(shard)).collect();
+    let others: Vec<u32> = all.filter(|shard| known.binary_search(shard).is_err()).collect();
     plan.missing.extend(&others);
     (!others.is_empty()).then(|| {
         let message = "no node was asked for a part of the index; search again";
@@ -237,6 +254,7 @@ struct Gathering<'a> {
     until: Instant,
     request: &'a ParsedRequest,
     plan: Plan,
+    holders: Arc<Holders>,
     cluster: &'a Arc<Cluster>,
     gather: Gatherer,
     /// Number of results wanted.
@@ -390,9 +408,11 @@ fn part_request(
     let mut part = request.clone();
     part.cursor.clone_from(&assignment.cursor);
     part.share = u32::try_from(nodes).unwrap_or(u32::MAX);
-    // Each node first sends an equal share of the page. Formatting unneeded results costs more
-    // than a second request.
-    part.first = Some(page.div_ceil(nodes.max(1)));
+    // A second request costs as much as formatting dozens of results. So each node first sends its share of the page, and
+    // three standard deviations more.
+    let share = page.div_ceil(nodes.max(1));
+    part.first = Some(page.min(share.saturating_add(3 * share.isqrt())));
+    part.may_decline = assignment.may_decline;
     part.facet_values = usize::MAX;
     part.cancel = Cancel::default();
     part

@@ -1,6 +1,7 @@
 //! This node's own part of a search: the engine's results, sent through a bounded channel.
 
 use std::collections::BTreeMap;
+use std::future::poll_fn;
 use std::mem;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 use tonic::Status;
 
+use super::inbox::{self, Inbox};
 use super::remote::{encode_message, failure_status};
 use super::shards::{LocalShards, UnservedShard, searchable_shards};
 use super::{Begin, NodeFailure, NodeMessage};
@@ -29,8 +31,6 @@ use crate::first_pages::{FirstPages, LocalRun, Reader};
 use crate::parsed::ParsedRequest;
 use crate::slots::Slot;
 
-/// Capacity of the channel, in messages.
-const PARTS_AHEAD: usize = 4;
 /// Bytes of results per message; a single result may be larger.
 const PART_BYTES: usize = 256 << 10;
 /// Minimum time between two progress messages.
@@ -51,7 +51,7 @@ pub type ShardEpochs = BTreeMap<u32, u64>;
 /// The receiving end of a search. Dropping it cancels the search.
 #[derive(Debug)]
 pub struct PartStream {
-    pub(crate) parts: mpsc::Receiver<NodeMessage>,
+    pub(crate) parts: Inbox,
     /// Whether results or the end have arrived.
     pub(crate) responded: Arc<AtomicBool>,
     /// Resumes a paused search.
@@ -62,9 +62,9 @@ pub struct PartStream {
 impl PartStream {
     /// Returns a stream that only reports this failure, for a node that was not called.
     pub(crate) fn failed(failed: NodeFailure) -> Self {
-        let (sender, parts) = mpsc::channel(1);
+        let (sender, parts) = inbox::channel();
         // The new channel has room for one message.
-        let _ = sender.try_send(NodeMessage::Failed(failed));
+        let _ = sender.try_send(vec![NodeMessage::Failed(failed)]);
         let guard = CancelOnDrop::new(Cancel::default());
         let (more, _) = mpsc::channel(1);
         Self { parts, responded: Arc::default(), more, _guard: guard }
@@ -73,6 +73,11 @@ impl PartStream {
     /// Returns the channel that resumes the search after a pause.
     pub fn resumer(&self) -> mpsc::Sender<()> {
         self.more.clone()
+    }
+
+    pub(super) async fn wait_for_first(&mut self, longest: Duration) {
+        // A slow search begins with a keepalive instead.
+        let _ = timeout(longest, poll_fn(|context| self.parts.poll_ready(context))).await;
     }
 
     /// Returns the next message for the calling node, or a keepalive if none comes soon; `None` after the last.
@@ -111,7 +116,7 @@ pub fn run_part(
     wanted: &ShardEpochs,
     running: Option<PartSlot>,
 ) -> PartStream {
-    let (sender, parts) = mpsc::channel(PARTS_AHEAD);
+    let (sender, parts) = inbox::channel();
     let (more, wanted_more) = mpsc::channel(1);
     let (map, wanted, caller) = (cluster.map(), wanted.clone(), caller.clone());
     let responded = Arc::new(AtomicBool::new(false));
@@ -130,8 +135,15 @@ pub fn run_part(
             || tracing::debug_span!("search of shards", shards = wanted.len()).entered();
         let _searching = traces::is_on().then(searching);
         let started = Instant::now();
-        let (LocalShards { serving, away, stale: skipped }, visible) =
-            searchable_shards(&manager, &access, &map, &wanted, &caller, &request.query());
+        let (LocalShards { serving, away, stale: skipped }, visible) = searchable_shards(
+            &manager,
+            &access,
+            &map,
+            &wanted,
+            &caller,
+            &request.query(),
+            request.may_decline,
+        );
         request.shards = Some(serving);
         request.visible = visible;
         request.unindexed = manager.unindexed();
@@ -177,7 +189,7 @@ pub fn run_part(
 /// Sends the events of a search to a channel. Messages that follow each other quickly are sent together, so that the
 /// receiver wakes only once.
 struct Outbox {
-    sender: mpsc::Sender<NodeMessage>,
+    sender: inbox::Sender,
     /// The slot of another node's search; `None` for this node's own searches.
     slot: Option<Slot>,
     begin: Begin,
@@ -236,7 +248,7 @@ impl Outbox {
                 self.reported = Instant::now();
                 self.flush()?;
                 // If the channel is full, a later progress message replaces this one.
-                let _ = self.sender.try_send(NodeMessage::Progress(Some(progress)));
+                let _ = self.sender.try_send(vec![NodeMessage::Progress(Some(progress))]);
             }
             SearchEvent::Progress(_) => {}
         }
@@ -269,21 +281,14 @@ impl Outbox {
     }
 
     fn flush(&mut self) -> ControlFlow<()> {
-        for part in mem::take(&mut self.held) {
-            if matches!(
-                part,
-                NodeMessage::Ranked(_)
-                    | NodeMessage::Paused(_)
-                    | NodeMessage::End(_)
-                    | NodeMessage::Failed(_)
-            ) {
-                self.responded.store(true, Ordering::Release);
-            }
-            if wait(self.slot.as_ref(), self.sender.send(part)).is_err() {
-                return ControlFlow::Break(());
-            }
+        let batch = mem::take(&mut self.held);
+        if batch.iter().any(|part| !part.is_prelude()) {
+            self.responded.store(true, Ordering::Release);
         }
-        ControlFlow::Continue(())
+        match !batch.is_empty() && wait(self.slot.as_ref(), self.sender.send(batch)).is_err() {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
     }
 
     /// Sends the last message, or the last one before a pause.

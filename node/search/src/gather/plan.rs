@@ -2,16 +2,19 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Instant;
 
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::router::{SearchPlan, Target, Unavailable};
-use aeterna_index::search::{Gap, GapReason, Place, SearchFailure, SearchRequest, place_of};
+use aeterna_index::search::{Gap, GapReason, Place, SearchFailure, place_of};
 use aeterna_node_service::cluster::Cluster;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::GatherFailure;
+use super::cover::{Choice, Holders};
 use super::cursor::ClusterCursor;
 use super::part::ShardEpochs;
+use crate::parsed::ParsedRequest;
 
 /// Versions whose nodes know neither short cursors nor searches of only some shards, and refuse long lists of repositories.
 const EARLIER_RELEASES: [&str; 2] = ["0.1.", "0.2."];
@@ -44,6 +47,8 @@ pub struct Assignment {
     pub begin: Place,
     /// Nodes that were asked for these shards and failed.
     pub tried: Vec<NodeName>,
+    /// Whether the node is asked in place of reachable owners, to which it leaves the copies that are behind.
+    pub may_decline: bool,
 }
 
 impl Assignment {
@@ -51,11 +56,19 @@ impl Assignment {
     fn to_node(target: Target, tried: Vec<NodeName>) -> Self {
         let Target { name: node, address, .. } = target;
         let shards = ShardEpochs::new();
-        Self { node, address, shards, cursor: None, begin: Place::default(), tried }
+        Self {
+            node,
+            address,
+            shards,
+            cursor: None,
+            begin: Place::default(),
+            tried,
+            may_decline: false,
+        }
     }
 
     /// Returns all nodes that were asked for these shards, including the current target.
-    fn all_tried(&self) -> Vec<NodeName> {
+    pub fn all_tried(&self) -> Vec<NodeName> {
         self.tried.iter().chain([&self.node]).cloned().collect()
     }
 }
@@ -68,7 +81,8 @@ impl Plan {
     /// When the cursor is invalid or its snapshots are gone.
     pub fn for_request(
         cluster: &Arc<Cluster>,
-        request: &SearchRequest,
+        holders: &Holders,
+        request: &ParsedRequest,
     ) -> Result<Self, GatherFailure> {
         let hash = xxh3_64(format!("{}\0{}", request.query, request.facets).as_bytes());
         if let Some(text) = &request.cursor {
@@ -108,26 +122,35 @@ impl Plan {
                 scope,
             });
         }
-        let plan = cluster.router().plan_search();
+        let plan = &holders.plan;
         let scope = request.shards.as_ref().map(|shards| match shards.is_empty() {
-            true => BTreeSet::from([any_shard(cluster, &plan)]),
+            true => BTreeSet::from([any_shard(cluster, plan)]),
             false => shards.iter().copied().collect(),
         });
-        let is_wanted = |shard: &ShardId| scope.as_ref().is_none_or(|all| all.contains(&shard.0));
-        let assignments = plan.by_node.iter().filter_map(|(target, shards)| {
-            let wanted = shards.iter().filter(|(shard, _)| is_wanted(shard));
-            let shards: ShardEpochs = wanted.map(|(shard, epoch)| (shard.0, epoch.0)).collect();
-            (!shards.is_empty())
-                .then(|| Assignment { shards, ..Assignment::to_node(target.clone(), Vec::new()) })
-        });
+        let is_wanted = |shard: u32| scope.as_ref().is_none_or(|all| all.contains(&shard));
+        let choices = holders.choose(is_wanted, !needs_owners(request), Instant::now());
+        let assignments =
+            choices.into_iter().map(|Choice { target, shards, has_replicas }| Assignment {
+                shards,
+                may_decline: has_replicas,
+                ..Assignment::to_node(target, Vec::new())
+            });
         let assignments = assignments.collect();
-        let lacking = plan.unavailable.iter().filter(|(shard, _)| is_wanted(shard));
+        let lacking = plan.unavailable.iter().filter(|(shard, _)| is_wanted(shard.0));
         let lacking: Vec<_> = lacking.cloned().collect();
         let skipped = unavailable(&lacking);
         let missing = lacking.iter().map(|(shard, _)| shard.0).collect();
         let (repeats, united) = (Vec::new(), 0);
         Ok(Self { request: hash, assignments, missing, skipped, repeats, united, scope })
     }
+}
+
+/// Returns whether a search may read the history or a mirror, which a replica gets later than the code.
+fn needs_owners(request: &ParsedRequest) -> bool {
+    let query = request.query();
+    query.history_kind().is_some()
+        || query.names_revision()
+        || request.file_order.as_ref().is_some_and(|after| after.repository().is_some())
 }
 
 /// Returns a shard that is served, if possible by this node. A query that no repository can match is still run, for its
@@ -207,7 +230,16 @@ pub fn replacements(
     assignment: &Assignment,
     shards: &[u32],
 ) -> (Vec<Assignment>, Vec<u32>) {
-    let tried = assignment.all_tried();
+    other_holders(cluster, assignment, shards, assignment.all_tried())
+}
+
+/// Like [`replacements`], with all nodes but those in `tried`.
+pub fn other_holders(
+    cluster: &Arc<Cluster>,
+    assignment: &Assignment,
+    shards: &[u32],
+    tried: Vec<NodeName>,
+) -> (Vec<Assignment>, Vec<u32>) {
     if assignment.cursor.is_some() {
         let other = holders_of_all(cluster, shards, &tried).into_iter().next();
         return match other {

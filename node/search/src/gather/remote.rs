@@ -17,6 +17,7 @@ use aeterna_node_service::cluster::{Cluster, reason_of};
 use aeterna_node_service::telemetry::request::current;
 use aeterna_node_service::telemetry::traces;
 use aeterna_proto::{self as proto, search_part};
+use futures_util::StreamExt;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tonic::metadata::{AsciiMetadataKey, AsciiMetadataValue, BinaryMetadataValue, MetadataMap};
@@ -24,6 +25,7 @@ use tonic::{Code, Status};
 use tracing::Instrument;
 use uuid::Uuid;
 
+use super::inbox;
 use super::part::{CancelOnDrop, PartStream};
 use super::plan::Assignment;
 use super::shards::UnservedShard;
@@ -45,8 +47,10 @@ pub const LINES_METADATA: &str = "aeterna-lines";
 pub const COUNT_METADATA: &str = "aeterna-count";
 /// Metadata of a search call in file order, with the encoded position. Earlier releases answer in rank order.
 pub const AFTER_METADATA: &str = "aeterna-after-bin";
-/// Capacity of the channel, in messages.
-const PARTS_AHEAD: usize = 4;
+/// Metadata of a search call in which a replica leaves the copies that are behind to their owners. Earlier releases ignore it.
+pub const DECLINE_METADATA: &str = "aeterna-may-decline";
+/// Maximum number of messages that are passed on together: the beginning, the results and the end of a usual page.
+const MAX_BATCH: usize = 3;
 
 /// Starts a search on another node. It fails if the node sends nothing for [`Cluster::peer_timeout`].
 pub fn start(
@@ -56,7 +60,7 @@ pub fn start(
     assignment: &Assignment,
     until: Instant,
 ) -> PartStream {
-    let (sender, parts) = mpsc::channel(PARTS_AHEAD);
+    let (sender, parts) = inbox::channel();
     let (more, wanted_more) = mpsc::channel(1);
     let guard = CancelOnDrop::new(request.cancel.clone());
     let client = cluster.client(&assignment.node, &assignment.address);
@@ -87,7 +91,7 @@ pub fn start(
                         NodeFailure::Refused(_) => format!("{} refuses", timer.node),
                         failed => failed.message(&timer.node),
                     });
-                    drop(sender.send(NodeMessage::Failed(failed)).await);
+                    drop(sender.send(vec![NodeMessage::Failed(failed)]).await);
                 }
             }
         };
@@ -176,6 +180,9 @@ fn add_options(metadata: &mut MetadataMap, request: &ParsedRequest) {
     if request.takes_lines {
         metadata.insert(LINES_METADATA, 1_u64.into());
     }
+    if request.may_decline {
+        metadata.insert(DECLINE_METADATA, 1_u64.into());
+    }
     if let Some(method) = request.count_method {
         metadata.insert(COUNT_METADATA, AsciiMetadataValue::from_static(method.as_str()));
     }
@@ -201,7 +208,7 @@ async fn ask_node(
     options: &ParsedRequest,
     left: Duration,
     timer: &LatencyTimer,
-    sender: &mpsc::Sender<NodeMessage>,
+    sender: &inbox::Sender,
     mut wanted_more: mpsc::Receiver<()>,
 ) -> Result<(), NodeFailure> {
     let mut client = client.map_err(failed)?;
@@ -212,23 +219,29 @@ async fn ask_node(
     let peer_timeout = timer.cluster.peer_timeout().min(left);
     let answered =
         timeout(peer_timeout, client.search(request)).await.map_err(|_| NodeFailure::Silent)?;
-    let mut stream = answered.map_err(failed)?.into_inner();
+    let mut stream = answered.map_err(failed)?.into_inner().ready_chunks(MAX_BATCH);
     loop {
-        let part = tokio::select! {
-            part = timeout(peer_timeout, stream.message()) => part,
+        let parts = tokio::select! {
+            parts = timeout(peer_timeout, stream.next()) => parts,
             Some(()) = wanted_more.recv() => {
                 resume(&mut client, search, peer_timeout).await?;
                 continue;
             }
         };
-        let Some(part) = part.map_err(|_| NodeFailure::Silent)?.map_err(failed)? else { break };
-        let part = decoded(part, timer.has_signed_in);
-        let part = part.map_err(|what| NodeFailure::Broken(what.to_owned()))?;
-        timer.observe(&part);
-        let ended = matches!(part, NodeMessage::End(_));
-        if sender.send(part).await.is_err() || ended {
+        let Some(parts) = parts.map_err(|_| NodeFailure::Silent)? else { break };
+        let mut batch = Vec::with_capacity(parts.len());
+        let outcome = parts.into_iter().try_for_each(|part| {
+            let part = decoded(part.map_err(failed)?, timer.has_signed_in);
+            let part = part.map_err(|what| NodeFailure::Broken(what.to_owned()))?;
+            timer.observe(&part);
+            batch.push(part);
+            Ok(())
+        });
+        let ended = matches!(batch.last(), Some(NodeMessage::End(_)));
+        if sender.send(batch).await.is_err() || ended {
             return Ok(());
         }
+        outcome?;
     }
     Err(NodeFailure::Broken("it broke off".to_owned()))
 }

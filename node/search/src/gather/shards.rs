@@ -76,13 +76,14 @@ pub fn searchable_shards(
         || Handle::current().block_on(manager.compare_for_search(!needs_copies));
     // Permissions depend on the attributes in the index, so replicas are judged before these are read.
     let (table, now) = (manager.shard_table(), Instant::now());
+    let open = if selection.has(Role::Replica) { manager.index().shards() } else { Vec::new() };
     selection.retain_replicas(|shard| {
         let entry = entry_of(&table, shard);
         if entry.needs_poll(now) {
             manager.request_poll(shard);
         }
-        let open = manager.index().shard(shard).map(|open| open.generation());
-        are_compared && entry.equals_owner(now, open)
+        let place = open.binary_search_by_key(&shard, |one| one.number()).ok();
+        are_compared && entry.equals_owner(now, place.map(|place| open[place].generation()))
     });
     let mut visible = access.visible(caller, query.about());
     let others = selection.without_replicas();

@@ -236,6 +236,7 @@ impl Access {
 
     /// Decodes the caller that another node has sent. Releases without access control send no
     /// caller, which is accepted only if this node has no access control either.
+    #[inline]
     pub fn decode_actor(&self, caller: &[u8], request_id: &str) -> Result<Arc<Actor>, Status> {
         let caller = match caller {
             [] if self.is_on() => {

@@ -1,0 +1,74 @@
+//! Estimates the load of each node from the time that this node's searches have lately waited for it.
+//!
+//! A search takes the node with the least load. Equal nodes thus take turns, and one that answers ten times slower gets
+//! a tenth of the calls. The load fades, so a node is tried again soon after it has recovered.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+const HALF_LIFE: Duration = Duration::from_millis(500);
+/// Load of a call that has no results yet.
+const PENDING: Duration = Duration::from_millis(50);
+/// Added for a failed call. A node that refuses connections would otherwise be the fastest.
+const FAILURE: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub struct Load(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    pending: u32,
+    /// The waiting time, and when it was last updated.
+    waited: Option<(Duration, Instant)>,
+}
+
+impl State {
+    fn waited(&self, now: Instant) -> Duration {
+        self.waited.map_or(Duration::ZERO, |(waited, at)| {
+            waited.mul_f64((-now.duration_since(at).div_duration_f64(HALF_LIFE)).exp2())
+        })
+    }
+}
+
+impl Load {
+    pub fn at(&self, now: Instant) -> Duration {
+        let state = self.0.lock();
+        state.waited(now) + PENDING * state.pending
+    }
+
+    pub fn pending(&self) -> u32 {
+        self.0.lock().pending
+    }
+
+    pub fn add(&self, waited: Duration, now: Instant) {
+        let mut state = self.0.lock();
+        state.waited = Some((state.waited(now) + waited, now));
+    }
+
+    pub fn begin_call(self: Arc<Self>) -> PendingCall {
+        self.0.lock().pending += 1;
+        PendingCall { load: self, started: Instant::now() }
+    }
+}
+
+/// Counts a call until it is dropped.
+pub struct PendingCall {
+    load: Arc<Load>,
+    started: Instant,
+}
+
+impl PendingCall {
+    pub fn fail(self) {
+        self.load.add(FAILURE, Instant::now());
+    }
+}
+
+impl Drop for PendingCall {
+    fn drop(&mut self) {
+        let now = Instant::now();
+        self.load.add(now - self.started, now);
+        self.load.0.lock().pending -= 1;
+    }
+}
