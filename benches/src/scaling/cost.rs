@@ -45,16 +45,13 @@ impl<'a> Side<'a> {
         Ok(Self { target: deployment.target()?, database: deployment.database.as_ref() })
     }
 
-    /// Also warms Zoekt up.
-    pub(super) fn zoekt(zoekt: &Zoekt, literals: &[Pattern]) -> Result<Self> {
-        let target = Target::zoekt(zoekt);
-        target.turn(&target.requests(literals), 0)?;
-        Ok(Self { target, database: None })
+    pub(super) fn zoekt(zoekt: &Zoekt) -> Self {
+        Self { target: Target::zoekt(zoekt), database: None }
     }
 }
 
-/// Searches for each literal, and returns the mean number of verified files.
-pub(super) fn warm_up(deployment: &Deployment<'_>, literals: &[Pattern]) -> Result<f64> {
+/// Returns the mean number of verified files.
+pub(super) fn verified_files(deployment: &Deployment<'_>, literals: &[Pattern]) -> Result<f64> {
     let request =
         |literal: &Pattern| Request::ExplainedPage(aeterna::query(literal, Want::FirstPage));
     let requests: Vec<Request> = literals.iter().map(request).collect();
@@ -67,13 +64,16 @@ pub(super) fn warm_up(deployment: &Deployment<'_>, literals: &[Pattern]) -> Resu
     Ok(to_f64(verified) / to_f64(literals.len() as u64))
 }
 
-/// Returns the cost of each side. A literal goes to the same node as in the warm-up, and so to the same copies unless
-/// the cluster chooses others.
+/// Returns the cost of each side, after a pass that is not measured. A literal goes to the same node in each pass, and so
+/// to the same copies unless the cluster chooses others.
 pub(super) fn measure(
     sides: &[Side<'_>],
     literals: &[Pattern],
     passes: usize,
 ) -> Result<Vec<Cost>> {
+    for Side { target, .. } in sides {
+        target.turn(&target.requests(literals), 0)?;
+    }
     let share = |time: Duration| milliseconds(time) / to_f64((passes * literals.len()) as u64);
     let zero =
         |side: &Side<'_>| Cost { nodes: vec![0.0; side.target.processes.len()], database: 0.0 };

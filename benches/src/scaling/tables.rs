@@ -102,7 +102,7 @@ pub(super) fn repositories(bench: &Bench<'_>, dataset: &Dataset<'_>, index: &Pat
     let nodes = start(bench, dataset, &[Topology::One])?;
     let zoekt = Zoekt::serve(index)?;
     let mut all = sides(&nodes)?;
-    all.push(Side::zoekt(&zoekt, &dataset.literals)?);
+    all.push(Side::zoekt(&zoekt));
     let mut rows = Rows::new(bench, dataset, &columns_beside("Zoekt"));
     compare(bench, dataset, &nodes, &all, &mut rows)?;
     write(bench, "repositories", &rows.text())?;
@@ -178,7 +178,7 @@ fn start<'a>(
     let mut ready = Vec::new();
     for deployment in deployments {
         bench.differing.set(bench.differing.get() + dataset.check(&deployment)?);
-        let verified = cost::warm_up(&deployment, &dataset.literals)?;
+        let verified = cost::verified_files(&deployment, &dataset.literals)?;
         let segments = deployment.segments()?;
         ready.push(Ready { deployment, verified, segments });
     }
