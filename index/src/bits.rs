@@ -287,7 +287,9 @@ mod tests {
                 .filter(|at| !(first..end).contains(at) || (at - first) % 3 == 0);
             assert!(kept.iter().eq(wanted), "{first} {count}");
             let mut copy = Bits::none(count);
-            kept.copy_from(first, count, &mut copy.words);
+            let mut words = Vec::new();
+            kept.copy_from(first, count, &mut words);
+            copy.words = words.into();
             assert!(copy.iter().eq((0..count).step_by(3)), "{first} {count}");
         }
         assert!(!set(&[5]).any_in(5, 5));
