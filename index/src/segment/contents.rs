@@ -1,9 +1,11 @@
 //! Reads the sieves and the compressed units of a segment.
 
 use std::ops::Range;
+use std::slice;
 
 use super::View;
 use super::compression::decompress;
+use super::sieve::LEAST_UNITS;
 use super::tables::{Layout, Unit, section};
 use super::zstd_units::ZstdDecompressor;
 use crate::IndexError;
@@ -31,14 +33,26 @@ impl View<'_> {
         !self.outline.strips.is_empty()
     }
 
+    /// Asks cold storage for all of a packed sieve, which costs less than a further round for its rows.
+    pub(crate) fn request_packed_sieve(&self) {
+        let file = &self.segment.file;
+        if file.is_remote() {
+            file.prefetch([file.range(section::PACKED_SIEVE)]);
+        }
+    }
+
     /// Removes the units whose sieve bits do not satisfy `rows`.
     pub(crate) async fn sift(&self, rows: &RowExpr, units: &mut Bits) -> Result<(), IndexError> {
         if rows.is_always() || units.is_empty() {
             return Ok(());
         }
         if self.may_be_cold() {
-            for depths in ROW_ROUNDS {
-                let places = self.next_rows(rows, depths, units)?;
+            // A packed sieve has few pages.
+            let all = 0..usize::MAX;
+            let rounds =
+                if self.units.len() < LEAST_UNITS { slice::from_ref(&all) } else { &ROW_ROUNDS };
+            for depths in rounds {
+                let places = self.next_rows(rows, depths.clone(), units)?;
                 fetch(&self.segment.file, places).await;
             }
         }

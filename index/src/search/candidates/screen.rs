@@ -85,7 +85,8 @@ impl Screen<'_> {
             RunExpr::Run(number) => {
                 self.has_line(&runs.runs[*number].expr, &runs.runs[*number].rows)
             }
-            RunExpr::And(parts) => parts.iter().all(|part| self.has_runs(runs, part)),
+            // The search for anchors may stop after the first part.
+            RunExpr::And(parts) => parts.first().is_none_or(|part| self.has_runs(runs, part)),
             RunExpr::Or(branches) => branches.iter().any(|branch| self.has_runs(runs, branch)),
         }
     }

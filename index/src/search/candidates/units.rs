@@ -345,7 +345,7 @@ impl<'a> UnitReader<'a> {
                         rarest.iter_mut().for_each(|rarest| rarest.units.and(&within));
                         let both = rarest.into_iter().chain([found]);
                         rarest = both.min_by_key(|it| it.units.count());
-                        if rarest.as_ref().is_some_and(|it| it.units.count() <= self.few) {
+                        if rarest.as_ref().is_some_and(|it| it.units.count() <= FEW_UNITS) {
                             break;
                         }
                     }
@@ -362,6 +362,9 @@ impl<'a> UnitReader<'a> {
         expr: &GramExpr,
         sifting: Option<Sifting<'_>>,
     ) -> Result<Bits, IndexError> {
+        if let Some(sifting) = sifting.as_ref().filter(|sifting| !sifting.rows.is_always()) {
+            sifting.view.request_packed_sieve();
+        }
         self.fetch_lists(expr).await?;
         let mut units = self.evaluate(expr)?;
         if let Some(Sifting { view, rows, within }) = sifting
@@ -380,12 +383,13 @@ impl<'a> UnitReader<'a> {
         Ok(units)
     }
 
-    /// Fetches the lists of the rarest grams, and all others if those leave more than a few units.
+    /// Fetches the lists of the rarest grams, and all others if those leave more than a few units. A small segment
+    /// gets all at once.
     async fn fetch_lists(&mut self, expr: &GramExpr) -> Result<(), IndexError> {
         if !self.lists.may_be_cold() {
             return Ok(());
         }
-        let rarest = rarest_grams(expr);
+        let rarest = if self.few > 0 { rarest_grams(expr) } else { expr.clone() };
         let (first, all) = (grams_of([&rarest]), grams_of([expr]));
         self.lists.fetch_lists(&first).await?;
         if first.len() < all.len() {
