@@ -20,7 +20,7 @@ use super::backend::{ShardBackend, ShardEvent};
 use super::copy_state::{CopyState, Polled};
 use super::folder::{self, PreparedFolder, ShardPaths, is_manifest};
 use super::mistakes::{Mistake, is_made};
-use super::registry::{ShardHandle, ShardSource, ShardState, Shards};
+use super::{ShardHandle, ShardSource, ShardState, Shards};
 use super::restoring;
 use crate::cold_storage::{ColdError, ColdFile, ColdManifest, ColdProgress, empty_folder};
 use crate::{ManagerError, blocking, spans};

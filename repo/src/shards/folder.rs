@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::backend::ShardBackend;
 use super::mistakes::{Mistake, is_made};
-use super::registry::{ShardHandle, ShardSource, Shards};
+use super::{ShardHandle, ShardSource, Shards};
 use super::restoring;
 use crate::ManagerError;
 use crate::blocking;

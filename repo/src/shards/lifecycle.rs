@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::backend::{ShardBackend, ShardEvent};
 use super::mistakes::{Mistake, is_made};
-use super::registry::{Activated, ShardHandle, ShardSource, ShardState, Shards};
+use super::{Activated, ShardHandle, ShardSource, ShardState, Shards};
 use super::{copies, folder, uploads};
 use crate::catalog::Fence;
 use crate::cold_storage::ColdProgress;

@@ -9,11 +9,13 @@ mod copies;
 mod copy_state;
 mod discard;
 mod folder;
+mod handle;
 mod lifecycle;
 pub mod mistakes;
 mod registry;
 mod report;
 mod restoring;
+mod state;
 mod table;
 mod turns;
 mod uploads;
@@ -25,12 +27,12 @@ pub use self::copy_state::{CopyStatus, NewestUpload};
 pub use self::discard::discard;
 pub use self::folder::ShardPaths;
 pub(crate) use self::folder::remove_leftovers;
+pub use self::handle::ShardHandle;
 pub use self::lifecycle::{activate, hand_over, release, replicate};
 pub(crate) use self::registry::MAX_BEHIND;
-pub use self::registry::{
-    Activated, SearchedCopy, ShardHandle, ShardSource, ShardState, ShardStatus, Shards,
-};
+pub use self::registry::Shards;
 pub use self::report::DiskReport;
+pub use self::state::{Activated, SearchedCopy, ShardSource, ShardState, ShardStatus};
 #[doc(hidden)]
 pub use self::table::{CopyEntry, ShardEntry};
 pub use self::uploads::upload;

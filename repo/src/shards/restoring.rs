@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::backend::ShardBackend;
 use super::copy_state::{CopyState, Polled, SearchedRestore};
 use super::folder::PreparedFolder;
-use super::registry::{ShardHandle, ShardSource, Shards};
+use super::{ShardHandle, ShardSource, Shards};
 use crate::ManagerError;
 use crate::catalog::Fence;
 use crate::cold_storage::{ColdError, ColdManifest, ColdProgress, ShardFence, SparseRestore};

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit, watch};
 
-use super::registry::ShardHandle;
+use super::ShardHandle;
 
 /// Takeovers that fence, open or reconcile their shard at the same time.
 const OPENINGS: usize = 32;

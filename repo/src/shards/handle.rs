@@ -1,0 +1,286 @@
+//! One shard that a node holds under one epoch.
+//!
+//! Each change of its state is published in the table of shards, which searches read.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{Mutex as AsyncMutex, Notify, OwnedSemaphorePermit, watch};
+// Tokio's clock, which the simulation controls.
+use tokio::time::Instant;
+
+use super::copy_state::CopyState;
+use super::state::ShardState;
+use super::table::ShardTable;
+use crate::cold_storage::{ColdManifest, Position, ShardFence, SparseRestore};
+use crate::config::ClusterShards;
+
+const NEVER_UPLOADED: u64 = u64::MAX;
+
+/// A shard that this node holds or is taking over.
+pub struct ShardHandle {
+    pub shard: u32,
+    /// Epoch under which the shard is held; for a copy, the owner's epoch.
+    pub epoch: u64,
+    state: Mutex<ShardState>,
+    uploaded: AtomicU64,
+    stored: Mutex<Option<StoredUpload>>,
+    /// Time at which the index was first seen to be ahead of the last upload.
+    ahead_since: Mutex<Option<Instant>>,
+    unsynced: Mutex<Option<ColdManifest>>,
+    failing: Mutex<Option<UploadFailure>>,
+    /// Fence for uploads, which is locked during each upload.
+    pub(crate) fence: AsyncMutex<Option<ShardFence>>,
+    /// Held by the task of [`upload_now`](super::upload_now), so that a shard has at most one.
+    pub(crate) urgent: Arc<AsyncMutex<()>>,
+    ended: watch::Sender<bool>,
+    /// Time of the last garbage collection.
+    collected: Mutex<Instant>,
+    has_garbage: AtomicBool,
+    /// State of a copy, kept while this node becomes the owner.
+    copied: Mutex<Option<CopyState>>,
+    /// Held from the start of a takeover until its download or its end.
+    opening: Mutex<Option<OwnedSemaphorePermit>>,
+    /// Cancels a running poll, or the download of a takeover.
+    pub(crate) stop: Notify,
+    /// Set while this is the shard's current handle. Locked before `state` and `copied`.
+    table: Mutex<Option<Arc<ShardTable>>>,
+}
+
+/// The upload that an owned shard's folder is based on.
+#[derive(Clone, Copy)]
+struct StoredUpload {
+    position: Position,
+    /// Generation of its index of commits.
+    commits: u64,
+    /// Time of the upload, or of the takeover.
+    at: Instant,
+}
+
+struct UploadFailure {
+    error: String,
+    wait: Duration,
+    again: Instant,
+}
+
+impl ShardHandle {
+    pub(crate) fn new(shard: u32, epoch: u64) -> Self {
+        Self {
+            shard,
+            epoch,
+            state: Mutex::new(ShardState::Restoring { done: 0, total: 0 }),
+            uploaded: AtomicU64::new(NEVER_UPLOADED),
+            stored: Mutex::default(),
+            ahead_since: Mutex::default(),
+            unsynced: Mutex::default(),
+            failing: Mutex::default(),
+            fence: AsyncMutex::default(),
+            urgent: Arc::default(),
+            ended: watch::Sender::new(false),
+            has_garbage: AtomicBool::new(false),
+            collected: Mutex::new(Instant::now()),
+            copied: Mutex::default(),
+            opening: Mutex::default(),
+            stop: Notify::new(),
+            table: Mutex::default(),
+        }
+    }
+
+    /// Makes this the handle that writes the shard's entry in `table`; with `None`, ends that.
+    pub(super) fn publish_in(&self, table: Option<&Arc<ShardTable>>) {
+        *self.table.lock() = table.cloned();
+        self.publish();
+    }
+
+    fn publish(&self) {
+        let table = self.table.lock();
+        let Some(table) = table.as_ref() else { return };
+        let follows = self.is_replica().then_some(self.epoch);
+        // In this order, a copy that becomes an owned shard is listed as at least one of them.
+        let copy = self.with_copy_state(|copy| copy.entry(follows, table.stale_after));
+        let copy = copy.filter(|_| self.behind().is_some());
+        let owned = self.is_searched().then_some(self.epoch);
+        table.change(self.shard, |entry| (entry.owned, entry.copy) = (owned, copy));
+    }
+
+    /// Returns a handle with the same copy state, under another epoch.
+    pub(crate) fn under(&self, epoch: u64, state: ShardState) -> Self {
+        let held = Self::new(self.shard, epoch);
+        held.set_copy_state(self.copy_state());
+        held.set_state(state);
+        held
+    }
+
+    pub fn is_replica(&self) -> bool {
+        matches!(*self.state.lock(), ShardState::Replica)
+    }
+
+    pub(crate) fn copy_state(&self) -> Option<CopyState> {
+        self.copied.lock().clone()
+    }
+
+    pub(crate) fn with_copy_state<T>(&self, look: impl FnOnce(&CopyState) -> T) -> Option<T> {
+        self.copied.lock().as_ref().map(look)
+    }
+
+    pub(crate) fn change_copy_state<T>(
+        &self,
+        change: impl FnOnce(&mut CopyState) -> T,
+    ) -> Option<T> {
+        let changed = self.copied.lock().as_mut().map(change);
+        self.publish();
+        changed
+    }
+
+    pub(crate) fn set_copy_state(&self, copied: Option<CopyState>) {
+        *self.copied.lock() = copied;
+        self.publish();
+    }
+
+    /// Returns the lag of a copy, or `None` if it cannot be searched.
+    #[inline]
+    pub(crate) fn behind(&self) -> Option<Duration> {
+        let (is_open, has_failed) = match *self.state.lock() {
+            ShardState::Replica | ShardState::Restoring { .. } => (true, false),
+            ShardState::Failed { .. } => (false, true),
+            ShardState::Serving | ShardState::HandedOver | ShardState::Releasing => return None,
+        };
+        let is_searched = |copy: &&CopyState| is_open || has_failed && !copy.is_whole();
+        self.copied.lock().as_ref().filter(is_searched).map(CopyState::behind)
+    }
+
+    pub(super) fn has_whole_copy(&self) -> bool {
+        self.with_copy_state(CopyState::is_whole) == Some(true)
+    }
+
+    /// Returns the unfinished restore of a shard that is searched already.
+    pub(crate) fn restore(&self) -> Option<Arc<SparseRestore>> {
+        self.with_copy_state(|copy| Some(Arc::clone(&copy.restore.as_ref()?.files)))?
+    }
+
+    /// Stops searching the shard as a copy, and ends the fetches of its restore.
+    pub(super) fn drop_copy(&self) {
+        let copy = self.copied.lock().take();
+        self.publish();
+        if let Some(restore) = copy.and_then(|copy| copy.restore) {
+            restore.files.end();
+        }
+    }
+
+    pub(super) fn set_opening(&self, turn: Option<OwnedSemaphorePermit>) {
+        *self.opening.lock() = turn;
+    }
+
+    pub fn is_serving(&self) -> bool {
+        matches!(*self.state.lock(), ShardState::Serving)
+    }
+
+    /// Returns whether this node owns the shard and may search it. For copies, see [`searched_copy`](super::Shards::searched_copy).
+    #[inline]
+    pub fn is_searched(&self) -> bool {
+        matches!(*self.state.lock(), ShardState::Serving | ShardState::HandedOver)
+    }
+
+    pub fn state(&self) -> ShardState {
+        self.state.lock().clone()
+    }
+
+    pub(crate) fn set_state(&self, to: ShardState) {
+        *self.state.lock() = to;
+        self.publish();
+    }
+
+    pub(crate) fn uploaded(&self) -> Option<u64> {
+        Some(self.uploaded.load(Ordering::Acquire))
+            .filter(|generation| *generation != NEVER_UPLOADED)
+    }
+
+    /// Records the position of the newest upload, and the generation of its index of commits.
+    pub(crate) fn set_stored(&self, position: Position, commits: u64) {
+        *self.stored.lock() = Some(StoredUpload { position, commits, at: Instant::now() });
+    }
+
+    pub(super) fn stored_position(&self) -> Option<Position> {
+        self.stored.lock().map(|stored| stored.position)
+    }
+
+    pub(crate) fn uploaded_commits(&self) -> u64 {
+        self.stored.lock().map_or(0, |stored| stored.commits)
+    }
+
+    pub(crate) fn has_uploaded_within(&self, time: Duration) -> bool {
+        self.stored.lock().is_some_and(|stored| stored.at.elapsed() < time)
+    }
+
+    pub(crate) fn set_ahead(&self, is_ahead: bool) {
+        let mut since = self.ahead_since.lock();
+        *since = is_ahead.then(|| since.unwrap_or_else(Instant::now));
+    }
+
+    pub(crate) fn upload_lag(&self) -> Option<Duration> {
+        self.ahead_since.lock().map(|since| since.elapsed())
+    }
+
+    pub(crate) fn set_uploaded(&self, generation: Option<u64>) {
+        self.uploaded.store(generation.unwrap_or(NEVER_UPLOADED), Ordering::Release);
+        *self.failing.lock() = None;
+    }
+
+    /// Returns restored content that has not been synced to disk yet. It must be synced before the next upload, because
+    /// the folder is then recorded as matching that upload.
+    pub(crate) fn unsynced(&self) -> Option<ColdManifest> {
+        self.unsynced.lock().clone()
+    }
+
+    pub(crate) fn is_unsynced(&self) -> bool {
+        self.unsynced.lock().is_some()
+    }
+
+    pub(crate) fn set_unsynced(&self, content: Option<ColdManifest>) {
+        *self.unsynced.lock() = content;
+    }
+
+    /// Records why an upload failed, and doubles the wait before the next one.
+    pub(crate) fn upload_failed(&self, error: String, config: &ClusterShards) {
+        let mut failing = self.failing.lock();
+        let wait = failing
+            .as_ref()
+            .map_or(config.upload_retry, |failing| failing.wait * 2)
+            .min(config.upload_retry_longest);
+        *failing = Some(UploadFailure { error, wait, again: Instant::now() + wait });
+    }
+
+    pub(crate) fn is_upload_delayed(&self) -> bool {
+        self.failing.lock().as_ref().is_some_and(|failing| failing.again > Instant::now())
+    }
+
+    /// Cancels running uploads.
+    pub(crate) fn end(&self) {
+        self.ended.send_replace(true);
+    }
+
+    pub(crate) async fn ended(&self) {
+        // This cannot fail, as the sender lives as long as `self`.
+        let _ = self.ended.subscribe().wait_for(|ended| *ended).await;
+    }
+
+    pub(crate) fn note_garbage(&self) {
+        self.has_garbage.store(true, Ordering::Release);
+    }
+
+    /// Returns whether the last garbage collection is `every` ago, and was followed by an upload.
+    pub(crate) fn is_collection_due(&self, every: Duration) -> bool {
+        self.has_garbage.load(Ordering::Acquire) && self.collected.lock().elapsed() >= every
+    }
+
+    pub(crate) fn begin_collection(&self) {
+        self.has_garbage.store(false, Ordering::Release);
+        *self.collected.lock() = Instant::now();
+    }
+
+    pub(crate) fn upload_error(&self) -> Option<String> {
+        self.failing.lock().as_ref().map(|failing| failing.error.clone())
+    }
+}
