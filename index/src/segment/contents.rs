@@ -18,6 +18,8 @@ const LARGEST_UNIT: usize = 64 << 10;
 /// The depths of the sieves' rows that each round fetches. Each row of each sieve is a page to read, and the first few
 /// rows leave no unit in most strips.
 const ROW_ROUNDS: [Range<usize>; 4] = [0..2, 2..5, 5..10, 10..usize::MAX];
+/// Number of rows that a small segment fetches with its lists. All others take one further round.
+const FIRST_ROWS: usize = 2;
 
 /// The unit that a reader of blobs decompressed last.
 #[derive(Default)]
@@ -33,24 +35,29 @@ impl View<'_> {
         !self.outline.strips.is_empty()
     }
 
-    /// Asks cold storage for all of a packed sieve, which costs less than a further round for its rows.
-    pub(crate) fn request_packed_sieve(&self) {
-        let file = &self.segment.file;
-        if file.is_remote() {
-            file.prefetch([file.range(section::PACKED_SIEVE)]);
+    /// Requests the first rows of a small segment's sieves, so that they arrive with its lists. Cold storage is asked
+    /// for all of a packed sieve, which costs less than a further round.
+    pub(crate) fn request_first_rows(&self, rows: &RowExpr) -> Result<(), IndexError> {
+        let (file, units) = (&self.segment.file, self.units.len());
+        if rows.is_always() || !self.outline.is_small || !self.may_be_cold() {
+            return Ok(());
         }
+        if units < LEAST_UNITS && file.is_remote() {
+            file.prefetch([file.range(section::PACKED_SIEVE)]);
+        } else {
+            file.prefetch(self.next_rows(rows, 0..FIRST_ROWS, &Bits::all(units))?);
+        }
+        Ok(())
     }
 
-    /// Removes the units whose sieve bits do not satisfy `rows`.
+    /// Removes the units whose sieve bits do not satisfy `rows`. Call [`Self::request_first_rows`] before.
     pub(crate) async fn sift(&self, rows: &RowExpr, units: &mut Bits) -> Result<(), IndexError> {
         if rows.is_always() || units.is_empty() {
             return Ok(());
         }
         if self.may_be_cold() {
-            // A packed sieve has few pages.
-            let all = 0..usize::MAX;
-            let rounds =
-                if self.units.len() < LEAST_UNITS { slice::from_ref(&all) } else { &ROW_ROUNDS };
+            let rest = FIRST_ROWS..usize::MAX;
+            let rounds = if self.outline.is_small { slice::from_ref(&rest) } else { &ROW_ROUNDS };
             for depths in rounds {
                 let places = self.next_rows(rows, depths.clone(), units)?;
                 fetch(&self.segment.file, places).await;

@@ -205,6 +205,8 @@ pub(crate) async fn sifted_again(
     let is_worth = |_: &&RowExpr| !atom.plan.crosses_lines && units.count() > MANY_UNITS;
     let Some(rows) = atom.stricter_rows.as_ref().filter(is_worth) else { return Ok(None) };
     let mut sifted = units.clone();
+    view.request_first_rows(rows)?;
+    rounds::Pause(view.outline.is_small && view.may_be_cold()).await;
     view.sift(rows, &mut sifted).await?;
     // The sieve applies neither to units without lists nor to lines that span several units.
     (0..view.unlisted.len()).for_each(|at| sifted.insert(view.unlisted.get(at)));
@@ -362,8 +364,8 @@ impl<'a> UnitReader<'a> {
         expr: &GramExpr,
         sifting: Option<Sifting<'_>>,
     ) -> Result<Bits, IndexError> {
-        if let Some(sifting) = sifting.as_ref().filter(|sifting| !sifting.rows.is_always()) {
-            sifting.view.request_packed_sieve();
+        if let Some(sifting) = &sifting {
+            sifting.view.request_first_rows(sifting.rows)?;
         }
         self.fetch_lists(expr).await?;
         let mut units = self.evaluate(expr)?;
