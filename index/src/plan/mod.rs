@@ -24,7 +24,7 @@ pub(crate) use borders::{Borders, States};
 pub use compat::*;
 pub use expr::{GramExpr, MAX_GRAMS};
 pub(crate) use fours::rows_across_repetitions;
-pub(crate) use names::name_prefixes;
+pub(crate) use names::{is_anchored, name_prefixes};
 pub(crate) use rows::RowExpr;
 pub(crate) use runs::{RunExpr, RunSet, Runs};
 

@@ -12,13 +12,19 @@ const MAX_MATCH_BYTES: usize = 170;
 /// can match a part of a name.
 pub(crate) fn name_prefixes(syntax: &Hir) -> Option<Vec<Vec<u8>>> {
     let properties = syntax.properties();
-    let suits = properties.look_set_prefix().contains(Look::StartCRLF)
-        && properties.look_set_suffix().contains(Look::EndCRLF)
+    let suits = is_anchored(syntax)
         && !properties.look_set().contains_word()
         && properties.maximum_len().is_some_and(|length| length <= MAX_MATCH_BYTES)
         && survives_folding(syntax);
     let is_selective = |all: &Vec<Vec<u8>>| all.iter().all(|prefix| !prefix.is_empty());
     suits.then(|| beginnings(syntax)).filter(is_selective)
+}
+
+/// Returns whether a pattern begins with `^` and ends with `$`.
+pub(crate) fn is_anchored(syntax: &Hir) -> bool {
+    let properties = syntax.properties();
+    properties.look_set_prefix().contains(Look::StartCRLF)
+        && properties.look_set_suffix().contains(Look::EndCRLF)
 }
 
 /// Returns whether each part that accepts a form of an ASCII letter also accepts that letter in lower case.

@@ -230,6 +230,15 @@ fn a_large_file_is_not_read_for_a_whole_name_that_it_lacks() {
 }
 
 #[test]
+fn a_pattern_for_whole_names_does_not_match_one_line_of_a_name() {
+    let text = b"struct Pool {\n  void* operator\nnew\n(unsigned size) { return 0; }\n};\n";
+    let (_folder, set) = indexed(&[("pool.cpp", text)]);
+    settle(&set);
+    assert_eq!(all(&set, "sym:new").results.len(), 1);
+    assert_eq!(all(&set, "sym:/^n.w$/").results.len(), 0);
+}
+
+#[test]
 fn definitions_on_long_lines_are_all_found() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());

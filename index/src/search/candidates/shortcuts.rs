@@ -58,7 +58,11 @@ impl Finder<'_, '_> {
             return Ok(None);
         };
         let (units, documents) = (units.count(), documents.count());
-        if scope.name.is_some() || documents == 0 || units.max(documents) <= MANY_CANDIDATES {
+        if scope.name.is_some()
+            || atom.plan.crosses_lines
+            || documents == 0
+            || units.max(documents) <= MANY_CANDIDATES
+        {
             return Ok(None);
         }
         let Some(prefixes) = expression.name_prefixes() else { return Ok(None) };

@@ -5,7 +5,8 @@ use aeterna_query::tree::Case;
 use super::containers::Containers;
 use super::line_feeds::count_line_feeds;
 use super::verifier::{AtomMatches, Hit, Interrupted, SYMBOL_STEPS, Verifier};
-use crate::search::compile::query::SymbolScope;
+use crate::search::compile::query::{Atom, Finds, SymbolScope};
+use crate::search::running::pace::{Pace, Stopped};
 use crate::segment::tables::{Blob, Piece};
 
 impl Verifier<'_> {
@@ -54,11 +55,11 @@ impl Verifier<'_> {
                 let (at, end) = ((symbol.start - offset) as usize, symbol.start + symbol.length);
                 let text = self.slice(slot, segment, &piece)?;
                 let matches = match text.get(at..at + length) {
-                    Some(name) => atom.finds.is_match(name, &self.pace)?,
+                    Some(name) => matches_name(atom, name, &self.pace)?,
                     // The name continues in the next piece, as its line is longer than a unit.
                     None => {
                         let name = self.text(segment, &record, symbol.start..end)?;
-                        atom.finds.is_match(&name, &self.pace)?
+                        matches_name(atom, &name, &self.pace)?
                     }
                 };
                 if !matches || !containers.enclose(self, symbol, &scope.container)? {
@@ -100,4 +101,12 @@ impl Verifier<'_> {
         }
         pieces
     }
+}
+
+/// A pattern like `^name$` does not match one line of a longer name. The table of names could not find that line.
+fn matches_name(atom: &Atom, name: &[u8], pace: &Pace) -> Result<bool, Stopped> {
+    let is_one_line = !atom.plan.crosses_lines
+        && matches!(&atom.finds, Finds::Regex(expression) if expression.is_anchored());
+    Ok(atom.finds.is_match(name, pace)?
+        && !(is_one_line && memchr::memchr2(b'\n', b'\r', name).is_some()))
 }

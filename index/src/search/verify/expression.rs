@@ -11,7 +11,7 @@ use regex_syntax::hir::{Hir, HirKind};
 
 use super::caseless::Caseless;
 use super::interruptible::Interruptible;
-use crate::plan::name_prefixes;
+use crate::plan::{is_anchored, name_prefixes};
 use crate::search::compile::ascii::for_ascii_texts;
 use crate::search::running::pace::{Pace, Stopped};
 
@@ -110,6 +110,10 @@ impl Expression {
             Some(caseless) if is_ascii => Ok(caseless.find(text, 0).is_some()),
             _ => Ok(self.regex(is_ascii)?.is_match(text)),
         }
+    }
+
+    pub(crate) fn is_anchored(&self) -> bool {
+        is_anchored(&self.syntax)
     }
 
     /// Returns the beginnings of the folded names for which [`Self::may_match_folded`] must be asked, if it applies.
