@@ -13,9 +13,8 @@ use parking_lot::Mutex;
 
 use super::load::{Load, PendingCall};
 use super::part::ShardEpochs;
+use super::releases::can_decline;
 
-/// Versions whose replicas answer even if they are behind. They are asked only in place of a failed owner.
-const WITHOUT_DECLINING: [&str; 3] = ["0.1.", "0.2.", "0.3."];
 /// Number of its own pending calls at which this node no longer comes first.
 static MAX_PENDING_HERE: LazyLock<u32> =
     LazyLock::new(|| 2 * available_parallelism().map_or(1, |count| count.get() as u32));
@@ -92,9 +91,7 @@ impl Holders {
         shards.sort_unstable_by_key(|shard| shard.number);
         let map = cluster.map();
         for (node, Target { name, suspected, .. }) in targets.iter().enumerate() {
-            let declines =
-                |version: String| !WITHOUT_DECLINING.iter().any(|old| version.starts_with(old));
-            let is_fit = !suspected && cluster.version_of(name).is_some_and(declines);
+            let is_fit = !suspected && can_decline(cluster, name);
             let held = holdings.get(name).filter(|held| is_fit && held.reaches_database);
             for ShardId(number) in held.into_iter().flat_map(|held| &held.copies) {
                 if let Ok(place) = shards.binary_search_by_key(number, |shard| shard.number)

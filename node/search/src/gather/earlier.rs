@@ -6,10 +6,8 @@ use aeterna_query::{ErrorCode, Query};
 
 use super::long_lists;
 use super::plan::Assignment;
+use super::releases::has_replicas_without_mirrors;
 use super::{GatherFailure, Gathering, NodeFailure, NodeMessage};
-
-/// The version of all releases whose replicas have no git mirrors.
-const WITHOUT_MIRRORS: &str = "0.1.0";
 
 impl Gathering<'_> {
     /// Returns whether a message shows that its node cannot search the history or the structure of code, or list
@@ -67,7 +65,7 @@ impl Gathering<'_> {
         }
         let assignment = &self.plan.assignments[source];
         let (node, map) = (&assignment.node, self.cluster.map());
-        if self.cluster.version_of(node).as_deref() != Some(WITHOUT_MIRRORS) {
+        if !has_replicas_without_mirrors(self.cluster, node) {
             return;
         }
         let owner = |shard: u32| map.shard(ShardId(shard))?.owner.as_ref();

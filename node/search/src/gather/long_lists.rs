@@ -16,7 +16,8 @@ use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use super::ShardEpochs;
-use super::plan::{Assignment, has_earlier_release, runs_earlier_release};
+use super::plan::Assignment;
+use super::releases::{has_earlier_release, runs_earlier_release};
 use super::scope::searched_tenant;
 use crate::parsed::ParsedRequest;
 use crate::state::ServerState;

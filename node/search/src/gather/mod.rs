@@ -16,6 +16,7 @@ mod load;
 mod long_lists;
 mod part;
 mod plan;
+mod releases;
 mod remote;
 mod scope;
 mod serve;
@@ -47,8 +48,8 @@ use self::cursor::{ClusterCursor, NodeCursor};
 pub(crate) use self::error::GatherFailure;
 pub(crate) use self::long_lists::ShardLists;
 pub use self::part::{PartSlot, PartStream, ShardEpochs, run_part};
-pub(crate) use self::plan::has_earlier_release;
 use self::plan::{Assignment, Plan};
+pub(crate) use self::releases::has_earlier_release;
 pub use self::remote::{
     AFTER_METADATA, COUNT_METADATA, LINE_BYTES_METADATA, LINES_METADATA, RANGES_METADATA,
     WITHOUT_ACCESS, refusal_status,

@@ -16,9 +16,6 @@ use super::cursor::ClusterCursor;
 use super::part::ShardEpochs;
 use crate::parsed::ParsedRequest;
 
-/// Versions whose nodes know neither short cursors nor searches of only some shards, and refuse long lists of repositories.
-const EARLIER_RELEASES: [&str; 2] = ["0.1.", "0.2."];
-
 #[derive(Debug)]
 pub struct Plan {
     /// Hash of the query and of the request's `facets` flag.
@@ -159,16 +156,6 @@ fn any_shard(cluster: &Cluster, plan: &SearchPlan) -> u32 {
     let nodes = plan.by_node.iter();
     let best = nodes.min_by_key(|(target, _)| (target.name != *cluster.name(), target.suspected));
     best.and_then(|(_, shards)| shards.first()).map_or(0, |(shard, _)| shard.0)
-}
-
-pub(crate) fn has_earlier_release(cluster: &Cluster) -> bool {
-    let plan = cluster.router().plan_search();
-    plan.by_node.iter().any(|(node, _)| runs_earlier_release(cluster, &node.name))
-}
-
-pub fn runs_earlier_release(cluster: &Cluster, node: &NodeName) -> bool {
-    let version = cluster.version_of(node);
-    version.is_some_and(|version| EARLIER_RELEASES.iter().any(|start| version.starts_with(start)))
 }
 
 /// Returns the warnings about shards that no node serves.

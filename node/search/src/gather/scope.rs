@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
-use super::plan::has_earlier_release;
+use super::releases::has_earlier_release;
 use crate::parsed::ParsedRequest;
 use crate::restricted::finds_everything;
 use crate::state::ServerState;

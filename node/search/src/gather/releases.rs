@@ -1,0 +1,31 @@
+//! What nodes of earlier releases cannot do.
+
+use aeterna_cluster::name::NodeName;
+use aeterna_node_service::cluster::Cluster;
+
+/// Returns whether a node runs a version before `0.MINOR`, or `None` if its version is unknown.
+fn runs_before(cluster: &Cluster, node: &NodeName, minor: u32) -> Option<bool> {
+    let version = cluster.version_of(node)?;
+    let own = version.strip_prefix("0.").and_then(|rest| rest.split('.').next()?.parse().ok());
+    Some(own.is_some_and(|own: u32| own < minor))
+}
+
+pub(super) fn has_replicas_without_mirrors(cluster: &Cluster, node: &NodeName) -> bool {
+    runs_before(cluster, node, 2) == Some(true)
+}
+
+/// Returns whether a node knows neither short cursors nor searches of only some shards, and refuses long lists of
+/// repositories.
+pub(super) fn runs_earlier_release(cluster: &Cluster, node: &NodeName) -> bool {
+    runs_before(cluster, node, 3) == Some(true)
+}
+
+pub(crate) fn has_earlier_release(cluster: &Cluster) -> bool {
+    let plan = cluster.router().plan_search();
+    plan.by_node.iter().any(|(node, _)| runs_earlier_release(cluster, &node.name))
+}
+
+/// Returns whether a node's replicas decline a search when they are behind. Others only replace a failed owner.
+pub(super) fn can_decline(cluster: &Cluster, node: &NodeName) -> bool {
+    runs_before(cluster, node, 4) == Some(false)
+}
