@@ -11,16 +11,19 @@
 //! | 4 | id of the cluster key |
 //! | 8 | id of the cluster |
 //! | 16 | the sender's random number |
-//! | 8 | counter, big endian |
+//! | 8 | counter, big endian; its highest bit says that the sender uses pieces |
 //! | 8 | milliseconds since 1970, big endian |
-//! | 1 | whether it is a whole message, or which half of one |
+//! | 1 | whether it is a whole message, a piece or first half, or a last half |
 //! | … | the sealed message, and a tag of 16 bytes |
 //!
-//! Everything before the message is authenticated too. A message that does not fit into a datagram with this header is
-//! sent in two.
+//! Everything before the message is authenticated too. Many networks drop IP fragments, so a message of more than
+//! 1 KiB is sent in pieces of that size. Earlier releases read only two halves. They take each piece for a first half
+//! whose last half was lost, and so ignore it without a warning.
 //!
 //! A process that has just started does not remember earlier packets, so for two minutes it would accept recorded ones.
 //! This is harmless, because heartbeats and the versions of values only grow.
+
+mod pieces;
 
 use std::collections::{HashMap, VecDeque};
 use std::fmt;
@@ -29,6 +32,8 @@ use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::{digest, hkdf, rand};
 use thiserror::Error;
 use uuid::Uuid;
+
+use self::pieces::{PIECE_BYTES, Pieces};
 
 const VERSION: u8 = 1;
 const HEADER: usize = 46;
@@ -45,6 +50,31 @@ pub const MAX_SKEW_MS: u64 = 120_000;
 const MAX_SESSIONS: usize = 4_096;
 /// Size of the replay window: a packet may arrive this many packets late.
 const WINDOW: u64 = 128;
+
+/// The bit of the counter that stands for [`Framing::Pieces`].
+const USES_PIECES: u64 = 1 << 63;
+
+/// How a sender divides large messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Framing {
+    Pieces,
+    /// All that earlier releases read.
+    Halves,
+}
+
+impl Framing {
+    fn of_counter(counter: u64) -> Self {
+        if counter & USES_PIECES == 0 { Self::Halves } else { Self::Pieces }
+    }
+
+    /// Returns the best framing that the sender of an opened packet reads. A half does not tell, as every release sends
+    /// halves.
+    pub(super) fn of_sender(packet: &[u8]) -> Option<Self> {
+        let header = Header::read(packet.first_chunk()?);
+        let framing = Self::of_counter(header.counter);
+        (framing == Self::Pieces || header.part == Fragment::Whole as u8).then_some(framing)
+    }
+}
 
 type KeyId = [u8; 4];
 type SessionId = [u8; 16];
@@ -193,16 +223,31 @@ impl Sealer {
         Ok(Self { key: of_session, key_id: key.id, cluster, session, counter: 0 })
     }
 
-    /// Seals a message in one packet, or in two if it is large.
+    pub(super) fn in_pieces(key: &ClusterKey, cluster: Uuid) -> Result<Self, SealError> {
+        Ok(Self { counter: USES_PIECES, ..Self::new(key, cluster)? })
+    }
+
+    pub(super) fn fits_one_packet(message: &[u8]) -> bool {
+        message.len() <= PIECE_BYTES
+    }
+
+    /// Seals a message in one packet, or in several if it is large.
     pub fn seal(&mut self, message: &[u8], now_ms: u64) -> Result<Vec<Vec<u8>>, SealError> {
-        match message.len() {
-            0..=MAX_PAYLOAD => Ok(vec![self.packet(message, Fragment::Whole, now_ms)?]),
-            length if length <= 2 * MAX_PAYLOAD => {
-                let (first, last) = message.split_at(length / 2);
+        if message.len() > 2 * MAX_PAYLOAD {
+            return Err(SealError::TooLarge(message.len()));
+        }
+        if Self::fits_one_packet(message) {
+            return Ok(vec![self.packet(message, Fragment::Whole, now_ms)?]);
+        }
+        match Framing::of_counter(self.counter) {
+            Framing::Pieces => pieces::split(message)
+                .map(|piece| self.packet(&piece, Fragment::First, now_ms))
+                .collect(),
+            Framing::Halves => {
+                let (first, last) = message.split_at(message.len() / 2);
                 let first = self.packet(first, Fragment::First, now_ms)?;
                 Ok(vec![first, self.packet(last, Fragment::Last, now_ms)?])
             }
-            length => Err(SealError::TooLarge(length)),
         }
     }
 
@@ -241,6 +286,7 @@ struct Session {
     window: u128,
     /// The first half of a message, and its counter.
     half: Option<(u64, Vec<u8>)>,
+    pieces: Pieces,
 }
 
 impl Opener {
@@ -258,7 +304,7 @@ impl Opener {
         self.known.retain(|(key, _)| stays(key));
     }
 
-    /// Opens a packet and returns its message; `None` if the packet is only the first half of a message.
+    /// Opens a packet and returns its message; `None` while other packets of the message are missing.
     ///
     /// # Errors
     /// The reason for a refusal, which changes nothing.
@@ -309,7 +355,10 @@ impl Opener {
             self.sessions.remove(&oldest);
         }
         self.known.push_back(place);
-        self.sessions.insert(place, Session { key, highest: 0, window: 0, half: None });
+        self.sessions.insert(
+            place,
+            Session { key, highest: 0, window: 0, half: None, pieces: Pieces::default() },
+        );
     }
 }
 
@@ -332,8 +381,12 @@ impl Session {
     }
 
     fn reassemble(&mut self, counter: u64, part: Fragment, text: Vec<u8>) -> Option<Vec<u8>> {
+        self.pieces.expire(self.highest);
         match part {
             Fragment::Whole => Some(text),
+            Fragment::First if Framing::of_counter(counter) == Framing::Pieces => {
+                self.pieces.add(counter, &text)
+            }
             Fragment::First => {
                 self.half = Some((counter, text));
                 None

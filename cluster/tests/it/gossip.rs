@@ -320,6 +320,45 @@ async fn two_halves_find_each_other() {
     }
 }
 
+/// Carries datagrams between `server` and one other node, except those that would need fragments in an overlay network.
+async fn relay_small_datagrams(relay: UdpSocket, server: SocketAddr) {
+    let (mut buffer, mut client) = (vec![0; 65_536], server);
+    while let Ok((length, from)) = relay.recv_from(&mut buffer).await {
+        if from != server {
+            client = from;
+        }
+        if length <= 1_150 {
+            let to = if from == server { client } else { server };
+            relay.send_to(&buffer[..length], to).await.unwrap();
+        }
+    }
+}
+
+#[tokio::test]
+async fn large_facts_arrive_without_ip_fragments() {
+    // Neither node advertises its real address, so the relay is the only way between the nodes.
+    let bind = async || UdpSocket::bind(loopback(0)).await.unwrap();
+    let (relay, unread) = (bind().await, bind().await);
+    let through = relay.local_addr().unwrap();
+    let sizes = (0..8_192u32).map(|shard| {
+        (ShardId(shard), u64::from(shard.wrapping_mul(2_654_435_761)) << (shard % 30))
+    });
+    let much = |node| Facts { shard_bytes: sizes.clone().collect(), ..facts(node) };
+    // The first node's call to its seed reveals its real address.
+    let hidden =
+        GossipConfig { advertise: through, ..config("a", 1, &[unread.local_addr().unwrap()]) };
+    let first = Membership::start(hidden, much("a")).await.unwrap();
+    let (_, server) = timeout(PATIENCE, unread.recv_from(&mut [0; 2_000])).await.unwrap().unwrap();
+    tokio::spawn(relay_small_datagrams(relay, server));
+    let hidden =
+        GossipConfig { advertise: unread.local_addr().unwrap(), ..config("b", 1, &[through]) };
+    let second = Membership::start(hidden, much("b")).await.unwrap();
+    for node in [&first, &second] {
+        let peers = until(node, |peers| alive(peers) == ["a", "b"]).await;
+        assert!(peers.values().all(|peer| peer.facts.shard_bytes.len() == 8_192));
+    }
+}
+
 #[tokio::test]
 async fn facts_larger_than_a_message_arrive() {
     let first = start("a", 1, &[]).await;
