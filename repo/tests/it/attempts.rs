@@ -83,3 +83,56 @@ async fn an_evaluation_is_counted_before_it_starts_and_an_orderly_stop_withdraws
     assert_eq!(c.catalog().unfinished_attempts().await.unwrap(), [(id, "alerts".to_owned(), 1, 0)]);
     c.shutdown().await;
 }
+
+/// Elsewhere, a node cannot see that it has grown.
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn new_work_that_took_much_memory_is_not_repeated_at_once_by_the_next_owner() {
+    let shared = SharedStorage::new();
+    let a = shared.open("a").await;
+    activate_all(&a, 1).await;
+    let origins = ["needle one", "needle two"].map(|text| Origin::with_file("a.rs", text));
+    let fatal = add(&a, &origins[0].url(), &[]).await.id;
+    let other = add(&a, &origins[1].url(), &[]).await.id;
+    settled(&a).await;
+    let counted = (fatal, "alerts".to_owned());
+    let grow = async || {
+        let mut memory = Vec::new();
+        while !a.catalog().grown_attempts().await.unwrap().contains(&counted) {
+            if memory.len() < 100 {
+                memory.push(vec![1u8; 4 << 20]);
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        Ok::<_, ()>(memory)
+    };
+    let survived = tokio::time::timeout(TIMEOUT, a.attempt_evaluation(fatal, grow())).await;
+    let _memory = survived.unwrap().unwrap();
+    assert!(!a.catalog().grown_attempts().await.unwrap().contains(&counted));
+
+    // An attempt that never ends leaves what a kill leaves.
+    tokio::select! {
+        biased;
+        _ = a.attempt_evaluation(fatal, std::future::pending::<Result<(), ()>>()) => unreachable!(),
+        grown = tokio::time::timeout(TIMEOUT, grow()) => assert!(grown.is_ok()),
+    }
+    a.for_tenant(DEFAULT_TENANT).resume(fatal).await.unwrap();
+    assert!(a.catalog().grown_attempts().await.unwrap().contains(&counted), "it may still run");
+    a.shutdown().await;
+
+    let b = shared.open("b").await;
+    assert!(b.catalog().grown_attempts().await.unwrap().is_empty(), "the stop was orderly");
+    b.catalog().record_attempts(fatal, "alerts", 5, 0, true).await.unwrap();
+    origins[0].write("b.rs", b"needle three");
+    origins[0].commit("second");
+    activate_all(&b, 2).await;
+    let waiting = wait(&b, fatal, |now| now.last_error_code.as_deref() == Some("postponed")).await;
+    assert!(waiting.next_attempt_at.is_some() && waiting.state != State::Error);
+    sync(&b, other).await;
+    assert_eq!(search(&b, "needle").len(), 2);
+
+    b.for_tenant(DEFAULT_TENANT).resume(fatal).await.unwrap();
+    sync(&b, fatal).await;
+    assert_eq!(search(&b, "needle").len(), 3);
+    b.shutdown().await;
+}

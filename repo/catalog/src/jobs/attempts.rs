@@ -27,6 +27,18 @@ impl Catalog {
         Ok(rows.collect())
     }
 
+    /// Lists the work during whose last unfinished attempt the process grew.
+    #[doc(hidden)]
+    pub async fn grown_attempts(&self) -> Result<Vec<(RepositoryId, String)>, CatalogError> {
+        let rows: Result<Vec<(Uuid, String)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT repository_id, work FROM codesearch_attempts WHERE has_grown",
+        )
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("reading attempts"))?;
+        Ok(rows.into_iter().map(|(id, work)| (RepositoryId(id), work)).collect())
+    }
+
     /// Records the unfinished attempts at some work. Does nothing if the repository was deleted.
     #[doc(hidden)]
     pub async fn set_attempts(
@@ -36,6 +48,19 @@ impl Catalog {
         unfinished: u32,
         blamed: u32,
     ) -> Result<(), CatalogError> {
+        self.record_attempts(id, work, unfinished, blamed, false).await
+    }
+
+    /// Like [`Self::set_attempts`], and records whether the process has grown during the last attempt.
+    #[doc(hidden)]
+    pub async fn record_attempts(
+        &self,
+        id: RepositoryId,
+        work: &str,
+        unfinished: u32,
+        blamed: u32,
+        has_grown: bool,
+    ) -> Result<(), CatalogError> {
         in_transaction!(self, "counting an attempt", tx => {
             let statement = match unfinished {
                 0 => sqlx::query(
@@ -44,15 +69,16 @@ impl Catalog {
                 .bind(id.0)
                 .bind(work),
                 _ => sqlx::query(
-                    "INSERT INTO codesearch_attempts (repository_id, work, unfinished, blamed) \
-                     SELECT id, $2, $3, $4 FROM codesearch_repositories WHERE id = $1 \
+                    "INSERT INTO codesearch_attempts (repository_id, work, unfinished, blamed, has_grown) \
+                     SELECT id, $2, $3, $4, $5 FROM codesearch_repositories WHERE id = $1 \
                      ON CONFLICT (repository_id, work) DO UPDATE \
-                     SET unfinished = excluded.unfinished, blamed = excluded.blamed",
+                     SET unfinished = excluded.unfinished, blamed = excluded.blamed, has_grown = excluded.has_grown",
                 )
                 .bind(id.0)
                 .bind(work)
                 .bind(i64::from(unfinished))
-                .bind(i64::from(blamed)),
+                .bind(i64::from(blamed))
+                .bind(has_grown),
             };
             let done = statement.execute(&mut *tx).await;
             done.map_err(CatalogError::database("counting an attempt"))?;

@@ -8,19 +8,25 @@
 //! 3. Work with an unfinished attempt is a *suspect*, and runs alone on its node. Only these attempts are blamed on it,
 //!    and hardly at all unless the process grows.
 //! 4. After enough of them, no work on the repository starts until a person requests a sync.
+//!
+//! In a cluster, a repeated attempt would kill a further node while the first is still down. So there, any attempt is
+//! counted as soon as the process grows much, and the next owner *postpones* the work of such an attempt.
+
+mod attempt;
+mod memory;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use parking_lot::Mutex;
-use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, oneshot};
-use tokio::task::JoinHandle;
+use tokio::sync::RwLock;
 use tokio::time::Instant;
 
+pub(crate) use self::attempt::Attempt;
+use self::memory::Monitor;
 use crate::ManagerError;
 use crate::catalog::{Catalog, JobKind, Record};
 use crate::manager::Operations;
@@ -29,19 +35,18 @@ use crate::manager::inner::Inner;
 
 /// The error code of a repository that is set aside.
 pub(crate) const SET_ASIDE: &str = "set-aside";
+/// The error code of a repository whose work waits after a kill.
+pub(crate) const POSTPONED: &str = "postponed";
 /// The attempts of steps 1 and 2, which count towards the limit of attempts.
 const SHARED_ATTEMPTS: u32 = 2;
 /// Number of unfinished attempts beyond the limit after which a repository is set aside, whether they were blamed on it
 /// or not. Memory can run out faster than the blame is recorded.
 const MAX_UNEXPLAINED: u32 = 16;
-/// Maximum time that a suspect waits for other work, or other work for a suspect.
-const MAX_WAIT: Duration = Duration::from_secs(300);
-const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(50);
-/// Growth of the process from which a kill may be for lack of memory.
-const SUSPICIOUS_GROWTH_KIB: u64 = 16 << 10;
-/// After this time, a suspect's download lets other work run until the process grows.
-const MAX_DOWNLOAD_ALONE: Duration = Duration::from_secs(5);
-const MEMORY_CHECK_INTERVAL: Duration = Duration::from_millis(5);
+/// Time for a killed node to return and for its copies to be restored. It doubles with each further kill.
+const FIRST_DELAY: Duration = Duration::from_secs(60);
+const MAX_DOUBLINGS: u32 = 4;
+
+type Key = (RepositoryId, Work);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Work {
@@ -85,6 +90,8 @@ struct Count {
     unfinished: u32,
     /// Kills with [`Evidence::Alone`] count once, and those with [`Evidence::Growth`] [`growth_weight`] times.
     blamed: u32,
+    /// Whether the process grew during the last attempt, and the delay for that has not passed.
+    has_grown: bool,
 }
 
 fn growth_weight(attempts: u32) -> u32 {
@@ -102,12 +109,32 @@ impl Count {
             Evidence::Alone => 1,
             Evidence::Growth => growth_weight(attempts),
         });
-        Self { unfinished: self.unfinished.saturating_add(1), blamed }
+        Self {
+            unfinished: self.unfinished.saturating_add(1),
+            blamed,
+            has_grown: evidence == Evidence::Growth,
+        }
+    }
+
+    /// Counts an attempt that did not exclude other work, and during which the process grew. It is blamed only if
+    /// nothing else happened to run, and the limit allows no second attempt.
+    fn next_grown(self, is_only_work: bool, attempts: u32) -> Self {
+        let evidence =
+            if is_only_work && attempts <= 1 { Evidence::Growth } else { Evidence::None };
+        Self { has_grown: true, ..self.next(evidence, attempts) }
+    }
+
+    fn delay(self) -> Duration {
+        FIRST_DELAY * 2u32.pow(self.unfinished.saturating_sub(1).min(MAX_DOUBLINGS))
     }
 
     /// Returns the count of a suspect that is set aside if it exhausts the memory once more.
     fn last_chance(attempts: u32) -> Self {
-        Self { unfinished: 1, blamed: blame_limit(attempts) - growth_weight(attempts) }
+        Self {
+            unfinished: 1,
+            blamed: blame_limit(attempts) - growth_weight(attempts),
+            has_grown: false,
+        }
     }
 
     fn is_exhausted(self, attempts: u32) -> bool {
@@ -123,17 +150,33 @@ struct Watched {
     is_running: bool,
 }
 
+/// The reason why no work on a repository starts.
+#[derive(Clone, Copy)]
+struct Hold {
+    work: Work,
+    /// `None` if only a person ends it.
+    until: Option<Instant>,
+}
+
+pub(crate) enum Refusal {
+    SetAside(String),
+    Postponed(String, Duration),
+}
+
 #[derive(Default)]
 struct Suspicions {
-    watched: HashMap<(RepositoryId, Work), Watched>,
+    watched: HashMap<Key, Watched>,
     /// Shards whose maintenance is watched until none is due.
     shards: BTreeSet<u32>,
-    set_aside: BTreeMap<RepositoryId, Work>,
+    /// Includes postponed repositories.
+    set_aside: BTreeMap<RepositoryId, Hold>,
+    is_stopping: bool,
 }
 
 #[derive(Default)]
 pub(crate) struct Attempts {
-    known: Mutex<Suspicions>,
+    known: Arc<Mutex<Suspicions>>,
+    memory: Arc<Monitor>,
     /// A suspect holds it for writing, and all other work for reading.
     turns: Arc<RwLock<()>>,
 }
@@ -179,20 +222,18 @@ impl Attempts {
 }
 
 async fn stored(catalog: &Catalog) -> Result<Vec<(RepositoryId, Work, Count)>, ManagerError> {
-    let rows = catalog.unfinished_attempts().await?.into_iter();
-    let known = rows.filter_map(|(id, name, unfinished, blamed)| {
+    let rows = catalog.unfinished_attempts().await?;
+    let grown = if rows.is_empty() { Vec::new() } else { catalog.grown_attempts().await? };
+    let known = rows.into_iter().filter_map(|(id, name, unfinished, blamed)| {
         let work = Work::ALL.into_iter().find(|work| work.names().0 == name)?;
-        Some((id, work, Count { unfinished, blamed }))
+        Some((id, work, Count { unfinished, blamed, has_grown: grown.contains(&(id, name)) }))
     });
     Ok(known.collect())
 }
 
-async fn store(
-    catalog: &Catalog,
-    (id, work): (RepositoryId, Work),
-    count: Count,
-) -> Result<(), ManagerError> {
-    Ok(catalog.set_attempts(id, work.names().0, count.unfinished, count.blamed).await?)
+async fn store(catalog: &Catalog, (id, work): Key, count: Count) -> Result<(), ManagerError> {
+    let Count { unfinished, blamed, has_grown } = count;
+    Ok(catalog.record_attempts(id, work.names().0, unfinished, blamed, has_grown).await?)
 }
 
 /// Replaces the counts of some repositories with those of the catalog.
@@ -200,11 +241,16 @@ async fn load(inner: &Inner, is_wanted: impl Fn(RepositoryId) -> bool) -> Result
     let stored = stored(&inner.catalog).await?;
     let mut known = inner.running.attempts.known.lock();
     known.watched.retain(|(id, _), _| !is_wanted(*id));
+    let earlier = known.set_aside.clone();
     known.set_aside.retain(|id, _| !is_wanted(*id));
     for (id, work, count) in stored.into_iter().filter(|(id, ..)| is_wanted(*id)) {
         known.watched.insert((id, work), Watched { count, is_running: false });
         if count.is_exhausted(inner.config.retry.attempts) {
-            known.set_aside.insert(id, work);
+            known.set_aside.insert(id, Hold { work, until: None });
+        } else if count.has_grown && inner.cluster.is_some() {
+            let until = earlier.get(&id).and_then(|hold| hold.until);
+            let until = until.or_else(|| Some(Instant::now() + count.delay()));
+            known.set_aside.entry(id).or_insert(Hold { work, until });
         }
     }
     Ok(())
@@ -215,6 +261,8 @@ pub(crate) async fn take_over(inner: &Inner, shard: Option<u32>) -> Result<(), M
     let attempts = &inner.running.attempts;
     let is_taken = |number: u32| shard.is_none_or(|shard| shard == number);
     let is_wanted = |id| is_taken(inner.index.number_of(id));
+    // A delay from an earlier time as the owner says nothing about later kills.
+    attempts.forget(is_wanted);
     load(inner, is_wanted).await?;
     let pushed = inner.catalog.repositories_with_pushes().await?;
     for id in pushed.into_iter().filter(|id| is_wanted(*id)) {
@@ -248,31 +296,44 @@ pub(crate) async fn take_over_repository(
     Ok(())
 }
 
-/// Returns the message for a repository that is still set aside. Any node may have resumed it in the catalog.
+/// Returns the reason if a repository is still set aside or postponed. Any node may have resumed it in the catalog.
 pub(crate) async fn refusal(
     inner: &Inner,
     id: RepositoryId,
-) -> Result<Option<String>, ManagerError> {
+) -> Result<Option<Refusal>, ManagerError> {
     let attempts = &inner.running.attempts;
-    if !attempts.is_set_aside(id) {
-        return Ok(None);
+    let Some(hold) = attempts.known.lock().set_aside.get(&id).copied() else { return Ok(None) };
+    if hold.until.is_some_and(|until| until <= Instant::now()) {
+        let catalog = inner.catalog_of(id)?;
+        for (other, work, count) in stored(&inner.catalog).await? {
+            if other == id {
+                catalog.set_attempts(id, work.names().0, count.unfinished, count.blamed).await?;
+            }
+        }
     }
     load(inner, |other| other == id).await?;
     let mut known = attempts.known.lock();
-    let Some(work) = known.set_aside.get(&id).copied() else {
+    let Some(Hold { work, until }) = known.set_aside.get(&id).copied() else {
         known.shards.insert(inner.index.number_of(id));
         return Ok(None);
     };
-    Ok(Some(format!(
-        "set aside, because the server was killed again and again while {}, probably for lack of \
-         memory; give the server more memory, or leave out large files with `aeterna repo set \
-         --exclude-path`, and then run `aeterna repo sync`",
-        work.names().1
-    )))
+    let work = work.names().1;
+    Ok(Some(match until {
+        Some(until) => Refusal::Postponed(
+            format!("postponed, because a node was lost while {work}, perhaps for lack of memory"),
+            until.saturating_duration_since(Instant::now()),
+        ),
+        None => Refusal::SetAside(format!(
+            "set aside, because the server was killed in each attempt at {work}, probably for lack of \
+             memory; give the server more memory, or leave out large files with `aeterna repo set \
+             --exclude-path`, and then run `aeterna repo sync`"
+        )),
+    }))
 }
 
 /// Removes the running attempts from the counts when the node stops. Their work may outlast the time for that.
 pub(crate) async fn withdraw_all(inner: &Inner) {
+    inner.running.attempts.known.lock().is_stopping = true;
     let mut running = Vec::new();
     for (key, watched) in &mut inner.running.attempts.known.lock().watched {
         if std::mem::take(&mut watched.is_running) {
@@ -285,7 +346,7 @@ pub(crate) async fn withdraw_all(inner: &Inner) {
 }
 
 /// Returns whether the count was stored. It is not fenced, because a move must leave no attempt behind.
-async fn record_end(inner: &Inner, key: (RepositoryId, Work), count: Count) -> bool {
+async fn record_end(inner: &Inner, key: Key, count: Count) -> bool {
     let stored = store(&inner.catalog, key, count).await;
     if let Err(error) = &stored {
         tracing::warn!(repository = %key.0, %error, "cannot record the end of an attempt");
@@ -293,209 +354,30 @@ async fn record_end(inner: &Inner, key: (RepositoryId, Work), count: Count) -> b
     stored.is_ok()
 }
 
-/// A turn at some work, on one repository or a batch. It must be ended with [`Self::end`].
-pub(crate) struct Attempt<'a> {
-    inner: &'a Inner,
-    work: Work,
-    /// The watched repositories, with their counts before this attempt.
-    counted: Vec<(RepositoryId, Count)>,
-    is_cancelled: &'a (dyn Fn() -> bool + Sync),
-    alone: Mutex<Option<OwnedRwLockWriteGuard<()>>>,
-    _shared: Option<OwnedRwLockReadGuard<()>>,
-    /// The task that records [`Evidence::Growth`]. It ends when the sender is dropped.
-    memory_watch: Mutex<Option<(oneshot::Sender<()>, JoinHandle<()>)>>,
-}
-
-impl<'a> Attempt<'a> {
-    /// Waits for the work's turn, or until `is_cancelled` returns true. Then counts the attempt if it is watched.
-    pub(crate) async fn begin(
-        inner: &'a Inner,
-        work: Work,
-        id: Option<RepositoryId>,
-        is_cancelled: &'a (dyn Fn() -> bool + Sync),
-    ) -> Self {
-        let attempts = &inner.running.attempts;
-        let is_suspect = id.is_some_and(|id| attempts.is_suspect(id, work));
-        let turns = Arc::clone(&attempts.turns);
-        let (alone, _shared) = match is_suspect {
-            true => (wait_for(turns.write_owned(), is_cancelled).await, None),
-            false => (None, wait_for(turns.read_owned(), is_cancelled).await),
-        };
-        let (alone, memory_watch) = (Mutex::new(alone), Mutex::default());
-        let mut attempt =
-            Self { inner, work, counted: Vec::new(), is_cancelled, alone, _shared, memory_watch };
-        if let Some(id) = id.filter(|_| !is_cancelled()) {
-            if attempt.is_alone() {
-                let work = work.names().0;
-                tracing::info!(repository = %id, work, "running alone, after kills during earlier attempts");
-            }
-            attempt.add(id).await;
-        }
-        attempt
-    }
-
-    fn is_alone(&self) -> bool {
-        self.alone.lock().is_some()
-    }
-
-    /// Whether a further repository may join the batch.
-    pub(crate) fn admits(&self, id: RepositoryId) -> bool {
-        let attempts = &self.inner.running.attempts;
-        !self.is_alone() && !attempts.is_suspect(id, self.work) && !attempts.is_set_aside(id)
-    }
-
-    pub(crate) async fn add(&mut self, id: RepositoryId) {
-        let before = {
-            let mut known = self.inner.running.attempts.known.lock();
-            let Some(watched) = known.watched.get_mut(&(id, self.work)) else { return };
-            watched.is_running = true;
-            watched.count
-        };
-        self.counted.push((id, before));
-        self.count_and_watch(id, before).await;
-    }
-
-    async fn count_and_watch(&self, id: RepositoryId, before: Count) {
-        if !self.is_alone() {
-            return self.count(id, before, Evidence::None).await;
-        }
-        let (Some(used), Ok(catalog)) = (used_kib(), self.inner.catalog_of(id)) else {
-            // Without a measurement, growth must be assumed.
-            return self.count(id, before, Evidence::Growth).await;
-        };
-        self.count(id, before, Evidence::Alone).await;
-        let (key, (sender, mut ended)) = ((id, self.work), oneshot::channel());
-        let grown = before.next(Evidence::Growth, self.inner.config.retry.attempts);
-        let task = tokio::spawn(async move {
-            while !has_grown(used) {
-                if tokio::time::timeout(MEMORY_CHECK_INTERVAL, &mut ended).await.is_ok() {
-                    return;
-                }
-            }
-            if let Err(error) = store(&catalog, key, grown).await {
-                tracing::warn!(repository = %id, %error, "cannot count an attempt");
-            }
-        });
-        *self.memory_watch.lock() = Some((sender, task));
-    }
-
-    async fn stop_watching(&self) {
-        let Some((sender, task)) = self.memory_watch.lock().take() else { return };
-        drop(sender);
-        if let Err(error) = task.await {
-            tracing::warn!(%error, "the watch of the memory has failed");
-        }
-    }
-
-    /// Work goes on if it cannot be counted: no node takes it over without the catalog either.
-    async fn count(&self, id: RepositoryId, before: Count, evidence: Evidence) {
-        let count = before.next(evidence, self.inner.config.retry.attempts);
-        let catalog = self.inner.catalog_of(id).ok().filter(|_| !self.inner.stopping());
-        if let Some(catalog) = catalog
-            && let Err(error) = store(&catalog, (id, self.work), count).await
-        {
-            tracing::warn!(repository = %id, %error, "cannot count an attempt");
-        }
-    }
-
-    /// Runs a step that waits for the network, and so may last until any kill. The attempt is not blamed for a kill
-    /// meanwhile, unless the process grows.
-    pub(crate) async fn download<T>(&self, step: impl Future<Output = T>) -> T {
-        let suspect = self.counted.first().copied().filter(|_| self.is_alone());
-        let Some(((id, before), used)) = suspect.and_then(|one| Some((one, used_kib()?))) else {
-            return step.await;
-        };
-        self.stop_watching().await;
-        self.count(id, before, Evidence::None).await;
-        let has_ended = AtomicBool::new(false);
-        let step = async {
-            let result = step.await;
-            has_ended.store(true, Ordering::Relaxed);
-            result
-        };
-        let blame = async {
-            let began = Instant::now();
-            while !has_ended.load(Ordering::Relaxed) && !has_grown(used) {
-                if began.elapsed() >= MAX_DOWNLOAD_ALONE {
-                    *self.alone.lock() = None;
-                }
-                tokio::time::sleep(MEMORY_CHECK_INTERVAL).await;
-            }
-            if !self.is_alone() {
-                let turns = Arc::clone(&self.inner.running.attempts.turns);
-                let alone = wait_for(turns.write_owned(), self.is_cancelled).await;
-                *self.alone.lock() = alone;
-            }
-            match self.is_alone() && !has_ended.load(Ordering::Relaxed) {
-                true => self.count(id, before, Evidence::Growth).await,
-                false => self.count_and_watch(id, before).await,
-            }
-        };
-        tokio::join!(step, blame).0
-    }
-
-    /// Clears the suspicion of the repositories that `is_cleared` accepts. The others get their earlier counts back, as
-    /// work that was cancelled or put off proves nothing.
-    pub(crate) async fn end(self, is_cleared: impl Fn(RepositoryId) -> bool) {
-        self.stop_watching().await;
-        for &(id, before) in &self.counted {
-            let (key, is_cleared) = ((id, self.work), is_cleared(id));
-            let count = if is_cleared { Count::default() } else { before };
-            let is_stored = record_end(self.inner, key, count).await;
-            let mut known = self.inner.running.attempts.known.lock();
-            match is_cleared && is_stored {
-                true => known.watched.remove(&key),
-                false => known.watched.insert(key, Watched { count, is_running: false }),
-            };
-        }
-    }
-}
-
-/// Returns `None` if the work is cancelled first, or after [`MAX_WAIT`].
-async fn wait_for<T>(
-    turn: impl Future<Output = T>,
-    is_cancelled: &(dyn Fn() -> bool + Sync),
-) -> Option<T> {
-    let until = Instant::now() + MAX_WAIT;
-    let given_up = async {
-        while !is_cancelled() && Instant::now() < until {
-            tokio::time::sleep(CANCEL_CHECK_INTERVAL).await;
-        }
-    };
-    tokio::select! {
-        biased;
-        turn = turn => Some(turn),
-        () = given_up => None,
-    }
-}
-
-fn has_grown(since_kib: u64) -> bool {
-    used_kib().is_some_and(|now| now >= since_kib + SUSPICIOUS_GROWTH_KIB)
-}
-
-/// Returns the memory of the process that no file backs; `None` except on Linux.
-fn used_kib() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;
-    line.split_whitespace().next()?.parse().ok()
-}
-
 #[boxed]
 impl Operations<'_> {
-    /// Gives a repository that is set aside, or its parts, one more attempt. Call it only when a person asks for a
+    /// Gives a repository that is set aside or postponed, or its parts, one more attempt. Call it only when a person asks for a
     /// sync: otherwise each push would kill a node.
     pub async fn resume(&self, id: RepositoryId) -> Result<(), ManagerError> {
         let inner = &self.manager.inner;
         self.existing(id).await?;
         let limit = inner.config.retry.attempts;
         for (other, work, count) in stored(&inner.catalog).await? {
-            if !count.is_exhausted(limit) {
+            let is_delayed = count.has_grown && inner.cluster.is_some();
+            if !count.is_exhausted(limit) && !is_delayed {
                 continue;
             }
             let Some(record) = inner.catalog.record(other).await? else { continue };
-            if record.info().whole() == id {
+            // Until an owner has refused the work, the attempt may still run, and its count must stay.
+            let code = record.repository.last_error_code.as_deref();
+            let may_run = is_delayed && !matches!(code, Some(SET_ASIDE | POSTPONED));
+            if record.info().whole() == id && !may_run {
+                let count = match count.is_exhausted(limit) {
+                    true => Count::last_chance(limit),
+                    false => Count { has_grown: false, ..count },
+                };
                 // The owner of a part finds the job in the catalog.
-                store(&inner.catalog, (other, work), Count::last_chance(limit)).await?;
+                store(&inner.catalog, (other, work), count).await?;
                 inner.catalog.request_job(other, JobKind::Sync).await?;
             }
         }
@@ -525,6 +407,24 @@ mod tests {
         );
         assert_eq!([2, 8].map(|attempts| kills(attempts, Evidence::Alone)), [4, 50]);
         assert_eq!(kills(2, Evidence::None), 2 + MAX_UNEXPLAINED + 1);
+    }
+
+    #[test]
+    fn a_cluster_loses_no_more_nodes_than_there_are_attempts_and_ever_more_slowly() {
+        let delays = |is_only_work, attempts| {
+            let (mut count, mut minutes) =
+                (Count::default().next_grown(is_only_work, attempts), Vec::new());
+            while !count.is_exhausted(attempts) {
+                assert!(count.has_grown);
+                minutes.push(count.delay().as_secs() / 60);
+                count = count.next(Evidence::Growth, attempts);
+            }
+            minutes
+        };
+        assert!(delays(true, 1).is_empty());
+        assert_eq!(delays(false, 1), [1], "other work may have been the cause");
+        assert_eq!(delays(true, 2), [1]);
+        assert_eq!(delays(true, 8), [1, 2, 4, 8, 16, 16]);
     }
 
     #[test]
