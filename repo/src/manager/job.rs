@@ -17,7 +17,7 @@ use super::mirrors::{self, Needs, discard_archive};
 use super::parts::IndexTarget;
 use super::reconcile;
 use super::revisions::ancestors;
-use super::running::attempts::{self, Attempt, SET_ASIDE, Work};
+use super::running::attempts::{self, Attempt, POSTPONED, Refusal, SET_ASIDE, Work};
 use crate::StoredUrl;
 use crate::catalog::{
     Archive, ArchivePhase, FetchedFacts, IndexedFacts, Job, JobKind, Record, host_in, now,
@@ -76,12 +76,8 @@ async fn sync(inner: &Arc<Inner>, job: &Job, cancel: &Arc<AtomicBool>) -> Result
     if phase == Some(ArchivePhase::Archived) {
         return archiving::clear(inner, job).await;
     }
-    if let Some(message) = attempts::refusal(inner, job.repository).await? {
-        tracing::error!(repository = %job.repository, "{message}");
-        let error = (SET_ASIDE, message.as_str());
-        record_error(inner, (job, phase), error, (job.attempts + 1, None)).await?;
-        inner.event(job.repository, EventKind::Failed, &message).await;
-        return Ok(());
+    if let Some(refusal) = attempts::refusal(inner, job.repository).await? {
+        return record_refusal(inner, (job, phase), refusal).await;
     }
     let is_cancelled = || cancel.load(Ordering::Acquire);
     let attempt = Attempt::begin(inner, Work::Job, Some(job.repository), &is_cancelled).await;
@@ -456,6 +452,31 @@ async fn record_failure(
     let again = next.map(|next| format!(" (next attempt at {}{hint})", rfc3339(next)));
     inner.event(id, kind, &format!("{message}{}", again.unwrap_or_default())).await;
     inner.publish(id).await
+}
+
+async fn record_refusal(
+    inner: &Inner,
+    (job, phase): (&Job, Option<ArchivePhase>),
+    refusal: Refusal,
+) -> Result<(), ManagerError> {
+    let id = job.repository;
+    match refusal {
+        Refusal::SetAside(message) => {
+            tracing::error!(repository = %id, "{message}");
+            let error = (SET_ASIDE, message.as_str());
+            record_error(inner, (job, phase), error, (job.attempts + 1, None)).await?;
+            inner.event(id, EventKind::Failed, &message).await;
+        }
+        // The state stays, because most kills are not the repository's fault.
+        Refusal::Postponed(message, delay) => {
+            tracing::warn!(repository = %id, "{message}");
+            let (catalog, next) = (inner.catalog_of(id)?, now() + duration_millis(delay) + 1);
+            catalog.job_failed(job, job.attempts, (POSTPONED, &message), Some(next)).await?;
+            let again = format!("next attempt at {}; `repo sync` tries now", rfc3339(next));
+            inner.event(id, EventKind::Paused, &format!("{message} ({again})")).await;
+        }
+    }
+    Ok(())
 }
 
 /// Stores the error of a job with the time of its next attempt, and changes the repository's state.

@@ -163,6 +163,9 @@ fn maintain(inner: &Inner, runtime: &Handle, shard: &Shard) -> Result<Maintenanc
     let id = due.map(|(_, id)| id).inspect(|id| attempts.watch(*id, work));
     let is_cancelled = || inner.stopping() || !inner.owns_shard(number);
     let attempt = runtime.block_on(Attempt::begin(inner, work, id, &is_cancelled));
+    if id.is_none() {
+        attempt.watch_shard(runtime, number);
+    }
     let result = shard.maintain_except(inner.sharing, &except, &|| inner.stopping());
     runtime.block_on(attempt.end(|_| result.is_ok()));
     if matches!(result, Ok(Maintenance::Idle)) {
