@@ -2,6 +2,7 @@
 //! searcher; all other calls go to a random node.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aeterna_testkit::Random;
@@ -153,6 +154,10 @@ impl Writer {
 
     pub(crate) fn work(mut self, testbed: &Arc<Testbed>) -> Result<WriterState> {
         while !testbed.is_over() {
+            if testbed.writers_wait.load(Ordering::Acquire) {
+                testbed.pause(100);
+                continue;
+            }
             let choice = self.random.below(100);
             let last = self.remotes.len();
             if last < MAX_REPOSITORIES && (last == 0 || choice < 20) {

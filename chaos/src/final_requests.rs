@@ -16,8 +16,8 @@ use crate::testbed::Testbed;
 const INDEXING_TIMEOUT: Duration = Duration::from_secs(120);
 /// Longer than the first four pauses between attempts to send a message.
 const ALERT_TIMEOUT: Duration = Duration::from_secs(180);
-/// Time for the nodes to delete moved shards.
-const DELETION_TIMEOUT: Duration = Duration::from_secs(90);
+/// Time for the nodes to delete moved shards. A node that has stepped aside keeps them for some minutes.
+const DELETION_TIMEOUT: Duration = Duration::from_secs(660);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Requests the state of every repository that ever existed, updates the existing ones, sends every kind of request, and

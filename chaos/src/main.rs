@@ -72,6 +72,12 @@ pub(crate) struct Options {
     /// Inject only these kinds of faults
     #[arg(long, value_delimiter = ',')]
     only: Vec<Kind>,
+    /// Inject these faults in this order, before the minutes begin
+    #[arg(long, value_delimiter = ',')]
+    first: Vec<Kind>,
+    /// Seconds without a heartbeat after which a node is dead
+    #[arg(long, default_value_t = 3)]
+    heartbeat_seconds: u64,
     /// Path of the `aeterna` binary
     #[arg(long)]
     program: PathBuf,

@@ -2,9 +2,9 @@
 //!
 //! A namespace and its link exist as long as the thread that created them or a process in them, so nothing is left
 //! behind however this program ends. To drop packets silently from one host to another, an entry of the neighbour table
-//! leads to a hardware address that no host has.
+//! leads to a hardware address that no host has. To drop only those to one port, a routing rule leads to such an entry.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Command;
 use std::sync::mpsc::{Sender, channel};
 use std::thread::JoinHandle;
@@ -21,6 +21,14 @@ const BRIDGE: &str = "chaos";
 const NOWHERE: &str = "02:00:00:00:00:ff";
 /// The only link of a host.
 const LINK: &str = "eth0";
+/// A gateway whose hardware address is [`NOWHERE`], and the routing table that leads to it.
+const DEAD_GATEWAY: &str = "10.77.0.254";
+const DEAD_TABLE: &str = "100";
+/// The routing table of UDP, with the small MTU of an overlay network.
+const OVERLAY_TABLE: &str = "101";
+const OVERLAY_MTU: &str = "1200";
+/// Linux's default for the memory in which fragments are joined.
+const FRAGMENT_BYTES: &str = "4194304";
 
 type Task = Box<dyn FnOnce() + Send>;
 
@@ -75,8 +83,22 @@ impl Host {
         host.run(move || {
             ip(&["link", "set", "lo", "up"])?;
             ip(&["addr", "add", &format!("{address}/24"), "dev", LINK])?;
-            ip(&["link", "set", LINK, "up"])
+            ip(&["link", "set", LINK, "up"])?;
+            ip(&["route", "add", "default", "via", DEAD_GATEWAY, "table", DEAD_TABLE])?;
+            ip(&[
+                "route",
+                "add",
+                "default",
+                "dev",
+                LINK,
+                "mtu",
+                OVERLAY_MTU,
+                "table",
+                OVERLAY_TABLE,
+            ])?;
+            ip(&["rule", "add", "ipproto", "udp", "table", OVERLAY_TABLE])
         })??;
+        host.lose(DEAD_GATEWAY.parse()?)?;
         Ok(host)
     }
 
@@ -105,6 +127,29 @@ impl Host {
 
     pub(crate) fn deliver(&self, to: Ipv4Addr) -> Result<()> {
         self.run(move || ip(&["neigh", "del", &to.to_string(), "dev", LINK]))?
+    }
+
+    /// Starts or stops dropping the packets from this host to a TCP port, also those of open connections.
+    pub(crate) fn lose_port(&self, to: SocketAddr, is_lost: bool) -> Result<()> {
+        let (address, port) = (to.ip().to_string(), to.port().to_string());
+        let verb = if is_lost { "add" } else { "del" };
+        self.run(move || {
+            ip(&[
+                "rule", verb, "to", &address, "ipproto", "tcp", "dport", &port, "table", DEAD_TABLE,
+            ])
+        })?
+    }
+
+    /// Starts or stops dropping the IP fragments that arrive at this host. The limits belong to its namespace.
+    pub(crate) fn lose_fragments(&self, are_lost: bool) -> Result<()> {
+        let set = move || {
+            std::fs::write("/proc/sys/net/ipv4/ipfrag_low_thresh", "0")?;
+            std::fs::write(
+                "/proc/sys/net/ipv4/ipfrag_high_thresh",
+                if are_lost { "0" } else { FRAGMENT_BYTES },
+            )
+        };
+        self.run(set)?.context("cannot set a host's memory for IP fragments")
     }
 }
 

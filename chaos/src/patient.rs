@@ -17,12 +17,24 @@ pub(crate) struct Patient<'a> {
     client: &'a str,
     /// After this time, each request is sent only once.
     until: Instant,
+    nodes: Vec<&'a Node>,
     sent: usize,
 }
 
 impl<'a> Patient<'a> {
     pub(crate) fn new(testbed: &'a Testbed, client: &'a str, patience: Duration) -> Self {
-        Self { testbed, client, until: Instant::now() + patience, sent: 0 }
+        Self {
+            testbed,
+            client,
+            until: Instant::now() + patience,
+            nodes: testbed.nodes.iter().collect(),
+            sent: 0,
+        }
+    }
+
+    pub(crate) fn avoiding(mut self, broken: &Node) -> Self {
+        self.nodes.retain(|node| node.name != broken.name);
+        self
     }
 
     /// Sends a request to each node in turn until `is_done`, and returns the last answer.
@@ -32,10 +44,10 @@ impl<'a> Patient<'a> {
         url: &str,
         is_done: impl Fn(&Answer) -> bool,
     ) -> Answer {
-        let Self { testbed, client, until, sent } = self;
+        let Self { testbed, client, until, nodes, sent } = self;
         poll(*until, is_done, || {
             *sent += 1;
-            let node = &testbed.nodes[*sent % testbed.nodes.len()];
+            let node = nodes[*sent % nodes.len()];
             send_request(testbed, client, node, call.clone(), url)
         })
     }
@@ -45,10 +57,10 @@ impl<'a> Patient<'a> {
         node: &Node,
         call: &Call,
         is_done: impl Fn(&Answer) -> bool,
-    ) {
+    ) -> Answer {
         poll(self.until, is_done, || {
             send_request(self.testbed, self.client, node, call.clone(), "")
-        });
+        })
     }
 
     /// Returns whether the newest commit was reported as indexed in time.

@@ -9,10 +9,11 @@ use anyhow::{Context, Result};
 
 use crate::Options;
 use crate::check::Verdict;
+use crate::faults::Kind;
 use crate::history::Entry;
 use crate::plot;
 use crate::statistics::{self, Counts, Distribution, Recovery};
-use crate::testbed::{HEARTBEAT_TIMEOUT, SHARDS};
+use crate::testbed::SHARDS;
 
 /// Maximum number of printed violations. The history has them all.
 const SHOWN: usize = 40;
@@ -57,9 +58,14 @@ pub(crate) fn write(
 }
 
 fn head(options: &Options, entries: &[Entry], verdict: &Verdict) -> Result<String> {
-    let Options { seed, minutes, nodes, replicas, .. } = options;
-    let only: Vec<String> = options.only.iter().map(|kind| kind.name()).collect();
-    let only = if only.is_empty() { String::new() } else { format!(" --only {}", only.join(",")) };
+    let Options { seed, minutes, nodes, replicas, heartbeat_seconds, .. } = options;
+    let flag = |name: &str, kinds: &[Kind]| match kinds {
+        [] => String::new(),
+        _ => {
+            format!(" --{name} {}", Vec::from_iter(kinds.iter().map(|kind| kind.name())).join(","))
+        }
+    };
+    let kinds = flag("first", &options.first) + &flag("only", &options.only);
     let copies = match replicas {
         1 => "without replicas",
         2 => "with two copies",
@@ -78,8 +84,8 @@ fn head(options: &Options, entries: &[Entry], verdict: &Verdict) -> Result<Strin
     let Verdict { answers, long_answers, greens, stepped_back, .. } = verdict;
     let mut text = format!(
         "# Chaos report: {copies}\n\n\
-         `cargo xtask chaos --seed {seed} --minutes {minutes} --nodes {nodes} --replicas {replicas}{only}`, with {SHARDS} shards \
-         and a heartbeat timeout of {HEARTBEAT_TIMEOUT} s.\n\n\
+         `cargo xtask chaos --seed {seed} --minutes {minutes} --nodes {nodes} --replicas {replicas}{kinds}`, with {SHARDS} shards \
+         and a heartbeat timeout of {heartbeat_seconds} s.\n\n\
          Version {version} on {cores} cores: {faults} faults, {answers} responses, {long_answers} answers of several pages,\n\
          {greens} green statuses compared with the disks, and **{} violations**. {stepped_back} responses lacked an unacknowledged \
          commit that an earlier one had.\n\n",

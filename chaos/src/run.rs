@@ -13,7 +13,7 @@ use nix::sched::{CloneFlags, unshare};
 
 use crate::check::{self, Rules};
 use crate::clients::{self, Writer, WriterState};
-use crate::faults::{self, Schedule};
+use crate::faults::{self, Schedule, Step};
 use crate::history::{Entry, Format, clock};
 use crate::servers::Server;
 use crate::testbed::{Plan, SHARDS, Testbed};
@@ -98,6 +98,7 @@ fn plan(options: &Options, folder: &Path) -> Result<Plan> {
         folder: folder.to_owned(),
         nodes: options.nodes,
         replicas: options.replicas,
+        heartbeat_seconds: options.heartbeat_seconds,
         servers: servers.collect(),
     })
 }
@@ -148,10 +149,14 @@ fn work(testbed: &Arc<Testbed>, options: &Options) -> Result<()> {
 }
 
 fn inject_faults(testbed: &Testbed, options: &Options) -> Result<()> {
-    let until = Instant::now() + Duration::from_secs_f64(options.minutes * 60.0);
-    for (number, step) in (1..).zip(Schedule::new(options.seed, &options.only)) {
+    let mut random = Random::named(options.seed, "first");
+    let first = options.first.iter().map(|kind| Step::new(*kind, &mut random));
+    let (duration, mut scheduled_since) = (Duration::from_secs_f64(options.minutes * 60.0), None);
+    for (number, step) in (1u32..).zip(first.chain(Schedule::new(options.seed, &options.only))) {
+        let is_scheduled = number as usize > options.first.len();
+        let since = is_scheduled.then(|| *scheduled_since.get_or_insert_with(Instant::now));
         testbed.pause(step.gap);
-        if Instant::now() >= until {
+        if since.is_some_and(|since| since.elapsed() >= duration) {
             break;
         }
         let (begun, kind) = (clock(testbed.history.now()), step.kind.name());

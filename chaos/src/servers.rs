@@ -16,7 +16,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) struct Server {
     name: &'static str,
-    address: SocketAddr,
+    pub(crate) address: SocketAddr,
     pid_file: PathBuf,
 }
 

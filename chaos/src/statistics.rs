@@ -6,7 +6,7 @@ use aeterna_index::search::GapReason;
 
 use crate::check::JUDGE;
 use crate::compat::gap_reason;
-use crate::history::{Answer, Ending, Entry, Micros, Operation, Outage, Span};
+use crate::history::{Answer, Call, Ending, Entry, Micros, Operation, Outage, Span};
 
 /// Gaps that the clients' own additions and pushes cause, also without a fault.
 const USUAL_GAPS: [GapReason; 2] = [GapReason::RepositoryNotIndexed, GapReason::UnevenParts];
@@ -126,6 +126,34 @@ fn recovery<'a>(
     }
 }
 
+/// Describes how many searches and reads in `span` got no complete answer, and why. Those through `victims` are left out.
+pub(crate) fn spoiled(entries: &[Entry], span: Span, victims: &[&str]) -> String {
+    let (mut all, mut reasons) = (0u32, BTreeMap::<String, u32>::new());
+    for one in operations(entries) {
+        let is_read = matches!(one.call, Call::Search { .. } | Call::Read(_));
+        if !is_read
+            || victims.contains(&one.node.as_str())
+            || !(span.begun..span.ended).contains(&one.span.ended)
+        {
+            continue;
+        }
+        all += 1;
+        let why = match &one.answer {
+            Answer::Found { complete: true, .. } => continue,
+            Answer::Found { skipped, .. } => {
+                skipped.first().and_then(|gap| gap.split(':').next()).unwrap_or("incomplete")
+            }
+            Answer::Refused { code, .. } => code.as_str(),
+            _ => "no answer",
+        };
+        *reasons.entry(format!("{} {why}", one.call.kind_name())).or_default() += 1;
+    }
+    let count: u32 = reasons.values().sum();
+    let percent = 100.0 * f64::from(count) / f64::from(all.max(1));
+    let head = format!("{count} of {all} answers spoiled ({percent:.2} %)");
+    reasons.iter().fold(head, |text, (why, count)| format!("{text}; {why}: {count}"))
+}
+
 fn operations(entries: &[Entry]) -> impl Iterator<Item = &Operation> {
     entries.iter().filter_map(|entry| match entry {
         Entry::Operation(operation) => Some(operation),
@@ -179,7 +207,7 @@ pub(crate) fn refusals(entries: &[Entry]) -> BTreeMap<(&'static str, String), us
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{Call, FaultRecord};
+    use crate::history::FaultRecord;
 
     const SECOND: Micros = 1_000_000;
 
@@ -271,6 +299,18 @@ mod tests {
         assert_eq!(with(&[added, pushed]), 0);
         assert_eq!(with(&[added, "shardUnavailable: node-1 does not answer"]), 1);
         assert_eq!(with(&["indexStale: copies that may be old"]), 1);
+    }
+
+    #[test]
+    fn spoiled_answers_are_those_of_healthy_nodes_during_the_fault() {
+        let history = [
+            search("node-2", SECOND, false),
+            search("node-1", 11 * SECOND, false),
+            search("node-2", 11 * SECOND, false),
+            search("node-2", 12 * SECOND, true),
+        ];
+        let text = spoiled(&history, Span { begun: 10 * SECOND, ended: 20 * SECOND }, &["node-1"]);
+        assert_eq!(text, "1 of 2 answers spoiled (50.00 %); search incomplete: 1");
     }
 
     #[test]

@@ -20,11 +20,9 @@ use crate::remotes::{PART_BYTES, Remote};
 use crate::servers::Server;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-const PEER_PORT: u16 = 8081;
+pub(crate) const PEER_PORT: u16 = 8081;
 const GOSSIP_PORT: u16 = 8082;
 pub(crate) const SHARDS: u32 = 24;
-/// Seconds without a heartbeat after which a node is dead.
-pub(crate) const HEARTBEAT_TIMEOUT: u64 = 3;
 /// Limit of each node's downloads, so that the restore of a large shard takes seconds.
 const DOWNLOAD_KIB_PER_SECOND: u64 = 256;
 
@@ -34,6 +32,7 @@ pub(crate) struct Plan {
     pub(crate) nodes: u8,
     /// Number of nodes that hold each shard.
     pub(crate) replicas: u32,
+    pub(crate) heartbeat_seconds: u64,
     /// Environment variables that tell the nodes how to reach the database and the object store.
     pub(crate) servers: Vec<(String, String)>,
 }
@@ -50,6 +49,8 @@ pub(crate) struct Testbed {
     pub(crate) survivors: Mutex<Vec<Remote>>,
     pub(crate) history: History,
     pub(crate) is_over: AtomicBool,
+    /// Set by a fault that pushes at a rate of its own.
+    pub(crate) writers_wait: AtomicBool,
 }
 
 impl Testbed {
@@ -77,6 +78,7 @@ impl Testbed {
             survivors: Mutex::default(),
             history,
             is_over: AtomicBool::new(false),
+            writers_wait: AtomicBool::new(false),
         }))
     }
 
@@ -211,7 +213,7 @@ fn environment(
         ("AETERNA_CLUSTER_KEY_FILE", key.display().to_string()),
         ("AETERNA_CLUSTER_SHARDS", SHARDS.to_string()),
         ("AETERNA_CLUSTER_REPLICAS", plan.replicas.to_string()),
-        ("AETERNA_CLUSTER_HEARTBEAT_TIMEOUT_SECONDS", HEARTBEAT_TIMEOUT.to_string()),
+        ("AETERNA_CLUSTER_HEARTBEAT_TIMEOUT_SECONDS", plan.heartbeat_seconds.to_string()),
         ("AETERNA_CLUSTER_PART_BYTES", PART_BYTES.to_string()),
         ("AETERNA_COLD_STORAGE_DOWNLOAD_KIB_PER_SECOND", DOWNLOAD_KIB_PER_SECOND.to_string()),
         ("AETERNA_GIT_ALLOW_HTTP", "true".to_owned()),

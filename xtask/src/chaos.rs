@@ -27,7 +27,16 @@ const FOLDER_PREFIX: &str = "aeterna-chaos-";
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The short run of `cargo xtask test`, which is long enough to inject most kinds of faults.
-const SHORT_RUN: [&str; 6] = ["--seed", "4", "--minutes", "2.2", "--replicas", "1"];
+const SHORT_RUN: [&str; 8] =
+    ["--seed", "4", "--minutes", "2.2", "--replicas", "1", "--first", "no-fragments,no-calls-in"];
+/// The run of the soak's stage `chaos`.
+pub(crate) const RUN_WITH_COPIES: [&str; 5] = [
+    "chaos",
+    "--seed=9",
+    "--minutes=2",
+    "--replicas=2",
+    "--first=no-calls-in,no-calls-out,no-database,no-bucket,no-peers,no-peers-in,no-peers-out",
+];
 
 const IP: DebianProgram = DebianProgram {
     program: "ip",
@@ -52,6 +61,12 @@ pub(crate) struct Options {
     /// Only these faults, separated by commas; `aeterna-chaos run --help` lists them
     #[arg(long)]
     pub(crate) only: Option<String>,
+    /// Faults that are injected in this order before the minutes begin, separated by commas
+    #[arg(long)]
+    first: Option<String>,
+    /// Seconds without a heartbeat after which a node is dead
+    #[arg(long, default_value_t = 3)]
+    heartbeat_seconds: u64,
     /// File for the report's summary; its plot is written beside it
     #[arg(long)]
     pub(crate) report: Option<PathBuf>,
@@ -111,6 +126,10 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     command.args(["--nodes", &options.nodes.to_string()]);
     command.args(["--replicas", &options.replicas.to_string()]);
     command.arg("--program").arg(&aeterna).arg("--folder").arg(&folder);
+    command.args(["--heartbeat-seconds", &options.heartbeat_seconds.to_string()]);
+    if let Some(first) = &options.first {
+        command.args(["--first", first]);
+    }
     if let Some(only) = &options.only {
         command.args(["--only", only]);
     }

@@ -9,8 +9,9 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use super::forge::without_forge;
+use super::lasting::{self, Loss};
 use super::subject::Placement;
-use super::{Kind, Step, restore};
+use super::{Kind, Step, restore, sequence};
 use crate::history::{FaultRecord, Micros, Outage, Span};
 use crate::http::Request;
 use crate::network::SERVERS;
@@ -149,7 +150,28 @@ impl Fault<'_> {
                 let done = without_forge(self.testbed, destroy, |done| self.recover(&done.nodes))?;
                 Ok(Injected { detail: format!("the forge was away; {}", done.detail), ..done })
             }
+            Kind::NoCallsIn => self.outlast(Loss::CallsIn),
+            Kind::NoCallsOut => self.outlast(Loss::CallsOut),
+            Kind::NoDatabase => self.outlast(Loss::Database),
+            Kind::NoBucket => self.outlast(Loss::Bucket),
+            Kind::NoPeers => self.outlast(Loss::Peers { out: true, into: true }),
+            Kind::NoPeersIn => self.outlast(Loss::Peers { out: false, into: true }),
+            Kind::NoPeersOut => self.outlast(Loss::Peers { out: true, into: false }),
+            Kind::NoFragments => self.outlast(Loss::Fragments),
+            Kind::KillThenPause => self.kill_then_pause(),
         }
+    }
+
+    fn outlast(&self, loss: Loss) -> Result<Injected> {
+        let (victim, detail) =
+            lasting::outlast(self.testbed, loss, self.random.clone(), || self.strike())?;
+        Ok(Injected::new(detail, &[victim]))
+    }
+
+    fn kill_then_pause(&self) -> Result<Injected> {
+        let (victims, detail) =
+            sequence::kill_then_pause(self.testbed, self.random.clone(), || self.strike())?;
+        Ok(Injected::new(detail, &victims))
     }
 
     /// Starts an outage now, so that the time of its preparation does not count.

@@ -2,7 +2,9 @@
 
 mod forge;
 mod inject;
+mod lasting;
 mod restore;
+mod sequence;
 mod subject;
 
 use aeterna_testkit::Random;
@@ -56,9 +58,30 @@ pub(crate) enum Kind {
     LoseForge,
     /// SIGKILL of all holders of a large shard; the object store is paused or killed while the shard is searched from it
     BreakStoreDuringRestore,
+    /// Lasting: a node gossips, but cannot be called
+    NoCallsIn,
+    /// Lasting: a node gossips, but cannot call the others
+    NoCallsOut,
+    /// Lasting: a node does not reach the database
+    NoDatabase,
+    /// Lasting: a node does not reach the object store
+    NoBucket,
+    /// Lasting: packets between one node and the others are dropped in both directions
+    NoPeers,
+    /// Lasting: packets from the other nodes to one are dropped
+    NoPeersIn,
+    /// Lasting: packets from one node to the others are dropped
+    NoPeersOut,
+    /// Lasting: a node that receives no IP fragments is killed and started again
+    NoFragments,
+    /// SIGKILL of a node and SIGSTOP of its partner 35 s later, with a push each second; counts the spoiled answers
+    KillThenPause,
 }
 
 impl Kind {
+    /// This kind and all after it take long.
+    const FIRST_SLOW: Self = Self::NoCallsIn;
+
     /// Returns the name that `--only` accepts.
     pub(crate) fn name(self) -> String {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
@@ -90,10 +113,20 @@ pub(crate) struct Step {
     pub(crate) random: Random,
 }
 
-/// An endless schedule: every kind once in random order, then every kind again.
+impl Step {
+    pub(crate) fn new(kind: Kind, random: &mut Random) -> Self {
+        let gap = random.between(500, 3000);
+        // Some faults end before any node counts as dead.
+        let hold = random.between(500, 9000);
+        Self { kind, gap, hold, random: Random::new(random.below(u64::MAX)) }
+    }
+}
+
+/// An endless schedule: the quick kinds in random order, then the slow ones, and so on. A short run thus has many kinds.
 pub(crate) struct Schedule {
     random: Random,
-    kinds: Vec<Kind>,
+    /// The next deck is the first.
+    groups: [Vec<Kind>; 2],
     deck: Vec<Kind>,
 }
 
@@ -104,7 +137,8 @@ impl Schedule {
             [] => Kind::value_variants(),
             only => only,
         };
-        Self { random: Random::named(seed, "schedule"), kinds: kinds.to_vec(), deck: Vec::new() }
+        let (quick, slow) = kinds.iter().copied().partition(|kind| *kind < Kind::FIRST_SLOW);
+        Self { random: Random::named(seed, "schedule"), groups: [quick, slow], deck: Vec::new() }
     }
 }
 
@@ -112,16 +146,12 @@ impl Iterator for Schedule {
     type Item = Step;
 
     fn next(&mut self) -> Option<Step> {
-        if self.deck.is_empty() {
-            self.deck.clone_from(&self.kinds);
+        while self.deck.is_empty() {
+            self.deck.clone_from(&self.groups[0]);
+            self.groups.reverse();
             self.random.shuffle(&mut self.deck);
         }
-        let kind = self.deck.pop()?;
-        let random = &mut self.random;
-        let gap = random.between(500, 3000);
-        // Some faults end before any node counts as dead.
-        let hold = random.between(500, 9000);
-        Some(Step { kind, gap, hold, random: Random::new(random.below(u64::MAX)) })
+        Some(Step::new(self.deck.pop()?, &mut self.random))
     }
 }
 

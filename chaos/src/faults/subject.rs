@@ -13,6 +13,7 @@ use crate::testbed::Testbed;
 
 /// Time limit for indexing the repository, and again for answers about it.
 pub(super) const PATIENCE: Duration = Duration::from_secs(90);
+const PROBE_PREFIX: &str = "chaos/probe-";
 
 pub(super) struct Placement {
     pub(super) shard: u64,
@@ -30,13 +31,58 @@ pub(super) fn add(
     let mut client = Patient::new(testbed, client, PATIENCE);
     let mut remote = Remote::new(testbed, name, ballast)?;
     for call in [Call::Add(remote.name()), Call::Sync(remote.name())] {
-        remote.push(testbed)?;
-        let answer = client.repeat(&call, &remote.repository.url, |one| *one == Answer::Accepted);
-        ensure!(answer == Answer::Accepted, "{call:?} is answered with {answer:?}");
-        remote.promise();
-        ensure!(client.wait_until_indexed(&remote), "{name} is not indexed after {PATIENCE:?}");
+        push(testbed, &mut client, &mut remote, &call)?;
     }
     Ok(remote)
+}
+
+/// Pushes, sends `call` until it is accepted, and waits until the push is reported as indexed.
+pub(super) fn push(
+    testbed: &Testbed,
+    client: &mut Patient<'_>,
+    remote: &mut Remote,
+    call: &Call,
+) -> Result<()> {
+    remote.push(testbed)?;
+    let answer = client.repeat(call, &remote.repository.url, |one| *one == Answer::Accepted);
+    ensure!(answer == Answer::Accepted, "{call:?} is answered with {answer:?}");
+    remote.promise();
+    ensure!(
+        client.wait_until_indexed(remote),
+        "{} is not indexed after {PATIENCE:?}",
+        remote.name()
+    );
+    Ok(())
+}
+
+/// Lends at least `count` small repositories to a fault, and adds those that earlier faults have not. The readers ask for
+/// them too.
+pub(super) fn with_probes<T>(
+    testbed: &Testbed,
+    count: usize,
+    work: impl FnOnce(&mut Vec<Remote>) -> Result<T>,
+) -> Result<T> {
+    let is_probe = |remote: &mut Remote| remote.name().starts_with(PROBE_PREFIX);
+    let mut probes = Vec::from_iter(testbed.survivors.lock().extract_if(.., is_probe));
+    while probes.len() < count {
+        add_probe(testbed, &mut Patient::new(testbed, "probe", PATIENCE), &mut probes)?;
+    }
+    let result = work(&mut probes);
+    testbed.survivors.lock().append(&mut probes);
+    result
+}
+
+pub(super) fn add_probe(
+    testbed: &Testbed,
+    client: &mut Patient<'_>,
+    probes: &mut Vec<Remote>,
+) -> Result<()> {
+    let name = format!("{PROBE_PREFIX}{}", probes.len() + 1);
+    let mut remote = Remote::new(testbed, &name, Vec::new())?;
+    push(testbed, client, &mut remote, &Call::Add(name.clone()))?;
+    testbed.indexed.lock().insert(name, remote.repository.commits.clone());
+    probes.push(remote);
+    Ok(())
 }
 
 pub(super) fn placement(testbed: &Testbed, name: &str) -> Result<Placement> {
