@@ -69,7 +69,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
             packaging::prepare_trial()?;
             packaging::try_debug_build(&build::aeterna(&root)?)
         }
-        Stage::Chaos => task(&["chaos", "--seed", "9", "--minutes", "2", "--replicas", "2"]),
+        Stage::Chaos => task(&crate::chaos::RUN_WITH_COPIES),
         Stage::Drill => task(&["drill"]),
         Stage::Upgrade => task(&["upgrade"]),
         Stage::Documentation => task(&["check", "documentation"]),
