@@ -12,8 +12,8 @@ use tokio::time::Instant;
 
 use super::memory::{self, Watch, used_kib};
 use super::{Count, Evidence, Key, Watched, Work, record_end, store};
+use crate::blocking;
 use crate::catalog::Catalog;
-use crate::manager::blocking;
 use crate::manager::inner::Inner;
 
 /// Maximum time that a suspect waits for other work, or other work for a suspect.
