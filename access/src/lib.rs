@@ -50,6 +50,8 @@ pub mod caller;
 mod compat;
 pub mod credential;
 mod memberships;
+#[doc(hidden)]
+pub mod names;
 pub mod network;
 pub mod networks;
 pub mod oauth;

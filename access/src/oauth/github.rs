@@ -8,6 +8,7 @@ use url::Url;
 pub use super::device::PendingDevice;
 use super::{ClientSecret, Dialect, ForgeAccount, OAuthClient, OAuthError};
 use crate::caller::{Actor, DEFAULT_TENANT, SignInMethod};
+use crate::names::{Name, NameKind, folded, same};
 use crate::network::AddressPolicy;
 
 /// Start of the principals of GitHub's people. Without it, a login name that anyone can register would get the
@@ -135,7 +136,7 @@ impl GitHubSettings {
         }
         for group in self.group_roles.keys() {
             let organization = group.split('/').next().unwrap_or_default();
-            let covers = |one: &String| one == EVERYONE || one.eq_ignore_ascii_case(organization);
+            let covers = |one: &String| one == EVERYONE || same(one, organization);
             if !self.organizations.iter().any(covers) || !group.splitn(2, '/').all(is_slug) {
                 return Err(GitHubSettingsError::Group(group.clone()));
             }
@@ -157,11 +158,11 @@ impl GitHub {
     pub fn new(settings: GitHubSettings) -> Result<Self, GitHubSettingsError> {
         let url = settings.check()?;
         let mut organizations: BTreeSet<String> =
-            settings.organizations.iter().map(|name| name.to_lowercase()).collect();
+            settings.organizations.iter().map(|name| folded(name)).collect();
         let admits_everyone = organizations.remove(EVERYONE);
         let mut group_roles: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for (group, roles) in settings.group_roles {
-            group_roles.entry(group.to_lowercase()).or_default().extend(roles);
+            group_roles.entry(folded(&group)).or_default().extend(roles);
         }
         let policy = AddressPolicy::of_provider(&url, settings.allow_private_addresses);
         let (id, secret) = (&settings.client_id, settings.client_secret);
@@ -188,10 +189,27 @@ impl GitHub {
     /// Returns the principals that an account can get at its first sign-in, the preferred one first. The others are for
     /// a login name that another account has had before.
     pub fn possible_principals(&self, account: &ForgeAccount) -> [String; 3] {
-        let plain = format!("{PRINCIPAL_PREFIX}{}", account.login.to_lowercase());
+        let plain = format!("{PRINCIPAL_PREFIX}{}", folded(&account.login));
         let numbered = format!("{plain}:{}", account.id);
         let full = format!("{numbered}@{}", self.server());
         [plain, numbered, full]
+    }
+
+    /// Returns why nobody who signs in here can have a name in any spelling.
+    #[doc(hidden)]
+    pub fn impossible_name(&self, name: &Name) -> Option<&'static str> {
+        let text = folded(&name.text);
+        let organization = text.split('/').next().unwrap_or_default();
+        let is_admitted = self.admits_everyone || self.organizations.contains(organization);
+        match name.kind {
+            NameKind::User if !text.starts_with(PRINCIPAL_PREFIX) => {
+                Some("people who sign in with GitHub are `github:LOGIN`")
+            }
+            NameKind::Group if !is_admitted || !text.splitn(2, '/').all(is_slug) => Some(
+                "GitHub's groups are ORGANISATION and ORGANISATION/TEAM-SLUG, with an organisation from `github.organizations`",
+            ),
+            NameKind::User | NameKind::Group | NameKind::Role => None,
+        }
     }
 
     /// Returns a person with the roles of their groups.

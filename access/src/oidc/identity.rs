@@ -14,6 +14,7 @@ use super::error::SignInError;
 use super::settings::Settings;
 use super::verify::{Claims, contains};
 use crate::caller::Actor;
+use crate::names::same;
 use crate::policy::PolicyEvaluator;
 
 /// The configured claims that a sign-in lacks.
@@ -144,7 +145,9 @@ impl Settings {
     ) -> Option<&str> {
         let names = &self.claims;
         let escaped = policies.restricted_roles() - &caller.roles;
-        let gives_escaped = |roles: &BTreeSet<String>| !roles.is_disjoint(&escaped);
+        let gives_escaped = |roles: &BTreeSet<String>| {
+            roles.iter().any(|role| escaped.iter().any(|other| same(role, other)))
+        };
         let groups_restrict =
             policies.restricts_groups() || self.group_roles.values().any(gives_escaped);
         if unknown.groups && groups_restrict {

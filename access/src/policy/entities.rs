@@ -6,9 +6,11 @@ use cedar_policy::{
 
 use super::class::{AttributeView, Class};
 use super::error::PolicyError;
+use super::folding::{FOLDED, folded_user};
 use super::resource::{RequestAttributes, Resource};
 use crate::action::Action;
 use crate::caller::Actor;
+use crate::names;
 
 /// Id of the only `CodeSearch::Cluster`.
 const CLUSTER: &str = "cluster";
@@ -27,10 +29,14 @@ pub(super) struct EntityTypes {
     cluster: EntityTypeName,
     /// The repository sets that the policies name.
     pub(super) sets: Vec<String>,
+    /// Whether principals need the attribute [`FOLDED`].
+    pub(super) has_folded: bool,
 }
 
 /// A caller as a Cedar principal. It is built once and used for any number of resources.
 pub(super) struct Principal {
+    /// The caller with folded names.
+    pub(super) folded: Actor,
     uid: EntityUid,
     entities: Entities,
     context: Context,
@@ -54,6 +60,7 @@ impl EntityTypes {
             request: name("CodeSearch::Request")?,
             cluster: name("CodeSearch::Cluster")?,
             sets: Vec::new(),
+            has_folded: false,
         })
     }
 
@@ -61,8 +68,12 @@ impl EntityTypes {
         uid(&self.action, action.name())
     }
 
-    pub(super) fn principal(&self, caller: &Actor) -> Result<Principal, PolicyError> {
-        let user = uid(&self.user, &caller.principal);
+    fn user(
+        &self,
+        id: EntityUid,
+        caller: &Actor,
+        folded: Option<EntityUid>,
+    ) -> Result<Entity, PolicyError> {
         let roles = caller.roles.iter().map(|role| uid(&self.role, role));
         let groups = caller.groups.iter().map(|group| uid(&self.group, group));
         let group_names = caller.groups.iter().cloned().map(RestrictedExpression::new_string);
@@ -71,14 +82,24 @@ impl EntityTypes {
             text("tenant", &caller.tenant),
             ("groups".to_owned(), RestrictedExpression::new_set(group_names)),
         ];
-        let entity = Entity::new_with_tags(user.clone(), attributes, roles.chain(groups), [])
-            .map_err(PolicyError::internal)?;
+        let folded = folded.map(|id| (FOLDED.to_owned(), RestrictedExpression::new_entity_uid(id)));
+        Entity::new_with_tags(id, attributes.into_iter().chain(folded), roles.chain(groups), [])
+            .map_err(PolicyError::internal)
+    }
+
+    pub(super) fn principal(&self, caller: &Actor) -> Result<Principal, PolicyError> {
+        let folded = Actor::new(&caller.tenant, names::folded(&caller.principal), caller.sign_in)
+            .with_roles(caller.roles.iter().map(|role| names::folded(role)).collect())
+            .with_groups(caller.groups.iter().map(|group| names::folded(group)).collect());
+        let user = uid(&self.user, &caller.principal);
+        let second = self.has_folded.then(|| uid(&self.user, &folded_user(&caller.principal)));
+        let mut users = vec![self.user(user.clone(), caller, second.clone())?];
+        users.extend(second.map(|id| self.user(id, &folded, None)).transpose()?);
         Ok(Principal {
+            folded,
             uid: user,
             // Avoids `Entities::from_entities`, whose search for cycles takes longer than all other steps.
-            entities: Entities::empty()
-                .add_entities([entity], None)
-                .map_err(PolicyError::internal)?,
+            entities: Entities::empty().add_entities(users, None).map_err(PolicyError::internal)?,
             context: Context::from_pairs([text("signIn", caller.sign_in.name())])
                 .map_err(PolicyError::internal)?,
         })

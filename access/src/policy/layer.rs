@@ -12,9 +12,11 @@ use cedar_policy::{
 use super::class::{AttributeView, Reads, predicates, string_literals};
 use super::entities::{DecisionInput, EntityTypes};
 use super::error::PolicyError;
+use super::folding::Folding;
 use super::predicate::Predicate;
 use crate::action::{Action, ResourceKind};
 use crate::caller::Actor;
+use crate::names::{Name, NameKind, folded};
 
 pub(super) struct ActionPolicies {
     pub(super) uid: EntityUid,
@@ -26,6 +28,7 @@ pub(super) struct ActionPolicies {
 
 /// Policies of one action that name the same principals and read the same attributes of a repository.
 pub(super) struct Layer {
+    /// With a folded name. The policies decide whether the spelling matters.
     pub(super) subject: Subject,
     pub(super) view: AttributeView,
     /// The greatest [`Outcome`] that the layer's policies can produce.
@@ -65,30 +68,32 @@ pub(super) struct Verdict {
 
 /// A policy with what its conditions read. Cedar parses a policy again for each look at its tree, so all actions share
 /// one analysis.
-pub(super) struct AnalysedPolicy<'a> {
-    policy: &'a Policy,
+pub(super) struct AnalysedPolicy {
+    policy: Policy,
+    subject: Subject,
     reads: Reads,
     literals: Vec<String>,
     predicates: Vec<Predicate>,
 }
 
-impl<'a> AnalysedPolicy<'a> {
-    pub(super) fn new(policy: &'a Policy) -> Self {
-        let reads = Reads::of(policy);
+impl AnalysedPolicy {
+    pub(super) fn new(written: &Policy, folding: &mut Folding) -> Result<Self, PolicyError> {
+        let reads = Reads::of(written);
         let predicates =
-            if reads.includes(Reads::PREDICATES) { predicates(policy) } else { Vec::new() };
-        Self { policy, reads, literals: string_literals(policy), predicates }
+            if reads.includes(Reads::PREDICATES) { predicates(written) } else { Vec::new() };
+        let (policy, subject) = (folding.rewrite(written)?, Subject::of(written).folded());
+        Ok(Self { policy, subject, reads, literals: string_literals(written), predicates })
     }
 }
 
 impl ActionPolicies {
     pub(super) fn new(
         action: Action,
-        policies: &[AnalysedPolicy<'_>],
+        policies: &[AnalysedPolicy],
         types: &EntityTypes,
     ) -> Result<Self, PolicyError> {
         let uid = types.action(action);
-        let applies = |one: &&AnalysedPolicy<'_>| match one.policy.action_constraint() {
+        let applies = |one: &&AnalysedPolicy| match one.policy.action_constraint() {
             ActionConstraint::Any => true,
             ActionConstraint::Eq(one) => one == uid,
             // Comparing ids is enough, because the schema has no groups of actions.
@@ -96,7 +101,7 @@ impl ActionPolicies {
         };
         let mut permits = Vec::new();
         let mut layers = BTreeMap::<_, (PolicySet, HashSet<String>, BTreeSet<Predicate>)>::new();
-        for AnalysedPolicy { policy, reads, literals, predicates } in
+        for AnalysedPolicy { policy, subject, reads, literals, predicates } in
             policies.iter().filter(applies)
         {
             let reads = match action.resource() {
@@ -105,10 +110,10 @@ impl ActionPolicies {
                     Reads::NOTHING
                 }
             };
-            let (layer, names, tested) = layers.entry((reads, Subject::of(policy))).or_default();
+            let (layer, names, tested) = layers.entry((reads, subject.clone())).or_default();
             names.extend(literals.iter().cloned());
             tested.extend(predicates.iter().cloned());
-            layer.add((*policy).clone()).map_err(PolicyError::internal)?;
+            layer.add(policy.clone()).map_err(PolicyError::internal)?;
             if policy.effect() == Effect::Permit {
                 permits.push(name(policy));
             }
@@ -185,6 +190,23 @@ impl Subject {
             "Group" => Self::Group(id),
             _ => Self::Everyone,
         }
+    }
+
+    fn folded(mut self) -> Self {
+        if let Self::User(name) | Self::Role(name) | Self::Group(name) = &mut self {
+            *name = folded(name);
+        }
+        self
+    }
+
+    pub(super) fn into_name(self) -> Option<Name> {
+        let (kind, text) = match self {
+            Self::Everyone => return None,
+            Self::User(text) => (NameKind::User, text),
+            Self::Role(text) => (NameKind::Role, text),
+            Self::Group(text) => (NameKind::Group, text),
+        };
+        Some(Name { kind, text })
     }
 
     pub(super) fn includes(&self, caller: &Actor) -> bool {

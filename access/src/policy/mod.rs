@@ -8,6 +8,7 @@ mod decision;
 mod documents;
 mod entities;
 mod error;
+mod folding;
 mod impossible;
 mod layer;
 mod matrix;
@@ -20,7 +21,7 @@ mod sets;
 mod tests;
 mod verdict_cache;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::OnceLock;
 use std::{fmt, thread};
 
@@ -38,6 +39,7 @@ pub use crate::compat::policy::*;
 
 use self::documents::{Documents, STACK_BYTES};
 use self::entities::EntityTypes;
+use self::folding::Folding;
 use self::layer::{ActionPolicies, AnalysedPolicy, Outcome, Verdict};
 use self::matrix::Vocabulary;
 use self::restricting::Restricting;
@@ -45,6 +47,7 @@ use self::verdict_cache::{VerdictCache, VerdictKey};
 use crate::action::{Action, ResourceKind};
 use crate::any_actor;
 use crate::caller::Actor;
+use crate::names::Name;
 
 /// Entities, attributes and actions for policies, in Cedar's schema language.
 pub const SCHEMA: &str = include_str!("../../../policies/schema.cedarschema");
@@ -63,6 +66,7 @@ pub struct PolicyEvaluator {
     authorizer: Authorizer,
     actions: BTreeMap<Action, ActionPolicies>,
     vocabulary: Vocabulary,
+    names: BTreeSet<Name>,
     restricting: Restricting,
     known: VerdictCache,
     sets_revision: Option<u128>,
@@ -94,7 +98,10 @@ impl PolicyEvaluator {
         let Documents { policies, warnings, impossible, sets } = Documents::read(documents)?;
         let mut types = EntityTypes::new()?;
         types.sets = sets.into_iter().collect();
-        let analysed = Vec::from_iter(policies.iter().map(AnalysedPolicy::new));
+        let mut folding = Folding::default();
+        let analysed = policies.iter().map(|policy| AnalysedPolicy::new(policy, &mut folding));
+        let analysed = analysed.collect::<Result<Vec<_>, _>>()?;
+        types.has_folded = folding.is_used;
         let of_action =
             |action: &Action| Ok((*action, ActionPolicies::new(*action, &analysed, &types)?));
         Ok(Self {
@@ -105,6 +112,7 @@ impl PolicyEvaluator {
             types,
             authorizer: Authorizer::new(),
             vocabulary: Vocabulary::of(&policies),
+            names: folding.names,
             restricting: Restricting::find_in(&policies),
             known: VerdictCache::default(),
             sets_revision: None,
@@ -154,6 +162,12 @@ impl PolicyEvaluator {
         &self.warnings
     }
 
+    /// Returns the users, roles and groups that the policies compare with the principal.
+    #[doc(hidden)]
+    pub fn names(&self) -> &BTreeSet<Name> {
+        &self.names
+    }
+
     /// Rejects values that can never occur, because a `forbid` with such a value has no effect. Values that were
     /// already in the policies `before` only cause a warning.
     pub fn check_values(&self, before: &Self) -> Result<(), PolicyError> {
@@ -201,7 +215,7 @@ impl PolicyEvaluator {
         };
         let mut all = Verdict::silent();
         for (number, layer) in policies.layers.iter().enumerate() {
-            if !layer.subject.includes(caller) {
+            if !layer.subject.includes(&known.principal.folded) {
                 continue;
             }
             let judge = || {
@@ -269,7 +283,8 @@ impl PolicyEvaluator {
         repositories: impl IntoIterator<Item = RepositoryAttributes<'a>>,
     ) -> Result<VisibleRepositories, PolicyError> {
         let principal = self.types.principal(caller)?;
-        let layers = policies.layers.iter().filter(|layer| layer.subject.includes(caller));
+        let layers =
+            policies.layers.iter().filter(|layer| layer.subject.includes(&principal.folded));
         let mut layers: Vec<_> = layers.map(|layer| (layer, HashMap::new())).collect();
         let mut visible = VisibleRepositories::default();
         for repository in repositories {

@@ -1,15 +1,17 @@
 //! The last sign-in of each person at the identity provider, and sign-outs by administrators.
 
+use std::collections::BTreeSet;
 use std::pin::Pin;
 
+use aeterna_access::names::{folded, same};
 use aeterna_access::oidc::MissingClaims;
 use aeterna_access::{Actor, any_actor};
 use aeterna_repo_boxed::boxed;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use time::OffsetDateTime;
 
 use super::rows::unreadable;
+use super::sessions::{proxied_end, session_start};
 use super::text::{check_text, shortened};
 use super::tokens::revoke_with_descendants;
 use super::{Catalog, CatalogError, in_transaction, millis, now, on, time_of};
@@ -128,12 +130,14 @@ impl Catalog {
         principal: &str,
     ) -> Result<PersonRecord, CatalogError> {
         let row: Result<PersonRow, _> = on!(self, pool => sqlx::query_as(
-            "SELECT p.caller, p.signed_in_at, p.issued_at, o.signed_out_at FROM (SELECT 1 AS one) base \
-             LEFT JOIN codesearch_people p ON p.tenant = $1 AND p.principal = $2 \
-             LEFT JOIN codesearch_sign_outs o ON o.tenant = $1 AND o.principal = $2",
+            "SELECT p.caller, p.signed_in_at, p.issued_at, o.signed_out_at FROM \
+             (SELECT MAX(signed_out_at) AS signed_out_at FROM codesearch_sign_outs \
+             WHERE tenant = $1 AND principal IN ($2, $3)) o \
+             LEFT JOIN codesearch_people p ON p.tenant = $1 AND p.principal = $2",
         )
         .bind(tenant)
         .bind(principal)
+        .bind(folded(principal))
         .fetch_one(pool)
         .await);
         let (caller, signed_in_at, issued_at, signed_out_at) =
@@ -149,7 +153,7 @@ impl Catalog {
     }
 
     /// Deletes a principal's sessions, revokes their tokens with all descendants, and pauses their alerts with
-    /// `reason`. `at` is stored as the time of the sign-out.
+    /// `reason`. `at` is stored as the time of the sign-out. The case of the name is ignored.
     pub async fn sign_out(
         &self,
         (tenant, principal): (&str, &str),
@@ -158,13 +162,36 @@ impl Catalog {
     ) -> Result<SignedOut, CatalogError> {
         check_text("the tenant", tenant)?;
         check_text("the principal", principal)?;
+        // SQLite folds only ASCII letters, so the names are compared here.
+        let stored: Result<Vec<String>, _> = on!(self, pool => sqlx::query_scalar(
+            "SELECT principal FROM codesearch_people WHERE tenant = $1 \
+             UNION SELECT principal FROM codesearch_tokens WHERE tenant = $1 \
+             UNION SELECT owner FROM codesearch_alerts WHERE tenant = $1",
+        )
+        .bind(tenant)
+        .fetch_all(pool)
+        .await);
+        let stored = stored.map_err(CatalogError::database("listing principals"))?;
+        let mut spellings = BTreeSet::from([principal.to_owned(), folded(principal)]);
+        spellings.extend(stored.into_iter().filter(|name| same(name, principal)));
+        let mut all = SignedOut::default();
+        for spelling in spellings {
+            let ended = self.sign_out_exactly(tenant, &spelling, at, reason).await?;
+            all.sessions += ended.sessions;
+            all.tokens += ended.tokens;
+            all.alerts += ended.alerts;
+        }
+        Ok(all)
+    }
+
+    async fn sign_out_exactly(
+        &self,
+        tenant: &str,
+        principal: &str,
+        at: OffsetDateTime,
+        reason: &str,
+    ) -> Result<SignedOut, CatalogError> {
         let failed = || CatalogError::database("signing a principal out");
-        // Sessions have no column for their principal, but in every release their JSON starts with it.
-        let session_start = format!(
-            r#"{{"caller":{{"principal":{},"tenant":{},"#,
-            Value::from(principal),
-            Value::from(tenant)
-        );
         Ok(in_transaction!(self, "signing a principal out", tx => {
             sqlx::query(
                 "INSERT INTO codesearch_sign_outs (tenant, principal, signed_out_at) \
@@ -179,9 +206,11 @@ impl Catalog {
             .await
             .map_err(failed())?;
             let sessions = sqlx::query(
-                "DELETE FROM codesearch_sessions WHERE SUBSTR(session, 1, LENGTH($1)) = $1",
+                "DELETE FROM codesearch_sessions WHERE SUBSTR(session, 1, LENGTH($1)) = $1 \
+                 OR SUBSTR(session, LENGTH(session) - LENGTH($2) + 1) = $2",
             )
-            .bind(&session_start)
+            .bind(session_start(tenant, principal))
+            .bind(proxied_end(tenant, principal))
             .execute(&mut *tx)
             .await
             .map_err(failed())?

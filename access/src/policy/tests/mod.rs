@@ -4,6 +4,7 @@ mod decisions;
 mod defaults;
 mod documents;
 mod matrix;
+mod names;
 mod tokens;
 mod visible;
 

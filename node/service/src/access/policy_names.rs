@@ -1,0 +1,51 @@
+//! Warnings about names in policies that no person can have. Such policies are accepted, because an administrator can
+//! give any name to an API token.
+
+use aeterna_access::caller::{ADMINISTRATOR, DEVELOPER, LEAD, OPERATOR, VISITOR};
+use aeterna_access::names::{Name, NameKind, folded};
+use aeterna_access::policy::PolicyEvaluator;
+
+use super::Access;
+use super::sign_in::SignInMethods;
+
+impl Access {
+    #[doc(hidden)]
+    pub fn name_warnings(&self, policies: &PolicyEvaluator) -> Vec<String> {
+        let Some(control) = &self.control else { return Vec::new() };
+        policies.names().iter().filter_map(|name| warning(&control.methods, name)).collect()
+    }
+}
+
+fn warning(methods: &SignInMethods, name: &Name) -> Option<String> {
+    let (kind, built_in): (&str, &[&str]) = match name.kind {
+        NameKind::User => ("user", &[VISITOR, ADMINISTRATOR]),
+        NameKind::Role => ("role", &[DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR]),
+        NameKind::Group => ("group", &[]),
+    };
+    let (written, lower) = (name.text.escape_debug(), folded(&name.text));
+    let is_built_in = built_in.contains(&lower.as_str());
+    if !is_built_in && let Some(reason) = impossible(methods, name) {
+        return Some(format!(
+            "the {kind} `{written}` matches only API tokens that are given this name: {reason}"
+        ));
+    }
+    let is_always_lower = is_built_in || methods.github.is_some() && name.kind != NameKind::Role;
+    (is_always_lower && lower != name.text).then(|| {
+        format!(
+            "write the {kind} `{written}` in lower case, as `{}`: restrictions ignore case, but grants and exceptions \
+             need the exact name",
+            lower.escape_debug()
+        )
+    })
+}
+
+fn impossible(methods: &SignInMethods, name: &Name) -> Option<&'static str> {
+    if name.text.is_empty() || name.text.trim() != name.text {
+        return Some("it is empty, or starts or ends with a space");
+    }
+    match (&methods.github, &methods.proxy, &methods.provider) {
+        (Some(github), ..) => github.impossible_name(name),
+        (None, Some(trusted), None) => trusted.proxy.impossible_name(name),
+        _ => None,
+    }
+}
