@@ -23,6 +23,9 @@ pub enum OAuthError {
     Refused { code: String, description: String },
     #[error("the forge no longer accepts the sign-in; sign in again")]
     Revoked,
+    /// The forge refuses the account itself, for example because it is suspended.
+    #[error("the forge refuses your account ({0}); ask the forge's administrator")]
+    AccountRefused(String),
     /// A failure that OpenID Connect has too: an unreadable client secret, a callback of another sign-in, or a timeout.
     #[error(transparent)]
     Flow(SignInError),
@@ -43,8 +46,13 @@ impl OAuthError {
     /// Returns whether the forge or the configuration is at fault, so that nothing is known about the person.
     pub fn is_forge_failure(&self) -> bool {
         match self {
-            Self::Refused { code, .. } => advice_for_operators(code).is_some(),
-            Self::Revoked | Self::Flow(SignInError::StateMismatch | SignInError::TimedOut) => false,
+            Self::Refused { code, .. } => {
+                advice_for_operators(code).is_some()
+                    || matches!(code.as_str(), "server_error" | "temporarily_unavailable")
+            }
+            Self::Revoked
+            | Self::AccountRefused(_)
+            | Self::Flow(SignInError::StateMismatch | SignInError::TimedOut) => false,
             Self::Url(_)
             | Self::Client(_)
             | Self::Flow(_)

@@ -83,6 +83,9 @@ async fn send(url: &Url, request: RequestBuilder) -> Result<Answer, OAuthError> 
     if answer.is_rate_limited() {
         return Err(OAuthError::RateLimited { url: answer.url });
     }
+    if status == StatusCode::FORBIDDEN && answer.message().contains("account was suspended") {
+        return Err(OAuthError::AccountRefused(answer.message()));
+    }
     Ok(answer)
 }
 

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use reqwest::StatusCode;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -11,11 +12,15 @@ use serde::de::DeserializeOwned;
 use super::github::{GitHub, GitHubError};
 use super::http::Answer;
 use super::{ForgeAccount, Grant, OAuthError, below};
+use crate::names::folded;
 
 /// Deadline for all requests about one person's groups.
 const DEADLINE: Duration = Duration::from_secs(20);
 /// Maximum number of pages of a list, each with 100 entries.
 const MAX_PAGES: u32 = 50;
+/// Maximum number of teams above a person's own. Each takes a request.
+const MAX_ANCESTORS: usize = 500;
+const CONCURRENT_REQUESTS: usize = 8;
 /// Start of the tokens that a GitHub App gets for a person.
 const APP_TOKEN_PREFIX: &str = "ghu_";
 const SSO_HEADER: &str = "x-github-sso";
@@ -43,6 +48,11 @@ struct Team {
 #[derive(Deserialize)]
 struct ParentTeam {
     slug: String,
+}
+
+#[derive(Deserialize)]
+struct Ancestor {
+    parent: Option<ParentTeam>,
 }
 
 /// The lower-case names of a person's organisations, by id.
@@ -96,7 +106,7 @@ impl GitHub {
             let (path, what) = ("user/memberships/orgs", "some of your organisations");
             memberships.extend(self.list::<Membership>(grant, path, what, |_| true).await?);
         }
-        let name = |one: &Membership| one.organization.login.to_lowercase();
+        let name = |one: &Membership| folded(&one.organization.login);
         let members = memberships.iter().filter(|one| one.is_member());
         let found: Organizations = members.map(|one| (one.organization.id, name(one))).collect();
         if self.admits_everyone || !found.is_empty() {
@@ -122,13 +132,45 @@ impl GitHub {
             return Ok(groups);
         }
         let counts = |id: u64| organizations.contains_key(&id);
+        let mut parents = Vec::new();
         for team in self.list::<Team>(grant, "user/teams", "some of your teams", counts).await? {
             let Some(organization) = organizations.get(&team.organization.id) else { continue };
-            // The members of a team are also members of its parent.
-            let slugs = team.parent.map(|parent| parent.slug).into_iter().chain([team.slug]);
-            groups.extend(slugs.map(|slug| format!("{organization}/{}", slug.to_lowercase())));
+            groups.insert(team_group(organization, &team.slug));
+            parents.extend(team.parent.map(|parent| (organization.clone(), parent.slug)));
+        }
+        // The members of a team are members of every team above it, but GitHub names only the direct parent.
+        let limit = groups.len() + MAX_ANCESTORS;
+        while !parents.is_empty() {
+            let mut requests = Vec::new();
+            while requests.len() < CONCURRENT_REQUESTS
+                && let Some((organization, slug)) = parents.pop()
+            {
+                if groups.insert(team_group(&organization, &slug)) {
+                    requests.push(self.parent_of(grant, organization, slug));
+                }
+            }
+            if groups.len() > limit {
+                let reason = format!("there are more than {MAX_ANCESTORS} teams above yours");
+                return Err(
+                    OAuthError::Unexpected { url: self.client().api.to_string(), reason }.into()
+                );
+            }
+            parents.extend(try_join_all(requests).await?.into_iter().flatten());
         }
         Ok(groups)
+    }
+
+    /// Returns the organisation and the slug of a team's parent.
+    async fn parent_of(
+        &self,
+        grant: &Grant,
+        organization: String,
+        slug: String,
+    ) -> Result<Option<(String, String)>, GitHubError> {
+        let url = below(&self.client().api, &format!("orgs/{organization}/teams/{slug}"));
+        let answer = self.client().get(grant, &url).await?;
+        let Ancestor { parent } = read(&answer, &format!("the team {organization}/{slug}"))?;
+        Ok(parent.map(|parent| (organization, parent.slug)))
     }
 
     /// Reads all pages of a list. It fails if GitHub has left out an organisation whose id `counts`.
@@ -157,6 +199,10 @@ impl GitHub {
         let reason = format!("the list has more than {MAX_PAGES} pages");
         Err(OAuthError::Unexpected { url: url.to_string(), reason }.into())
     }
+}
+
+fn team_group(organization: &str, slug: &str) -> String {
+    format!("{organization}/{}", folded(slug))
 }
 
 fn read<T: DeserializeOwned>(answer: &Answer, what: &str) -> Result<T, GitHubError> {

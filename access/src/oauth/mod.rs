@@ -186,6 +186,10 @@ impl OAuthClient {
     /// Asks the forge whose grant this is.
     pub async fn account(&self, grant: &Grant) -> Result<ForgeAccount, OAuthError> {
         let answer = self.get(grant, &below(&self.api, "user")).await?;
+        // A refusal without the API's message comes from a firewall or proxy, and says nothing about the account.
+        if answer.status == reqwest::StatusCode::FORBIDDEN && !answer.message().is_empty() {
+            return Err(OAuthError::AccountRefused(answer.message()));
+        }
         let User { id, login, username } = answer.json()?;
         let is_usable = |login: &String| {
             (1..=MAX_LOGIN_BYTES).contains(&login.len()) && !login.contains(char::is_control)

@@ -210,10 +210,17 @@ fn sessions_tokens_and_alerts_follow_the_membership() {
     fixture.pass(2 * MINUTE);
     assert_eq!((fixture.me(&session).status, guarded.server.get(&feed).status), (200, 200));
 
-    // A revoked authorisation says nothing about the membership.
+    // A revoked authorisation says nothing about the membership, which another session still confirms.
     github.state().tokens.clear();
+    let last = fixture.sign_in(7, "Ann", &["Acme"]);
     fixture.pass(11 * MINUTE);
     assert_eq!([&session, &token].map(|one| fixture.me(one).status), [401, 200]);
+    assert_eq!(guarded.server.get(&feed).status, 200);
+    // A session that was made with the token confirms nothing.
+    guarded.sign_in(&token);
+    github.state().tokens.clear();
+    assert_eq!(fixture.me(&last).status, 401);
+    soon("the token pauses", || fixture.me(&token).status == 401);
 
     let session = fixture.sign_in(7, "Ann", &["Acme"]);
     github.set_person(7, "Ann", &["Other"]);
@@ -225,9 +232,69 @@ fn sessions_tokens_and_alerts_follow_the_membership() {
     soon("the token works again", || fixture.me(&token).status == 200);
     let by_login = guarded.cli(ADMINISTRATOR, &["token", "revoke-all", "ann"]);
     assert!(by_login.stderr.contains("`github:LOGIN`"), "{by_login:?}");
-    guarded.output(ADMINISTRATOR, &["token", "revoke-all", "github:ann"]);
+    guarded.output(ADMINISTRATOR, &["token", "revoke-all", "github:Ann"]);
     assert_eq!([&session, &again, &token].map(|one| fixture.me(one).status), [401; 3]);
     fixture.assert_no_secret_is_stored();
+}
+
+#[test]
+fn a_suspended_account_loses_all_sessions_and_tokens() {
+    let fixture = Fixture::start("acme");
+    let Fixture { github, guarded, .. } = &fixture;
+    let [session, _idle] = [(); 2].map(|()| fixture.sign_in(7, "ann", &["Acme"]));
+    let token = guarded.output(&session, &["token", "create", "x"]);
+    for (message, status) in
+        [("", 200), ("API rate limit exceeded", 200), ("Account suspended", 401)]
+    {
+        github.set_answer("/api/v3/user", 403, "", &json!({"message": message}));
+        fixture.pass(11 * MINUTE);
+        assert_eq!(fixture.me(&session).status, status, "{message}");
+    }
+    soon("the token pauses", || fixture.me(&token).status == 401);
+    assert_refused(&fixture.try_sign_in(), 401, "Account suspended");
+    github.remove_answer("/api/v3/user");
+    fixture.sign_in(7, "ann", &["Acme"]);
+    soon("the token works again", || fixture.me(&token).status == 200);
+}
+
+#[test]
+fn members_of_a_team_are_in_all_teams_above_it() {
+    let fixture = Fixture::start("acme");
+    let team = |slug: &str, parent: &str| json!({"slug": slug, "parent": {"slug": parent}, "organization": {"id": 0, "login": "Acme"}});
+    let path = |slug: &str| format!("/api/v3/orgs/acme/teams/{slug}");
+    fixture.github.set_answer(TEAMS, 200, "", &json!([team("a", "b")]));
+    // The cycle can appear while someone rearranges the teams.
+    for (slug, parent) in [("b", "c"), ("c", "d"), ("d", "b")] {
+        fixture.github.set_answer(&path(slug), 200, "", &team(slug, parent));
+    }
+    let me = fixture.me(&fixture.sign_in(7, "ann", &["Acme"])).json();
+    assert_eq!(me["groups"], json!(["acme", "acme/a", "acme/b", "acme/c", "acme/d"]));
+    fixture.github.remove_answer(&path("c"));
+    assert_refused(&fixture.try_sign_in(), 502, "unexpected response");
+}
+
+#[test]
+fn names_that_nobody_on_github_has_are_reported() {
+    let (fixture, file) = (Fixture::start("acme"), NamedTempFile::new().unwrap());
+    for (name, advice) in [
+        (r#"Group::"Acme/outside""#, Some("as `acme/outside`")),
+        (r#"Group::"acme/Search Leads""#, Some("TEAM-SLUG")),
+        (r#"Group::"outside""#, Some("TEAM-SLUG")),
+        (r#"User::"ann""#, Some("`github:LOGIN`")),
+        (r#"Role::"Lead""#, Some("as `lead`")),
+        (r#"Group::"acme/outside""#, None),
+        (r#"User::"(visitor)""#, None),
+    ] {
+        std::fs::write(
+            file.path(),
+            format!("permit (principal in Aeterna::{name}, action, resource);"),
+        )
+        .unwrap();
+        let set =
+            fixture.guarded.cli(ADMINISTRATOR, &["policy", "set", file.path().to_str().unwrap()]);
+        assert_eq!((set.code, set.stderr.contains("warning")), (0, advice.is_some()), "{set:?}");
+        assert!(set.stderr.contains(advice.unwrap_or_default()), "{set:?}");
+    }
 }
 
 #[test]

@@ -43,7 +43,9 @@ pub enum Ended {
     Token,
     #[error("the administrator token was replaced")]
     AdministratorReplaced,
-    #[error("the person has not signed in within `access.sign_in_days`")]
+    #[error(
+        "the person has not signed in within `access.sign_in_days`, or since GitHub refused them"
+    )]
     Inactive,
     #[error("an administrator has signed the person out")]
     SignedOut,
@@ -329,7 +331,7 @@ impl Control {
         }
         let (caller, at) = match &person.last_sign_in {
             Some((last, at)) => (last, *at),
-            // The last sign-in is deleted when GitHub says that the person has left.
+            // The last sign-in is deleted when GitHub refuses the person.
             None if stored.sign_in == SignInMethod::GitHub => return Err(Ended::Inactive),
             None => (stored, since.unwrap_or_else(OffsetDateTime::now_utc)),
         };

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::audit::Digest;
-use aeterna_access::oauth::github::GitHub;
+use aeterna_access::oauth::github::{GitHub, GitHubError};
 use aeterna_access::oauth::{Grant, OAuthError};
 use aeterna_access::session::{Recheck, StoredSession};
 use aeterna_access::token::Secret;
@@ -95,7 +95,9 @@ impl Check {
             Err(GitHubFailure::Server(SignInFailure::Invalid)) => return Outcome::Ended,
             Err(GitHubFailure::GitHub(error)) if !error.is_forge_failure() => {
                 tracing::info!(%error, "a session ends because GitHub no longer confirms it");
-                let deleted = self.catalog.delete_session(self.hash).await;
+                let is_account_refused =
+                    matches!(error, GitHubError::OAuth(OAuthError::AccountRefused(_)));
+                let deleted = self.catalog.end_refused_session(self.hash, is_account_refused).await;
                 (Outcome::Ended, deleted.map_err(GitHubFailure::from))
             }
             Err(error) => {
