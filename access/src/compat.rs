@@ -386,7 +386,7 @@ pub mod session {
 
     impl From<Session> for StoredSession {
         fn from(Session { caller, administrator, expires_at }: Session) -> Self {
-            Self { caller: caller.into(), administrator, expires_at, recheck: None }
+            Self { caller: caller.into(), administrator, expires_at, recheck: None, proxied: None }
         }
     }
 }

@@ -32,6 +32,10 @@ pub struct StoredSession {
     /// Only a sign-in with GitHub has this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recheck: Option<Recheck>,
+    /// The tenant and name of the person at the proxy who uses the session. The catalog expects this field last.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxied: Option<(String, String)>,
 }
 
 /// The state of a session that GitHub has to confirm regularly. Times are whole seconds, as they are stored.
@@ -92,7 +96,7 @@ impl Recheck {
 impl StoredSession {
     pub fn new(caller: Actor, administrator: Option<Digest>, now: OffsetDateTime) -> Self {
         let caller = caller.in_request("");
-        Self { caller, administrator, expires_at: now + SESSION_TIME, recheck: None }
+        Self { caller, administrator, expires_at: now + SESSION_TIME, recheck: None, proxied: None }
     }
 
     /// Returns a new value for the cookie, and the hash under which the session is stored.

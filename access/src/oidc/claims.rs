@@ -13,6 +13,8 @@ use crate::caller::{Actor, DEFAULT_TENANT, SignInMethod};
 
 /// Longest name of a principal, tenant, role or group, in characters.
 const MAX_NAME: usize = 256;
+/// Most roles or groups of one caller. Each is stored with the sign-in, and sent with every call to another node.
+const MAX_NAMES: usize = 2_000;
 
 impl Settings {
     pub(super) fn caller(&self, claims: &Claims) -> Result<Actor, TokenRefusal> {
@@ -92,6 +94,10 @@ fn names(claims: &Claims, claim: &str) -> Result<BTreeSet<String>, TokenRefusal>
     let is_omitted =
         is_omitted || claim == "groups" && claims.get("hasgroups").is_some_and(is_flagged);
     match find(claims, claim) {
+        Some(Value::Array(values)) if values.len() > MAX_NAMES => {
+            let reason = "more than 2000 names; send only those that policies and roles need";
+            Err(TokenRefusal::Claim { claim: claim.to_owned(), reason })
+        }
         Some(Value::Array(values)) => values.iter().map(|value| checked(claim, value)).collect(),
         Some(value) => Ok([checked(claim, value)?].into()),
         // Some providers omit long lists and refer to another service. A caller without groups would evade policies

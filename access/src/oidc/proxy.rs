@@ -6,6 +6,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use reqwest::dns::Resolve;
@@ -24,8 +25,12 @@ use super::metadata::{KeySource, MetadataCache, check_issuer, discover};
 use super::settings::{ClaimNames, Settings, SettingsError};
 use super::verify::Claims;
 use crate::caller::{Actor, SignInMethod};
+use crate::names::{Name, NameKind, folded};
 use crate::network::{AddressPolicy, SystemResolver};
 use crate::policy::PolicyEvaluator;
+
+/// Characters that proxies put between groups instead of a comma.
+const OTHER_SEPARATORS: [char; 2] = ['|', ';'];
 
 pub struct Proxy {
     settings: Settings,
@@ -143,6 +148,62 @@ impl Proxy {
                 self.read(headers, user, groups.as_deref(), *separator)
             }
         }
+    }
+
+    /// Returns the tenant and name of the person in the headers, even if the header for groups is unusable.
+    #[doc(hidden)]
+    pub async fn person(
+        &self,
+        headers: &HeaderMap,
+    ) -> Result<Option<(String, String)>, ProxyError> {
+        let found = match &self.evidence {
+            Evidence::Token { .. } => self.identify(headers).await?,
+            Evidence::Headers { user, separator, .. } => {
+                self.read(headers, user, None, *separator)?
+            }
+        };
+        Ok(found.map(|Proxied { caller, .. }| (caller.tenant, caller.principal)))
+    }
+
+    /// Returns whether a request has the proxy's header, without checking it.
+    #[doc(hidden)]
+    pub fn has_header(&self, headers: &HeaderMap) -> bool {
+        match &self.evidence {
+            Evidence::Token { header, .. } => !matches!(token_in(headers, header), Ok(None)),
+            Evidence::Headers { user, .. } => headers.contains_key(user.as_str()),
+        }
+    }
+
+    /// Returns whether one of a caller's groups looks like a list with another separator, and hides a group that the policies
+    /// or roles name. Splitting it would be unsafe: someone may have created a group called `x|leads`.
+    #[doc(hidden)]
+    pub fn hides_group(&self, caller: &Actor, policies: &PolicyEvaluator) -> bool {
+        let mut lists =
+            caller.groups.iter().filter(|group| group.contains(OTHER_SEPARATORS)).peekable();
+        if !matches!(self.evidence, Evidence::Headers { separator: ',', .. })
+            || lists.peek().is_none()
+        {
+            return false;
+        }
+        let in_policies = policies.names().iter().filter(|name| name.kind == NameKind::Group);
+        let named = in_policies.map(|name| &name.text).chain(self.settings.group_roles.keys());
+        let named: HashSet<String> = named.map(|name| folded(name)).collect();
+        let is_named = |name: &str| named.contains(&folded(name.trim()));
+        lists.any(|list| !is_named(list) && list.split(OTHER_SEPARATORS).any(is_named))
+    }
+
+    /// Returns why nobody who signs in here can have a name.
+    #[doc(hidden)]
+    pub fn impossible_name(&self, name: &Name) -> Option<&'static str> {
+        let Evidence::Headers { groups, separator, .. } = &self.evidence else { return None };
+        Some(match name.kind {
+            NameKind::User if name.text.contains(',') => "the proxy's names cannot have a comma",
+            NameKind::Group if groups.is_none() => "`proxy.groups_header` is not set",
+            NameKind::Group if name.text.contains(*separator) => {
+                "it contains `proxy.groups_separator`"
+            }
+            NameKind::User | NameKind::Group | NameKind::Role => return None,
+        })
     }
 
     /// Returns the name of an `unknown` claim without which the caller may be allowed more than the person is.

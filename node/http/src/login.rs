@@ -33,8 +33,13 @@ use super::repos::NoParameters;
 const RENEWAL_REUSE_TIME: Duration = Duration::from_secs(60);
 
 fn provider(state: &ServerState) -> Result<&Provider, Problem> {
+    const NONE: &str =
+        "this server has no identity provider (`openid.issuer` or `github.client_id`)";
     state.access.provider().ok_or_else(|| {
-        let detail = "this server has no identity provider (`openid.issuer` or `github.client_id`): set AETERNA_TOKEN to an API token, if it asks for one";
+        let detail = match state.access.has_proxy() {
+            true => format!("a proxy signs people in here: {}", state.access.sign_in_advice()),
+            false => format!("{NONE}: set AETERNA_TOKEN to an API token, if it asks for one"),
+        };
         Problem::new(StatusCode::CONFLICT, "no-identity-provider", detail)
     })
 }

@@ -6,10 +6,10 @@ use aeterna_access::Actor;
 use aeterna_access::oidc::is_jwt;
 use aeterna_node_service::access::{Access, ProxyFailure};
 use aeterna_node_service::telemetry::request::current;
-use axum::http::{Extensions, HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{Extensions, HeaderMap};
 use axum::response::{IntoResponse, Response};
 
-use crate::access::bearer_token;
+use crate::access::{bearer_token, not_signed_in};
 use crate::client::Client;
 use crate::problem::Problem;
 
@@ -25,6 +25,16 @@ pub async fn person(
     };
     // The future is large, and without the box every request would copy it.
     Box::pin(access.authenticate_proxied(headers, client.peer, current().request)).await
+}
+
+/// Returns the tenant and name of the person whom the proxy names, whether or not they may sign in.
+pub async fn person_name(
+    access: &Access,
+    headers: &HeaderMap,
+    extensions: &Extensions,
+) -> Option<(String, String)> {
+    let client = extensions.get::<Client>().filter(|_| access.has_proxy())?;
+    Box::pin(access.proxied_name(headers, client.peer)).await
 }
 
 /// Like [`person`], but returns `None` if the request's bearer token decides. A token of this server always does, so
@@ -55,6 +65,5 @@ pub fn refused(failure: &ProxyFailure) -> Response {
     if let ProxyFailure::Unavailable = failure {
         return Problem::unavailable("sign-in-unavailable", failure.to_string()).into_response();
     }
-    let problem = Problem::new(StatusCode::UNAUTHORIZED, "not-signed-in", failure.to_string());
-    ([(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"))], problem).into_response()
+    not_signed_in(failure.to_string())
 }

@@ -1,6 +1,7 @@
 //! Sign-in cookies. Scripts cannot read them, and browsers do not send them with cross-site form submissions.
 
 use aeterna_node_http_listener::base_path::BasePath;
+use aeterna_node_request::cookies::cookies;
 use aeterna_node_service::config::Config;
 use axum::http::{HeaderMap, HeaderValue, header};
 
@@ -28,9 +29,7 @@ fn full_name(config: &Config, name: &str) -> String {
 
 fn find<'h>(config: &Config, headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     let name = full_name(config, name);
-    let all = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
-    let mut pairs = all.flat_map(|value| value.split(';')).filter_map(|one| one.split_once('='));
-    pairs.find(|(of, _)| of.trim() == name).map(|(_, value)| value.trim())
+    cookies(headers).find(|(of, _)| *of == name).map(|(_, value)| value)
 }
 
 pub fn session<'h>(config: &Config, headers: &'h HeaderMap) -> Option<&'h str> {
@@ -99,6 +98,18 @@ mod tests {
         config.behind_proxy = true;
         assert_eq!(of(&config, "aeterna-session=x"), None);
         assert_eq!(of(&config, "__Host-aeterna-session=x").as_deref(), Some("x"));
+    }
+
+    #[test]
+    fn cookies_of_other_applications_may_have_any_encoding() {
+        for other in
+            ["office=Zürich".as_bytes(), b"b\xfcro=\xff", "\u{2000}aeterna-session=y".as_bytes()]
+        {
+            let line = [other, b"; aeterna-session=x; ", other].concat();
+            let headers =
+                HeaderMap::from_iter([(header::COOKIE, HeaderValue::from_bytes(&line).unwrap())]);
+            assert_eq!(session(&Config::default(), &headers), Some("x"));
+        }
     }
 
     #[test]

@@ -10,11 +10,12 @@ use aeterna_access::token::Secret;
 use aeterna_node_api::json;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::proxy::person_name;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::{GitHubFailure, SignInFailure};
 use askama::Template;
 use axum::extract::State;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use axum::http::{Extensions, HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -44,6 +45,8 @@ struct SignInPage<'a> {
     provider: Option<String>,
     to: &'a str,
     start: String,
+    /// Link that leads through the proxy's sign-in.
+    proxy: Option<String>,
     failure: Option<String>,
     is_wrong_token: bool,
 }
@@ -98,7 +101,11 @@ fn shown(state: &ServerState, to: &str, failure: Option<Failure>) -> Response {
         Some(Failure::Other(status, text)) => (status, Some(text), false),
     };
     let start = format!("/auth/start?to={}", links::value(to));
-    let page = SignInPage { provider, to, start, failure, is_wrong_token };
+    let proxy = match state.access.proxy_sign_in_url(to) {
+        None if state.access.has_proxy() && provider.is_none() => Some(start.clone()),
+        link => link,
+    };
+    let page = SignInPage { provider, to, start, proxy, failure, is_wrong_token };
     page_with_status(status, &Frame::alone("Sign in"), &page).into_response()
 }
 
@@ -122,6 +129,8 @@ pub struct TokenForm {
 /// Signs in with an API token or the administrator token. The session ends when the token expires or is revoked.
 pub async fn with_token(
     State(state): State<Arc<ServerState>>,
+    headers: HeaderMap,
+    extensions: Extensions,
     Form(form): Form<TokenForm>,
 ) -> Response {
     let to = local(&form.to);
@@ -132,7 +141,8 @@ pub async fn with_token(
     if !matches!(caller.sign_in, SignInMethod::Token(_) | SignInMethod::AdministratorToken) {
         return failed(&state, to, &SignInFailure::Invalid);
     }
-    begun(&state, state.access.begin_session(&caller).await, to)
+    let person = person_name(&state.access, &headers, &extensions).await;
+    begun(&state, state.access.begin_proxied_session(&caller, person).await, to)
 }
 
 fn begun(state: &ServerState, cookie: Result<Secret, SignInFailure>, to: &str) -> Response {
@@ -176,6 +186,7 @@ pub async fn start(
     State(state): State<Arc<ServerState>>,
     Parameters(SignInParameters { to }): Parameters<SignInParameters>,
     headers: HeaderMap,
+    extensions: Extensions,
 ) -> Result<Response, Problem> {
     if let Some(github) = state.access.github() {
         return Ok(match github.client().authorize(&public_url(&state, &headers, CALLBACK)?) {
@@ -184,6 +195,9 @@ pub async fn start(
         });
     }
     let Some(provider) = state.access.provider() else {
+        if state.access.has_proxy() {
+            return Ok(through_proxy(&state, local(&to), &headers, &extensions).await);
+        }
         return Ok(Redirect::to(&links::sign_in(local(&to))).into_response());
     };
     let callback = public_url(&state, &headers, CALLBACK)?;
@@ -191,6 +205,21 @@ pub async fn start(
         Ok((page, sign_in)) => Ok(redirect_to(&state, &page, sign_in, local(&to))),
         Err(error) => Ok(refused(&state, local(&to), &error)),
     }
+}
+
+/// A proxy that guards this route has signed the person in by now.
+async fn through_proxy(
+    state: &ServerState,
+    to: &str,
+    headers: &HeaderMap,
+    extensions: &Extensions,
+) -> Response {
+    if person_name(&state.access, headers, extensions).await.is_some() {
+        return Redirect::to(to).into_response();
+    }
+    let reason = "The proxy has not signed you in. Open this server at its public address. If you did, its operator \
+                  must set proxy.sign_in_url, or check the proxy's headers and proxy.addresses.";
+    shown(state, to, Some(Failure::Other(StatusCode::UNAUTHORIZED, reason.to_owned())))
 }
 
 /// Handles the identity provider's redirect.

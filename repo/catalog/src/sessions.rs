@@ -3,6 +3,7 @@
 use aeterna_access::audit::Digest;
 use aeterna_access::session::{Recheck, StoredSession};
 use aeterna_repo_boxed::boxed;
+use serde_json::json;
 
 use super::rows::{from_row, unreadable};
 use super::{Catalog, CatalogError, millis, now, on};
@@ -12,6 +13,16 @@ struct SessionRow {
 }
 
 from_row!(SessionRow { session });
+
+/// Sessions have no column for their principal, but in every release their JSON starts with this text.
+pub(super) fn session_start(tenant: &str, principal: &str) -> String {
+    format!(r#"{{"caller":{{"principal":{},"tenant":{},"#, json!(principal), json!(tenant))
+}
+
+/// Returns the end of the JSON of the sessions that a person at the proxy uses.
+pub(super) fn proxied_end(tenant: &str, principal: &str) -> String {
+    format!(r#","proxied":{}}}"#, json!([tenant, principal]))
+}
 
 #[boxed]
 impl Catalog {
@@ -69,6 +80,30 @@ impl Catalog {
         old: &Recheck,
         new: &Recheck,
     ) -> Result<bool, CatalogError> {
+        self.change_session(hash, |session| {
+            session.recheck.replace(new.clone()).as_ref() == Some(old)
+        })
+        .await
+    }
+
+    /// Gives a session to a person at the proxy, unless it belongs to someone already.
+    #[doc(hidden)]
+    pub async fn bind_session(
+        &self,
+        hash: Digest,
+        person: (String, String),
+    ) -> Result<(), CatalogError> {
+        self.change_session(hash, |session| session.proxied.replace(person).is_none())
+            .await
+            .map(drop)
+    }
+
+    /// Stores a change if `change` returns true and no other change comes first. Returns whether it was stored.
+    async fn change_session(
+        &self,
+        hash: Digest,
+        change: impl FnOnce(&mut StoredSession) -> bool + Send,
+    ) -> Result<bool, CatalogError> {
         let before: Result<Option<String>, _> = on!(self, pool => sqlx::query_scalar(
             "SELECT session FROM codesearch_sessions WHERE hash = $1",
         )
@@ -79,7 +114,7 @@ impl Catalog {
         let Some(before) = before else { return Ok(false) };
         let mut session: StoredSession =
             serde_json::from_str(&before).map_err(|_| unreadable("a session", "its JSON"))?;
-        if session.recheck.replace(new.clone()).as_ref() != Some(old) {
+        if !change(&mut session) {
             return Ok(false);
         }
         // All map keys are strings, so JSON serialisation cannot fail.

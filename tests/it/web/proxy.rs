@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::journeys::run_script;
 use super::{PAGES, assert_has, shop};
 use crate::access::{ADMINISTRATOR, Guarded};
-use crate::harness::{Reply, Request, aeterna, free_address, run};
+use crate::harness::{Reply, Request, aeterna, escape, free_address, run};
 use crate::requests::wait_until;
 use crate::tokens::provider::Provider;
 
@@ -146,6 +146,59 @@ fn a_persons_tokens_follow_the_headers_of_the_proxy() {
 }
 
 #[test]
+fn a_session_made_with_a_token_is_for_one_person_at_the_proxy() {
+    let guarded = Guarded::start_with(&PLAIN);
+    let audit = |session: &str, name: &str| {
+        let request = Request::new("GET", "/audit").header("X-Forwarded-Email", name);
+        request.header("Cookie", session).send(guarded.server.address).status
+    };
+    let form = from_ann("POST", "/sign-in", None)
+        .header("Content-Type", "application/x-www-form-urlencoded");
+    let begun = form
+        .body(format!("token={}", escape(ADMINISTRATOR)).as_bytes())
+        .send(guarded.server.address);
+    let of_ann = begun.header("set-cookie").unwrap().split(';').next().unwrap();
+    assert_eq!(["Zoë", "", "ann"].map(|name| audit(of_ann, name)), [403, 303, 200]);
+    let unnamed = guarded.sign_in(ADMINISTRATOR);
+    assert_eq!(["", "Zoë", "ann", ""].map(|name| audit(&unnamed, name)), [200, 200, 403, 303]);
+
+    guarded.output(ADMINISTRATOR, &["token", "revoke-all", "ZOË"]);
+    assert_eq!([audit(&unnamed, "Zoë"), audit(of_ann, "ann")], [403, 200]);
+}
+
+#[test]
+fn groups_with_another_separator_do_not_escape_a_policy() {
+    let guarded = Guarded::start_with(&PLAIN);
+    let address = guarded.server.address;
+    let create = from_ann("POST", "/api/v1/tokens", Some("staff|guests"));
+    let created = create.json(&json!({"description": "laptop"})).send(address).json();
+    guarded.with_policy(NO_GUESTS);
+    assert_ne!(guarded.cli(created["secret"].as_str().unwrap(), &["token", "list"]).code, 0);
+    let me = |groups: &str| from_ann("GET", "/api/v1/me", Some(groups)).send(address);
+    for groups in ["staff|guests", "Guests; staff", "x|leads"] {
+        let problem = me(groups).assert_problem(401, "not-signed-in");
+        assert!(problem.to_string().contains("proxy.groups_separator"), "{problem}");
+    }
+    assert_eq!(me("Sales | EMEA").json()["groups"], json!(["Sales | EMEA"]));
+}
+
+#[test]
+fn people_are_told_how_to_sign_in_behind_a_proxy() {
+    let guarded = Guarded::start_with(&PLAIN);
+    let start = "/auth/start?to=/saved";
+    assert_has(&guarded.server.get("/sign-in"), &["single sign-on", "/auth/start"]);
+    assert_has(&guarded.server.get(start), &["The proxy has not signed you in"]);
+    let named = from_ann("GET", start, None).send(guarded.server.address);
+    assert_eq!(named.header("location"), Some("/saved"));
+    for command in [&["login"][..], &["repo", "list"]] {
+        let said = guarded.server.cli(command).stderr;
+        assert!(said.contains("/tokens") && !said.contains("aeterna login"), "{said}");
+    }
+    let linked = Guarded::start_with(&[PLAIN[0], PLAIN[2], "proxy.sign_in_url=/start?rd={to}"]);
+    assert_has(&linked.server.get("/sign-in?to=/saved"), &["/start?rd=%2Fsaved"]);
+}
+
+#[test]
 fn missing_groups_come_from_a_sign_in_at_the_provider() {
     let (provider, guarded) = Provider::with_server(&PLAIN);
     guarded.with_policy(NO_GUESTS);
@@ -166,6 +219,7 @@ fn headers_from_other_addresses_are_ignored() {
     forged("GET", "/api/v1/me").assert_problem(401, "not-signed-in");
     forged("POST", "/mcp").assert_problem(401, "not-signed-in");
     assert_eq!(forged("GET", "/").header("location"), Some("/sign-in"));
+    wait_until("a warning", || guarded.server.log().contains("not in `proxy.addresses`"));
 
     let refused = run(&mut aeterna(&["config", "show", "--set", PLAIN[0]]));
     assert!(refused.code != 0 && refused.stderr.contains("`proxy.addresses`"), "{refused:?}");

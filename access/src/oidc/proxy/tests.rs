@@ -130,8 +130,9 @@ async fn groups_are_unknown_only_if_their_header_is_expected_and_missing() {
 
 #[tokio::test]
 async fn ambiguous_headers_are_refused() {
-    let long = "g".repeat(257);
-    let cases: [(Sent<'_>, &str); 7] = [
+    let (long, many) = ("g".repeat(257), "g,".repeat(2_001));
+    let cases: [(Sent<'_>, &str); 8] = [
+        (&[("user", b"ann"), ("groups", many.as_bytes())], "Groups is unusable: more than 2000"),
         (&[("user", b"ann"), ("user", b"bob")], "User is unusable: it is repeated"),
         (&[("user", b"ann, bob")], "User is unusable: it has a comma"),
         (&[("user", b"Zo\xeb")], "User is unusable: it is not UTF-8"),

@@ -103,7 +103,7 @@ impl Access {
             Ended::Inactive => SIGN_IN_EXPIRED,
             Ended::SignedOut => SIGNED_OUT,
             Ended::Method | Ended::ReservedName => SIGN_IN_UNKNOWN,
-            Ended::UnknownClaim => CLAIM_UNKNOWN,
+            Ended::UnknownClaim | Ended::JoinedGroups => CLAIM_UNKNOWN,
         }))
     }
 

@@ -56,6 +56,10 @@ pub enum Ended {
          sign in with a browser or `aeterna login`, or the provider must add the claim"
     )]
     UnknownClaim,
+    #[error(
+        "the groups seem to be separated by `|` or `;`; the server's operator must set `proxy.groups_separator`"
+    )]
+    JoinedGroups,
     #[error("the name `{VISITOR}` is reserved for callers who have not signed in")]
     ReservedName,
 }
@@ -261,11 +265,17 @@ impl Control {
         Ok(Ok(caller))
     }
 
-    /// Checks that a caller gains nothing by the claims that are unknown.
+    /// Checks that a caller gains nothing by the claims that are unknown or misread.
     pub(super) fn check_known(
         &self,
         (caller, unknown): (&Actor, MissingClaims),
     ) -> Result<(), Ended> {
+        if caller.sign_in == SignInMethod::Proxy
+            && let Some(trusted) = &self.methods.proxy
+            && trusted.proxy.hides_group(caller, &self.policies.now())
+        {
+            return Err(Ended::JoinedGroups);
+        }
         if unknown.is_empty() {
             return Ok(());
         }

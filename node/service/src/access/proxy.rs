@@ -4,7 +4,7 @@
 //! the record is old, because the person's tokens, alerts and connections get their roles and groups from that record.
 
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use aeterna_access::networks::Networks;
 use aeterna_access::oidc::{MissingClaims, Proxied, Proxy, ProxyError, Settings, SignInError};
@@ -12,7 +12,7 @@ use aeterna_access::{Actor, SignInMethod};
 use aeterna_repo::catalog::{Catalog, CatalogError, PersonRecord};
 use axum::http::HeaderMap;
 use time::OffsetDateTime;
-use url::Url;
+use url::{Url, form_urlencoded};
 
 use super::callers::{Credential, Ended, RECORD_EVERY, is_signed_out};
 use super::credential_cache::Freshness;
@@ -24,6 +24,9 @@ pub struct TrustedProxy {
     pub proxy: Proxy,
     /// The addresses from which the headers are accepted; `None` accepts a signed token from any address.
     addresses: Option<Networks>,
+    has_warned_of_peer: Once,
+    pub public_url: Option<Url>,
+    sign_in_url: Option<String>,
     sign_out_url: Option<String>,
 }
 
@@ -40,13 +43,13 @@ pub enum ProxyFailure {
 
 impl TrustedProxy {
     pub fn open(config: &NodeConfig) -> Result<Option<Self>, AccessError> {
-        let (addresses, sign_out_url) = (config.proxy_addresses.clone(), sign_out_url(config));
+        let addresses = config.proxy_addresses.clone();
         if let Some(user) = &config.proxy_user_header.0 {
             let settings = claim_settings(config, Settings::new("", ""))?;
             let separator = config.proxy_groups_separator.chars().next().unwrap_or(',');
             let groups = config.proxy_groups_header.0.as_deref();
             let proxy = Proxy::plain(settings, user, groups, separator);
-            return Ok(Some(Self { proxy, addresses: Some(addresses), sign_out_url }));
+            return Ok(Some(Self::new(proxy, Some(addresses), config)));
         }
         let (Some(header), Some(issuer), Some(audience)) =
             (&config.proxy_token_header.0, &config.proxy_issuer.0, &config.proxy_audience.0)
@@ -56,15 +59,36 @@ impl TrustedProxy {
         let settings = claim_settings(config, Settings::new(issuer, audience))?;
         let proxy = Proxy::signed(settings, header, config.proxy_keys_url.0.clone())?;
         let addresses = (!addresses.is_empty()).then_some(addresses);
-        Ok(Some(Self { proxy, addresses, sign_out_url }))
+        Ok(Some(Self::new(proxy, addresses, config)))
     }
-}
 
-/// Resolves the link against the public URL. A path that starts with `/` ignores the server's base path.
-fn sign_out_url(config: &NodeConfig) -> Option<String> {
-    let link = config.proxy_sign_out_url.0.as_deref()?;
-    let public = config.public_url.0.as_deref().and_then(|url| Url::parse(url).ok());
-    Some(public.and_then(|url| url.join(link).ok()).map_or_else(|| link.to_owned(), String::from))
+    fn new(proxy: Proxy, addresses: Option<Networks>, config: &NodeConfig) -> Self {
+        Self {
+            proxy,
+            addresses,
+            has_warned_of_peer: Once::new(),
+            public_url: config.public_url.0.as_deref().and_then(|url| Url::parse(url).ok()),
+            sign_in_url: config.proxy_sign_in_url.0.clone(),
+            sign_out_url: config.proxy_sign_out_url.0.clone(),
+        }
+    }
+
+    /// Resolves a link against the public URL. A path that starts with `/` ignores the server's base path.
+    fn resolve(&self, link: &str) -> String {
+        let url = self.public_url.as_ref().and_then(|url| url.join(link).ok());
+        url.map_or_else(|| link.to_owned(), String::from)
+    }
+
+    fn trusts(&self, peer: IpAddr, headers: &HeaderMap) -> bool {
+        let is_trusted = self.addresses.as_ref().is_none_or(|addresses| addresses.contains(peer));
+        if !is_trusted && self.proxy.has_header(headers) {
+            const IGNORED: &str = "not in `proxy.addresses`, so the proxy's headers are ignored";
+            // Anyone can send the header, and must not fill the log with it.
+            self.has_warned_of_peer.call_once(|| tracing::warn!(%peer, "{IGNORED}"));
+            tracing::debug!(%peer, "{IGNORED}");
+        }
+        is_trusted
+    }
 }
 
 impl Access {
@@ -77,13 +101,10 @@ impl Access {
         request_id: String,
     ) -> Result<Option<Arc<Actor>>, ProxyFailure> {
         let Some(control) = &self.control else { return Ok(None) };
-        let Some(TrustedProxy { proxy, addresses, .. }) = &control.methods.proxy else {
+        let Some(TrustedProxy { proxy, .. }) = self.proxy().filter(|one| one.trusts(peer, headers))
+        else {
             return Ok(None);
         };
-        if addresses.as_ref().is_some_and(|addresses| !addresses.contains(peer)) {
-            tracing::debug!(%peer, "not in `proxy.addresses`, so the proxy's headers are ignored");
-            return Ok(None);
-        }
         let Some(proxied) = proxy.identify(headers).await.map_err(unverified)? else {
             return Ok(None);
         };
@@ -94,19 +115,47 @@ impl Access {
             ProxyFailure::Unavailable
         })?;
         // A sign-in that is refused for missing groups is recorded too, so that the person's tokens lose those groups.
-        let counts = matches!(current, Ok(_) | Err(Ended::UnknownClaim)) && !proxied.unknown.tenant;
+        let counts = matches!(current, Ok(_) | Err(Ended::UnknownClaim | Ended::JoinedGroups))
+            && !proxied.unknown.tenant;
         if counts && let Err(error) = self.record_proxied(control, &proxied).await {
             tracing::warn!(%error, "cannot record a sign-in or its links; a later request tries again");
         }
         Ok(Some(Arc::new(current.map_err(refused)?.in_request(request_id))))
     }
 
+    /// Returns the tenant and name of the person whom the proxy names, whether or not they may sign in.
+    #[doc(hidden)]
+    pub async fn proxied_name(
+        &self,
+        headers: &HeaderMap,
+        peer: IpAddr,
+    ) -> Option<(String, String)> {
+        let trusted = self.proxy().filter(|one| one.trusts(peer, headers))?;
+        // `authenticate_proxied` reports the error if no session decides.
+        trusted.proxy.person(headers).await.ok()?
+    }
+
+    pub(super) fn proxy(&self) -> Option<&TrustedProxy> {
+        self.control.as_ref()?.methods.proxy.as_ref()
+    }
+
     pub fn has_proxy(&self) -> bool {
-        self.control.as_ref().is_some_and(|control| control.methods.proxy.is_some())
+        self.proxy().is_some()
+    }
+
+    /// Returns the proxy's page for signing in, which then leads to the page `to` of this server.
+    #[doc(hidden)]
+    pub fn proxy_sign_in_url(&self, to: &str) -> Option<String> {
+        let trusted = self.proxy()?;
+        let base = trusted.public_url.as_ref().map_or("", |url| url.path().trim_end_matches('/'));
+        let to: String =
+            form_urlencoded::byte_serialize(format!("{base}{to}").as_bytes()).collect();
+        Some(trusted.resolve(&trusted.sign_in_url.as_ref()?.replace("{to}", &to)))
     }
 
     pub fn proxy_sign_out_url(&self) -> Option<String> {
-        self.control.as_ref()?.methods.proxy.as_ref()?.sign_out_url.clone()
+        let trusted = self.proxy()?;
+        trusted.sign_out_url.as_deref().map(|link| trusted.resolve(link))
     }
 
     async fn record_proxied(

@@ -21,14 +21,25 @@ impl Access {
     /// Creates a session for a caller who has just signed in with a token, and returns the cookie's value.
     pub async fn begin_session(&self, caller: &any_actor!()) -> Result<Secret, SignInFailure> {
         let caller = &*caller.to_actor();
+        self.begin_proxied_session(caller, None).await
+    }
+
+    /// Like [`Self::begin_session`], for the person from [`Self::proxied_name`] alone.
+    #[doc(hidden)]
+    pub async fn begin_proxied_session(
+        &self,
+        caller: &Actor,
+        person: Option<(String, String)>,
+    ) -> Result<Secret, SignInFailure> {
         let control = self.control.as_ref().ok_or(SignInFailure::Invalid)?;
         let administrator = match caller.sign_in {
             SignInMethod::AdministratorToken => control.administrator(),
             _ => None,
         };
         let caller = caller.with_memberships(caller.memberships());
-        self.store_session(&StoredSession::new(caller, administrator, OffsetDateTime::now_utc()))
-            .await
+        let mut session = StoredSession::new(caller, administrator, OffsetDateTime::now_utc());
+        session.proxied = person;
+        self.store_session(&session).await
     }
 
     /// Creates a session for a person who has just signed in at the identity provider, and returns
@@ -85,6 +96,18 @@ impl Access {
         cookie: Option<&str>,
         request_id: String,
     ) -> Result<Arc<Actor>, SignInFailure> {
+        self.authenticate_proxied_session(cookie, None, request_id).await
+    }
+
+    /// Like [`Self::authenticate_session`], with the person from [`Self::proxied_name`]. A sign-out at the proxy leaves this
+    /// server's cookie in the browser, so a session belongs to the first person whom the proxy names with it.
+    #[doc(hidden)]
+    pub async fn authenticate_proxied_session(
+        &self,
+        cookie: Option<&str>,
+        person: Option<(String, String)>,
+        request_id: String,
+    ) -> Result<Arc<Actor>, SignInFailure> {
         let Some(control) = &self.control else {
             return Ok(Arc::new(Actor::local().in_request(request_id)));
         };
@@ -101,8 +124,18 @@ impl Access {
             }
         };
         let session = session.filter(|session| session.expires_at > OffsetDateTime::now_utc());
-        let StoredSession { caller, administrator, recheck: state, .. } =
+        let StoredSession { caller, administrator, recheck: state, proxied, .. } =
             session.ok_or(SignInFailure::Invalid)?;
+        match (proxied, person) {
+            (Some(owner), person) if person.as_ref() != Some(&owner) => {
+                return Err(SignInFailure::Invalid);
+            }
+            (None, Some(person)) if !matches!(freshness, Freshness::Outage(_)) => {
+                catalog.bind_session(hash, person).await.map_err(|error| unavailable(&error))?;
+                control.sessions.forget(&hash);
+            }
+            _ => {}
+        }
         let freshness = match (state, &control.methods.github, freshness) {
             (None, _, freshness) => freshness,
             (Some(_), None, _) => return Err(SignInFailure::Invalid),

@@ -211,6 +211,17 @@ impl Access {
         }
     }
 
+    /// Returns how a program signs in at this server. The text completes "sign in first: …".
+    #[doc(hidden)]
+    pub fn sign_in_advice(&self) -> String {
+        let Some(proxy) = self.proxy().filter(|_| self.provider().is_none()) else {
+            return "`aeterna login`, or set AETERNA_TOKEN to an API token".to_owned();
+        };
+        let base = proxy.public_url.as_ref().map(|url| url.as_str().trim_end_matches('/'));
+        let base = base.unwrap_or("this server's page ");
+        format!("open {base}/tokens in a browser, create an API token, and set AETERNA_TOKEN to it")
+    }
+
     pub fn provider(&self) -> Option<&Provider> {
         self.control.as_ref()?.methods.provider.as_ref()
     }

@@ -159,6 +159,7 @@ fn load_from(
         key: bad.key.to_owned(),
         expected: bad.reason,
     })?;
+    loaded.default_groups_separator();
     loaded.check_proxy()?;
     if loaded.config.has_access_control() {
         let is_set = |key| !matches!(loaded.source(key), Source::Default);

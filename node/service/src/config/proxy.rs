@@ -14,6 +14,7 @@ const USER: &str = "proxy.user_header";
 const GROUPS: &str = "proxy.groups_header";
 const SEPARATOR: &str = "proxy.groups_separator";
 const ADDRESSES: &str = "proxy.addresses";
+const SIGN_IN: &str = "proxy.sign_in_url";
 const SIGN_OUT: &str = "proxy.sign_out_url";
 const GROUP_ROLES: &str = "openid.group_roles";
 const PROVIDER: &str = "openid.issuer";
@@ -29,6 +30,7 @@ const NEEDS: &[(&str, &[&str])] = &[
     (GROUPS, &[USER]),
     (SEPARATOR, &[GROUPS]),
     (ADDRESSES, &[TOKEN, USER]),
+    (SIGN_IN, &[TOKEN, USER]),
     (SIGN_OUT, &[TOKEN, USER]),
 ];
 
@@ -61,6 +63,15 @@ impl NodeConfig {
 }
 
 impl Loaded<NodeConfig> {
+    pub(super) fn default_groups_separator(&mut self) {
+        let header = self.config.proxy_groups_header.0.as_deref().unwrap_or_default();
+        if header.eq_ignore_ascii_case("x-authentik-groups")
+            && !self.sources.contains_key(SEPARATOR)
+        {
+            "|".clone_into(&mut self.config.proxy_groups_separator);
+        }
+    }
+
     pub(super) fn check_proxy(&self) -> Result<(), ConfigError> {
         check(&self.config).map_err(|(key, expected)| ConfigError::BadValue {
             place: self.source(key).to_string(),
@@ -136,6 +147,9 @@ fn check_urls(config: &NodeConfig) -> Result<(), Fault> {
         let is_url = Url::parse(link).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
         (is_path || is_url) && link.bytes().all(|byte| byte.is_ascii_graphic())
     };
+    if !config.proxy_sign_in_url.0.as_ref().is_none_or(is_link) {
+        return Err((SIGN_IN, "expected a URL, or a path such as /oauth2/start".to_owned()));
+    }
     if !config.proxy_sign_out_url.0.as_ref().is_none_or(is_link) {
         return Err((SIGN_OUT, "expected a URL, or a path such as /oauth2/sign_out".to_owned()));
     }
