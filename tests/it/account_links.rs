@@ -160,6 +160,16 @@ fn alerts(guarded: &Guarded, token: &str) -> String {
 }
 
 #[test]
+fn a_table_that_fits_no_forge_is_reported() {
+    let (github, secret) = (GitHub::start(), NamedTempFile::new().unwrap());
+    let links = application(&github.api.url("acme"), "search", &secret);
+    let guarded = Guarded::start_with(&[PLAIN, PRIVATE, &links]);
+    assert!(!guarded.server.log().contains("forges.links"));
+    github.connect(&guarded);
+    soon("it is reported", || guarded.server.log().contains("/acme fits no connected forge"));
+}
+
+#[test]
 fn an_administrator_links_people_who_are_told_until_then() {
     let (github, guarded) = (GitHub::start(), Guarded::start_with(&[PLAIN, PRIVATE]));
     github.connect(&guarded);

@@ -1,11 +1,11 @@
 //! Links between people and their accounts on forges: who may make them, those from claims, and the notice for a person
 //! without one. The catalog applies links to the readers of repositories.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use aeterna_access::policy::Resource;
 use aeterna_access::{Action, Actor, SignInMethod};
-use aeterna_repo::catalog::{AccountLink, CatalogError, LinkSource, forge_name};
+use aeterna_repo::catalog::{AccountLink, CatalogError, Connection, LinkSource, forge_name};
 
 use super::settings::read;
 use super::{Access, AccessError, SignInFailure};
@@ -72,6 +72,25 @@ impl LinkOptions {
     }
 }
 
+/// Returns why a table of `forges.links` has no effect with these connections.
+fn table_problem(table: &LinkSettings, connections: &[Connection]) -> Option<String> {
+    let forge = table.forge();
+    let own: Vec<&Connection> =
+        connections.iter().filter(|one| one.forge_name() == forge).collect();
+    let has_oauth = |one: &&Connection| ["github", "gitlab", "gitea"].contains(&one.kind.as_str());
+    if own.is_empty() {
+        let known: BTreeSet<String> = connections.iter().map(Connection::forge_name).collect();
+        let known = Vec::from_iter(known).join(", ");
+        Some(format!("fits no connected forge ({known}); write the forge's `url` without an owner"))
+    } else if !own.iter().any(|one| one.by_forge) {
+        Some("has no effect until the forge is connected with `--permissions forge`".to_owned())
+    } else if table.client_id.is_some() && !own.iter().any(has_oauth) {
+        Some("has a `client_id`, which needs GitHub, GitLab or Gitea; use `claim`".to_owned())
+    } else {
+        None
+    }
+}
+
 /// Only Bitbucket Data Center takes names from a directory as they are, such as e-mail addresses.
 fn may_be_login(name: &str, kind: &str) -> bool {
     let is_plain = |one: char| one.is_ascii_alphanumeric() || "-_.".contains(one);
@@ -91,6 +110,29 @@ fn has_account(caller: &Actor) -> bool {
 impl Access {
     pub fn link_settings(&self, forge: &str) -> Option<&LinkSettings> {
         self.control.as_ref()?.links.by_forge.get(forge)
+    }
+
+    /// Logs the tables of `forges.links` that have no effect. They cannot be judged before a forge is connected, because
+    /// the path of a URL may be an owner or a part of the forge's root.
+    #[doc(hidden)]
+    pub async fn check_link_settings(&self) {
+        let Some(control) = self.control.as_ref().filter(|one| !one.links.by_forge.is_empty())
+        else {
+            return;
+        };
+        match self.manager.catalog().connections(None).await {
+            Ok(connections) if connections.is_empty() => {}
+            Ok(connections) => {
+                for table in control.links.by_forge.values() {
+                    if let Some(problem) = table_problem(table, &connections) {
+                        tracing::warn!("`forges.links`: the table for {} {problem}", table.url);
+                    }
+                }
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot compare `forges.links` with the connections")
+            }
+        }
     }
 
     /// Returns whether the permissions of any forge apply in a tenant.

@@ -65,12 +65,8 @@ fn entry(key: String, value: &Spanned<DeValue>, line: usize) -> Result<Entry, St
         }
         DeValue::Float(number) => (number.as_str().to_owned(), true),
         DeValue::Boolean(value) => (value.to_string(), true),
-        // An array of tables, such as `[[connections]]`.
-        DeValue::Array(all) if all.iter().all(|one| one.get_ref().is_table()) => {
-            (inline(value.get_ref()), true)
-        }
         DeValue::Array(_) | DeValue::Datetime(_) | DeValue::Table(_) => {
-            return Err(format!("line {line}: `{key}` must be a number or a text in quotes"));
+            (inline(value.get_ref()), true)
         }
     };
     Ok(Entry { key, value, bare, line })
@@ -129,7 +125,6 @@ mod tests {
             entries("data = \"/d\"\ndatabase_url = \"postgres://u:hunter2@h\n").unwrap_err();
         assert!(error.starts_with("line 2"), "{error}");
         assert!(!error.contains("hunter2"), "{error}");
-        assert!(entries("listen = [1]").unwrap_err().contains("`listen`"));
     }
 
     #[test]

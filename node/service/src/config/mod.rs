@@ -4,8 +4,10 @@ mod alerts;
 mod compat;
 mod connections;
 mod file;
+mod ineffective;
 mod key;
 mod links;
+mod lists;
 mod manager;
 mod own_files;
 mod proxy;
@@ -101,7 +103,7 @@ pub struct Loaded<T = Config> {
     pub config: T,
     /// Sources of the values that are not defaults, by key.
     pub sources: BTreeMap<&'static str, Source>,
-    /// Warnings about environment variables that look like settings but are unknown.
+    /// Warnings about environment variables that look like settings but are unknown, and settings without effect.
     pub warnings: Vec<String>,
 }
 
@@ -161,6 +163,7 @@ fn load_from(
     })?;
     loaded.default_groups_separator();
     loaded.check_proxy()?;
+    loaded.warnings.extend(ineffective::warnings(&loaded.config));
     if loaded.config.has_access_control() {
         let is_set = |key| !matches!(loaded.source(key), Source::Default);
         let [paths, folders, addresses] = [LOCAL_PATHS, FOLDERS, PRIVATE_ADDRESSES].map(is_set);
@@ -210,9 +213,13 @@ impl Loaded<NodeConfig> {
         for entry in file::read(path)? {
             let place = format!("{}:{}", path.display(), entry.line);
             let key = find(&entry.key, &place)?;
-            if key.bare != entry.bare {
+            let is_list = lists::is_list(key.name);
+            let fits = key.bare == entry.bare || is_list && entry.value.starts_with('[');
+            if !fits {
                 let expected = if key.bare {
                     "a number, or true or false, without quotes"
+                } else if is_list {
+                    "a text in quotes, or an array of them"
                 } else {
                     "a text in quotes"
                 };
@@ -255,7 +262,9 @@ impl Loaded<NodeConfig> {
         place: &str,
         source: Source,
     ) -> Result<(), ConfigError> {
-        (key.set)(&mut self.config, text).map_err(|expected| bad_value(place, key, expected))?;
+        lists::joined(key.name, text)
+            .and_then(|text| (key.set)(&mut self.config, &text))
+            .map_err(|expected| bad_value(place, key, expected))?;
         self.sources.insert(key.name, source);
         Ok(())
     }

@@ -66,6 +66,11 @@ fn a_number_in_quotes_and_a_text_without_are_refused() {
     for text in [
         "[search]\npage_size = \"10\"\n",
         "data = 5\n",
+        "listen = [1]",
+        "data = ['/a']",
+        "data = 2026-01-01",
+        "openid.roles = [1]",
+        "openid.roles = ['a,b']",
         "data = true\n",
         "[git]\nallow_http = \"true\"\n",
         "[search]\npage_size = 1.5\n",
@@ -75,6 +80,55 @@ fn a_number_in_quotes_and_a_text_without_are_refused() {
             matches!(load_from(Some(&path), &[], &[]), Err(ConfigError::BadValue { .. })),
             "{text}"
         );
+    }
+}
+
+#[test]
+fn every_list_takes_an_array() {
+    let described = |key: &Key<NodeConfig>| key.doc.contains("by commas");
+    for key in NODE_KEYS.iter().filter(|key| described(key) || lists::is_list(key.name)) {
+        let (_folder, path) = written(&format!("{} = []", key.name));
+        load_from(Some(&path), &[], &[]).unwrap();
+    }
+    let github = "github.client_id = 'a'\ngithub.client_secret_file = 'b'\ngithub.organizations";
+    let (_folder, path) = written(&format!("{github} = [\n'a', # first\n\"b\",\n]"));
+    let variables = environment(&[("AETERNA_OPENID_GROUP_ROLES", "['CN=a,DC=b=lead', 'c=d']")]);
+    for join in ["[::1]:1,a:2", r#"["[::1]:1", "a:2"]"#] {
+        let flags = [flag("--set", "cluster.join", join)];
+        let config = load_from(Some(&path), &variables, &flags).unwrap().config;
+        assert_eq!(config.github_organizations.0.as_deref(), Some("a,b"));
+        assert_eq!(config.openid_group_roles.0.as_deref(), Some("CN=a,DC=b=lead,c=d"));
+        assert_eq!(config.cluster_join.0, ["[::1]:1", "a:2"]);
+    }
+}
+
+const PROXY: &str = "proxy.user_header = 'User'\nproxy.addresses = ['10.0.0.7']";
+
+#[test]
+fn authentik_has_its_own_separator() {
+    for (more, expected) in [("", "|"), ("proxy.groups_separator = ','", ",")] {
+        let (_folder, path) =
+            written(&format!("{PROXY}\nproxy.groups_header = 'X-Authentik-Groups'\n{more}"));
+        assert_eq!(
+            load_from(Some(&path), &[], &[]).unwrap().config.proxy_groups_separator,
+            expected
+        );
+    }
+}
+
+#[test]
+fn sign_in_settings_without_effect_are_reported() {
+    for (base, setting, count) in [
+        ("", "openid.roles = 'lead'", 1),
+        (PROXY, "openid.roles = 'lead'", 0),
+        (PROXY, "openid.client_id = 'a'", 1),
+        (PROXY, "github.roles = 'lead'", 1),
+        (PROXY, "forges.links = [{url = 'https://a.test', claim = 'login'}]", 1),
+        (PROXY, "forges.links = [{url = 'https://a.test', claim = 'sub'}]", 0),
+    ] {
+        let (_folder, path) = written(&format!("{base}\n{setting}"));
+        let warnings = load_from(Some(&path), &[], &[]).unwrap().warnings;
+        assert_eq!(warnings.len(), count, "{setting}: {warnings:?}");
     }
 }
 
