@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use aeterna_access::names::same;
 use aeterna_access::policy::Resource;
 use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_node_api::account_links::{AccountLink, AccountLinkList, AccountLinkRequest};
@@ -170,7 +171,7 @@ fn capacity(state: &ServerState, caller: &Actor, principal: &str) -> Option<Link
     if state.access.allows(caller, Action::ManageTokens, &Resource::Tenant(&caller.tenant)) {
         return Some(LinkSource::Administrator);
     }
-    let is_own = principal.to_lowercase() == caller.principal.to_lowercase();
+    let is_own = same(principal, &caller.principal);
     (is_own && state.access.may_link_own_account(caller)).then_some(LinkSource::Person)
 }
 

@@ -6,6 +6,7 @@
 use std::collections::{HashMap, HashSet};
 
 use aeterna_access::audit::{AuditEvent, Object};
+use aeterna_access::names::folded;
 use aeterna_access::{Action, Actor};
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
@@ -76,10 +77,10 @@ impl AccountLink {
     pub fn new(by: &Actor, forge: &str, login: &str, source: LinkSource) -> Self {
         Self {
             tenant: by.tenant.clone(),
-            principal: by.principal.to_lowercase(),
+            principal: folded(&by.principal),
             forge: forge.to_owned(),
             account_id: None,
-            login: login.to_lowercase(),
+            login: folded(login),
             source,
             created_at: OffsetDateTime::now_utc(),
             created_by: by.principal.clone(),
@@ -93,7 +94,7 @@ impl AccountLink {
 
     #[must_use]
     pub fn for_person(self, tenant: &str, principal: &str) -> Self {
-        Self { tenant: tenant.to_owned(), principal: principal.to_lowercase(), ..self }
+        Self { tenant: tenant.to_owned(), principal: folded(principal), ..self }
     }
 
     /// An unchanged claim keeps the account that it first named.
@@ -201,7 +202,7 @@ impl Catalog {
             link_columns!(), "WHERE tenant = $1 AND principal = $2 ORDER BY forge"
         ))
         .bind(tenant)
-        .bind(principal.to_lowercase())
+        .bind(folded(principal))
         .fetch_all(pool)
         .await);
         let rows = rows.map_err(CatalogError::database("reading a person's linked accounts"))?;
@@ -396,7 +397,7 @@ impl Catalog {
         connection: &Connection,
         principal: &str,
     ) -> Result<ForgeReader, CatalogError> {
-        let mut reader = ForgeReader { name: principal.to_lowercase(), linked: None };
+        let mut reader = ForgeReader { name: folded(principal), linked: None };
         if !connection.by_forge {
             return Ok(reader);
         }

@@ -127,6 +127,12 @@ impl CatalogError {
         }
     }
 
+    /// Returns whether this node has closed the catalog, as it does when it stops.
+    #[doc(hidden)]
+    pub fn is_closed(&self) -> bool {
+        matches!(self, Self::Database { source: sqlx::Error::PoolClosed, .. })
+    }
+
     pub fn is_disk_full(&self) -> bool {
         // SQLITE_FULL is 13; 53100 is PostgreSQL's disk_full.
         match self {

@@ -15,6 +15,7 @@ pub mod identities;
 mod limits;
 mod links;
 mod policies;
+mod policy_names;
 mod policy_sets;
 mod proxy;
 mod readers;

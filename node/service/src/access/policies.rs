@@ -254,15 +254,23 @@ impl Control {
 }
 
 impl Access {
-    /// Regularly reloads the policies and the forges' permissions. Invalid policies are only
-    /// logged.
+    /// Regularly reloads the policies and the forges' permissions, until the catalog is closed. Invalid policies are
+    /// only logged.
     pub async fn follow(self: Arc<Self>) {
         let Some(control) = &self.control else { return };
-        let mut last_error = String::new();
+        let (mut last_error, mut checked) = (String::new(), String::new());
         loop {
+            let policies = control.policies.now();
+            if policies.fingerprint() != checked {
+                policies.fingerprint().clone_into(&mut checked);
+                for warning in self.name_warnings(&policies) {
+                    tracing::warn!("policies: {warning}");
+                }
+            }
             tokio::time::sleep(POLL_INTERVAL).await;
             match control.refresh(self.manager.catalog()).await {
                 Ok(()) => last_error.clear(),
+                Err(LoadError::Catalog(error)) if error.is_closed() => return,
                 Err(error) => {
                     let error = error.to_string();
                     if error != last_error {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, Weak};
 
+use aeterna_access::names::folded;
 use parking_lot::Mutex;
 
 use super::tables::{Forge, Names};
@@ -91,7 +92,7 @@ impl ForgeLinks {
     pub fn unlinked(&self, tenant: &str, principal: &str) -> Vec<(&str, &str)> {
         let has_link = |forge: &str| {
             let linked = self.links.on_forge(tenant, forge);
-            linked.is_some_and(|linked| linked.principals.contains(&principal.to_lowercase()))
+            linked.is_some_and(|linked| linked.principals.contains(&folded(principal)))
         };
         let unlinked = self.forges.iter().filter(|(of, forge, _)| of == tenant && !has_link(forge));
         unlinked.map(|(_, forge, kind)| (forge.as_str(), kind.as_str())).collect()

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use aeterna_access::names::folded;
 use aeterna_access::{Actor, SignInMethod};
 use aeterna_index::RepositoryId;
 use aeterna_repo::catalog::Readers;
@@ -37,7 +38,7 @@ pub fn forges_allow(readers: Option<&Readers>, caller: &Actor, id: RepositoryId)
     };
     let Some(readers) = readers.filter(decides) else { return true };
     match readers.of.get(&id) {
-        Some(names) => !caller.is_visitor() && names.contains(&caller.principal.to_lowercase()),
+        Some(names) => !caller.is_visitor() && names.contains(&folded(&caller.principal)),
         None => readers.known.contains(&id),
     }
 }
