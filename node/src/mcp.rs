@@ -8,7 +8,7 @@ use std::sync::Arc;
 use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_mcp::Tools;
 use aeterna_node_mcp::api::{Api, Call, Failure, HistoryCall};
-use aeterna_node_request::access::{authenticate, refused};
+use aeterna_node_request::access::{authenticate, refused_at};
 use aeterna_node_request::client::or_visitor;
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
@@ -117,7 +117,9 @@ async fn answer(
     let caller = match or_visitor(signed_in, &state.access, request.headers(), request.extensions())
     {
         Ok(caller) => caller,
-        Err(failure) => return with_challenge(refused(&failure), &state.config, &request),
+        Err(failure) => {
+            return with_challenge(refused_at(&state.access, &failure), &state.config, &request);
+        }
     };
     let api = CallerApi { api: InProcess::new(api, caller), ids: current(), span: Span::current() };
     let config = StreamableHttpServerConfig::default()

@@ -282,6 +282,9 @@ impl Client {
         let body = response.bytes().await.unwrap_or_default();
         match serde_json::from_slice::<ProblemBody>(&body) {
             Ok(problem) if is_problem => ClientError::Problem(Box::new(problem)),
+            _ if matches!(status.as_u16(), 302 | 303 | 401 | 403) => self.unexpected(format!(
+                "status {status}; a proxy that signs people in must let /api/ pass, for API tokens"
+            )),
             _ => self.unexpected(format!("status {status}")),
         }
     }

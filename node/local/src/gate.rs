@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
 use aeterna_node_request::access::SignedInActor;
+use aeterna_node_request::cookies::cookies;
 use aeterna_node_request::limits::holding;
 use aeterna_node_request::problem::{self, Problem};
 use axum::extract::{Request, State};
@@ -85,12 +86,12 @@ pub(crate) fn caller_of(session: &Session) -> Actor {
 
 /// Returns the session of a request, and whether it came with a cookie.
 fn session_of(server: &LocalServer, headers: &HeaderMap) -> Option<(Session, bool)> {
-    let texts = |name| headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
-    let bearer = texts(header::AUTHORIZATION)
-        .filter_map(|value| Some((value.strip_prefix("Bearer ")?, false)));
-    let cookies = texts(header::COOKIE).flat_map(|value| value.split(';'));
+    let bearer = headers
+        .get_all(header::AUTHORIZATION)
+        .into_iter()
+        .filter_map(|value| Some((value.to_str().ok()?.strip_prefix("Bearer ")?, false)));
     let cookies =
-        cookies.filter_map(|one| Some((one.trim().strip_prefix(COOKIE)?.strip_prefix('=')?, true)));
+        cookies(headers).filter_map(|(name, value)| (name == COOKIE).then_some((value, true)));
     bearer
         .chain(cookies)
         .find_map(|(token, is_cookie)| Some((server.sessions.with_token(token)?, is_cookie)))

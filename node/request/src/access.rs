@@ -347,7 +347,7 @@ async fn check_and_run(
                         request.extensions(),
                     ) {
                         Ok(caller) => caller,
-                        Err(failure) => return refused(&failure),
+                        Err(failure) => return refused_at(state.access(), &failure),
                     }
                 }
             };
@@ -359,7 +359,7 @@ async fn check_and_run(
         }
     };
     if caller.is_visitor() && !admits_visitors(request.method(), route.as_str()) {
-        return refused(&SignInFailure::Missing);
+        return refused_at(state.access(), &SignInFailure::Missing);
     }
     // Searches may use POST, but change nothing.
     is_recorded |= action.is_none();
@@ -471,7 +471,21 @@ pub fn refused(failure: &SignInFailure) -> Response {
     if let SignInFailure::Unavailable = failure {
         return Problem::unavailable("sign-in-unavailable", failure.to_string()).into_response();
     }
-    let problem = Problem::new(StatusCode::UNAUTHORIZED, "not-signed-in", failure.to_string());
+    not_signed_in(failure.to_string())
+}
+
+/// Like [`refused`], with the way to sign in that works at this server.
+pub fn refused_at(access: &Access, failure: &SignInFailure) -> Response {
+    match failure {
+        SignInFailure::Missing => {
+            not_signed_in(format!("sign in first: {}", access.sign_in_advice()))
+        }
+        SignInFailure::Invalid | SignInFailure::Unavailable => refused(failure),
+    }
+}
+
+pub(crate) fn not_signed_in(detail: String) -> Response {
+    let problem = Problem::new(StatusCode::UNAUTHORIZED, "not-signed-in", detail);
     ([(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"))], problem).into_response()
 }
 

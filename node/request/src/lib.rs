@@ -11,6 +11,7 @@ pub mod blocking;
 pub mod checked;
 pub mod client;
 pub mod compat;
+pub mod cookies;
 pub mod extract;
 pub mod in_process;
 pub mod limits;

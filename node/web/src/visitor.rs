@@ -12,7 +12,7 @@ use aeterna_node_request::access::SignedInActor;
 use aeterna_node_request::client;
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_request::proxy::person;
+use aeterna_node_request::proxy::{person, person_name};
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::SignInFailure;
 use aeterna_node_service::telemetry::request::current;
@@ -87,7 +87,15 @@ pub async fn admit(
     let is_local = local.is_some();
     let signed_in = match local {
         Some(caller) => Ok(caller),
-        None => state.access.authenticate_session(cookie, current().request).await,
+        None => {
+            let person = match cookie {
+                Some(_) => {
+                    person_name(&state.access, request.headers(), request.extensions()).await
+                }
+                None => None,
+            };
+            state.access.authenticate_proxied_session(cookie, person, current().request).await
+        }
     };
     // A session comes first, so that an administrator can sign in with a token behind the proxy.
     let signed_in = match signed_in {

@@ -445,11 +445,13 @@ settings! {
     proxy_user_header: OptionalText = OptionalText::default(), "proxy.user_header", "AETERNA_PROXY_USER_HEADER", None;
     /// Header with the person's groups. Default: nobody has groups.
     proxy_groups_header: OptionalText = OptionalText::default(), "proxy.groups_header", "AETERNA_PROXY_GROUPS_HEADER", None;
-    /// Character between the groups in that header.
+    /// Character between the groups in that header. For `X-authentik-groups`, the default is a vertical bar.
     proxy_groups_separator: String = ",".to_owned(), "proxy.groups_separator", "AETERNA_PROXY_GROUPS_SEPARATOR", None;
     /// IP addresses or networks of the proxy, separated by commas; other peers' headers are ignored. Required with
     /// `proxy.user_header`.
     proxy_addresses: Networks = Networks::default(), "proxy.addresses", "AETERNA_PROXY_ADDRESSES", None;
+    /// Page of the proxy that signs people in, such as `/oauth2/start?rd={to}`; `{to}` is the path to return to.
+    proxy_sign_in_url: OptionalText = OptionalText::default(), "proxy.sign_in_url", "AETERNA_PROXY_SIGN_IN_URL", None;
     /// Page of the proxy that signs people out, such as `/oauth2/sign_out`.
     proxy_sign_out_url: OptionalText = OptionalText::default(), "proxy.sign_out_url", "AETERNA_PROXY_SIGN_OUT_URL", None;
 
