@@ -181,6 +181,9 @@ impl Forges {
             connection.by_forge = false;
         }
         self.asked.notify_one();
+        if let Some(access) = &self.access {
+            access.check_link_settings().await;
+        }
         connection.has_webhook = self.add_webhook(&connection, &*forge).await?;
         Ok(ConnectOutcome { connection, is_new, listed: page.repositories })
     }

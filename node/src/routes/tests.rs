@@ -80,6 +80,18 @@ async fn every_route_needs_a_permission_or_is_open_on_purpose() {
     state.manager.shutdown().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn policies_are_not_reloaded_after_a_stop() {
+    let data = tempfile::tempdir().unwrap();
+    let state = state(data.path()).await;
+    let mut config = aeterna_node_service::config::NodeConfig::default();
+    config.proxy_user_header.0 = Some("User".to_owned());
+    let cache = Cache::open(&config, Arc::clone(&state.metrics));
+    let access = Access::open_node(&config, Arc::clone(&state.manager), cache).await.unwrap();
+    state.manager.shutdown().await;
+    access.follow().await;
+}
+
 /// Of two types with the same name, the document has only one.
 #[tokio::test(flavor = "multi_thread")]
 async fn similar_types_have_their_own_schemas() {

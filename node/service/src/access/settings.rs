@@ -108,6 +108,7 @@ impl Access {
         if let Some(warning) = access.visitor_warning(&in_force) {
             tracing::warn!("policies: {warning}");
         }
+        access.check_link_settings().await;
         Ok(Arc::new(access))
     }
 }
