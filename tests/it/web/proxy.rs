@@ -152,10 +152,9 @@ fn a_session_made_with_a_token_is_for_one_person_at_the_proxy() {
         let request = Request::new("GET", "/audit").header("X-Forwarded-Email", name);
         request.header("Cookie", session).send(guarded.server.address).status
     };
-    let form = from_ann("POST", "/sign-in", None)
-        .header("Content-Type", "application/x-www-form-urlencoded");
-    let begun = form
-        .body(format!("token={}", escape(ADMINISTRATOR)).as_bytes())
+    let form = format!("token={}", escape(ADMINISTRATOR));
+    let begun = from_ann("POST", "/sign-in", None)
+        .body("application/x-www-form-urlencoded", form.as_bytes())
         .send(guarded.server.address);
     let of_ann = begun.header("set-cookie").unwrap().split(';').next().unwrap();
     assert_eq!(["Zoë", "", "ann"].map(|name| audit(of_ann, name)), [403, 303, 200]);
