@@ -16,7 +16,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | quote }}
 
 {{/* Helm reads numbers as floats, and prints large ones with an exponent. */}}
 {{- define "aeterna.text" -}}
-{{- if and (kindIs "float64" .) (eq (floor .) (float64 .)) }}{{ int64 . }}{{ else }}{{ . }}{{ end }}
+{{- if and (kindIs "float64" .) (eq (floor .) (float64 .)) }}{{ int64 . }}{{ else if kindIs "slice" . }}{{ toJson . }}{{ else }}{{ . }}{{ end }}
 {{- end }}
 
 {{/* OpenShift assigns each namespace a range of user ids, and refuses pods with other ids. */}}
