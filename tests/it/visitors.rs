@@ -1,5 +1,7 @@
 //! Tests of reading without a sign-in. `hidden` compares the answers of all routes for visitors too.
 
+mod evidence;
+
 use std::net::SocketAddr;
 
 use serde_json::{Value, json};
@@ -183,20 +185,68 @@ fn private_repositories_are_never_open() {
     file.assert_problem(404, "repository-not-found");
 
     // The remote of the repository that no forge lists begins to ask for a credential.
-    forge.host.change_account(FIRST);
+    forge.host.guard("/unlisted.git", Some(FIRST));
     guarded.output(ADMINISTRATOR, &["repo", "sync", "acme/unlisted"]);
     wait_until_found(address, &["acme/one"]);
 
-    // A fetch with a credential shows nothing, so only the forge's word counts.
+    // A fetch with a credential does not open it.
     forge.add_credential(&guarded.server, ADMINISTRATOR);
-    forge.host.change_account("");
     for name in ["acme/unlisted", "acme/two"] {
-        finish(&["repo", "sync", name]);
+        guarded.output(ADMINISTRATOR, &["repo", "sync", name]);
+        let target = format!("/api/v1/repos/{}", name.replace('/', "%2F"));
+        soon(name, || {
+            signed("GET", &target, ADMINISTRATOR).send(address).json()["state"] == "ready"
+        });
     }
     make_public("two");
     finish(&["connect", "sync", &forge.url()]);
     wait_until_found(address, &["acme/two"]);
     assert_eq!(guarded.found(&ann, "plan").len(), 3);
+}
+
+#[test]
+fn every_interface_tells_a_visitor_who_finds_nothing_to_sign_in() {
+    const HINT: &str = "until you sign in";
+    let shop = shop();
+    let guarded = with_shop(&shop);
+    let (server, address) = (&guarded.server, guarded.server.address);
+    for target in [
+        "/api/v1/search?q=absent",
+        "/api/v1/search/stream?q=absent",
+        "/api/v1/search/facets?q=absent",
+        "/api/v1/search/counts?q=absent&by=repo",
+        "/api/v1/search/trend?q=absent",
+        "/api/v1/repos/owner%2Fother/file?path=a",
+        "/.api/search/stream?q=absent",
+    ] {
+        let told = server.get(target).text();
+        assert_eq!(told.matches(HINT).count(), 1, "{target}: {told}");
+        let told = signed("GET", target, ADMINISTRATOR).send(address).text();
+        assert!(!told.contains(HINT), "{target}: {told}");
+    }
+    assert!(!server.get("/api/v1/search?q=plan").text().contains(HINT));
+    let zoekt = Request::new("POST", "/api/search").json(&json!({"Q": "absent"})).send(address);
+    assert!(zoekt.text().contains(HINT), "{}", zoekt.text());
+    for command in
+        ["search absent", "search -l absent", "repo show owner/other", "repo list --name other"]
+    {
+        let ran = server.cli(&Vec::from_iter(command.split(' ')));
+        assert!(ran.stderr.contains(HINT), "{command}: {ran:?}");
+    }
+    for (tool, arguments) in [
+        ("search", json!({"query": "absent"})),
+        ("definitions", json!({"name": "absent"})),
+        ("references", json!({"name": "absent"})),
+        ("count", json!({"query": "absent", "by": "repo"})),
+        ("read", json!({"file": "owner/other:a.txt"})),
+        ("list", json!({"path": "owner/other"})),
+        ("commit", json!({"path": "owner/other"})),
+    ] {
+        let told = format!("{:?}", Agent::over_http(server, None).call(tool, &arguments));
+        assert!(told.contains(HINT), "{tool}: {told}");
+    }
+    let results = page(address, "/search?q=absent").text();
+    assert!(results.contains("until you <a href=\"/sign-in?to="), "{results}");
 }
 
 #[test]

@@ -1,43 +1,39 @@
-//! The repositories that are not private, and that callers may therefore find without a sign-in.
+//! The repositories that callers may find without a sign-in.
 //!
-//! A repository is open if a connected forge calls it public, if its last fetch needed no credential, or if it is on the
-//! server's disk. It is never open while a connected forge calls it anything else than public. Without any of this
-//! evidence, it counts as private.
+//! "Public" is a finding with a date. `evidence` stores the last one for each URL, and `rule` decides from these
+//! records and the forges' lists which repositories are open, and until when.
 
-use std::collections::HashSet;
+mod compat;
+mod evidence;
+mod rule;
 
-use aeterna_index::RepositoryId;
+use std::time::Duration;
+
 use aeterna_repo_boxed::boxed;
-use uuid::Uuid;
 
-use super::{Catalog, CatalogError, on};
+use self::evidence::Evidence;
+use self::rule::{ListedRow, RepositoryRow, Rows};
+#[doc(hidden)]
+pub use self::{
+    evidence::Source,
+    rule::{Check, PublicFacts},
+};
+use super::{Catalog, CatalogError, now, on};
 
-/// Changes whenever the open repositories may have changed.
+/// Changes whenever the open repositories may have changed, except by the passing of time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OpenVersion(Option<(i64, i64)>);
+pub struct OpenVersion(Option<(i64, i64, i64)>);
+
+fn in_millis(time: Duration) -> i64 {
+    i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
+}
 
 #[boxed]
 impl Catalog {
-    /// Records whether a repository's remote can be fetched without a credential.
-    pub async fn set_anonymous(
-        &self,
-        id: RepositoryId,
-        is_anonymous: bool,
-    ) -> Result<(), CatalogError> {
-        let changed = on!(self, pool => sqlx::query(
-            "UPDATE codesearch_repositories SET is_anonymous = $2 WHERE id = $1 AND is_anonymous <> $2",
-        )
-        .bind(id.0)
-        .bind(is_anonymous)
-        .execute(pool)
-        .await
-        .map(drop));
-        changed.map_err(CatalogError::database("recording whether a fetch needed a credential"))
-    }
-
     pub async fn open_version(&self) -> Result<OpenVersion, CatalogError> {
-        let last: Result<Option<(i64, i64)>, _> = on!(self, pool => sqlx::query_as(
-            "SELECT number, stamp FROM codesearch_reader_changes ORDER BY number DESC LIMIT 1",
+        let last: Result<Option<(i64, i64, i64)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT number, stamp, (SELECT COALESCE(MAX(version), 0) FROM codesearch_public_version) \
+             FROM codesearch_reader_changes ORDER BY number DESC LIMIT 1",
         )
         .fetch_optional(pool)
         .await);
@@ -45,27 +41,43 @@ impl Catalog {
             .map_err(CatalogError::database("looking for changes of open repositories"))
     }
 
-    /// Returns a tenant's open repositories, with all of their parts.
-    pub async fn open_repositories(
+    /// Reads all that decides which repositories of a tenant are open. Evidence is valid for `lifetime`.
+    #[doc(hidden)]
+    pub async fn public_facts(
         &self,
         tenant: &str,
-    ) -> Result<HashSet<RepositoryId>, CatalogError> {
-        // `w` is the whole repository. Its flag `public` stays after a connection is removed, and so is not enough.
+        lifetime: Duration,
+    ) -> Result<PublicFacts, CatalogError> {
+        macro_rules! all {
+            ($row:ty, $sql:literal) => {{
+                let rows: Result<Vec<$row>, _> =
+                    on!(self, pool => sqlx::query_as($sql).bind(tenant).fetch_all(pool).await);
+                rows.map_err(CatalogError::database("reading which repositories are open"))?
+            }};
+        }
+        let evidence = all!(
+            Evidence,
+            "SELECT url_key, url, seen_at, source, origins FROM codesearch_public_evidence WHERE tenant = $1"
+        );
+        let repositories = all!(
+            RepositoryRow,
+            "SELECT r.id, r.part_of, r.url, r.url_key, r.is_anonymous, \
+             (SELECT MIN(v.created_at) FROM codesearch_public_version v WHERE v.created_at > r.created_at) AS upgraded_at \
+             FROM codesearch_repositories r WHERE r.tenant = $1 AND r.removed_at IS NULL"
+        );
         // A list of URLs calls nothing public or private.
-        let rows: Result<Vec<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
-            "SELECT r.id FROM codesearch_repositories r \
-             JOIN codesearch_repositories w ON w.id = COALESCE(r.part_of, r.id) \
-             WHERE r.tenant = $1 AND r.removed_at IS NULL \
-             AND (w.is_anonymous OR w.url LIKE '/%' OR w.url LIKE 'folder://%' OR w.public AND EXISTS \
-               (SELECT 1 FROM codesearch_connected c WHERE c.repository_id = w.id AND c.public)) \
-             AND NOT EXISTS (SELECT 1 FROM codesearch_connected c \
-               JOIN codesearch_connections o ON o.id = c.connection_id \
-               WHERE c.repository_id = w.id AND NOT c.public AND o.kind <> 'list')",
-        )
-        .bind(tenant)
-        .fetch_all(pool)
-        .await);
-        let rows = rows.map_err(CatalogError::database("reading which repositories are open"))?;
-        Ok(rows.into_iter().map(|(id,)| RepositoryId(id)).collect())
+        let listed = all!(
+            ListedRow,
+            "SELECT c.connection_id, c.repository_id, c.url, c.other_urls, c.public FROM codesearch_connected c \
+             JOIN codesearch_connections o ON o.id = c.connection_id WHERE o.tenant = $1 AND o.kind <> 'list'"
+        );
+        let forges = all!(
+            (String,),
+            "SELECT url FROM codesearch_connections WHERE tenant = $1 AND kind <> 'list'"
+        );
+        let restricted =
+            all!((String,), "SELECT place FROM codesearch_restrictions WHERE tenant = $1");
+        let rows = Rows { evidence, repositories, listed, forges, restricted };
+        Ok(PublicFacts::new(rows, now(), in_millis(lifetime)))
     }
 }

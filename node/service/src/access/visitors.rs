@@ -15,11 +15,12 @@ use aeterna_access::policy::PolicyEvaluator;
 use aeterna_index::RepositoryId;
 use aeterna_node_service_cache::visible::Ceiling;
 use aeterna_repo::catalog::open_repositories::OpenVersion;
-use aeterna_repo::catalog::{Catalog, CatalogError};
+use aeterna_repo::catalog::{Catalog, CatalogError, now};
 use parking_lot::RwLock;
 use tokio::sync::Mutex;
 
 use super::{Access, Control};
+use crate::config::NodeConfig;
 
 /// After reading the open repositories, a node waits this many times as long before it reads them again. This bounds
 /// the load on the catalog while many repositories are added.
@@ -28,36 +29,70 @@ const MAX_PAUSE: Duration = Duration::from_secs(5);
 
 type Ids = Arc<HashSet<RepositoryId>>;
 
-#[derive(Default)]
 pub(super) struct Visitors {
+    /// How long the evidence that a repository is public stays valid.
+    lifetime: Duration,
     open: RwLock<Ids>,
-    /// The version of `open`, and the earliest time of the next read. Held during a read, so that an older answer never
-    /// replaces a newer one.
-    last_read: Mutex<Option<(OpenVersion, Instant)>>,
+    /// Held during a read, so that an older answer never replaces a newer one.
+    last_read: Mutex<LastRead>,
+}
+
+#[derive(Default)]
+struct LastRead {
+    /// The version of `open`, and the earliest time of the next read.
+    version: Option<(OpenVersion, Instant)>,
+    /// Each open repository with the time at which its evidence lapses, the earliest first.
+    open: Vec<(RepositoryId, i64)>,
+}
+
+impl LastRead {
+    fn count_lapsed(&self) -> usize {
+        let now = now();
+        self.open.partition_point(|(_, until)| *until <= now)
+    }
 }
 
 impl Visitors {
-    pub(super) async fn load(catalog: &Catalog) -> Result<Self, CatalogError> {
-        let visitors = Self::default();
+    pub(super) async fn load(catalog: &Catalog, config: &NodeConfig) -> Result<Self, CatalogError> {
+        let lifetime = Duration::from_secs(config.forge_permissions_seconds);
+        let visitors = Self { lifetime, open: RwLock::default(), last_read: Mutex::default() };
         visitors.refresh(catalog).await?;
         Ok(visitors)
     }
 
-    /// Reads the open repositories if they may have changed. After an error, the previous ones remain.
+    /// Reads the open repositories if they may have changed. After an error, the previous ones remain until they lapse.
     pub(super) async fn refresh(&self, catalog: &Catalog) -> Result<(), CatalogError> {
-        let mut last_read = self.last_read.lock().await;
+        let mut last = self.last_read.lock().await;
+        let outcome = self.read(catalog, &mut last).await;
+        if let (Err(_), lapsed @ 1..) = (&outcome, last.count_lapsed()) {
+            last.open.drain(..lapsed);
+            last.version = None;
+            self.publish(&last);
+        }
+        outcome
+    }
+
+    async fn read(&self, catalog: &Catalog, last: &mut LastRead) -> Result<(), CatalogError> {
         let version = catalog.open_version().await?;
         let started = Instant::now();
-        if last_read.is_some_and(|(known, next)| known == version || started < next) {
+        // A renewal does not change the version, so it is looked for when the earlier evidence lapses.
+        let is_current = |known: OpenVersion| known == version && last.count_lapsed() == 0;
+        if last.version.is_some_and(|(known, next)| is_current(known) || started < next) {
             return Ok(());
         }
-        let open = catalog.open_repositories(DEFAULT_TENANT).await?;
+        last.open = catalog.public_facts(DEFAULT_TENANT, self.lifetime).await?.open();
+        last.open.sort_unstable_by_key(|(_, until)| *until);
         let pause = (started.elapsed() * PAUSE_PER_READ).min(MAX_PAUSE);
-        *last_read = Some((version, Instant::now() + pause));
+        last.version = Some((version, Instant::now() + pause));
+        self.publish(last);
+        Ok(())
+    }
+
+    fn publish(&self, last: &LastRead) {
+        let open: HashSet<RepositoryId> = last.open.iter().map(|(id, _)| *id).collect();
         if **self.open.read() != open {
             *self.open.write() = Arc::new(open);
         }
-        Ok(())
     }
 }
 
