@@ -37,6 +37,7 @@ pub(crate) mod fuzzing {
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::time::Duration;
 
 use openraft::error::{CheckIsLeaderError, ClientWriteError, ForwardToLeader, RaftError};
 use tokio::sync::watch;
@@ -75,6 +76,7 @@ pub struct Consensus {
     store: Store,
     published: PublishedMap,
     removed: watch::Sender<bool>,
+    abstains: watch::Sender<bool>,
     status: watch::Sender<Status>,
     watcher: JoinHandle<()>,
     is_stopped: AtomicBool,
@@ -158,10 +160,13 @@ impl Consensus {
         raft.with_raft_state(|_| ()).await.map_err(ConsensusError::stopped)?;
         let first = Status::new(&raft.metrics().borrow(), &store, false);
         let status = watch::Sender::new(first);
+        let abstains = watch::Sender::new(false);
         let watcher = StatusWatcher {
             raft: raft.clone(),
             store: store.clone(),
             removed: removed.clone(),
+            abstains: abstains.clone(),
+            silence: config.election.1 * 3 + config.rpc_timeout,
             status: status.clone(),
         };
         let watcher = tokio::spawn(watcher.run());
@@ -174,6 +179,7 @@ impl Consensus {
             store,
             published,
             removed,
+            abstains,
             status,
             watcher,
             is_stopped,
@@ -286,6 +292,10 @@ impl Consensus {
         }
     }
 
+    pub(crate) fn set_abstains(&self, abstains: bool) {
+        self.abstains.send_if_modified(|before| std::mem::replace(before, abstains) != abstains);
+    }
+
     /// Stops this node's member and releases its file, so that [`Self::open`] can be called again. The node remains a
     /// member of the group.
     pub async fn shutdown(&self) {
@@ -335,6 +345,9 @@ struct StatusWatcher {
     raft: Raft,
     store: Store,
     removed: watch::Sender<bool>,
+    abstains: watch::Sender<bool>,
+    /// How long a leader that abstains sends no heartbeats: enough for the others to elect a successor.
+    silence: Duration,
     status: watch::Sender<Status>,
 }
 
@@ -342,12 +355,18 @@ impl StatusWatcher {
     async fn run(self) {
         let mut metrics = self.raft.metrics();
         let mut removed = self.removed.subscribe();
+        let mut abstention = self.abstains.subscribe();
         loop {
             let is_removed = *removed.borrow_and_update();
+            let abstains = *abstention.borrow_and_update();
             // The group does not inform a removed member, which would start elections forever unless they are disabled
             // here.
-            self.raft.runtime_config().elect(!is_removed);
+            self.raft.runtime_config().elect(!is_removed && !abstains);
             let status = Status::new(&metrics.borrow_and_update(), &self.store, is_removed);
+            // openraft has no transfer of the leadership. After the silence, a heartbeat tells a leader that cannot be
+            // called that it has a successor.
+            let silent_for = status.quorum_ack_millis.map_or(Duration::MAX, Duration::from_millis);
+            self.raft.runtime_config().heartbeat(!abstains || silent_for > self.silence);
             self.status.send_if_modified(|shown| {
                 let changed = *shown != status;
                 *shown = status;
@@ -356,6 +375,7 @@ impl StatusWatcher {
             let changed = tokio::select! {
                 changed = metrics.changed() => changed,
                 changed = removed.changed() => changed,
+                changed = abstention.changed() => changed,
             };
             if changed.is_err() {
                 return;

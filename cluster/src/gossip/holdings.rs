@@ -13,8 +13,12 @@ use crate::name::{NodeName, ShardId};
 /// Number of shards for which one hexadecimal digit has a bit.
 const PER_DIGIT: u32 = 4;
 const DIGITS_PER_BLOCK: usize = (sizes::BLOCK / PER_DIGIT) as usize;
+/// Limits of the list of nodes that a node cannot call.
+const MAX_LISTED_NODES: usize = 16;
+const MAX_LIST_BYTES: usize = 512;
+const TOO_MANY: &str = "*";
 
-/// A node's report about its disk. The default is a working node with an empty disk.
+/// A node's report about its disk, and about what it reaches. The default is a working node with an empty disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Holdings {
@@ -33,6 +37,19 @@ pub struct Holdings {
     pub reaches_database: bool,
     /// Whether the database has recently refused a further connection.
     pub lacks_connections: bool,
+    /// The replicas that can be searched, but are not among `copies`.
+    #[doc(hidden)]
+    pub incomplete_copies: BTreeSet<ShardId>,
+    #[doc(hidden)]
+    pub reaches_cold_storage: bool,
+    /// Whether the node is checking the database and cold storage, and both work.
+    #[doc(hidden)]
+    pub has_passed_checks: bool,
+    /// The live nodes that do not answer this one. Empty with `cannot_call_many`.
+    #[doc(hidden)]
+    pub cannot_call: BTreeSet<NodeName>,
+    #[doc(hidden)]
+    pub cannot_call_many: bool,
 }
 
 /// The reports of all nodes that gossip shows, this one included. A dead node keeps its last report. A node without one
@@ -48,6 +65,11 @@ impl Default for Holdings {
             can_write: true,
             reaches_database: true,
             lacks_connections: false,
+            incomplete_copies: BTreeSet::new(),
+            reaches_cold_storage: true,
+            has_passed_checks: false,
+            cannot_call: BTreeSet::new(),
+            cannot_call_many: false,
         }
     }
 }
@@ -57,20 +79,42 @@ impl Holdings {
         self.copies.contains(&shard)
     }
 
+    pub(crate) fn has_failure(&self) -> bool {
+        !self.reaches_database
+            || !self.reaches_cold_storage
+            || self.cannot_call_many
+            || !self.cannot_call.is_empty()
+    }
+
+    /// A part of a long list is not reported: if all calls failed, all nodes would name the same few.
+    pub(crate) fn set_cannot_call(&mut self, nodes: BTreeSet<NodeName>) {
+        let bytes: usize = nodes.iter().map(|name| name.as_str().len() + 1).sum();
+        self.cannot_call_many = nodes.len() > MAX_LISTED_NODES || bytes > MAX_LIST_BYTES;
+        self.cannot_call = if self.cannot_call_many { BTreeSet::new() } else { nodes };
+    }
+
     /// Returns the keys and values to gossip, with an empty value for each block among the keys `before` that has no
     /// shards now.
     pub(super) fn entries<'a>(
         &self,
         before: impl Iterator<Item = &'a str>,
     ) -> BTreeMap<String, String> {
-        let kinds = [keys::COPIES, keys::SEARCHED, keys::DISK_BYTES];
+        let kinds = [keys::COPIES, keys::SEARCHED, keys::INCOMPLETE, keys::DISK_BYTES];
         let blocks = before.filter(|key| kinds.iter().any(|kind| key.starts_with(kind)));
         let mut entries: BTreeMap<_, _> =
             blocks.map(|key| (key.to_owned(), String::new())).collect();
         entries.extend(write_shards(keys::COPIES, &self.copies));
         entries.extend(write_shards(keys::SEARCHED, &self.searched_while_restoring));
         entries.extend(blocks_of(keys::DISK_BYTES, &self.disk_bytes));
+        entries.extend(write_shards(keys::INCOMPLETE, &self.incomplete_copies));
+        let cannot_call = match self.cannot_call_many {
+            true => TOO_MANY.to_owned(),
+            false => Vec::from_iter(self.cannot_call.iter().map(NodeName::as_str)).join(","),
+        };
+        entries.insert(keys::CANNOT_CALL.to_owned(), cannot_call);
         for (key, is) in [
+            (keys::COLD_STORAGE, self.reaches_cold_storage),
+            (keys::PASSED_CHECKS, self.has_passed_checks),
             (keys::CAN_WRITE, self.can_write),
             (keys::DATABASE, self.reaches_database),
             (keys::LACKS_CONNECTIONS, self.lacks_connections),
@@ -95,6 +139,17 @@ impl Holdings {
             self.reaches_database = flag(value)?;
         } else if key == keys::LACKS_CONNECTIONS {
             self.lacks_connections = flag(value)?;
+        } else if key == keys::COLD_STORAGE {
+            self.reaches_cold_storage = flag(value)?;
+        } else if key == keys::PASSED_CHECKS {
+            self.has_passed_checks = flag(value)?;
+        } else if key == keys::CANNOT_CALL && value == TOO_MANY {
+            (self.cannot_call, self.cannot_call_many) = (BTreeSet::new(), true);
+        } else if key == keys::CANNOT_CALL {
+            let names = value.split_terminator(',').map(|name| name.parse::<NodeName>().ok());
+            self.set_cannot_call(names.collect::<Option<_>>()?);
+        } else if let Some(block) = key.strip_prefix(keys::INCOMPLETE) {
+            read_shards(block, value, &mut self.incomplete_copies)?;
         } else if let Some(block) = key.strip_prefix(keys::COPIES) {
             read_shards(block, value, &mut self.copies)?;
         } else if let Some(block) = key.strip_prefix(keys::SEARCHED) {
@@ -157,6 +212,11 @@ mod tests {
             disk_bytes: [(ShardId(3), 1 << 30), (ShardId(900), 0)].into(),
             can_write: false,
             reaches_database: false,
+            incomplete_copies: [ShardId(2)].into(),
+            reaches_cold_storage: false,
+            has_passed_checks: true,
+            cannot_call: ["a", "b"].map(|name| name.parse::<NodeName>().unwrap()).into(),
+            cannot_call_many: false,
         }
     }
 
@@ -170,7 +230,8 @@ mod tests {
         let first = holdings().entries(std::iter::empty());
         take_all(&mut read, &first);
         assert_eq!(read, holdings());
-        let next = Holdings { copies: [ShardId(1)].into(), ..Holdings::default() };
+        let next =
+            Holdings { copies: [ShardId(1)].into(), cannot_call_many: true, ..Holdings::default() };
         take_all(&mut read, &next.entries(first.keys().map(String::as_str)));
         assert_eq!(read, next);
     }
@@ -195,6 +256,7 @@ mod tests {
         for (key, value) in [
             (keys::CAN_WRITE, "yes"),
             (keys::DATABASE, ""),
+            (keys::CANNOT_CALL, "a,../b"),
             ("holdings.copies.0", "g"),
             ("holdings.copies.0", "\u{e4}"),
             ("holdings.copies.0", long.as_str()),

@@ -49,3 +49,11 @@ pub const CAN_WRITE: &str = "holdings.writes";
 pub const DATABASE: &str = "holdings.database";
 /// `1` if the database has recently refused a further connection of the node.
 pub const LACKS_CONNECTIONS: &str = "holdings.lacks-connections";
+/// Like [`COPIES`], for the replicas that can be searched, but lack a mirror or are behind.
+pub(super) const INCOMPLETE: &str = "holdings.incomplete.";
+/// `0` if the node's last check of cold storage has failed.
+pub(super) const COLD_STORAGE: &str = "holdings.cold-storage";
+/// `1` if the node is checking the database and cold storage, and both work.
+pub(super) const PASSED_CHECKS: &str = "holdings.passed";
+/// The live nodes that do not answer the node's calls, separated by commas; `*` if they are too many to list.
+pub(super) const CANNOT_CALL: &str = "holdings.cannot-call";

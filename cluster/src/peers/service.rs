@@ -10,6 +10,7 @@ use tonic::Status;
 use super::messages::MAX_OUTCOME_BYTES;
 use crate::codec;
 use crate::consensus::{Consensus, ConsensusError, MAX_COMMAND_BYTES, RaftId};
+use crate::health::PING_VERSION;
 use crate::router::Router;
 use crate::shard_map::Command;
 use crate::supervisor::proposals::Proposals;
@@ -42,6 +43,10 @@ impl ControlService {
 
     /// Returns the shard map if it is newer than the caller's.
     pub fn shard_map(&self, request: &ShardMapRequest) -> Result<ShardMapResponse, Status> {
+        // A node that is called, but hears nobody, can neither search others nor tell them about it.
+        if request.version == PING_VERSION && self.router.hears_nobody() {
+            return Err(Status::unavailable("the node receives no gossip"));
+        }
         let map = self.router.map();
         let version = map.version();
         if version <= request.version {

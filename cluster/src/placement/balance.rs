@@ -86,9 +86,18 @@ fn relieve(planner: &mut Planner, node: usize) {
         .collect();
     while planner.load(node) > planner.bound(node) {
         let excess = planner.load(node) - planner.bound(node);
-        let weights: Vec<u64> = movable.iter().map(|shard| planner.weight(*shard)).collect();
+        let needs_no_download = |shard: &usize| {
+            let keepers = &planner.keepers[*shard];
+            !keepers.is_empty()
+                && receiver(planner, *shard, node).is_some_and(|to| keepers.contains(&to))
+        };
+        let mut cheapest: Vec<usize> = movable.iter().copied().filter(needs_no_download).collect();
+        if cheapest.is_empty() {
+            cheapest.clone_from(&movable);
+        }
+        let weights: Vec<u64> = cheapest.iter().map(|shard| planner.weight(*shard)).collect();
         let mut chosen: Vec<usize> =
-            smallest_sum(&weights, excess).into_iter().map(|place| movable[place]).collect();
+            smallest_sum(&weights, excess).into_iter().map(|place| cheapest[place]).collect();
         if chosen.is_empty() {
             return;
         }

@@ -21,10 +21,31 @@ type Move = (usize, usize);
 /// Takes shards from nodes that own too much, and gives shards to nodes that own too little.
 pub(super) fn run(planner: &mut Planner) {
     let mut lists = ShardLists::of(planner);
+    reclaim(planner, &mut lists);
     for _ in 0..ROUNDS {
         let (gave, took) = (give(planner, &mut lists), take(planner, &mut lists));
         if !gave && !took {
             return;
+        }
+    }
+}
+
+/// Gives nodes that own too little the shards whose files they still have, before anything is downloaded.
+fn reclaim(planner: &mut Planner, lists: &mut ShardLists) {
+    for to in by_ownership(planner, |node| planner.is_active(node) && planner.is_underloaded(node))
+    {
+        let shards = 0..planner.shards.len();
+        let mut kept: Vec<usize> =
+            shards.filter(|shard| planner.keepers[*shard].contains(&to)).collect();
+        while let Some(missing) = planner.missing(to) {
+            kept.retain(|shard| planner.weight(*shard) / 2 < missing);
+            let load =
+                |shard: &usize| planner.shards[*shard].owner.map(|owner| planner.ownership(owner));
+            kept.sort_by_key(|shard| Reverse(load(shard)));
+            let mut by_owner = kept.chunk_by(|one, other| load(one) == load(other));
+            let next = by_owner.find_map(|shards| best_copy_move(planner, shards, to, missing));
+            let Some(next) = next else { break };
+            lists.carry_out(planner, next);
         }
     }
 }
@@ -119,6 +140,7 @@ fn best_copy_move(planner: &Planner, shards: &[usize], to: usize, wanted: u64) -
         let downloads = planner.groups.of(to).iter().filter(|node| !holders.contains(node)).count();
         (
             downloads,
+            !planner.keepers[*shard].contains(&to),
             !planner.groups.is_scattered(&holders),
             distance(planner, *shard, wanted),
             *shard,

@@ -32,6 +32,8 @@ pub(super) struct Planner<'a> {
     ring: Ring<'a>,
     context: &'a Context,
     reports: Vec<Option<&'a Holdings>>,
+    /// For each shard, the nodes that have files of it although the input does not name them as holders.
+    pub(super) keepers: Vec<Vec<usize>>,
     /// Bytes that each node has yet to download for the shards that it holds.
     incoming: Vec<u64>,
     /// How many more moves for balance the plan may have.
@@ -74,6 +76,7 @@ impl<'a> Planner<'a> {
                 .iter()
                 .map(|name| context.holdings.get(*name).map(|report| &**report))
                 .collect(),
+            keepers: vec![Vec::new(); shards.len()],
             incoming: vec![0; names.len()],
             names,
             numbers,
@@ -90,7 +93,19 @@ impl<'a> Planner<'a> {
             }
         }
         planner.compute_shares();
+        planner.find_keepers();
         planner
+    }
+
+    fn find_keepers(&mut self) {
+        for node in 0..self.names.len() {
+            let Some(report) = self.reports[node] else { continue };
+            for shard in report.disk_bytes.keys().map(|shard| shard.0 as usize) {
+                if shard < self.shards.len() && !self.holds(shard, node) {
+                    self.keepers[shard].push(node);
+                }
+            }
+        }
     }
 
     /// Computes each node's share. Only nodes that may keep shards count.
@@ -386,10 +401,11 @@ impl<'a> Planner<'a> {
                 && self.fits(shard, *node)
         };
         let apart = |node: &usize| active(node) && self.is_in_other_zone(others, *node);
-        // The ring is tried first, because a few lookups usually find a node with room. Only otherwise are all nodes
-        // scanned.
+        // Nodes with files and the ring are tried first, because a few lookups usually find a node with room. Only
+        // otherwise are all nodes scanned.
         let pick_of = |allowed: &dyn Fn(&usize) -> bool| {
-            let mut preferred = self.ring.preference(shard);
+            let mut preferred =
+                self.keepers[shard].iter().copied().chain(self.ring.preference(shard));
             preferred.find(|node| allowed(node) && has_room(*node)).or_else(|| {
                 let all = (0..self.names.len()).filter(|node| allowed(node));
                 all.min_by_key(|node| (fullness(*node), *node))

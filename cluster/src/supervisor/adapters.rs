@@ -65,6 +65,10 @@ impl ConsensusApi for Consensus {
     async fn remove(&self, id: RaftId) -> Result<(), ProposeFailure> {
         Ok(Consensus::remove(self, id).await?)
     }
+
+    fn abstain(&self, abstains: bool) {
+        self.set_abstains(abstains);
+    }
 }
 
 impl From<ProposeError> for ProposeFailure {

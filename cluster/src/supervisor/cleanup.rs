@@ -13,6 +13,8 @@ use tokio::time::{Instant, sleep};
 #[cfg(feature = "mistakes")]
 use super::mistakes::deletes_at_once;
 use super::reconciler::Mode;
+use super::retention::Retention;
+use super::rules::Rules;
 use super::view::PeersView;
 use super::{HostError, MembershipApi, ShardHost};
 use crate::gossip::HoldingsView;
@@ -33,8 +35,7 @@ pub(super) struct Cleanup {
     pub router: Arc<Router>,
     pub membership: Arc<dyn MembershipApi>,
     pub mode: watch::Receiver<Mode>,
-    /// Number of nodes that should hold each shard, the owner included.
-    pub copies: usize,
+    pub rules: Rules,
 }
 
 #[derive(Default)]
@@ -47,12 +48,20 @@ struct SpareShard {
 impl Cleanup {
     pub async fn run(self) {
         let mut spare: BTreeMap<ShardId, SpareShard> = BTreeMap::new();
-        let mut has_stayed = false;
+        let (mut has_stayed, mut retention) = (false, Retention::default());
         loop {
             sleep(CHECK_INTERVAL).await;
             let now = self.state(has_stayed);
             has_stayed |= now.stays();
-            let shards = self.host.left_behind().into_iter().filter(|shard| now.is_spare(*shard));
+            let left_behind = self.host.left_behind();
+            if left_behind.is_empty() {
+                retention = Retention::default();
+            }
+            let is_retained = !left_behind.is_empty()
+                && now.can_take_shards()
+                && retention.observe(&now.map, now.me, &self.rules, Instant::now());
+            let shards =
+                left_behind.into_iter().filter(|shard| !is_retained && now.is_spare(*shard));
             spare = shards.map(|shard| (shard, spare.remove(&shard).unwrap_or_default())).collect();
             for (shard, known) in &mut spare {
                 known.checks = known.checks.saturating_add(1);
@@ -73,7 +82,7 @@ impl Cleanup {
             map: self.router.map(),
             peers: self.membership.peers(),
             holdings: self.membership.holdings(),
-            copies: self.copies,
+            copies: self.rules.copies,
             is_stopping: *self.mode.borrow() == Mode::Close,
             has_stayed,
         }
@@ -127,6 +136,12 @@ impl ClusterState<'_> {
 
     fn stays(&self) -> bool {
         self.is_map_current() && self.map.members().get(self.me).is_some_and(|me| !me.leaving)
+    }
+
+    fn can_take_shards(&self) -> bool {
+        self.map.members().get(self.me).is_some_and(|me| !me.leaving)
+            && self.peers.get(self.me).is_some_and(|me| !me.full)
+            && self.holdings.get(self.me).is_none_or(|report| report.can_write)
     }
 
     fn is_spare(&self, number: ShardId) -> bool {

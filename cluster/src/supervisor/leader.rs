@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::activity::Activity;
-use super::decide::{self, Action, Situation, decide};
+use super::decide::{self, Action, Fitness, Situation, decide};
 use super::observations::Observations;
 use super::rules::Rules;
 use super::{ConsensusApi, MembershipApi, ProposeFailure};
@@ -61,7 +61,8 @@ impl Leader {
         let now = start.elapsed();
         self.activity.set_leads(raft.leads);
         memory.set_reports(self.membership.holdings(), self.membership.space());
-        memory.observe_shared(&map, &peers, &raft, now, &self.rules);
+        memory.observe_states((&*map, &*peers, &raft), now, &self.rules);
+        memory.learn_sizes(&map, &peers);
         let situation = Situation {
             map: &map,
             peers: &peers,
@@ -70,7 +71,15 @@ impl Leader {
             rules: &self.rules,
             now,
         };
-        let actions = decide(&situation);
+        let fitness = decide::fitness(&situation);
+        self.consensus.abstain(fitness != Fitness::Fit);
+        let mut actions = decide(&situation);
+        // Each action renews the leader's lease, and so delays the election of a successor.
+        actions.retain(|action| match fitness {
+            Fitness::Fit => true,
+            Fitness::Impaired => matches!(action, Action::Propose(Command::Assign { .. })),
+            Fitness::Deaf => false,
+        });
         let is_moving = |action: &Action| {
             matches!(action, Action::Propose(Command::BeginMove { .. } | Command::Assign { .. }))
         };

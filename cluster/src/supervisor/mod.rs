@@ -30,6 +30,7 @@ mod rebalance;
 mod reconciler;
 mod reports;
 mod restarts;
+mod retention;
 pub mod rules;
 mod run;
 mod sizes;
@@ -210,6 +211,12 @@ pub trait ConsensusApi: Send + Sync + 'static {
     async fn settle(&self) -> Result<(), ProposeFailure>;
 
     async fn remove(&self, id: RaftId) -> Result<(), ProposeFailure>;
+
+    /// Sets whether this node leaves the leadership to others. It still votes.
+    #[doc(hidden)]
+    fn abstain(&self, abstains: bool) {
+        let _ = abstains;
+    }
 }
 
 pub trait MembershipApi: Send + Sync + 'static {

@@ -12,6 +12,7 @@ use super::sizes::Sizes;
 use super::view::{PeersView, RaftView};
 use crate::consensus::RaftId;
 use crate::gossip::{HoldingsView, Liveness};
+use crate::health::Verdicts;
 use crate::name::{NodeName, ShardId};
 use crate::placement::Space;
 use crate::shard_map::ShardMap;
@@ -20,10 +21,12 @@ use crate::shard_map::ShardMap;
 const FORMER_OWNER_FOR: Duration = Duration::from_secs(60);
 /// Maximum length of a node's probation, as a multiple of [`Rules::return_grace`]. During probation, rebalancing moves
 /// no shards to the node. Probation doubles each time that the node restarts after a short run.
-const LONGEST_PROBATION: u32 = 16;
+pub(super) const LONGEST_PROBATION: u32 = 16;
 /// Number of restarts in a row, each after a short run, after which a node still gets its shards back. Rotating the
 /// cluster key takes three.
 const RESTARTS_FORGIVEN: u32 = 3;
+
+type View<'a> = (&'a ShardMap, &'a PeersView, &'a RaftView);
 
 /// All times are measured from the same moment, by a monotonic clock.
 #[derive(Clone, Debug, Default)]
@@ -42,6 +45,9 @@ pub struct Observations {
     reports: Reports,
     balanced_at: Option<Duration>,
     changes: Changes,
+    health: Verdicts,
+    /// Replaces [`Rules::restart_grace`].
+    pub(super) restart_grace: Option<Duration>,
 }
 
 /// A set of stopping or stopped voters without which the group has no majority. At least one of them still votes.
@@ -98,45 +104,30 @@ impl Observations {
         now: Duration,
         rules: &Rules,
     ) {
-        self.observe_states(map, peers, raft, now, rules);
-        self.learn_sizes(map, peers);
+        self.observe_states((map, peers, raft), now, rules);
+        self.sizes.learn(map, peers);
     }
 
-    /// Like [`Self::observe`], but does not read the sizes of an unchanged view again.
-    pub(super) fn observe_shared(
-        &mut self,
-        map: &ShardMap,
-        peers: &Arc<PeersView>,
-        raft: &RaftView,
-        now: Duration,
-        rules: &Rules,
-    ) {
-        self.observe_states(map, peers, raft, now, rules);
-        self.sizes.learn_if_changed(map, peers);
-    }
-
-    fn observe_states(
-        &mut self,
-        map: &ShardMap,
-        peers: &PeersView,
-        raft: &RaftView,
-        now: Duration,
-        rules: &Rules,
-    ) {
+    /// Like [`Self::observe`], without the sizes of the shards.
+    pub(super) fn observe_states(&mut self, view: View, now: Duration, rules: &Rules) {
+        let (map, peers, _) = view;
         let was_paused = now.saturating_sub(self.looked_at) > rules.heartbeat_timeout / 2;
         if self.watching_since.is_none() || was_paused {
             self.watching_since = Some(now);
         }
         self.looked_at = now;
         self.observe_nodes(map, peers, now, rules);
-        self.observe_intents(map, peers, raft, now, rules);
+        self.observe_intents(view, now, rules);
         self.observe_disks(peers, now, rules);
-        let is_dead =
-            |name: &NodeName| self.nodes.get(name).is_none_or(|seen| seen.dead_since.is_some());
-        self.changes.observe(map, rules.copies, is_dead, now);
+        self.observe_health(peers, now, rules);
+        let is_out = |name: &NodeName| {
+            self.nodes.get(name).is_none_or(|seen| seen.dead_since.is_some())
+                || self.health.is_impaired(name)
+        };
+        self.changes.observe(map, rules.copies, is_out, now);
         self.forget_former_owners(map, peers, now, rules);
-        self.observe_voters(map, peers, raft, now);
-        self.observe_departure(map, peers, raft, now);
+        self.observe_voters(view, now);
+        self.observe_departure(view, now);
     }
 
     /// Stores the nodes' reports for the next observation and decision.
@@ -156,8 +147,8 @@ impl Observations {
         &self.changes
     }
 
-    pub(super) fn learn_sizes(&mut self, map: &ShardMap, peers: &PeersView) {
-        self.sizes.learn(map, peers);
+    pub(super) fn learn_sizes(&mut self, map: &ShardMap, peers: &Arc<PeersView>) {
+        self.sizes.learn_if_changed(map, peers);
     }
 
     fn observe_nodes(&mut self, map: &ShardMap, peers: &PeersView, now: Duration, rules: &Rules) {
@@ -193,14 +184,7 @@ impl Observations {
         }
     }
 
-    fn observe_intents(
-        &mut self,
-        map: &ShardMap,
-        peers: &PeersView,
-        raft: &RaftView,
-        now: Duration,
-        rules: &Rules,
-    ) {
+    fn observe_intents(&mut self, (map, peers, raft): View, now: Duration, rules: &Rules) {
         for (name, member) in map.members() {
             if let Some(seen) = self.nodes.get_mut(name) {
                 seen.intent.observe((member, peers.get(name)), raft.leads, now, rules);
@@ -214,6 +198,17 @@ impl Observations {
         for name in self.reports.observe(peers, now) {
             if let Some((seen, peer)) = self.nodes.get_mut(&name).zip(peers.get(&name)) {
                 seen.observe_generation(peer.generation, true, now, rules);
+            }
+        }
+    }
+
+    /// Treats a node that is no longer impaired like one that was dead, so that each relapse doubles its probation.
+    fn observe_health(&mut self, peers: &PeersView, now: Duration, rules: &Rules) {
+        let (gossip, watched) = ((peers, &*self.reports.holdings), self.watching_for(now));
+        for name in self.health.observe(gossip, now, watched, rules.heartbeat_timeout) {
+            if let Some((seen, peer)) = self.nodes.get_mut(&name).zip(peers.get(&name)) {
+                seen.observe_generation(peer.generation, true, now, rules);
+                seen.returned_at = Some(now);
             }
         }
     }
@@ -233,13 +228,7 @@ impl Observations {
         });
     }
 
-    fn observe_departure(
-        &mut self,
-        map: &ShardMap,
-        peers: &PeersView,
-        raft: &RaftView,
-        now: Duration,
-    ) {
+    fn observe_departure(&mut self, (map, peers, raft): View, now: Duration) {
         let peer_of = |id: &RaftId, name: &NodeName| {
             peers.get(name).filter(|peer| peer.alive() && peer.raft_id == Some(*id))
         };
@@ -259,13 +248,7 @@ impl Observations {
         self.departure = is_needed.then_some(Departure { voters: going, since });
     }
 
-    fn observe_voters(
-        &mut self,
-        map: &ShardMap,
-        peers: &PeersView,
-        raft: &RaftView,
-        now: Duration,
-    ) {
+    fn observe_voters(&mut self, (map, peers, raft): View, now: Duration) {
         let is_lost = |id: &RaftId, name: &NodeName| {
             let has_other_disk = peers.get(name).is_some_and(|peer| {
                 peer.alive() && peer.raft_id.is_some_and(|raft_id| raft_id != *id)
@@ -278,7 +261,7 @@ impl Observations {
         };
         let members = raft.voters.iter().chain(&raft.learners);
         let lost: BTreeSet<RaftId> = members
-            .filter(|(id, member)| is_lost(id, &member.name) || self.is_dead(&member.name))
+            .filter(|(id, member)| is_lost(id, &member.name) || self.is_out(&member.name))
             .map(|(id, _)| *id)
             .collect();
         self.lost_voters.retain(|id, _| lost.contains(id));
@@ -313,6 +296,19 @@ impl Observations {
     /// Returns whether a node's heartbeat had timed out at the last observation.
     pub fn is_dead(&self, name: &NodeName) -> bool {
         self.nodes.get(name).is_some_and(|seen| seen.dead_since.is_some())
+    }
+
+    /// Returns whether a node is dead or impaired. Either loses its shards without handing them over.
+    pub(super) fn is_out(&self, name: &NodeName) -> bool {
+        self.is_dead(name) || self.health.is_impaired(name)
+    }
+
+    pub(super) fn health(&self) -> &Verdicts {
+        &self.health
+    }
+
+    pub(super) fn has_left(&self, name: &NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|seen| seen.has_left)
     }
 
     pub(super) fn dead_for(&self, name: &NodeName, now: Duration) -> Option<Duration> {
@@ -368,7 +364,7 @@ impl Observations {
         Some((departure, now.saturating_sub(departure.since)))
     }
 
-    /// Returns how long a member of the Raft group has been dead, drained, without its disk, or outside the cluster.
+    /// Returns how long a member of the Raft group has been dead, impaired, drained, without its disk, or outside the cluster.
     pub(super) fn lost_for(&self, id: RaftId, now: Duration) -> Option<Duration> {
         self.lost_voters.get(&id).map(|since| now.saturating_sub(*since))
     }

@@ -47,10 +47,6 @@ impl Reports {
         self.holdings.get(name).is_none_or(|report| report.reaches_database)
     }
 
-    pub fn all_reach_database(&self, peers: &PeersView) -> bool {
-        peers.iter().all(|(name, peer)| !peer.alive() || self.reaches_database(name))
-    }
-
     /// Returns whether a holder of a shard is alive, and its copy is complete and current.
     pub fn has_copy(&self, peers: &PeersView, holder: &NodeName, shard: ShardId) -> bool {
         peers.get(holder).is_some_and(|peer| peer.alive())

@@ -42,7 +42,7 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// Returns how long a stopped or dead node keeps its place as a holder of its shards: a minute by default.
+    /// Returns how long a node that was stopped keeps its place as a holder of its shards: a minute by default.
     pub fn restart_grace(&self) -> Duration {
         self.heartbeat_timeout.saturating_mul(RESTART_TIMEOUTS).min(self.voter_grace)
     }

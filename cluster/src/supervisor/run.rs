@@ -1,5 +1,6 @@
 //! Starts the supervisor's tasks, and lets a restarted node rejoin the cluster.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ use super::proposals::Proposals;
 use super::reconciler::{Limits, Mode, Reconciler};
 use super::rules::Rules;
 use super::{ConsensusApi, MembershipApi, PeerApi, ShardHost, map_updates};
+use crate::health::Impairment;
 use crate::name::NodeName;
 use crate::router::Router;
 use crate::shard_map::{Command, ShardMap};
@@ -90,7 +92,7 @@ impl Supervisor {
             router: Arc::clone(&router),
             membership: Arc::clone(&membership),
             mode: mode.subscribe(),
-            copies: config.rules.copies,
+            rules: config.rules.clone(),
         };
         let copies = config.activations_at_once.max(1);
         let activations = if host.searches_while_restoring() { usize::MAX } else { copies };
@@ -147,6 +149,18 @@ impl Supervisor {
 
     pub fn status(&self) -> SupervisorStatus {
         self.activity.status()
+    }
+
+    /// Returns the nodes that fail where others succeed, by the reports that this node has.
+    #[doc(hidden)]
+    pub fn impaired(&self) -> BTreeMap<NodeName, Impairment> {
+        self.memory.lock().health().impaired()
+    }
+
+    /// Replaces [`Rules::restart_grace`].
+    #[doc(hidden)]
+    pub fn set_restart_grace(&self, grace: Duration) {
+        self.memory.lock().restart_grace = Some(grace);
     }
 
     pub fn proposals(&self) -> &Arc<Proposals> {

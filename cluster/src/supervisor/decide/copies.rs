@@ -28,7 +28,7 @@ pub(super) fn with_predecessors(
     let useful = before.filter(|name| {
         *name != owner
             && map.members().contains_key(*name)
-            && !memory.is_dead(name)
+            && !memory.is_out(name)
             && memory.reports().has_files(name, number)
     });
     replicas.extend(useful.cloned());

@@ -1,10 +1,11 @@
 //! Decides what the leader of the Raft group does, as a pure function of what it sees.
 //!
-//! Shards of dead nodes get new owners in one command. Shards of nodes that leave or cannot write are moved, which is
+//! Shards of dead and impaired nodes get new owners in one command. Shards of nodes that leave or cannot write are moved, which is
 //! slower but loses nothing. A leader that was paused treats no node as dead at first, see [`Observations`]. The caller
 //! confirms the leadership before it acts on a decision.
 
 mod copies;
+mod leadership;
 mod ownership;
 mod returns;
 #[cfg(test)]
@@ -14,6 +15,7 @@ mod voters;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+pub(super) use self::leadership::{Fitness, fitness};
 use super::observations::Observations;
 use super::rules::Rules;
 use super::view::{PeersView, RaftView};

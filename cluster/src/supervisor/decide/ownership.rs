@@ -120,7 +120,7 @@ fn moved(situation: &Situation) -> BTreeSet<ShardId> {
 fn must_wait(situation: &Situation, change: &Change) -> bool {
     let Situation { map, peers, memory, .. } = situation;
     let now = map.shard(change.shard).and_then(|shard| shard.owner.as_ref());
-    let Some(now) = now.filter(|now| **now != change.owner && !memory.is_dead(now)) else {
+    let Some(now) = now.filter(|now| **now != change.owner && !memory.is_out(now)) else {
         return false;
     };
     match peers.get(now).is_some_and(|peer| peer.draining) {
@@ -220,9 +220,8 @@ enum OwnerChange {
 
 fn owner_change(situation: &Situation, shard: &Shard, change: Change) -> Option<OwnerChange> {
     let Change { shard: number, owner, replicas, .. } = change;
-    let can_hand_over = |now: &NodeName| {
-        situation.map.members().contains_key(now) && !situation.memory.is_dead(now)
-    };
+    let can_hand_over =
+        |now: &NodeName| situation.map.members().contains_key(now) && !situation.memory.is_out(now);
     let seen = shard.epoch;
     match &shard.owner {
         Some(now) if *now != owner && can_hand_over(now) => {
@@ -292,7 +291,7 @@ fn input_of(situation: &Situation, nodes: Nodes) -> Input {
 }
 
 fn next_owner(situation: &Situation, nodes: &Nodes, shard: &Shard) -> Option<NodeName> {
-    let is_dead = shard.owner.as_ref().is_some_and(|owner| situation.memory.is_dead(owner));
+    let is_dead = shard.owner.as_ref().is_some_and(|owner| situation.memory.is_out(owner));
     let is_welcome = |to: &&NodeName| {
         let state = nodes.get(*to).map(|node| node.state);
         matches!(state, Some(NodeState::Active | NodeState::Full))
@@ -303,7 +302,7 @@ fn next_owner(situation: &Situation, nodes: &Nodes, shard: &Shard) -> Option<Nod
 
 fn state(situation: &Situation, name: &NodeName, member: &Member) -> NodeState {
     let peer = situation.peers.get(name);
-    if situation.memory.is_dead(name) {
+    if situation.memory.is_out(name) {
         NodeState::Dead
     } else if member.leaving
         || peer.is_some_and(|peer| peer.draining)
@@ -323,6 +322,7 @@ fn may_take(situation: &Situation, name: &NodeName) -> bool {
     let peer = situation.peers.get(name);
     peer.is_some_and(|peer| peer.alive() && peer.ready && !peer.full && !peer.suspected)
         && situation.memory.reports().can_write(name)
+        && !situation.memory.health().is_suspect(name)
 }
 
 /// Returns whether a node has been unable to write for so long that it hands its shards over.
@@ -349,7 +349,7 @@ pub(super) fn is_time_to_balance(situation: &Situation) -> bool {
     if !rules.rebalance || !memory.is_balance_due(*now, rules) {
         return false;
     }
-    if !map.returning().is_empty() || !memory.reports().all_reach_database(peers) {
+    if !map.returning().is_empty() || !returns::have_database(situation) {
         return false;
     }
     let mut owned: BTreeMap<&NodeName, usize> = BTreeMap::new();

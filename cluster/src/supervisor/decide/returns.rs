@@ -4,6 +4,7 @@
 //! records [whose shards they are](crate::shard_map::ShardMap::returns_to), so any leader can hand them back.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::Situation;
 use crate::name::{NodeName, ShardId};
@@ -19,9 +20,29 @@ pub(super) fn is_restarting(situation: &Situation, name: &NodeName) -> bool {
     }
     match memory.dead_for(name, *now) {
         // Without replicas, the shards of a killed node are restored elsewhere anyway, and stay there.
-        Some(dead_for) => dead_for < rules.restart_grace() && (rules.copies > 1 || member.leaving),
+        Some(_) if rules.copies <= 1 && !member.leaving => false,
+        Some(dead_for) => dead_for < grace(situation, member.leaving || memory.has_left(name)),
         None => member.leaving || peers.get(name).is_some_and(|peer| peer.draining),
     }
+}
+
+/// Returns how long a dead node is waited for. Its shards lack a copy meanwhile, so one that has announced nothing gets
+/// only the time to restart its process, unless no other node could take its copies.
+fn grace(situation: &Situation, is_announced: bool) -> Duration {
+    let Situation { map, memory, rules, .. } = situation;
+    let full = memory.restart_grace.unwrap_or_else(|| rules.restart_grace());
+    let running = map.members().keys().filter(|name| !memory.is_out(name));
+    match is_announced || running.count() < rules.copies {
+        true => full,
+        false => full.min(rules.heartbeat_timeout),
+    }
+}
+
+/// Returns whether all live nodes reach the database, except those that have stepped aside.
+pub(super) fn have_database(situation: &Situation) -> bool {
+    let Situation { peers, memory, .. } = situation;
+    let mut working = peers.iter().filter(|(name, peer)| peer.alive() && !memory.is_out(name));
+    working.all(|(name, _)| memory.reports().reaches_database(name))
 }
 
 /// Returns whether a node gets its shards back after a restart. Without replicas, that takes a surplus copy, which is
@@ -29,19 +50,22 @@ pub(super) fn is_restarting(situation: &Situation, name: &NodeName) -> bool {
 fn may_return(situation: &Situation, name: &NodeName) -> bool {
     let Situation { peers, memory, rules, .. } = situation;
     let is_earlier = peers.contains_key(name) && !memory.reports().holdings.contains_key(name);
-    !memory.is_flapping(name, rules) && (rules.copies > 1 || !is_earlier)
+    !memory.is_flapping(name, rules)
+        && !memory.health().is_impaired(name)
+        && (rules.copies > 1 || !is_earlier)
 }
 
 /// Returns the shards that go back to their former owners.
 pub(super) fn pending(situation: &Situation) -> BTreeMap<ShardId, Return> {
     let Situation { peers, memory, .. } = situation;
-    let has_database = memory.reports().all_reach_database(peers);
+    let has_database = have_database(situation);
     let expected = recorded(situation).filter(|(_, shard, to)| is_expected(situation, shard, to));
     let returns = expected.map(|(number, shard, to)| {
         let is_due = has_database
             && !is_restarting(situation, to)
             && peers.get(to).is_some_and(|peer| peer.ready && !peer.suspected)
             && shard.replicas.contains(to)
+            && !memory.health().is_suspect(to)
             && memory.reports().can_write(to)
             && memory.reports().has_copy(peers, to, number);
         (number, Return { to: to.clone(), is_due })

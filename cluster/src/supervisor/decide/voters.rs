@@ -293,6 +293,7 @@ fn can_vote(situation: &Situation, name: &NodeName, peer: &PeerView, is_urgent: 
     peer.alive()
         && !peer.suspected
         && !peer.draining
+        && !situation.memory.health().is_impaired(name)
         && member.is_some_and(|member| !member.leaving)
         && (is_urgent || !has_just_returned(situation, name))
 }

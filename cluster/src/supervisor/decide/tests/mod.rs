@@ -3,6 +3,7 @@
 mod balance;
 mod covers;
 mod disks;
+mod health;
 mod restarts;
 mod voters;
 

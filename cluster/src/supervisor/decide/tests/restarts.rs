@@ -54,7 +54,7 @@ fn a_rolling_restart_ends_with_the_placement_that_it_began_with() {
                 if changes_leader {
                     disks.change_leader();
                 }
-                disks.run(secs(20));
+                disks.run(secs(if is_orderly { 20 } else { 5 }));
                 disks.start(number);
                 assert!(disks.is_green(), "{case}");
                 assert_eq!(disks.placement(), before, "{case}");
@@ -74,7 +74,7 @@ fn a_node_that_stays_away_or_is_removed_is_replaced() {
             true => disks.stop(1),
             false => disks.kill(1),
         }
-        assert_eq!(disks.run(secs(50)), 0);
+        assert_eq!(disks.run(secs(if is_orderly { 50 } else { 5 })), 0);
         assert_eq!((disks.held(1), disks.downloads), (held, 0));
         disks.world.rules.rebalance = false;
         if is_removed {
@@ -156,4 +156,33 @@ fn two_nodes_that_restart_together_get_their_shards_back() {
     disks.start(2);
     assert_eq!([1, 2].map(|number| disks.world.owned(number)), before);
     assert!(disks.is_green());
+}
+
+#[test]
+fn the_grace_of_a_stopped_node_can_be_set() {
+    let mut disks = Disks::new(4, 12, 2);
+    disks.world.memory.restart_grace = Some(secs(200));
+    disks.stop(1);
+    disks.run(secs(190));
+    assert_eq!(disks.downloads, 0);
+    disks.run(secs(12));
+    assert!(disks.held(1) == 0 && disks.is_green());
+}
+
+#[test]
+fn a_node_that_returns_late_gets_the_shards_on_its_disk() {
+    for (nodes, copies) in [(3, 1), (5, 1), (3, 2), (4, 2), (6, 2)] {
+        let mut disks = Disks::new(nodes, 96, copies);
+        let (owned, on_disk) = (disks.world.owned(1).len(), disks.report(1).disk_bytes.len());
+        disks.kill(1);
+        disks.run(secs(90));
+        assert_eq!(disks.held(1), 0);
+        disks.start(1);
+        disks.run(secs(90));
+        assert!(
+            disks.is_green() && disks.world.owned(1).len() * 4 >= owned * 3,
+            "{nodes}, {copies}"
+        );
+        assert_eq!(disks.report(1).disk_bytes.len(), on_disk, "{nodes}, {copies}");
+    }
 }

@@ -1,0 +1,40 @@
+//! Decides whether this node is fit to lead.
+
+use super::Situation;
+use crate::gossip::Liveness;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::supervisor) enum Fitness {
+    Fit,
+    /// The node gives its shards away if it leads, and leaves all else to a successor.
+    Impaired,
+    /// The node takes most voters for dead. If they follow it nevertheless, its gossip is broken, and its decisions would
+    /// be wrong.
+    Deaf,
+}
+
+pub(in crate::supervisor) fn fitness(situation: &Situation) -> Fitness {
+    let Situation { raft, peers, memory, .. } = *situation;
+    // During a change, the old and the new voters are listed together, so their majority means nothing.
+    let Some(me) = raft.voters.get(&raft.id).filter(|_| !raft.changing) else {
+        return Fitness::Fit;
+    };
+    let (mut dead, mut sound) = (0, 0);
+    for (id, voter) in raft.voters.iter().filter(|(id, _)| **id != raft.id) {
+        let peer = peers.get(&voter.name);
+        dead += usize::from(
+            peer.map_or(memory.is_dead(&voter.name), |peer| peer.liveness == Liveness::Dead),
+        );
+        let votes =
+            peer.is_some_and(|peer| peer.alive() && !peer.draining && peer.raft_id == Some(*id));
+        sound += usize::from(votes && !memory.health().is_impaired(&voter.name));
+    }
+    if dead * 2 > raft.voters.len() {
+        Fitness::Deaf
+    } else if memory.health().is_impaired(&me.name) && sound * 2 > raft.voters.len() {
+        // Without that majority, this node's log might be the only one that can win an election.
+        Fitness::Impaired
+    } else {
+        Fitness::Fit
+    }
+}
