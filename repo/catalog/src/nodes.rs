@@ -112,6 +112,32 @@ impl Catalog {
         written.map_err(CatalogError::database("recording a dead node"))
     }
 
+    /// Records that the cluster goes on without a node.
+    #[doc(hidden)]
+    pub async fn exclude_node(&self, name: &str) -> Result<(), CatalogError> {
+        let written: Result<(), _> = on!(self, pool => sqlx::query(
+            "UPDATE code_search_indexer_shards SET excluded_at = $2 WHERE shard_id = $1",
+        )
+        .bind(name)
+        .bind(now())
+        .execute(pool)
+        .await
+        .map(drop));
+        written.map_err(CatalogError::database("recording an excluded node"))
+    }
+
+    /// Returns the time of the last [`Self::exclude_node`] by its caller's clock, or 0.
+    #[doc(hidden)]
+    pub async fn node_excluded_at(&self, name: &str) -> Result<i64, CatalogError> {
+        let time: Result<Option<i64>, _> = on!(self, pool => sqlx::query_scalar(
+            "SELECT excluded_at FROM code_search_indexer_shards WHERE shard_id = $1",
+        )
+        .bind(name)
+        .fetch_optional(pool)
+        .await);
+        time.map(Option::unwrap_or_default).map_err(CatalogError::database("reading a node"))
+    }
+
     pub async fn forget_node(&self, name: &str) -> Result<(), CatalogError> {
         let gone: Result<(), _> = on!(self, pool => sqlx::query(
             "DELETE FROM code_search_indexer_shards WHERE shard_id = $1",

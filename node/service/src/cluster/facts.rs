@@ -55,14 +55,17 @@ pub(super) fn holdings(manager: &RepoManager) -> Holdings {
 
 impl Cluster {
     pub(super) fn facts(&self) -> Facts {
-        let held = self.manager.shard_states();
+        self.facts_of(&self.manager.shard_states())
+    }
+
+    pub(super) fn facts_of(&self, held: &[ShardStatus]) -> Facts {
         let serving = held
             .iter()
             .filter(|held| matches!(held.state, ShardState::Serving | ShardState::HandedOver));
         let map = self.map();
         let is_mine =
             |shard| map.shard(shard).is_some_and(|shard| shard.owner.as_ref() == Some(&self.name));
-        let copies = self.whole_copies(&held).into_iter();
+        let copies = self.whole_copies(held).into_iter();
         let sizes = copies.map(|held| (ShardId(held.shard), held.bytes));
         let disk = disk(&self.data);
         Facts {
@@ -79,7 +82,7 @@ impl Cluster {
             shards_serving: u32::try_from(serving.clone().count()).unwrap_or(u32::MAX),
             shard_bytes: serving.map(|shard| (ShardId(shard.shard), shard.bytes)).collect(),
             read_only_bytes: sizes.filter(|(shard, _)| is_mine(*shard)).collect(),
-            restores: self.restoring(&held),
+            restores: self.restoring(held),
             ..self.constant_facts.clone()
         }
     }

@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 
 use aeterna_cluster::consensus::{Consensus, ConsensusConfig};
 use aeterna_cluster::gossip::{Facts, GossipConfig, Membership};
+use aeterna_cluster::health::{Checks, check_interval};
+use aeterna_cluster::name::ShardId;
 use aeterna_cluster::peers::{self, Guard, Peers, PeersConfig, system_clock};
 use aeterna_cluster::router::Router;
 use aeterna_cluster::supervisor::rules::Rules;
@@ -143,6 +145,12 @@ impl Opening {
             hand_overs_at_once: restores,
             ..SupervisorConfig::default()
         };
+        let checks = Checks::new(
+            self.name.clone(),
+            Arc::clone(&adapter),
+            Arc::clone(&peers) as _,
+            heartbeat_timeout,
+        );
         let parts = SupervisorParts {
             consensus: Arc::clone(&consensus) as _,
             membership: adapter,
@@ -152,6 +160,9 @@ impl Opening {
         };
         manager.place_parts_with(place_by(Arc::clone(&router)));
         let supervisor = Supervisor::start(supervisor_config, parts);
+        if let Some(grace) = self.restart_grace {
+            supervisor.set_restart_grace(grace);
+        }
         let cluster = Arc::new(Cluster {
             claim: self.claimed.claim,
             name: self.name,
@@ -183,6 +194,10 @@ impl Opening {
             ),
             busy: Busy::default(),
             unreachable: Unreachable::default(),
+            checks,
+            check_interval: check_interval(heartbeat_timeout),
+            is_marked: false.into(),
+            oldest_upload: Default::default(),
             summary: Default::default(),
             timeline: Default::default(),
             peer_timeout: Duration::from_millis(config.peer_timeout_ms),
@@ -256,7 +271,8 @@ impl Cluster {
                 () = cluster.count_changes() => {}
                 () = cluster.log_missing_map() => {}
                 () = cluster.run_map_saver() => {}
-                () = cluster.probe_peers() => {}
+                () = cluster.run_checks() => {}
+                () = cluster.track_exclusions() => {}
                 () = cluster.record_events() => {}
                 () = cluster.ask_owners() => {}
                 () = cluster.track_backups() => {}
@@ -310,15 +326,24 @@ impl Cluster {
     }
 
     async fn publish_facts(&self) {
-        let mut searched = BTreeSet::new();
+        let (mut searched, mut replicas) = (BTreeSet::new(), BTreeSet::new());
         loop {
             let mut holdings = holdings(&self.manager);
             // A restored shard stays listed until the facts say that it is served, so that no peer sees it as neither.
             let before =
                 std::mem::replace(&mut searched, holdings.searched_while_restoring.clone());
             holdings.searched_while_restoring.extend(before);
+            let held = self.manager.shard_states();
+            // So does a replica that is promoted.
+            let whole = self.whole_copies(&held).into_iter().map(|copy| ShardId(copy.shard));
+            let before: BTreeSet<ShardId> = std::mem::replace(&mut replicas, whole.collect());
+            let incomplete = before.union(&replicas).filter(|shard| !holdings.has_copy(**shard));
+            holdings.incomplete_copies = incomplete.copied().collect();
+            self.checks.report(&mut holdings);
+            let oldest_upload = held.iter().filter_map(|held| held.upload_waits_ms).max();
+            *self.oldest_upload.lock() = Duration::from_millis(oldest_upload.unwrap_or(0));
             self.membership.update_holdings(&holdings).await;
-            self.membership.update(self.facts()).await;
+            self.membership.update(self.facts_of(&held)).await;
             tokio::time::sleep(PUBLISH_INTERVAL).await;
         }
     }

@@ -96,6 +96,7 @@ pub struct ClusterMetrics {
     backups: Family<KindLabels, Gauge<f64, std::sync::atomic::AtomicU64>>,
     drill: Gauge<f64, std::sync::atomic::AtomicU64>,
     missing_copies: Gauge,
+    impaired: Family<ReasonLabels, Gauge>,
     replicas: Gauge,
     oldest_replica: Gauge<f64, std::sync::atomic::AtomicU64>,
     refused_packets: Family<ReasonLabels, Gauge>,
@@ -151,6 +152,7 @@ impl Default for ClusterMetrics {
             backups: Family::default(),
             drill: Gauge::default(),
             missing_copies: Gauge::default(),
+            impaired: Family::default(),
             replicas: Gauge::default(),
             oldest_replica: Gauge::default(),
             refused_packets: Family::default(),
@@ -283,6 +285,11 @@ impl ClusterMetrics {
             "code_search_raft_has_leader",
             "1 while this node knows a leader of the Raft group",
             self.has_leader.clone(),
+        );
+        to.register(
+            "code_search_nodes_impaired",
+            "Running nodes that have stepped aside because they fail where others succeed",
+            self.impaired.clone(),
         );
         to.register(
             "code_search_nodes_unreachable",
@@ -497,6 +504,11 @@ impl ClusterMetrics {
 
     pub(super) fn set_search_fetches(&self, bytes: u64) {
         self.search_fetches.inner().store(bytes, Ordering::Relaxed);
+    }
+
+    pub(super) fn set_impaired(&self, cause: &str, count: usize) {
+        let labels = ReasonLabels { reason: cause.to_owned() };
+        self.impaired.get_or_create(&labels).set(i64::try_from(count).unwrap_or(i64::MAX));
     }
 
     pub(super) fn set_missing_copies(&self, count: usize) {

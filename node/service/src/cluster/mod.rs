@@ -8,7 +8,9 @@ mod busy;
 mod certificates;
 mod changes;
 mod error;
+mod exclusion;
 mod facts;
+mod health;
 mod hedging;
 mod host;
 mod join;
@@ -35,6 +37,7 @@ use std::time::{Duration, Instant};
 use aeterna_cluster::consensus::Consensus;
 use aeterna_cluster::gossip::seal::ClusterKeys;
 use aeterna_cluster::gossip::{Facts, Liveness, Membership, Peer};
+use aeterna_cluster::health::Checks;
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::peers::{ControlService, Guard, NodeClient, PeerTls, Peers};
 use aeterna_cluster::router::{Router, Target, Unavailable};
@@ -48,6 +51,7 @@ use aeterna_repo::RepoManager;
 use aeterna_repo::cold_storage::{ClusterClaim, ColdStorage};
 use aeterna_repo::manager::ShardChoice;
 use aeterna_repo_send_sync::SendSync;
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tonic::Status;
 use uuid::Uuid;
@@ -99,6 +103,7 @@ pub struct Opening {
     keys: Option<ClusterKeys>,
     tls: Option<PeerTls>,
     listener: TcpListener,
+    restart_grace: Option<Duration>,
     pub cold: Arc<ColdStorage>,
 }
 
@@ -135,7 +140,13 @@ impl Opening {
         let listener = TcpListener::bind(listen)
             .await
             .map_err(|source| StartError::Listen { address: listen, source })?;
-        Ok(Self { folder, claimed, name, keys, tls, listener, cold })
+        Ok(Self { folder, claimed, name, keys, tls, listener, restart_grace: None, cold })
+    }
+
+    /// Applies `cluster.restart_grace_seconds`.
+    #[doc(hidden)]
+    pub fn with_restart_grace(self, seconds: u64) -> Self {
+        Self { restart_grace: (seconds > 0).then(|| Duration::from_secs(seconds)), ..self }
     }
 
     pub fn id(&self) -> Uuid {
@@ -179,6 +190,12 @@ pub struct Cluster {
     hedging: Hedging,
     busy: Busy,
     unreachable: Unreachable,
+    checks: Checks,
+    check_interval: Duration,
+    /// Whether a leader has lately marked this node as dead or impaired.
+    is_marked: AtomicBool,
+    /// The longest wait of an upload, as of the last gossiped facts.
+    oldest_upload: Mutex<Duration>,
     summary: status::SummaryCache,
     timeline: timeline::Timeline,
     peer_timeout: Duration,

@@ -1,5 +1,5 @@
-//! The table of nodes in the catalog, for operators and their tools. The cluster itself does not
-//! depend on it.
+//! The table of nodes in the catalog, for operators and their tools. The cluster itself reads only
+//! the marks of [`super::exclusion`].
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -58,6 +58,19 @@ impl StatusInputs {
             && self.peers.get(node).is_some_and(is_restoring)
     }
 
+    /// Returns whether a running node has a shard's index. That includes its next owner, and replicas that do not count
+    /// as copies yet.
+    pub(super) fn has_searchable_copy(&self, id: ShardId) -> bool {
+        let Some(shard) = self.map.shard(id) else { return false };
+        let next = shard.moving_to.iter().filter(|_| shard.copied);
+        let mut named = shard.owner.iter().chain(&shard.replicas).chain(next);
+        named.any(|node| {
+            let held = self.holdings.get(node);
+            self.is_running(node)
+                && held.is_none_or(|held| held.has_copy(id) || held.incomplete_copies.contains(&id))
+        })
+    }
+
     pub(super) fn copies_of(&self, shard: u32) -> Copies {
         let is_running = |node: &NodeName| self.is_running(node);
         Copies::for_shard(ShardId(shard), self.copies, &self.map, &self.holdings, is_running)
@@ -123,5 +136,55 @@ impl StatusInputs {
             .iter()
             .map(|(node, shards)| format!("{node} is taking back {}", listed(shards)));
         missing.chain(returning).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use aeterna_cluster::gossip::Liveness;
+    use aeterna_cluster::name::Epoch;
+    use aeterna_cluster::shard_map::{Assignment, Command, ShardMap};
+
+    use super::*;
+
+    #[test]
+    fn a_shard_that_moves_away_from_a_killed_node_is_searchable_before_its_mirrors_arrive() {
+        let [killed, next] = ["killed", "next"].map(|name| name.parse::<NodeName>().unwrap());
+        let (shard, seen) = (ShardId(0), Epoch(1));
+        let mut held = Holdings::default();
+        held.incomplete_copies.insert(shard);
+        let peer = Peer {
+            name: next.clone(),
+            generation: 1,
+            gossip: ([127, 0, 0, 1], 1).into(),
+            facts: Arc::default(),
+            heartbeat_age: Duration::ZERO,
+            liveness: Liveness::Alive,
+            suspected: false,
+            phi: None,
+        };
+        let mut view = StatusInputs {
+            map: Arc::new(ShardMap::new(uuid::Uuid::nil(), 1)),
+            peers: Arc::new([(next.clone(), peer)].into()),
+            holdings: Arc::new([(next.clone(), Arc::new(held))].into()),
+            voters: [].into(),
+            me: next.clone(),
+            copies: 2,
+        };
+        let first =
+            Assignment { shard, seen: Epoch(0), owner: killed.clone(), replicas: Vec::new() };
+        for (command, is_searchable) in [
+            (Command::Join { node: killed, zone: None, capacity: 100 }, false),
+            (Command::Join { node: next.clone(), zone: None, capacity: 100 }, false),
+            (Command::Assign { assignments: vec![first] }, false),
+            (Command::BeginMove { shard, seen, to: next }, false),
+            (Command::Copied { shard, seen }, true),
+            (Command::EndMove { shard, seen }, true),
+        ] {
+            assert_eq!(Arc::make_mut(&mut view.map).apply(command), [Ok(())]);
+            assert_eq!(view.has_searchable_copy(shard), is_searchable, "{:?}", view.map);
+        }
     }
 }

@@ -32,7 +32,7 @@ impl Cluster {
         }
         let running = view.peers.values().filter(|peer| !peer.gone()).count();
         let full = view.reports().filter(|(_, held)| !held.can_write).count();
-        view.copies = view.copies.min(running.saturating_sub(full));
+        view.copies = view.copies.min(running.saturating_sub(full + self.impaired().len()));
         let waiting = view.shards().iter().filter(|shard| shard.waits_for.is_some()).count();
         let raft = self.raft();
         if waiting > 0 {

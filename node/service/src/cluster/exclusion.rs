@@ -1,0 +1,89 @@
+//! Tells a node that is cut off that the others go on without it.
+//!
+//! Gossip looks the same to such a node as to the last survivor, which must stay ready. So a leader with a majority
+//! keeps marking the rows of dead and impaired nodes in the database. Only a change of the mark counts, since the
+//! clocks may differ.
+
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use aeterna_cluster::gossip::Liveness;
+use aeterna_cluster::name::NodeName;
+use aeterna_repo::catalog::{CatalogError, without_waiting};
+
+use super::Cluster;
+use super::facts::leads;
+
+/// How long a mark holds. It outlasts an election among the other nodes.
+const MARK_HOLDS: Duration = Duration::from_secs(15);
+
+impl Cluster {
+    pub(super) fn is_excluded(&self) -> bool {
+        self.is_marked.load(Ordering::Acquire) && self.lacks_contact() || self.reaches_nothing()
+    }
+
+    fn lacks_contact(&self) -> bool {
+        self.checks.has_failed_calls()
+            || !self.peers().values().any(|peer| peer.alive() && peer.facts.group.leads)
+    }
+
+    /// It is less likely that several nodes and the database have failed together than that this node's network has.
+    fn reaches_nothing(&self) -> bool {
+        !self.manager.catalog().is_available() && self.is_cut_off() && self.dead_members().len() > 1
+    }
+
+    /// Returns the members that are silent without having announced it.
+    fn dead_members(&self) -> Vec<NodeName> {
+        let (map, peers) = (self.map(), self.peers());
+        let dead = map.members().iter().filter(|(name, member)| {
+            !member.leaving && peers.get(*name).is_none_or(|peer| peer.liveness == Liveness::Dead)
+        });
+        dead.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Writes the marks while this node leads, and reads its own while it lacks contact.
+    pub(super) async fn track_exclusions(&self) {
+        let mut last_mark: Option<i64> = None;
+        let mut marked_at: Option<Instant> = None;
+        loop {
+            tokio::time::sleep(self.check_interval).await;
+            if let Err(error) = without_waiting(self.mark_others()).await {
+                tracing::debug!(%error, "cannot mark the dead and impaired nodes");
+            }
+            if self.lacks_contact() {
+                let catalog = self.manager.catalog();
+                match without_waiting(catalog.node_excluded_at(self.name.as_str())).await {
+                    Ok(mark) => {
+                        let is_new = last_mark.replace(mark).is_some_and(|last| last != mark);
+                        marked_at = is_new.then(Instant::now).or(marked_at);
+                    }
+                    Err(error) => tracing::debug!(%error, "cannot read this node's mark"),
+                }
+            } else if marked_at.is_none() {
+                last_mark = None;
+            }
+            marked_at.take_if(|at| at.elapsed() >= MARK_HOLDS);
+            if !self.is_marked.swap(marked_at.is_some(), Ordering::AcqRel) && marked_at.is_some() {
+                tracing::warn!("the other nodes go on without this one, so it is not ready");
+            }
+        }
+    }
+
+    async fn mark_others(&self) -> Result<(), CatalogError> {
+        let status = self.consensus.status();
+        if !leads(&status) {
+            return Ok(());
+        }
+        let mut excluded = self.dead_members();
+        let heard = status.voters.values().filter(|voter| !excluded.contains(&voter.name)).count();
+        // It is this node's gossip that fails.
+        if heard * 2 <= status.voters.len() {
+            return Ok(());
+        }
+        excluded.extend(self.supervisor.impaired().into_keys());
+        for name in &excluded {
+            self.manager.catalog().exclude_node(name.as_str()).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,229 @@
+//! The colour of the status, its reasons, and notes that do not affect it.
+
+use std::collections::BTreeSet;
+
+use aeterna_cluster::name::ShardId;
+use aeterna_node_api::cluster::{Health, ImpairedNode, Node, Raft, Shard};
+use aeterna_repo::DiskSpace;
+
+use super::StatusInputs;
+use super::summary::ShardSummary;
+use crate::certificates;
+use crate::cluster::Cluster;
+
+impl Cluster {
+    /// Returns red if no node can search some shard, yellow for all other problems, and the reasons.
+    pub(super) fn health(
+        &self,
+        view: &StatusInputs,
+        nodes: &[Node],
+        summary: &ShardSummary,
+        raft: &Raft,
+    ) -> (Health, Vec<String>) {
+        let shards = view.map.shards().len();
+        let unhealthy = &summary.unhealthy;
+        let mut reasons = Vec::new();
+        let mut health = Health::Green;
+        let of = |state: &str| unhealthy.iter().filter(|shard| shard.state == state).count();
+        let (with_replica, not_served): (Vec<&Shard>, Vec<&Shard>) = unhealthy
+            .iter()
+            .filter(|shard| matches!(&*shard.state, "restoring" | "unavailable" | "unassigned"))
+            .partition(|shard| view.has_searchable_copy(ShardId(shard.shard)));
+        let is_searched = |shard: &&&Shard| {
+            let id = ShardId(shard.shard);
+            let owner = view.map.shard(id).and_then(|entry| entry.owner.as_ref());
+            owner.is_some_and(|owner| view.is_searched_while_restoring(owner, id))
+        };
+        let from_cold_storage = not_served.iter().filter(is_searched).count();
+        let not_served = not_served.len() - from_cold_storage;
+        if not_served > 0 {
+            health = Health::Red;
+            reasons.push(format!("{not_served} of {shards} shards are not served"));
+            reasons.extend(self.missing_map_reason());
+        }
+        let mut yellow = |reason: String| {
+            health = health.max(Health::Yellow);
+            reasons.push(reason);
+        };
+        let impaired = self.impaired();
+        for one in &impaired {
+            yellow(format!("{} has stepped aside: {}", one.node, one.reason));
+        }
+        self.database_warning(view, &impaired).into_iter().for_each(&mut yellow);
+        self.connections_warning(view).into_iter().for_each(&mut yellow);
+        for (count, what) in [
+            (from_cold_storage, "are searched from cold storage while they are restored"),
+            (with_replica.len(), "are searched in replicas until an owner has opened them"),
+            (of("suspected"), "are owned by nodes that are slow to answer or gone"),
+            (of("read-only"), "are read-only until their owners can reach the database"),
+        ] {
+            if count > 0 {
+                yellow(format!("{count} of {shards} shards {what}"));
+            }
+        }
+        summary.copy_warnings.iter().cloned().for_each(&mut yellow);
+        if raft.leader.is_none() {
+            yellow(no_leader_warning(nodes, raft));
+        }
+        lost_disk_warning(raft).into_iter().for_each(&mut yellow);
+        let used = |node: &Node| match node.state.as_str() {
+            "dead" | "left" => 0,
+            _ => DiskSpace { total: node.disk_total, free: node.disk_free }.used_percent(),
+        };
+        let critical = |node: &&Node| used(node) >= self.disk_critical_percent;
+        let full = |node: &&Node| used(node) >= self.disk_high_percent && !critical(node);
+        let cannot_write = |node: &&Node| {
+            let mut reports = view.reports();
+            !critical(node)
+                && reports.any(|(name, held)| name.as_str() == node.name && !held.can_write)
+        };
+        let state = |state: &'static str| move |node: &&Node| node.state == state;
+        let kinds: [(&str, Vec<&Node>); 6] = [
+            (
+                "dead",
+                nodes.iter().filter(state("dead")).filter(|node| holds_shards(node)).collect(),
+            ),
+            ("slow to answer", nodes.iter().filter(state("suspected")).collect()),
+            ("draining, gets no shards", nodes.iter().filter(state("draining")).collect()),
+            ("short of disk space: it gets no more shards", nodes.iter().filter(full).collect()),
+            (
+                "out of disk space: it neither fetches nor indexes, and gets no more shards",
+                nodes.iter().filter(critical).collect(),
+            ),
+            (
+                "cannot write to its disk, which is full, out of inodes or read-only: it neither fetches nor indexes",
+                nodes.iter().filter(cannot_write).collect(),
+            ),
+        ];
+        for (what, of) in kinds {
+            if !of.is_empty() {
+                let names: Vec<&str> = of.iter().map(|node| node.name.as_str()).collect();
+                yellow(format!("{}: {what}", names.join(", ")));
+            }
+        }
+        for (name, why) in self.unreachable() {
+            yellow(format!("{name} does not answer calls of {}: {why}", self.name));
+        }
+        certificates::warnings().into_iter().for_each(&mut yellow);
+        let troubles =
+            [self.uploads_waiting(), self.cold_storage_warning(), self.clock_skew_warning()];
+        troubles.into_iter().flatten().for_each(yellow);
+        (health, reasons)
+    }
+
+    fn database_warning(&self, view: &StatusInputs, impaired: &[ImpairedNode]) -> Option<String> {
+        let cut_off = view.reports().filter(|(_, held)| !held.reaches_database);
+        let mut names: BTreeSet<&str> = cut_off.map(|(name, _)| name.as_str()).collect();
+        // This node's own report is a moment older.
+        if !self.manager.catalog().is_available() {
+            names.insert(self.name.as_str());
+        }
+        names.retain(|name| impaired.iter().all(|one| one.node != *name));
+        (!names.is_empty()).then(|| {
+            format!(
+                "{} cannot reach the database: searches and reads go on, but changes are refused and pushes are not \
+                 indexed",
+                Vec::from_iter(names).join(", ")
+            )
+        })
+    }
+
+    fn connections_warning(&self, view: &StatusInputs) -> Option<String> {
+        let refused = view.reports().filter(|(_, held)| held.lacks_connections);
+        let mut names: BTreeSet<&str> = refused.map(|(name, _)| name.as_str()).collect();
+        if self.manager.catalog().lacks_connections() {
+            names.insert(self.name.as_str());
+        }
+        (!names.is_empty()).then(|| {
+            format!(
+                "the database refuses further connections of {}, so requests wait or fail: raise its \
+                 `max_connections` (or the role's or pooler's limit) to `database_connections` for each node, or \
+                 lower that setting",
+                Vec::from_iter(names).join(", ")
+            )
+        })
+    }
+
+    /// Returns a warning about nodes whose clocks differ too much: they refuse each other's gossip,
+    /// and count as dead to each other.
+    fn clock_skew_warning(&self) -> Option<String> {
+        let from: Vec<String> =
+            self.membership.counters().clocks_off.iter().map(ToString::to_string).collect();
+        (!from.is_empty()).then(|| {
+            format!(
+                "the clocks of {} and of the nodes that gossip from {} are more than two minutes apart: they refuse \
+                 each other's packets; set the clock that is off",
+                self.name,
+                from.join(", ")
+            )
+        })
+    }
+
+    fn uploads_waiting(&self) -> Option<String> {
+        let held = self.manager.shard_states();
+        let failing = || held.iter().filter(|held| held.upload_error.is_some());
+        let shard = failing().max_by_key(|held| held.upload_waits_ms)?;
+        let error = shard.upload_error.as_deref().unwrap_or_default();
+        Some(format!(
+            "{} shards of {} wait to be uploaded, shard {} for {} s: {error}",
+            failing().count(),
+            self.name,
+            shard.shard,
+            shard.upload_waits_ms.unwrap_or(0) / 1000,
+        ))
+    }
+
+    fn cold_storage_warning(&self) -> Option<String> {
+        let failure = self.cold.ongoing_failure()?;
+        let (verb, seconds) = (failure.action.verb(), failure.lasts.as_secs());
+        Some(format!(
+            "cold storage fails {} in {verb}, for {seconds} s: {}",
+            self.name, failure.reason
+        ))
+    }
+}
+
+/// Explains the consequences of a missing leader, and the remedy.
+fn no_leader_warning(nodes: &[Node], raft: &Raft) -> String {
+    let runs = |name: &String| {
+        let mut named = nodes.iter().filter(|node| node.name == *name);
+        !raft.lost_voters.contains(name)
+            && named.any(|node| !matches!(node.state.as_str(), "dead" | "left"))
+    };
+    let silent: Vec<&str> =
+        raft.voters.iter().filter(|name| !runs(name)).map(String::as_str).collect();
+    let what = "no leader: no shard changes its owner, and nodes cannot be drained or removed";
+    if silent.len() * 2 < raft.voters.len() || silent.is_empty() {
+        return format!("{what}; the voters elect one within seconds if they reach each other");
+    }
+    let lost: Vec<String> = silent.iter().map(|name| format!(" --lost {name}")).collect();
+    format!(
+        "{what}. Start {} with the former disks, which the Raft group needs; only if these are lost for ever, run \
+         `aeterna cluster recover{}`",
+        silent.join(", "),
+        lost.concat()
+    )
+}
+
+fn lost_disk_warning(raft: &Raft) -> Option<String> {
+    (!raft.lost_voters.is_empty()).then(|| {
+        format!(
+            "{}: this Raft voter has lost its disk; until another node replaces it as a voter, no other voter \
+             must lose its disk",
+            raft.lost_voters.join(", ")
+        )
+    })
+}
+
+fn holds_shards(node: &Node) -> bool {
+    node.shards_owned + node.shards_replicated > 0
+}
+
+pub(super) fn notes(nodes: &[Node]) -> Vec<String> {
+    let dead = nodes.iter().filter(|node| node.state == "dead" && !holds_shards(node));
+    dead.map(|Node { name, voter, .. }| {
+        let vote = if *voter { ", but is still a voter" } else { "" };
+        format!("{name} is dead and holds no shards{vote}; start it, or run `aeterna node remove {name}`")
+    })
+    .collect()
+}
