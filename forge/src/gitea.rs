@@ -289,6 +289,10 @@ impl Forge for Gitea {
     }
 
     async fn account(&self, login: &str) -> Result<Option<Account>, ForgeError> {
+        Ok(self.profile(login).await?.map(|(account, _)| account))
+    }
+
+    async fn profile(&self, login: &str) -> Result<Option<(Account, bool)>, ForgeError> {
         let mut is_organisation = true;
         let mut found: Option<Profile> = self.http.get(&["orgs", login], &[]).await?;
         if found.is_none() {
@@ -299,13 +303,14 @@ impl Forge for Gitea {
             // A private user's name is visible to others, but not the profile.
             let is_shown = is_organisation || found.visibility != "private";
             let shown = |text: String| if is_shown { text } else { String::new() };
-            Account {
+            let account = Account {
                 login: found.login.or(found.username).unwrap_or_else(|| login.to_owned()),
                 name: shown(found.full_name),
                 description: shown(found.description),
                 link: self.http.page(login),
                 is_organisation,
-            }
+            };
+            (account, matches!(found.visibility.as_str(), "public" | ""))
         }))
     }
 

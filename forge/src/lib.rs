@@ -139,6 +139,12 @@ pub trait Forge: Send + Sync {
         Ok(None)
     }
 
+    /// Like [`Forge::account`], and whether the forge shows the profile without a sign-in.
+    #[doc(hidden)]
+    async fn profile(&self, login: &str) -> Result<Option<(Account, bool)>, ForgeError> {
+        Ok(self.account(login).await?.map(|account| (account, true)))
+    }
+
     /// Creates a webhook that sends the address's events to `url`, signed with `secret`. Returns false if the
     /// credential may not create webhooks, which is common.
     async fn add_webhook(&self, url: &Url, secret: &Secret) -> Result<bool, ForgeError>;

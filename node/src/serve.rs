@@ -363,6 +363,8 @@ async fn open(
     let archive = cold.clone().or_else(|| archive_of(config));
     let mut remotes = identities::remotes(config, cold, issues, observer)?;
     (remotes.archive, remotes.idle) = (archive, config.idle_days());
+    remotes.evidence_lifetime =
+        config.visitors.then(|| Duration::from_secs(config.forge_permissions_seconds));
     (remotes.own_files, remotes.allow_folders) = (own_files, config.allow_folders);
     let manager = loop {
         match RepoManager::open_sharing(manager.clone(), remotes.clone(), config.sharing()).await {

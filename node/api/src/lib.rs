@@ -58,6 +58,8 @@ pub mod search;
 pub mod similar;
 pub mod summary;
 pub mod usage;
+#[doc(hidden)]
+pub mod visitors;
 pub mod worth;
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

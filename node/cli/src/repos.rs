@@ -4,10 +4,12 @@ use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use aeterna_node_api::access::Me;
 use aeterna_node_api::repos::{
     AddRequest, EventList, NotIndexedFile, NotIndexedList, Repository, RepositoryList,
     TransitionList,
 };
+use aeterna_node_api::visitors::{OPEN_TO_VISITORS, SIGN_IN_HINT};
 use reqwest::Method;
 use serde_json::Value;
 
@@ -142,6 +144,11 @@ impl RepoCommands {
         if let Some(note) = clones::enclosing(&request.url, &repository.url) {
             eprintln!("note: {}", printable(note.as_bytes()));
         }
+        if !repository.url.starts_with("http")
+            && self.notices(&repository.id, "").await.iter().any(|one| one == OPEN_TO_VISITORS)
+        {
+            eprintln!("note: {OPEN_TO_VISITORS}");
+        }
         // The repository already existed, and its last sync failed. Retry, as the cause may have been fixed.
         if wait && repository.state == "error" {
             return self.start_job(&repository.id, "sync", true).await;
@@ -251,6 +258,7 @@ impl RepoCommands {
                     self.notices(&repository.id, &since)
                         .await
                         .iter()
+                        .filter(|one| *one != OPEN_TO_VISITORS)
                         .for_each(|one| follower.note(one));
                     follower.finish(&ready_line(&repository));
                     if self.json {
@@ -316,6 +324,13 @@ impl RepoCommands {
             cursor = page.next_cursor;
             if cursor.is_none() {
                 break;
+            }
+        }
+        if all.is_empty() {
+            let me = self.client.json::<Me>(self.client.request(Method::GET, &["api", "v1", "me"]));
+            // The list is valid even if the server does not tell who has asked.
+            if me.await.is_ok_and(|me| me.sign_in == "visitor") {
+                eprintln!("note: {SIGN_IN_HINT}");
             }
         }
         if self.json {

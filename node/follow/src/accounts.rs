@@ -10,7 +10,7 @@ use aeterna_index::{RepositoryId, Ticket, TicketKind};
 use aeterna_node_api::connections::ConnectionFilter;
 use aeterna_node_service::cluster::local_repository_id;
 use aeterna_repo::catalog::Connection;
-use aeterna_repo::collection::{ACCOUNTS, account, collection};
+use aeterna_repo::collection::{ACCOUNTS, account, behind_sign_in, collection};
 use aeterna_repo::git::{Document, DocumentText};
 use aeterna_repo::{ACCOUNT_BRANCHES, DocumentSink, Documents, ManagerError, Wiki};
 use futures_util::{StreamExt, stream};
@@ -38,6 +38,9 @@ struct AccountRecord {
     at: i64,
     /// Digest of the resulting document; `None` if the account does not exist.
     document: Option<u64>,
+    /// False in records of earlier releases, whose documents show every profile to visitors.
+    #[serde(default)]
+    has_visibility: bool,
 }
 
 pub(super) struct Accounts {
@@ -133,7 +136,7 @@ impl Accounts {
                 return Ok(false);
             }
             let asked = stream::iter(batch)
-                .map(|login| async move { (login, self.forge.account(login).await) });
+                .map(|login| async move { (login, self.forge.profile(login).await) });
             let mut asked = asked.buffered(AT_ONCE);
             while let Some((login, found)) = asked.next().await {
                 if into.is_stopped() {
@@ -160,7 +163,9 @@ impl Accounts {
                     }
                     new.into_iter().for_each(|new| into.put(new));
                 }
-                cursor.0.insert(login.clone(), AccountRecord { at, document });
+                cursor
+                    .0
+                    .insert(login.clone(), AccountRecord { at, document, has_visibility: true });
                 has_read = true;
             }
             into.reached(cursor.text())?;
@@ -208,8 +213,8 @@ impl Cursor {
     }
 
     fn is_due(&self, login: &str) -> bool {
-        let asked =
-            self.0.get(login).and_then(|asked| OffsetDateTime::from_unix_timestamp(asked.at).ok());
+        let record = self.0.get(login).filter(|record| record.has_visibility);
+        let asked = record.and_then(|asked| OffsetDateTime::from_unix_timestamp(asked.at).ok());
         asked.is_none_or(|asked| OffsetDateTime::now_utc() - asked > QUERY_INTERVAL)
     }
 }
@@ -226,7 +231,13 @@ fn folder(login: &str) -> String {
 }
 
 /// Creates the document, whose text consists of the names and the description.
-fn document(connection: &Connection, login: &str, found: &Account, at: i64) -> Document {
+fn document(
+    connection: &Connection,
+    login: &str,
+    (found, is_public): &(Account, bool),
+    at: i64,
+) -> Document {
+    let id = account(connection.id, login);
     let kind = match found.is_organisation {
         true => TicketKind::Organisation,
         false => TicketKind::User,
@@ -242,7 +253,7 @@ fn document(connection: &Connection, login: &str, found: &Account, at: i64) -> D
         title: title.clone(),
         author: found.login.clone(),
         url: found.link.clone(),
-        shown_with: Some(account(connection.id, login)),
+        shown_with: Some(if *is_public { id } else { behind_sign_in(id) }),
         ..Ticket::default()
     };
     let description = found.description.replace("\r\n", "\n");

@@ -235,9 +235,9 @@ impl Forges {
 
     /// Waits for the poll that a new repository is hidden until, if there is one, for at most `LISTING_TIMEOUT`.
     pub async fn wait_until_listed(&self, id: RepositoryId) -> Result<(), ManagerError> {
-        let (catalog, started) = (self.manager.catalog(), Instant::now());
-        let mut pause = LISTING_PAUSE;
-        while catalog.request_polls_for_unlisted().await?.contains(&id) {
+        let Some(access) = &self.access else { return Ok(()) };
+        let (started, mut pause) = (Instant::now(), LISTING_PAUSE);
+        while access.awaits_poll(id).await? {
             self.asked.notify_one();
             let left = LISTING_TIMEOUT.saturating_sub(started.elapsed());
             let paused = tokio::time::sleep(pause.min(left));

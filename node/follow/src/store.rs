@@ -47,8 +47,15 @@ impl Forges {
         let (mut changed, mut same) = (Vec::new(), Vec::new());
         let (mut problems, mut shown, mut other_urls) = (Vec::new(), Vec::new(), Vec::new());
         let mut ids = HashMap::new();
+        let (mut public, mut closed) = (Vec::new(), Vec::new());
         for (known, RepositoryStatus { now, problem, is_shown, clone_urls, reader_ids }) in statuses
         {
+            // Without clone URLs, the status only repeats what was stored.
+            if now.public && clone_urls.is_some() {
+                public.push(now.url.clone());
+            } else if !now.public && known.as_ref().is_none_or(|known| known.connected.public) {
+                closed.push(now.url.clone());
+            }
             // The ids change without the names when a login name passes to someone else.
             let has_same_ids = stored.reader_ids.get(&now.forge_id) == reader_ids.as_ref();
             ids.extend(reader_ids.map(|list| (now.forge_id.clone(), list)));
@@ -79,6 +86,7 @@ impl Forges {
                 _ => changed.push(now),
             }
         }
+        self.manager.note_listed(connection, &public, &closed).await?;
         for (all, is_changed) in [(changed, true), (same, false)] {
             if !all.is_empty() {
                 catalog.record_connected_with_ids(connection.id, &all, is_changed, &ids).await?;

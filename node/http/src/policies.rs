@@ -262,8 +262,8 @@ fn explain(state: &ServerState, caller: &Actor, decision: &Decision) -> String {
         Reason::OutOfScope(_) => "visitors can only search and read",
         Reason::Hidden if !state.access.has_visitors() => "`access.visitors` is off",
         Reason::Hidden => {
-            "visitors only find repositories of the default tenant that a connected forge calls public, or whose \
-             last fetch used no credential"
+            "visitors only find repositories of the default tenant that were seen to be public within \
+             `forges.permissions_seconds`, and that no connected forge calls private; a local clone follows its origin"
         }
         _ => return decision.explain(),
     };

@@ -10,6 +10,7 @@ use aeterna_node_api::encode_cursor;
 use aeterna_node_api::repos::{
     AddRequest, ChangeRequest, Event, EventList, NotIndexedList, Repository, RepositoryList,
 };
+use aeterna_node_api::visitors::OPEN_TO_VISITORS;
 use aeterna_node_follow::Forges;
 use aeterna_node_request::access::{Authorized, object_of};
 use aeterna_node_request::checked::CheckedRepository;
@@ -21,7 +22,7 @@ use aeterna_node_search::state::ServerState;
 use aeterna_query::About;
 use aeterna_repo::catalog::CatalogError;
 use aeterna_repo::catalog::naming::RepositoryChanges;
-use aeterna_repo::{ListFilter, ManagerError, NewUrl, Stage};
+use aeterna_repo::{DEFAULT_TENANT, EventKind, ListFilter, ManagerError, NewUrl, Stage, StoredUrl};
 use axum::Json;
 use axum::extract::{Extension, Path, State};
 use axum::http::StatusCode;
@@ -202,12 +203,24 @@ pub async fn add(
         .await?;
     if added.created {
         load_readers_of_new(&state, &forges, added.repository.id).await?;
+        warn_of_visitors(&state, &added.repository).await?;
     }
     if !added.created && name.is_some_and(|name| name != added.repository.name) {
         let aeterna_repo::Repository { url, name, .. } = added.repository;
         return Err(ManagerError::OtherName { url, name }.into());
     }
     Ok((StatusCode::ACCEPTED, shown_to(&state, &caller, added.repository).await?))
+}
+
+async fn warn_of_visitors(
+    state: &ServerState,
+    added: &aeterna_repo::Repository,
+) -> Result<(), ManagerError> {
+    let is_local = added.url.starts_with('/') || StoredUrl::read(&added.url).folder().is_some();
+    if is_local && added.tenant == DEFAULT_TENANT && state.access.has_visitors() {
+        state.manager.catalog().add_event(added.id, EventKind::Notice, OPEN_TO_VISITORS).await?;
+    }
+    Ok(())
 }
 
 /// Shows a repository.

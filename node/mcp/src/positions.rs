@@ -4,6 +4,7 @@ use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::navigation::{
     Confidence, DEFAULT_FILES, Lookup, Navigation, Place, PositionParameters,
 };
+use aeterna_node_api::visitors::NOT_SIGNED_IN;
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, Location, ask};
@@ -140,6 +141,8 @@ async fn of_definitions(
     all.retain(|(_, symbol)| symbol.kind != SymbolKind::Constructor.as_str());
     if all.is_empty() {
         let gaps = page.found.skipped.iter().map(|gap| format!("; {}", describe(gap)));
+        let hints = page.found.alerts.iter().filter(|alert| alert.code == NOT_SIGNED_IN);
+        let gaps = gaps.chain(hints.map(|hint| format!("; {}", hint.message)));
         return Err(Failure(format!(
             "no definition is named exactly {typed}{}",
             String::from_iter(gaps)

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use aeterna_node_api::visitors::SIGN_IN_HINT;
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, ErrorData,
     Implementation, JsonObject, ListToolsResult, PaginatedRequestParams, ServerCapabilities,
@@ -152,7 +153,9 @@ impl<A: Api> Tools<A> {
         match show(exact).await {
             Err(failure) if is_of_repository(&failure) && !name.contains(':') => {
                 let advice = "for a deleted file, write `owner/name:path`";
-                let missing = Failure(format!("no repository, file or folder `{name}`; {advice}"));
+                let hint = sign_in_hint(&failure);
+                let missing =
+                    Failure(format!("no repository, file or folder `{name}`{hint}; {advice}"));
                 show(locate(&self.api, &name, None).await?.ok_or(missing)?).await
             }
             outcome => outcome,
@@ -185,7 +188,7 @@ impl<A: Api> Tools<A> {
             Some(meant) if is_of_path(&failure) => (failure.0, Some(meant.repository), meant.path),
             None if is_of_repository(&failure) => {
                 let kind = if is_folder { "folder or repository" } else { "file" };
-                (format!("no {kind} `{name}`"), None, normal(&name))
+                (format!("no {kind} `{name}`{}", sign_in_hint(&failure)), None, normal(&name))
             }
             _ => return Err(failure),
         };
@@ -204,6 +207,11 @@ impl<A: Api> Tools<A> {
 
 fn is_of_repository(Failure(text): &Failure) -> bool {
     text.starts_with("no repository `")
+}
+
+/// Returns the part of a visitor's failure that a message in its place must keep.
+fn sign_in_hint(Failure(text): &Failure) -> String {
+    if text.ends_with(SIGN_IN_HINT) { format!("; {SIGN_IN_HINT}") } else { String::new() }
 }
 
 fn is_of_path(Failure(text): &Failure) -> bool {

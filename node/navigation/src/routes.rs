@@ -7,6 +7,8 @@ use aeterna_node_api::navigation::{
     DEFAULT_FILES, Lookup, MAX_FILES, Navigation, Place, PositionParameters,
 };
 use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_api::search::Skipped;
+use aeterna_node_api::visitors::SIGN_IN_HINT;
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::blocking;
 use aeterna_node_request::checked::CheckedRepository;
@@ -148,11 +150,23 @@ async fn answer(
     let work = move || {
         let (_permit, _entered) = (permit, span.enter());
         let offsets = offsets(&source, &position)?;
+        let needs_hint = by.caller.is_visitor() && position.cursor.is_none();
         let workspace =
             Workspace::new(state, navigator, by.caller, api, home(repository, &read), cancel);
         workspace.insert(file.clone(), Some(source));
         let start = Start { file, read, context };
-        start.navigate(&workspace, lookup, &offsets, page).map(Json)
+        start.navigate(&workspace, lookup, &offsets, page).map(|mut found| {
+            if needs_hint && found.name.is_some() && found.results.is_empty() {
+                let (reason, message) = ("notPermitted".to_owned(), SIGN_IN_HINT.to_owned());
+                found.skipped.push(Skipped {
+                    reason,
+                    message,
+                    items: Vec::new(),
+                    repositories: None,
+                });
+            }
+            Json(found)
+        })
     };
     blocking::run(move || for_request(ids, work)).await?
 }

@@ -9,6 +9,7 @@ use aeterna_access::audit::Object;
 use aeterna_access::policy::Resource;
 use aeterna_access::token::TOKEN_PREFIX;
 use aeterna_access::{Action, Actor, Scope};
+use aeterna_node_api::visitors::SIGN_IN_HINT;
 use aeterna_node_service::access::{Access, SignInFailure, attributes_of};
 use aeterna_node_service::telemetry::request::current;
 use aeterna_repo::catalog::without_waiting;
@@ -373,8 +374,18 @@ async fn check_and_run(
             Err(problem) => return problem.into_response(),
         }
     }
+    let is_visitor = by.caller.is_visitor();
     request.extensions_mut().insert(by);
-    counted(next.run(request).await, in_progress)
+    let mut response = next.run(request).await;
+    if is_visitor
+        && let Some(problem) = response.extensions_mut().get_mut::<Problem>()
+        && problem.body().code == "repository-not-found"
+        // The problem may come from a request within this one.
+        && !problem.detail().ends_with(SIGN_IN_HINT)
+    {
+        problem.body_mut().detail.extend(["; ", SIGN_IN_HINT]);
+    }
+    counted(response, in_progress)
 }
 
 /// Checks an action on the tenant or the cluster. Returns the request, whose body the audit log may have read.

@@ -10,6 +10,7 @@ use aeterna_index::search::{
     Alert, CONTENT_ELSEWHERE, Cancel, Limits, SearchOutcome, SearchRequest, new_query,
 };
 use aeterna_node_api::search::{MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchParameters};
+use aeterna_node_api::visitors::{NOT_SIGNED_IN, SIGN_IN_HINT};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_service::config::Config;
 use aeterna_node_service::telemetry::request::{current, for_request};
@@ -328,6 +329,10 @@ fn counted(
             // Most installations have some submodule, so the hint would come with nearly every answer.
             if response.counts.documents.value > 0 || request.cursor.is_some() {
                 response.alerts.retain(|alert| alert.code != CONTENT_ELSEWHERE);
+            } else if caller.is_visitor() {
+                let code = NOT_SIGNED_IN.to_owned();
+                let message = format!("{SIGN_IN_HINT}: {}", state.access.sign_in_advice());
+                response.alerts.push(Alert { code, message, rewrite: None, position: None });
             }
             response.alerts.extend(timeout_alert(request));
             response.alerts.extend(saved::default_alert(state, caller, request));

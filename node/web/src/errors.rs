@@ -1,5 +1,6 @@
 //! Error pages for browsers, which replace the API's problem documents.
 
+use aeterna_node_api::visitors::SIGN_IN_HINT;
 use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::http::header;
@@ -26,7 +27,8 @@ pub fn shown(problem: Problem, mut response: Response) -> Response {
     let page = ErrorPage {
         status: body.status,
         title: &body.title,
-        detail: message(&body.detail),
+        // The page has a link in place of the hint.
+        detail: message(body.detail.trim_end_matches(SIGN_IN_HINT).trim_end_matches("; ")),
         request_id: &body.request_id,
         sign_in: frame.sign_in.as_deref().filter(|_| body.status == 404),
     };

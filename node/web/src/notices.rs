@@ -6,6 +6,7 @@ use aeterna_node_api::pasted::PastedKind;
 use aeterna_node_api::query::parts;
 use aeterna_node_api::search::{SearchNotice, Skipped, Span};
 use aeterna_node_api::similar::OTHER_SPELLING;
+use aeterna_node_api::visitors::NOT_SIGNED_IN;
 use aeterna_query::{Qualifier, Query};
 
 use super::code::message;
@@ -49,6 +50,8 @@ pub struct Notices {
     pub gaps: Vec<Skipped>,
     /// Sentences about forges on which the visitor has no linked account.
     pub unlinked: Vec<String>,
+    /// The link to the sign-in, if a search without one has found nothing.
+    pub sign_in: Option<String>,
     /// Sentences about files that every search of these repositories leaves out. They are shown on request.
     pub routine: Vec<Html>,
 }
@@ -73,6 +76,8 @@ impl Notices {
         for alert in alerts.into_iter().filter(|alert| PastedKind::of_notice(alert).is_none()) {
             if is_unaffected && alert.code == CONTENT_ELSEWHERE {
                 notices.routine.push(message(&alert.message));
+            } else if alert.code == NOT_SIGNED_IN {
+                notices.sign_in = Some(links::sign_in(&links::search(query.text())));
             } else if alert.code == NOT_LINKED {
                 notices.unlinked.push(alert.message);
             } else if alert.code == OTHER_SPELLING && alert.rewrite.is_some() {

@@ -70,6 +70,7 @@ migrations! {
     "20261231000032_given_branches",
     "20261231000040_anonymous_fetches",
     "20270101000030_grown_attempts",
+    "20270101000040_public_evidence",
 }
 
 const FIRST_RELEASE: i64 = 20_261_122_000_012;

@@ -7,7 +7,6 @@ mod derive;
 mod links;
 mod rows;
 mod tables;
-mod unlisted;
 mod update;
 
 use std::collections::{HashMap, HashSet};
@@ -105,6 +104,14 @@ impl Catalog {
         let mut apply = |update: ReadersUpdate| update.apply(&mut readers, &mut changes);
         self.follow_readers(&mut ReaderTables::default(), &mut apply).await?;
         Ok(Arc::unwrap_or_clone(readers))
+    }
+
+    /// Returns the repositories that are hidden until the next poll of their forge, and requests these polls. Reads all
+    /// rows, unlike [`Self::follow_readers`].
+    pub async fn request_polls_for_unlisted(&self) -> Result<HashSet<RepositoryId>, CatalogError> {
+        let mut tables = ReaderTables::default();
+        self.follow_readers(&mut tables, &mut |_: ReadersUpdate| {}).await?;
+        Ok(tables.unlisted())
     }
 
     /// Reads the changes that `tables` lacks, and passes their effect to `apply`. Returns the number of rows read,

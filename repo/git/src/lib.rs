@@ -56,6 +56,7 @@ mod own_files;
 mod packs;
 mod patch;
 mod progress;
+mod publicity;
 mod refs;
 mod remerge;
 mod remote;
@@ -114,6 +115,7 @@ pub use self::{
     mirror::{sync_folder, write_durably},
     objects::object_id,
     patch::patch,
+    publicity::{ask_for_head, origins},
     refs::HEAD_REF,
     renames::find_renames,
     selection::newest,

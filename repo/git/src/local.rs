@@ -211,7 +211,7 @@ impl LocalSource {
     }
 }
 
-fn open_isolated(path: &Path) -> Result<gix::Repository, gix::Error> {
+pub(super) fn open_isolated(path: &Path) -> Result<gix::Repository, gix::Error> {
     gix::open_opts(path, gix::open::Options::isolated().with(gix::sec::Trust::Reduced))
 }
 

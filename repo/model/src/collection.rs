@@ -11,6 +11,12 @@ pub use crate::compat::{collection, is_of_documents, is_of_issues, tenant_of};
 pub const ISSUES: &str = "issues";
 pub const ACCOUNTS: &str = "accounts";
 
+/// Returns the id that takes the place of an [`account`] whose profile needs a sign-in.
+#[doc(hidden)]
+pub fn behind_sign_in(account: RepositoryId) -> RepositoryId {
+    RepositoryId(Uuid::from_u128(account.0.as_u128() ^ 1))
+}
+
 /// Returns the repository id that controls the visibility of an account on a forge.
 pub fn account(connection: Uuid, login: &str) -> RepositoryId {
     let mut digest = Context::new(&SHA256);

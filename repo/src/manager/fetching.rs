@@ -9,10 +9,9 @@ use tokio::runtime::Handle;
 
 use super::inner::Inner;
 use super::mirrors::{self, MirrorBackup};
-use super::remotes::ACCESS_DENIED_CODES;
 use super::{blocking, documents, folders};
 use crate::catalog::{Archive, JobKind, Record};
-use crate::git::{self, FetchContext, Fetched, GitError, MirrorPaths, RemoteUrl};
+use crate::git::{self, FetchContext, Fetched, MirrorPaths, RemoteUrl};
 use crate::{ManagerError, StoredUrl, spans};
 
 pub(super) async fn verify_mirror(
@@ -81,7 +80,7 @@ pub(super) async fn fetch(
         })
         .await;
     }
-    let tenant = record.repository.tenant.clone();
+    let repository = record.repository.clone();
     // The first attempt of a reindex reuses an intact mirror; retries fetch everything again.
     let from_scratch = is_damaged || kind == JobKind::Reindex && record.repository.attempts > 0;
     let fetch = move || {
@@ -98,7 +97,7 @@ pub(super) async fn fetch(
             started: Instant::now(),
         };
         let place = MirrorPaths { home: &home, temporary: &temporary };
-        let login = runtime.block_on(inner.login(&tenant, &url))?;
+        let login = runtime.block_on(inner.login(&repository.tenant, &url))?;
         let remote = inner.remotes.remote(&url, login.as_ref());
         let own = &inner.remotes.own_files;
         let receive = || git::fetch_except(own, &remote, place, &globs, from_scratch, &context);
@@ -108,24 +107,9 @@ pub(super) async fn fetch(
             Ok(_) => inner.note_unchanged(id, stamp, &globs),
             Err(_) => git::remove_folder(&temporary)?,
         }
-        let failure = fetched.as_ref().err().map(GitError::code);
-        if let Some(is_anonymous) = is_anonymous(&url, login.is_some(), failure) {
-            runtime.block_on(inner.catalog.set_anonymous(id, is_anonymous))?;
-        }
+        inner.note_fetch(&runtime, &repository, (&remote, &context), fetched.as_ref().err())?;
         Ok(fetched?)
     };
     let record_failure = |error: &ManagerError| spans::failed(&tracing::Span::current(), error);
     blocking::run("fetch", move || fetch().inspect_err(record_failure)).await
-}
-
-/// Returns whether a fetch shows that anyone can read the remote; `None` if it shows nothing. `failure` is the code of
-/// its error.
-fn is_anonymous(url: &RemoteUrl, has_login: bool, failure: Option<&str>) -> Option<bool> {
-    match (url, failure) {
-        (RemoteUrl::Local(_), _) => None,
-        // Without a credential, `ssh` uses the keys of the server's user.
-        (RemoteUrl::Ssh(_), _) => Some(false),
-        (RemoteUrl::Http(_), None) => Some(!has_login),
-        (RemoteUrl::Http(_), Some(code)) => ACCESS_DENIED_CODES.contains(&code).then_some(false),
-    }
 }

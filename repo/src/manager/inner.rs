@@ -19,6 +19,7 @@ use super::mirrors::MirrorQueue;
 use super::namesakes::Lineages;
 use super::pauses::Pauses;
 use super::polling::Polls;
+use super::publicity::RecordedAnswers;
 use super::query_cache::QueryCache;
 use super::remote_access::RemoteAccess;
 use super::revisions::Ancestries;
@@ -53,6 +54,7 @@ pub(crate) struct Inner {
     pub(crate) folders: Folders,
     pub(crate) pauses: Pauses,
     pub(crate) polls: Polls,
+    pub(crate) answers: RecordedAnswers,
     pub(crate) shutdown: Shutdown,
 
     pub(crate) scheduler: Notify,
@@ -89,6 +91,7 @@ impl Inner {
             folders: Folders::new(remotes.allow_folders),
             pauses: Pauses::new(config.disk_full_pause),
             polls: Polls::default(),
+            answers: RecordedAnswers::default(),
             shutdown: Shutdown::default(),
             scheduler: Notify::new(),
             pushed: Notify::new(),

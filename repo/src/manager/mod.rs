@@ -36,6 +36,7 @@ mod parts;
 mod past;
 mod pauses;
 mod polling;
+mod publicity;
 mod pushes;
 mod query_cache;
 mod reconcile;
@@ -190,6 +191,7 @@ impl RepoManager {
             start_task("replicas", &failed, follow_copies(inner.clone())),
             start_task("comparison", &failed, comparison::run(inner.clone())),
             start_task("freshness", &failed, polling::run(inner.clone())),
+            start_task("publicity", &failed, publicity::run(inner.clone())),
             start_task("watermark", &failed, watermark::run(inner.clone())),
             start_task("usage", &failed, usage::run(inner.clone())),
         ];

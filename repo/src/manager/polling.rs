@@ -282,7 +282,9 @@ async fn call_remote(
             Some(mirror) => {
                 // A job may replace the mirror's refs at any time, so its stamp is taken first too.
                 let stamp = stamp.and_then(|stamp| stamp.with_mirror(mirror.path(), &branches));
-                let has_changed = git::has_changed(remote, &mirror, &branches, context)?;
+                let asked = git::has_changed(remote, &mirror, &branches, context);
+                inner.note_poll(&runtime, &tenant, (remote, context), asked.as_ref().err());
+                let has_changed = asked?;
                 if let (Some(stamp), false) = (stamp, has_changed) {
                     inner.polls.unchanged.lock().insert(id, stamp);
                 }

@@ -69,6 +69,9 @@ pub struct RemoteAccess {
     pub own_files: OwnFiles,
     /// Whether folders that are not git repositories are read, from the first job on.
     pub allow_folders: bool,
+    /// How long the evidence that a repository is public stays valid. `None` gathers none, for a server without visitors.
+    #[doc(hidden)]
+    pub evidence_lifetime: Option<Duration>,
 }
 
 impl RemoteAccess {

@@ -35,6 +35,7 @@ mod parts;
 mod polling;
 mod postgres;
 mod proxy;
+mod public_evidence;
 mod read_replicas;
 mod reader_changes;
 mod recovery;

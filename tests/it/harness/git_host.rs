@@ -17,6 +17,8 @@ use super::free_address;
 struct State {
     /// Accepted `user:password` in base64.
     account: String,
+    /// Prefixes of paths that accept another account.
+    guarded: HashMap<String, String>,
     /// `Authorization` headers that were received.
     seen: Vec<String>,
     /// Whether connections of git are closed without an answer.
@@ -54,6 +56,15 @@ impl GitHost {
     /// With an empty account, the host needs no sign-in.
     pub fn change_account(&self, account: &str) {
         self.state.lock().unwrap().account = account.to_owned();
+    }
+
+    /// Sets or removes the account that the paths with a prefix need instead.
+    pub fn guard(&self, start: &str, account: Option<&str>) {
+        let guarded = &mut self.state.lock().unwrap().guarded;
+        match account {
+            Some(account) => drop(guarded.insert(start.to_owned(), account.to_owned())),
+            None => drop(guarded.remove(start)),
+        }
     }
 
     /// Sets whether connections of git are closed without an answer. The API still answers.
@@ -122,7 +133,9 @@ fn answer(mut stream: TcpStream, root: &Path, state: &Mutex<State>) -> Option<()
         if !given.is_empty() {
             state.seen.push(given.clone());
         }
-        state.account.is_empty() || given.strip_prefix("Basic ") == Some(state.account.as_str())
+        let guard = state.guarded.iter().find(|(start, _)| target.starts_with(start.as_str()));
+        let account = guard.map_or(&state.account, |(_, account)| account);
+        account.is_empty() || given.strip_prefix("Basic ") == Some(account.as_str())
     };
     if !accepted {
         let refusal = "HTTP/1.1 401 Unauthorized\r\nWWW-Authenticate: Basic realm=\"git\"\r\n\

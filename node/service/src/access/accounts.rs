@@ -10,6 +10,7 @@ use aeterna_index::RepositoryId;
 use aeterna_index::search::Visible;
 use aeterna_node_service_cache::visible::{Ceiling, forges_allow};
 use aeterna_repo::catalog::{AccountSource, Readers};
+use aeterna_repo::collection::behind_sign_in;
 use uuid::Uuid;
 
 /// Visible accounts, cached for recent callers.
@@ -89,13 +90,17 @@ fn find(
         tracing::warn!(%error, principal = caller.principal, "a policy hides users and organisations");
     }
     let found: HashSet<Uuid> = found.ids.into_iter().collect();
-    let mut visible = HashSet::new();
+    let mut visible = HashSet::<RepositoryId>::new();
     for source in shown.into_iter().filter(|source| found.contains(&source.repository.0)) {
         visible.extend(&source.of_code);
         // On some forges, people may read a repository's code and not its issues.
         if is_allowed(source.issues) {
             visible.extend(&source.of_issues);
         }
+    }
+    if !caller.is_visitor() {
+        let limited: Vec<RepositoryId> = visible.iter().copied().map(behind_sign_in).collect();
+        visible.extend(limited);
     }
     visible
 }

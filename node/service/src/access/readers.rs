@@ -138,6 +138,14 @@ impl Access {
         Ok(control.readers.refresh(catalog).await?)
     }
 
+    /// Returns whether a repository is hidden until the next poll of its forge, and requests that poll.
+    #[doc(hidden)]
+    pub async fn awaits_poll(&self, id: RepositoryId) -> Result<bool, ManagerError> {
+        let Some(control) = &self.control else { return Ok(false) };
+        control.readers.reload_unless(self.manager.catalog(), || false).await?;
+        Ok(control.readers.loading.lock().await.unlisted().contains(&id))
+    }
+
     /// Loads the forges' permissions for repositories that were just read from the catalog, which are hidden until then.
     /// Makes no query unless one of them is new to this node.
     pub async fn load_readers_of(&self, ids: &[RepositoryId]) -> Result<(), ManagerError> {

@@ -81,7 +81,7 @@ impl Access {
         }
         let readers = ForgeReaders::load(manager.catalog()).await.map_err(LoadError::from)?;
         let visitors = match config.visitors {
-            true => Some(Visitors::load(manager.catalog()).await.map_err(LoadError::from)?),
+            true => Some(Visitors::load(manager.catalog(), config).await.map_err(LoadError::from)?),
             false => None,
         };
         if config.visitors && config.behind_proxy && config.trusted_proxies.is_empty() {

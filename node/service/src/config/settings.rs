@@ -373,7 +373,8 @@ settings! {
     /// Interval, in seconds, at which connected forges are polled for changes. Webhooks report changes at once.
     forge_interval_seconds: u64 = 300, "forges.interval_seconds", "AETERNA_FORGES_INTERVAL_SECONDS", Some((1, 604_800));
     /// Time, in seconds, for which permissions from a forge are valid after it last confirmed them; its private
-    /// repositories are hidden after that. Default: 1800, or six times `forges.interval_seconds` if only that is set.
+    /// repositories are hidden after that. Visitors lose a repository that was not seen to be public for as long.
+    /// Default: 1800, or six times `forges.interval_seconds` if only that is set.
     forge_permissions_seconds: u64 = 1800, "forges.permissions_seconds", "AETERNA_FORGES_PERMISSIONS_SECONDS", Some((1, 31_536_000));
 
     /// Size, in bytes, above which the local server drops the folders that were unused the longest. It does not index a

@@ -14,10 +14,9 @@ use super::Readers;
 use super::links::Links;
 use super::rows::RepositoryRow;
 use super::tables::{Connected, Forge, Names, ReaderTables};
-use super::unlisted::{folder_of, is_below};
 use crate::accounts::{AccountSource, owners};
 use crate::descriptions::topics;
-use crate::restrictions::places::{RestrictedPlaces, family, is_wiki};
+use crate::restrictions::places::{RestrictedPlaces, family, folder_of, is_below, is_wiki};
 use crate::restrictions::{Restriction, RestrictionsByTenant, serves};
 
 /// Rows with all rows that they are linked to.
@@ -228,7 +227,8 @@ impl<'a> TrustedReaders<'a> {
     }
 }
 
-/// Finds the same repositories as [`crate::Catalog::request_polls_for_unlisted`].
+/// Finds the repositories that were added below a connection with the forge's permissions since its last poll, and that
+/// the forge has not listed. They may be private, so nobody finds them until the next poll ends.
 fn unlisted(tables: &ReaderTables, rows: &Related<'_>) -> Vec<(RepositoryId, Uuid)> {
     let mut listed = HashSet::new();
     for (connection, _, one) in &rows.connected {

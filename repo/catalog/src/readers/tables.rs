@@ -16,11 +16,10 @@ use uuid::Uuid;
 use super::derive::{Related, derive};
 use super::links::{AccountIds, ForgeLinks, Links};
 use super::rows::{ChangeRow, ConnectedRow, ConnectionRow, Position, RepositoryRow, Rows};
-use super::unlisted::folder_of;
 use super::update::ReadersUpdate;
 use crate::account_links::{forge_below, parse_ids};
 use crate::clone_urls::other_places;
-use crate::restrictions::places::family;
+use crate::restrictions::places::{family, folder_of};
 use crate::restrictions::{Restriction, forge_at, place_and_identity, prefix_of};
 
 /// After this time, the next change reads all rows. That finds changes that were made without triggers, as by logical
@@ -146,6 +145,12 @@ impl ReaderTables {
         let forges =
             restricting.map(|one| (one.tenant.clone(), one.name.clone(), one.kind.clone()));
         ForgeLinks { links: Arc::clone(&self.account_links), forges: Arc::new(forges.collect()) }
+    }
+
+    /// Returns the repositories that are hidden until the next poll of their forge.
+    #[doc(hidden)]
+    pub fn unlisted(&self) -> HashSet<RepositoryId> {
+        self.unlisted.iter().map(|(id, _)| *id).collect()
     }
 
     pub(super) fn position(&self) -> Option<Position> {

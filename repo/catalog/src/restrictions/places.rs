@@ -19,6 +19,20 @@ pub(crate) fn family(place: &str) -> String {
     }
 }
 
+pub(crate) fn is_ssh(place: &str) -> bool {
+    place.split_once('/').is_some_and(|(authority, _)| authority.ends_with(":ssh"))
+}
+
+/// Returns whether a place is below a prefix, at its port or over ssh.
+pub(crate) fn is_below(place: &str, prefix: &str) -> bool {
+    place.starts_with(prefix)
+        || is_ssh(place) && without_port(place).starts_with(&without_port(prefix))
+}
+
+pub(crate) fn folder_of(place: &str) -> &str {
+    place.rsplit_once('/').map_or(place, |(folder, _)| folder)
+}
+
 pub(crate) fn is_wiki(place: &str) -> bool {
     place.ends_with(WIKI)
 }
