@@ -206,6 +206,10 @@ impl Router {
         }
     }
 
+    pub(crate) fn hears_nobody(&self) -> bool {
+        self.membership.peers().iter().all(|(name, peer)| *name == self.me || peer.gone())
+    }
+
     /// Returns whether a node is suspected or down.
     pub fn is_suspected(&self, node: &NodeName) -> bool {
         self.target_of(node).is_none_or(|target| target.suspected)
