@@ -253,6 +253,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     let timeout = limits_of(&config).shutdown_timeout;
     let (cluster, calls) = match opening {
         Some(opening) => {
+            let opening = opening.with_restart_grace(config.restart_grace_seconds);
             let joined =
                 opening.join(&config, ports.address, Arc::clone(&manager), cluster_metrics);
             tokio::select! {

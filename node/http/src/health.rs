@@ -143,6 +143,9 @@ async fn readiness(state: &ServerState) -> Result<Ready, Problem> {
     if let Some(why) = state.cluster.as_ref().and_then(|cluster| cluster.missing_map_reason()) {
         return Err(not_ready(why));
     }
+    if let Some(why) = state.cluster.as_ref().and_then(|cluster| cluster.impairment()) {
+        return Err(not_ready(format!("the node has stepped aside: {why}")));
+    }
     let health = without_waiting(state.manager.health()).await;
     match &state.cluster {
         None if !health.catalog => {

@@ -69,6 +69,7 @@ migrations! {
     "20261231000031_branches_of_connected",
     "20261231000032_given_branches",
     "20261231000040_anonymous_fetches",
+    "20270101000010_excluded_nodes",
     "20270101000030_grown_attempts",
     "20270101000040_public_evidence",
 }

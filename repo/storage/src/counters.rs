@@ -122,6 +122,10 @@ impl Counters {
         }
     }
 
+    pub(crate) fn forget_failures(&self) {
+        self.failing.iter().for_each(|failure| *failure.lock() = None);
+    }
+
     fn failing_at(&self, action: ColdAction) -> MutexGuard<'_, Option<FailureSpan>> {
         self.failing[action as usize].lock()
     }

@@ -66,6 +66,7 @@ mod mistakes;
 mod multipart;
 mod open;
 mod priority;
+mod probe;
 mod range_set;
 mod recovery;
 mod restore;
@@ -92,6 +93,8 @@ pub use self::layout::{ManifestScope, Position};
 pub use self::manifest::{ColdFile, ColdManifest};
 #[cfg(feature = "mistakes")]
 pub use self::mistakes::let_former_owners_upload;
+#[doc(hidden)]
+pub use self::probe::ColdProbe;
 pub use self::recovery::Recovery;
 pub use self::verify::{AuditProblem, Depth, Garbage, Verification};
 

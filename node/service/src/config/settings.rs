@@ -411,6 +411,10 @@ settings! {
     // `Config` is released and cannot grow, so new settings go below.
     @later
 
+    /// Seconds for which a node that was stopped keeps its place as a holder of its shards; 0 means six heartbeat timeouts.
+    /// Use the same value on every node: the leader applies its own.
+    restart_grace_seconds: u64 = 0, "cluster.restart_grace_seconds", "AETERNA_CLUSTER_RESTART_GRACE_SECONDS", Some((0, 900));
+
     /// Let anyone search and read without a sign-in, except private repositories.
     visitors: bool = false, "access.visitors", "AETERNA_VISITORS", None;
     /// Like `access.principal_requests_per_second`, for the visitors at one address or IPv6 /64 network.
