@@ -1,0 +1,35 @@
+//! Marks the repositories whose text is indexed, while their commits are only in an archive.
+
+use super::Shard;
+use crate::IndexError;
+use crate::document::RepositoryId;
+
+impl Shard {
+    /// Returns the name of the archive that has a repository's commits.
+    #[doc(hidden)]
+    pub fn history_archive(&self, id: RepositoryId) -> Option<String> {
+        self.snapshot().manifest.repositories.get(&id)?.history_archive.clone()
+    }
+
+    /// With an archive, removes a repository's commits, which searches then report as archived. With `None`, they are
+    /// due to be read again.
+    ///
+    /// # Errors
+    /// When a manifest cannot be written.
+    #[doc(hidden)]
+    pub fn set_history_archive(
+        &self,
+        id: RepositoryId,
+        archive: Option<&str>,
+    ) -> Result<(), IndexError> {
+        {
+            let _writing = self.writing()?;
+            let _commit = self.commit.lock();
+            let mut manifest = self.snapshot().manifest.clone();
+            let Some(state) = manifest.repositories.get_mut(&id) else { return Ok(()) };
+            state.history_archive = archive.map(str::to_owned);
+            self.commit_manifest(manifest)?;
+        }
+        if archive.is_some() { self.remove_commits(id) } else { Ok(()) }
+    }
+}
