@@ -364,6 +364,7 @@ async fn open(
     let archive = cold.clone().or_else(|| archive_of(config));
     let mut remotes = identities::remotes(config, cold, issues, observer)?;
     (remotes.archive, remotes.idle) = (archive, config.idle_days());
+    remotes.keep_searchable = config.archive_keep_searchable;
     remotes.evidence_lifetime =
         config.visitors.then(|| Duration::from_secs(config.forge_permissions_seconds));
     (remotes.own_files, remotes.allow_folders) = (own_files, config.allow_folders);

@@ -49,8 +49,9 @@ pub(super) fn advice(name: &str, value: &str) -> Option<Advice> {
         "repogroup" => {
             explain("name the repositories with `set:`, `repo:`, `org:` or a regular expression")
         }
-        "repohasfile" | "repohascommitafter" => {
-            explain("repositories cannot be filtered by their content; use `repo:` or `org:`")
+        "repohasfile" => explain(&format!("write `repo:has.path({value})`")),
+        "repohascommitafter" => {
+            explain("search for `type:commit after:DATE` to find recent commits")
         }
         "stars" | "followers" | "forks" | "help-wanted-issues" | "good-first-issues" => {
             explain("this repository attribute is not indexed; use `repo:` or `org:`")

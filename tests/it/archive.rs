@@ -141,6 +141,36 @@ fn an_archived_repository_is_left_out_cloned_without_the_server_and_restored() {
 }
 
 #[test]
+fn an_archived_or_misspelt_repository_makes_no_complete_zero() {
+    let all = ["shop", "other"].map(|name| Git::with_files(name, &[("a.txt", b"needle\n")]));
+    let server = Server::start();
+    all.iter().for_each(|git| drop(server.add_whole(&git.url())));
+    assert_eq!(server.cli(&["repo", "archive", "owner/shop", "--wait"]).code, 0);
+    for (query, code, text) in [
+        ("absent", 2, "owner/shop"),
+        ("absent -repo:owner/shop", 1, ""),
+        ("absent repo:owner/other", 1, ""),
+        ("absent repo:other -repo:owner/gone", 1, ""),
+        ("absent repo:owner/ohter", 2, "owner/ohter"),
+        ("absent (repo:other OR org:onwer)", 2, "onwer"),
+    ] {
+        assert_eq!(server.cli(&["search", query]).code, 1, "{query}");
+        for form in ["--exact", "--json", "--count-by=repo"] {
+            let ran = server.cli(&["search", "--require-complete", form, query]);
+            assert!(ran.code == code && ran.stderr.contains(text), "{query} {form}: {ran:?}");
+        }
+    }
+    for route in ["counts?by=repo&", "trend?"] {
+        for (query, is_complete) in [("needle", false), ("needle -repo:owner/shop", true)] {
+            let answer = server.get(&format!("/api/v1/search/{route}q={}", escape(query))).json();
+            assert_eq!(answer["complete"], is_complete, "{answer}");
+        }
+    }
+    let foreign = server.cli(&["search", "repohasfile:go.mod needle"]);
+    assert!(foreign.stderr.contains("repo:has.path(go.mod)"), "{foreign:?}");
+}
+
+#[test]
 fn every_node_reports_an_archived_repository_and_another_owner_restores_it() {
     let git = Git::with_files("shop", &[("a.txt", b"needle\n")]);
     let mut cluster = Cluster::start(3, &[]);

@@ -9,6 +9,7 @@ mod accounts;
 mod alert_evaluation;
 mod alerts;
 mod archive;
+mod archive_history;
 mod audit;
 mod backups;
 mod bad_input;

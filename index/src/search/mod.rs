@@ -27,6 +27,7 @@ pub use counting::CountMethod;
 pub use gaps::files_left_out::CONTENT_ELSEWHERE;
 pub use gaps::gap::{Gap, GapItem, GapReason};
 pub use gaps::parts::{CoveredPart, PartSelection};
+pub use history::gaps::HISTORY_ARCHIVED;
 pub use history::{FoundChange, FoundHunk, FoundLine};
 pub use paging::cursor::{cursor_at, place_of, states_of};
 pub use paging::gather::{GatheredPage, Gatherer, Place, SourceEnd, Step};

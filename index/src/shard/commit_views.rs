@@ -26,6 +26,8 @@ pub(crate) enum Gap {
     /// Commits up to this time are still to be read.
     Unread(i64),
     Cut(HistoryCut),
+    /// The commits are in an archive. They were all pushed by this time.
+    Archived(i64),
     /// An earlier version read some of the commits, and left out changes that this version indexes.
     Outdated,
 }
@@ -136,6 +138,10 @@ fn gap(code: &RepositoryState, stored: Option<&RepositoryState>) -> Option<Gap> 
     };
     match stored.filter(is_current).and_then(|stored| stored.coverage) {
         Some(coverage) => coverage.unread.map(Gap::Unread).or(coverage.cut.map(Gap::Cut)),
+        None if code.history_archive.is_some() => {
+            let pushed = code.revisions.values().map(|revision| revision.indexed_at).max()?;
+            Some(Gap::Archived(i64::try_from(pushed.div_ceil(1000)).unwrap_or(i64::MAX)))
+        }
         None => Some(Gap::Behind),
     }
 }

@@ -439,6 +439,7 @@ fn record_update(
         coverage: Some(coverage),
         exclusions: super::Exclusions::default(),
         owners_file: None,
+        history_archive: None,
     };
     manifest.repositories.insert(id, state);
     manifest.lost.remove(&id);

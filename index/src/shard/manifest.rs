@@ -78,6 +78,9 @@ pub(crate) struct RepositoryState {
     pub(crate) exclusions: Exclusions,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) owners_file: Option<OwnersFile>,
+    /// The archive that has its commits, while the index of commits does not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) history_archive: Option<String>,
 }
 
 impl RepositoryState {

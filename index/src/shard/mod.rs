@@ -20,6 +20,7 @@ mod export;
 pub(crate) mod folder;
 mod gate;
 mod history;
+mod history_archive;
 mod history_records;
 mod live;
 mod maintain;

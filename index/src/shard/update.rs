@@ -352,6 +352,7 @@ fn update_revisions(manifest: &mut Manifest, entry: &Entry<'_>) {
             coverage: None,
             exclusions: super::Exclusions::default(),
             owners_file: None,
+            history_archive: None,
         });
     state.info = update.repository.clone();
     state.texts = texts.unwrap_or(&state.texts).clone();

@@ -107,7 +107,7 @@ pub struct Repository {
     pub size_bytes: u64,
     /// Number of documents in all indexed revisions.
     pub document_count: u64,
-    /// The git bundle in cold storage; only while the repository is archived.
+    /// The git bundle in cold storage; only while the repository or its history is archived.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<Archive>,
     /// Whether the repository is exempt from automatic archiving when unused.
@@ -133,7 +133,10 @@ impl Repository {
         let Some((keeping, stage)) = keeping.zip(stage) else { return shown };
         shown.state = stage.as_str().to_owned();
         shown.pinned = keeping.is_pinned;
-        let archive = keeping.archive.as_ref().filter(|_| stage == repo::Stage::Archived);
+        let archive = keeping
+            .archive
+            .as_ref()
+            .filter(|archive| stage == repo::Stage::Archived || archive.keeps_text());
         shown.archive = archive.map(|archive| Archive {
             key: archive.bundle.clone(),
             size_bytes: archive.bytes,

@@ -7,7 +7,7 @@ use aeterna_node_api::counts::{Counts, FIRST_CURSOR, Figure, Row, Trend};
 use aeterna_node_api::search::{SearchNotice, Skipped};
 use aeterna_query::Query;
 use clap::Args;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::access::{get, print_json};
 use super::client::{Client, ClientError};
@@ -75,7 +75,7 @@ pub async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
         Err(CommandError::Search { problem, .. })
             if problem.parameter.as_deref() == Some("cursor") =>
         {
-            ask(&client, "trend", &args.query, &parameters).await?
+            ask(&client, &["search", "trend"], &args.query, &parameters).await?
         }
         answer => answer?,
     };
@@ -94,7 +94,7 @@ async fn add_up_parts(
     parameters: &[(&str, &str)],
 ) -> Result<Trend, CommandError> {
     let first = [parameters, &[("cursor", FIRST_CURSOR)]].concat();
-    let mut trend: Trend = ask(client, "trend", query, &first).await?;
+    let mut trend: Trend = ask(client, &["search", "trend"], query, &first).await?;
     while let Some(cursor) = trend.next_cursor().map(str::to_owned) {
         if let Some(progress) = &trend.progress {
             show_progress(&format!(
@@ -103,7 +103,7 @@ async fn add_up_parts(
             ));
         }
         let next = [parameters, &[("cursor", cursor.as_str())]].concat();
-        trend.add(ask(client, "trend", query, &next).await?);
+        trend.add(ask(client, &["search", "trend"], query, &next).await?);
     }
     Ok(trend)
 }
@@ -125,10 +125,15 @@ pub async fn by_value(
     let limit = args.limit.unwrap_or(if is_for_people { SHOWN_VALUES } else { MAX_VALUES });
     let limit = limit.min(MAX_VALUES).to_string();
     let answer: Counts =
-        ask(client, "counts", query.text(), &[("by", by), ("limit", &limit)]).await?;
+        ask(client, &["search", "counts"], query.text(), &[("by", by), ("limit", &limit)]).await?;
     if args.require_complete && !answer.complete {
         let reasons = Vec::from_iter(answer.skipped.iter().map(skipped_line));
         return Err(CommandError::Other(reasons.join("; ")));
+    }
+    if args.require_complete && answer.rows().is_empty() && query.names_repositories() {
+        // Only a search refuses a name that no repository has.
+        let strict = [("requireComplete", "true"), ("mode", "exact")];
+        let _: IgnoredAny = ask(client, &["search"], query.text(), &strict).await?;
     }
     let rows = answer.rows();
     if args.json {
@@ -148,11 +153,11 @@ pub async fn by_value(
 
 async fn ask<T: DeserializeOwned>(
     client: &Client,
-    route: &str,
+    route: &[&str],
     query: &str,
     parameters: &[(&str, &str)],
 ) -> Result<T, CommandError> {
-    match get(client, &["search", route], &[&[("q", query)], parameters].concat()).await {
+    match get(client, route, &[&[("q", query)], parameters].concat()).await {
         Err(CommandError::Client(ClientError::Problem(problem))) => {
             Err(CommandError::Search { problem, query: query.to_owned() })
         }

@@ -131,7 +131,7 @@ pub enum RepoCommand {
         #[arg(long)]
         wait: bool,
     },
-    /// Restore an archived repository.
+    /// Restore an archived repository, or its archived history.
     Restore {
         #[command(flatten)]
         repository: NamedArgs,

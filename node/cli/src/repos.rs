@@ -177,7 +177,8 @@ impl RepoCommands {
         let request = self.client.request(Method::POST, &["api", "v1", "repos", &before.id, what]);
         let repository = self.client.json(request).await?;
         // No job starts if the repository is not archived.
-        let before = (what != "restore").then_some(&*before.updated_at);
+        let before =
+            (what != "restore" || has_archived_history(&before)).then_some(&*before.updated_at);
         self.started(repository, before, wait).await
     }
 
@@ -456,6 +457,10 @@ pub fn ready_line(repository: &Repository) -> String {
     )
 }
 
+fn has_archived_history(repository: &Repository) -> bool {
+    repository.archive.is_some() && repository.state != "archived"
+}
+
 /// Formats the state with the job's progress.
 fn state_of(repository: &Repository) -> String {
     let percent = repository
@@ -467,6 +472,9 @@ fn state_of(repository: &Repository) -> String {
     if repository.state == "approved" && io::stdout().is_terminal() {
         let before = repository.queue_position.map(|position| format!(", {position} before it"));
         return format!("queued{}", before.unwrap_or_default());
+    }
+    if has_archived_history(repository) && io::stdout().is_terminal() {
+        return format!("{} (history archived)", repository.state);
     }
     match repository.queue_position {
         Some(position) => format!("{} (queued, {position} before it)", repository.state),
@@ -519,7 +527,7 @@ fn details(repository: &Repository) -> String {
     let mut text = String::new();
     for key in order {
         // An archived repository has no index, which these fields describe.
-        if repository.archive.is_some() && ["symbols", "lastChanges"].contains(&key) {
+        if repository.state == "archived" && ["symbols", "lastChanges"].contains(&key) {
             continue;
         }
         let value = match facts.get(key) {
@@ -537,6 +545,9 @@ fn details(repository: &Repository) -> String {
         let total = progress.total.map(|total| format!(" of {total}")).unwrap_or_default();
         let line = format!("{} {}{total}", progress.phase.as_str(), progress.done);
         text.push_str(&format!("{:<15} {line}\n", "progress"));
+    }
+    if has_archived_history(repository) {
+        text.push_str(&format!("{:<15} archived; the text is still searched\n", "history"));
     }
     if let Some(archive) = &repository.archive {
         let key = archive.key.as_deref().unwrap_or("no commits");

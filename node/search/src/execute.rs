@@ -320,7 +320,7 @@ fn counted(
 ) -> Result<SearchOutcome, Problem> {
     let is_restricted = !finds_everything(state, caller);
     let sink: &mut dyn Sink = if is_restricted { &mut Restricted::new(sink) } else { sink };
-    match search(sink) {
+    match crate::named::after_search(state, caller, request, search(sink)) {
         Ok(mut response) => {
             if is_restricted {
                 hide_statistics(&mut response.explain, response.counts.documents.value);

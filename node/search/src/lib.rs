@@ -68,6 +68,7 @@ pub mod gather;
 pub mod lines;
 mod missing;
 mod mixed;
+mod named;
 mod paging;
 pub mod parsed;
 mod pasted;

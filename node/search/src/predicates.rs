@@ -25,7 +25,7 @@ use crate::state::ServerState;
 /// Each takes a search of its own.
 const MAX_PREDICATES: usize = 4;
 /// Code of the alert that names archived repositories.
-const ARCHIVED: &str = "archived";
+pub(crate) const ARCHIVED: &str = "archived";
 
 /// Runs a search for the query with lists of repositories in place of its predicates. Blocks.
 pub(crate) fn search_selected(

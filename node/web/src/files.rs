@@ -364,8 +364,16 @@ async fn file(
     };
     let owners = file.owners.iter().map(files_of).collect();
     let scope = Scope::new(&repository, revision);
+    let beside = async {
+        if repository.archive.is_some() {
+            // The file does not wait for the restore.
+            let note = "The other files are listed once the archived history is restored.";
+            return Html(format!("<p class=\"dim\">{note}</p>"));
+        }
+        tree::beside(visitor, name, path, revision, false).await
+    };
     let (tree, matches, upstream) = tokio::join!(
-        tree::beside(visitor, name, path, revision, false),
+        beside,
         matches::find(visitor, &scope, path, &file, query),
         upstream::of(visitor, &repository, &file.commit, path),
     );

@@ -271,7 +271,7 @@ pub async fn overview(visitor: &Visitor, name: &str) -> Result<Response, Problem
 
 async fn overview_with(visitor: &Visitor, name: &str, draft: Draft) -> Result<Response, Problem> {
     let repository: Repository = visitor.get(&links::api(name, "")).await?;
-    let folder = match repository.revisions.is_empty() || repository.state == "archived" {
+    let folder = match repository.revisions.is_empty() || repository.archive.is_some() {
         true => None,
         // While the shard moves to another node, the page omits the folder.
         false => listed(visitor, name, b"", "").await.ok(),

@@ -27,9 +27,17 @@ pub struct Archive {
     pub bytes: u64,
     /// Time at which the current phase began.
     pub since: OffsetDateTime,
-    /// Whether the index and the mirror are deleted.
+    /// Whether the data that the archive replaces is deleted.
     #[doc(hidden)]
     pub is_cleared: bool,
+}
+
+impl Archive {
+    /// Returns whether the repository is searched, while its git data is only in this archive.
+    #[doc(hidden)]
+    pub fn keeps_text(&self) -> bool {
+        self.phase == ArchivePhase::Restored && self.is_cleared
+    }
 }
 
 /// A repository's archive and pin, which are stored apart from its record.
@@ -67,6 +75,8 @@ pub(super) fn parse_phase(word: &str) -> Result<ArchivePhase, CatalogError> {
 }
 
 type ArchiveRow = (String, String, i64, i64, bool);
+const ARCHIVE_COLUMNS: &str = "phase, bundle, bytes, changed_at, CASE WHEN phase = 'restored' \
+     THEN COALESCE(history_archived_at = changed_at, FALSE) ELSE cleared END";
 
 fn archive((phase, bundle, bytes, since, is_cleared): ArchiveRow) -> Result<Archive, CatalogError> {
     Ok(Archive {
@@ -81,10 +91,9 @@ fn archive((phase, bundle, bytes, since, is_cleared): ArchiveRow) -> Result<Arch
 #[boxed]
 impl Catalog {
     pub async fn archive(&self, id: RepositoryId) -> Result<Option<Archive>, CatalogError> {
-        let row: Result<Option<ArchiveRow>, _> = on!(self, pool => sqlx::query_as(
-            "SELECT phase, bundle, bytes, changed_at, cleared FROM codesearch_archives \
-             WHERE repository_id = $1",
-        )
+        let sql =
+            format!("SELECT {ARCHIVE_COLUMNS} FROM codesearch_archives WHERE repository_id = $1");
+        let row: Result<Option<ArchiveRow>, _> = on!(self, pool => sqlx::query_as(AssertSqlSafe(sql))
         .bind(id.0)
         .fetch_optional(pool)
         .await);
@@ -114,7 +123,7 @@ impl Catalog {
         for some in ids.chunks(MAX_IDS_PER_STATEMENT) {
             type Row = (Uuid, String, String, i64, i64, bool);
             let sql = format!(
-                "SELECT repository_id, phase, bundle, bytes, changed_at, cleared \
+                "SELECT repository_id, {ARCHIVE_COLUMNS} \
                  FROM codesearch_archives WHERE repository_id IN ({})",
                 placeholders(some.len())
             );

@@ -59,6 +59,7 @@ mod failover;
 mod fair_order;
 mod forge_repositories;
 mod github_people;
+mod history_archives;
 mod issue_notifications;
 mod jobs;
 mod memory;

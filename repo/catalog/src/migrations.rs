@@ -72,6 +72,8 @@ migrations! {
     "20270101000010_excluded_nodes",
     "20270101000030_grown_attempts",
     "20270101000040_public_evidence",
+    "20270101000060_history_archives",
+    "20270101000061_history_jobs",
 }
 
 const FIRST_RELEASE: i64 = 20_261_122_000_012;

@@ -156,6 +156,18 @@ impl Catalog {
         Ok(idle.collect())
     }
 
+    #[doc(hidden)]
+    pub async fn active_alert_queries(&self, tenant: &str) -> Result<Vec<String>, CatalogError> {
+        let rows: Result<Vec<(String,)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT DISTINCT query FROM codesearch_alerts WHERE tenant = $1 AND NOT paused",
+        )
+        .bind(tenant)
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("reading the queries of alerts"))?;
+        Ok(rows.into_iter().map(|(query,)| query).collect())
+    }
+
     /// Returns the repositories that a tenant has used in the last `days`, most searched first.
     pub async fn repository_usage(
         &self,
@@ -169,7 +181,7 @@ impl Catalog {
              CAST(SUM(u.reads) AS BIGINT), MAX(u.day) \
              FROM codesearch_usage u LEFT JOIN codesearch_repositories r \
                ON r.id = u.repository_id AND r.removed_at IS NULL \
-             WHERE u.tenant = $1 AND u.day > $2 AND u.repository_id <> $3 \
+             WHERE u.tenant = $1 AND u.day > $2 AND u.repository_id <> $3 AND u.searches + u.reads > 0 \
              GROUP BY u.repository_id, r.name ORDER BY 3 DESC, 4 DESC, u.repository_id LIMIT $4",
         )
         .bind(tenant)
@@ -198,7 +210,8 @@ impl Catalog {
     ) -> Result<Vec<(OffsetDateTime, UsageCounts)>, CatalogError> {
         let rows: Result<Vec<(i64, i64, i64)>, _> = read!(self, pool => sqlx::query_as(
             "SELECT day, searches, reads FROM codesearch_usage \
-             WHERE tenant = $1 AND day > $2 AND repository_id = $3 ORDER BY day DESC",
+             WHERE tenant = $1 AND day > $2 AND repository_id = $3 AND searches + reads > 0 \
+             ORDER BY day DESC",
         )
         .bind(tenant)
         .bind(today() - i64::from(days))

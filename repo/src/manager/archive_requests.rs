@@ -54,7 +54,7 @@ impl Operations<'_> {
     }
 
     /// Requests that an archived repository be indexed again, first from cold storage and then from
-    /// its remote. Does nothing if it is not archived.
+    /// its remote. Also restores an archived history. Does nothing otherwise.
     pub async fn restore(&self, id: RepositoryId) -> Result<(), ManagerError> {
         self.manager.check_running()?;
         let inner = &self.manager.inner;
@@ -67,6 +67,8 @@ impl Operations<'_> {
             inner.event(id, EventKind::Queued, &message).await;
         }
         let record = self.existing(id).await?;
+        inner.restore_history(id).await?;
+        inner.usage.touch(self.tenant, id);
         inner.visibility.note_unindexed(&record);
         inner.visibility.show(self.tenant, id);
         inner.scheduler.notify_one();

@@ -33,16 +33,7 @@ pub(super) async fn archive(
     if !inner.mirror_path(id).exists() || is_damaged(&inner.mirror_path(id)) {
         fetch(inner, &record, JobKind::Sync, cancel).await?;
     }
-    let (shared, stop, runtime, into) =
-        (inner.clone(), cancel.clone(), Handle::current(), cold.clone());
-    let (bundle, bytes) = blocking::run("archive", move || {
-        aeterna_index::yield_to_searches(shared.config.background_nice);
-        let is_stopped = || shared.stopping() || !shared.owns_repository(id);
-        let mirrors =
-            MirrorBackup { inner: &shared, runtime: &runtime, cold: &into, id, stop: &is_stopped };
-        mirrors.archive(&record, &stop)
-    })
-    .await?;
+    let (bundle, bytes) = store(inner, record, cancel).await?;
     crate::failpoint!("archive-stored");
     if !inner.catalog_of(id)?.set_archived(id, (&bundle, bytes)).await? {
         cold.remove_archives(id.0, "").await?;
@@ -56,6 +47,23 @@ pub(super) async fn archive(
     };
     inner.event(id, EventKind::Notice, &message).await;
     clear(inner, job).await
+}
+
+/// Uploads an archive of a mirror, whose lock the caller holds. Returns the key and size of its bundle.
+pub(super) async fn store(
+    inner: &Arc<Inner>,
+    record: Record,
+    cancel: &Arc<AtomicBool>,
+) -> Result<(String, u64), ManagerError> {
+    let (id, cold, runtime) = (record.repository.id, inner.archives()?, Handle::current());
+    let (inner, cancel) = (inner.clone(), cancel.clone());
+    blocking::run("archive", move || {
+        aeterna_index::yield_to_searches(inner.config.background_nice);
+        let stop = || inner.stopping() || !inner.owns_repository(id);
+        MirrorBackup { inner: &inner, runtime: &runtime, cold: &cold, id, stop: &stop }
+            .archive(&record, &cancel)
+    })
+    .await
 }
 
 /// Removes an archived repository from index and disk, and completes its job.
@@ -73,6 +81,7 @@ pub(super) async fn clear(inner: &Arc<Inner>, job: &Job) -> Result<(), ManagerEr
         }
         crate::failpoint!("archive-unindexed");
         shared.mirrors.forget(id);
+        git::remove_folder(&shared.archived_refs_path(id))?;
         Ok(git::remove_folder(&shared.mirror_path(id))?)
     })
     .await?;

@@ -62,6 +62,9 @@ impl Operations<'_> {
     ) -> Result<Vec<ExcludedFile>, ManagerError> {
         let repository = self.existing(id).await?.repository;
         let inner = Arc::clone(&self.manager.inner);
+        if inner.history_archive(id).is_some() && !inner.excluded(id).is_empty() {
+            inner.wait_for_mirror(&repository).await?;
+        }
         blocking::run("excluded", move || list(&inner, &repository, after.as_deref(), limit)).await
     }
 }

@@ -32,7 +32,10 @@ pub(super) async fn restore_mirror(
     (record, archive): (&Record, Option<&Archive>),
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
-    if inner.cluster.is_none() && archive.is_none() {
+    if inner.cluster.is_none()
+        && archive.is_none()
+        && inner.history_archive(record.repository.id).is_none()
+    {
         return Ok(());
     }
     let Ok(cold) = inner.archives() else { return Ok(()) };

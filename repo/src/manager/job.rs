@@ -11,6 +11,7 @@ use super::batches::{self, FirstUpdate};
 use super::blocking;
 use super::fetching::{fetch, restore_mirror, verify_mirror};
 use super::folders;
+use super::history_archive;
 use super::indexing::{self, Indexer};
 use super::inner::Inner;
 use super::mirrors::{self, Needs, discard_archive};
@@ -79,11 +80,15 @@ async fn sync(inner: &Arc<Inner>, job: &Job, cancel: &Arc<AtomicBool>) -> Result
     if let Some(refusal) = attempts::refusal(inner, job.repository).await? {
         return record_refusal(inner, (job, phase), refusal).await;
     }
+    let archives_history = inner.catalog.archives_history(job).await?;
     let is_cancelled = || cancel.load(Ordering::Acquire);
     let attempt = Attempt::begin(inner, Work::Job, Some(job.repository), &is_cancelled).await;
     let result = match phase {
         Some(ArchivePhase::Archiving) => {
             archiving::archive(inner, job, archive.as_ref(), cancel).await
+        }
+        _ if archives_history => {
+            history_archive::archive(inner, job, archive.as_ref(), cancel).await
         }
         _ => index(inner, (job, &attempt), archive, cancel).await,
     };
@@ -94,7 +99,7 @@ async fn sync(inner: &Arc<Inner>, job: &Job, cancel: &Arc<AtomicBool>) -> Result
 async fn index(
     inner: &Arc<Inner>,
     (job, attempt): (&Job, &Attempt<'_>),
-    archive: Option<Archive>,
+    mut archive: Option<Archive>,
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
     let id = job.repository;
@@ -118,12 +123,15 @@ async fn index(
     }
     let restoring = restore_mirror(inner, (&record, archive.as_ref()), cancel);
     let unrestored = match attempt.download(restoring).await {
-        Err(ManagerError::Cold(error)) if archive.is_none() && !error.is_disk_full() => {
+        Err(ManagerError::Cold(error))
+            if archive.as_ref().is_none_or(Archive::keeps_text) && !error.is_disk_full() =>
+        {
             tracing::warn!(repository = %id, %error, "cannot download a mirror; fetching from the remote");
             record.repository.indexed_at.map(|_| ManagerError::Cold(error))
         }
         restored => restored.map(|()| None)?,
     };
+    history_archive::finish_restore(inner, &record.repository, &mut archive, false).await?;
     if archive.as_ref().is_some_and(|archive| archive.phase == ArchivePhase::Restoring) {
         // Index the archived contents first, as the remote may be slow or gone.
         let message = "indexing the archived contents before fetching";
@@ -154,6 +162,7 @@ async fn index(
             return Err(unrestored.filter(|_| error.is_permanent()).unwrap_or(error));
         }
     };
+    history_archive::finish_restore(inner, &record.repository, &mut archive, true).await?;
     let upload = begin_upload(inner, id)?;
     crate::failpoint!("job-fetched");
     record_fetch(inner, id, &fetched).await?;
@@ -256,6 +265,11 @@ async fn index_fetched(
     }
     mirrors::wait_until_stored(inner, (id, upload), cancel).await?;
     let parts = inner.parts_of(&record, outcome.part, (job.kind, &revisions));
+    if record.repository.indexed_at.is_some()
+        && revisions != super::status::revisions_of(&record.repository.revisions)
+    {
+        inner.usage.touch(&record.repository.tenant, record.info().whole());
+    }
     let facts = IndexedFacts { revisions, document_count };
     inner.catalog_of(id)?.set_indexed(id, &facts, parts.as_ref(), job.request).await?;
     inner.pushed.notify_one();
@@ -384,6 +398,7 @@ async fn remove(inner: &Arc<Inner>, id: RepositoryId) -> Result<(), ManagerError
         crate::failpoint!("remove-mirror");
         shared.mirrors.forget(id);
         git::remove_folder(&shared.mirror_path(id))?;
+        git::remove_folder(&shared.archived_refs_path(id))?;
         git::remove_folder(&shared.config.base_path.join(format!("tmp-{id}")))?;
         Ok(())
     })

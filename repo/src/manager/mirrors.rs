@@ -146,6 +146,21 @@ impl Inner {
     }
 }
 
+/// Returns whether the owner's mirror is intact and has the indexed commits. Blocks.
+pub(super) fn is_complete(inner: &Inner, repository: &Repository) -> Result<bool, GitError> {
+    let (id, commits) = (repository.id, inner.indexed_commits(repository));
+    Ok(!is_damaged(&inner.mirror_path(id)) && inner.open_complete(id, &commits)?.is_some())
+}
+
+/// Requests an upload that builds on nothing in cold storage.
+pub(super) fn request_full_upload(inner: &Inner, id: RepositoryId) -> Result<(), GitError> {
+    if inner.cluster.is_some() {
+        marks::set_needs_full_bundle(&inner.mirror_path(id))?;
+        inner.mirrors.request(id, Needs::EXCHANGE);
+    }
+    Ok(())
+}
+
 fn recorded_commits(repository: &Repository) -> Vec<ObjectId> {
     let commits = repository.revisions.iter().map(|revision| revision.commit.as_bytes());
     commits.filter_map(|hex| ObjectId::from_hex(hex).ok()).collect()

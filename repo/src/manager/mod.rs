@@ -24,6 +24,8 @@ mod fetching;
 mod folder_requests;
 mod folders;
 mod history;
+mod history_archive;
+mod idle;
 mod importer;
 mod indexing;
 mod inner;
@@ -166,7 +168,7 @@ impl RepoManager {
             catalog.join_cluster(cluster.cluster, cluster.shards, number_of).await?;
         }
         let inner = Arc::new(Inner::new(config, remotes, sharing, catalog, Arc::new(index)));
-        inner.index.read_revisions_from(Box::new(past::Mirrors(Arc::downgrade(&inner))));
+        inner.index.read_revisions_from(Box::new(past::Mirrors::new(&inner)));
         content_check::check_before_serving(&inner, inner.index.shards()).await?;
         match is_emptied {
             // Reconciling would delete the mirrors and the index to match the empty catalog.

@@ -295,6 +295,7 @@ impl<'a> Operations<'a> {
     ) -> Result<ReadRequest, ManagerError> {
         let reading = self.read_request(id, revision, path).await?;
         self.manager.inner.wait_for_mirror(reading.repository()).await?;
+        self.manager.inner.usage.touch(self.tenant, id);
         Ok(reading)
     }
 

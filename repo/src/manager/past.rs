@@ -3,12 +3,16 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 
+use aeterna_index::search::HISTORY_ARCHIVED;
 use aeterna_index::{
     CommitKey, CommitSource, ContentSource, FileEntry, RepositoryInfo, RevisionName, RevisionSource,
 };
 use aeterna_query::PastRevision;
+use aeterna_query::past::is_past;
 use gix::hash::ObjectId;
+use tokio::runtime::Handle;
 
 use super::inner::Inner;
 use super::revisions::{Indexed, Revisions};
@@ -22,9 +26,17 @@ use crate::repository::Revision;
 const NO_MIRROR: &str = "the node that searched them lacks the last pushes in its git mirror; try again, or name an \
     earlier commit by its id";
 const SHALLOW: &str = "the server lacks commits that old, as in a shallow clone";
+/// How long a search waits for the refs of an archived history.
+const REFS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The reference is weak to avoid a cycle: the manager owns the index, which owns this value.
-pub(super) struct Mirrors(pub(super) Weak<Inner>);
+pub(super) struct Mirrors(Weak<Inner>, Handle);
+
+impl Mirrors {
+    pub(super) fn new(inner: &Arc<Inner>) -> Self {
+        Self(Arc::downgrade(inner), Handle::current())
+    }
+}
 
 impl RevisionSource for Mirrors {
     fn is_enabled(&self) -> bool {
@@ -38,13 +50,33 @@ impl RevisionSource for Mirrors {
     ) -> Result<Box<dyn CommitSource>, String> {
         let inner = self.0.upgrade().ok_or_else(|| ManagerError::ShuttingDown.to_string())?;
         let tips = indexed.values().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok());
-        let opened =
-            inner.open_partial_mirror((repository.id, &repository.name), &Vec::from_iter(tips));
-        let (mirror, objects) = opened.map_err(explain)?;
+        let is_archived = inner.history_archive(repository.id).is_some()
+            && !inner.mirror_path(repository.id).exists();
+        let (mirror, objects) = if is_archived {
+            let began = Instant::now();
+            let refs = inner.open_refs(&self.1, repository.id, &|| began.elapsed() >= REFS_TIMEOUT);
+            let refs =
+                refs.inspect_err(|error| tracing::warn!(%error, "cannot read archived refs"));
+            let mirror = refs.ok().flatten().ok_or(HISTORY_ARCHIVED)?;
+            let objects = mirror.objects(1).map_err(explain)?;
+            (mirror, objects)
+        } else {
+            inner
+                .open_partial_mirror((repository.id, &repository.name), &Vec::from_iter(tips))
+                .map_err(explain)?
+        };
         let revisions = indexed.into_iter().map(|(name, commit)| Revision { name, commit });
         let (repository, revisions) = (repository.clone(), revisions.collect());
         let of_folders = RefCell::default();
-        Ok(Box::new(Commits { inner, repository, revisions, mirror, objects, of_folders }))
+        Ok(Box::new(Commits {
+            inner,
+            repository,
+            revisions,
+            mirror,
+            objects,
+            is_archived,
+            of_folders,
+        }))
     }
 }
 
@@ -54,11 +86,25 @@ struct Commits {
     revisions: Vec<Revision>,
     mirror: Mirror,
     objects: ObjectDb,
+    /// Whether the mirror has only refs, as the history is archived.
+    is_archived: bool,
     /// The commits that stand for a folder at a date. They have only the files that are searched in the folder.
     of_folders: RefCell<BTreeMap<ObjectId, Arc<WorkingFolder>>>,
 }
 
 impl Commits {
+    /// Fails unless the refs alone show that an archived history lacks a revision.
+    fn check_absent_from_refs(&self, wanted: &PastRevision) -> Result<(), String> {
+        let refs = self.mirror.refs().map_err(explain)?.refs;
+        let name = wanted.start.strip_prefix("tags/").unwrap_or(&wanted.start);
+        let tag = format!("refs/tags/{name}");
+        let may_exist = wanted.before.is_some()
+            || is_past(name)
+            || refs.len() >= MAX_LISTED_TAGS
+            || refs.keys().any(|known| *known == tag);
+        if may_exist { Err(HISTORY_ARCHIVED.to_owned()) } else { Ok(()) }
+    }
+
     /// Fails if a revision that was not found may exist nevertheless.
     fn check_absent(
         &self,
@@ -102,6 +148,9 @@ impl CommitSource for Commits {
         wanted: &PastRevision,
         stop: &dyn Fn() -> bool,
     ) -> Result<Option<String>, String> {
+        if self.is_archived {
+            return self.check_absent_from_refs(wanted).map(|()| None);
+        }
         let revisions = Revisions {
             repository: Indexed {
                 id: self.repository.id,

@@ -24,7 +24,7 @@ use super::inner::Inner;
 use super::remotes::{ACCESS_DENIED_CODES, KnownForges};
 use super::{documents, folders};
 use crate::catalog::{Catalog, Fence, JobKind, PollTarget, host_in, now};
-use crate::git::{self, Mirror, RemoteUrl};
+use crate::git::{self, RemoteUrl};
 use crate::{ManagerError, StoredUrl};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -77,7 +77,7 @@ impl Inner {
         let known = self.polls.unchanged.lock().get(&target.id).copied();
         let stamp = || {
             let url = RemoteUrl::parse_stored(&target.url, &self.config.git).ok()?;
-            self.stamp_of(&url)?.with_mirror(&self.mirror_path(target.id), &target.branches)
+            self.stamp_of(&url)?.with_mirror(&self.refs_path(target.id), &target.branches)
         };
         !target.has_failed && known.is_some() && known == stamp()
     }
@@ -248,6 +248,9 @@ async fn poll(
         (Ok(has_changed), Some(code)) => has_changed || is_one_of(&code),
         (Ok(has_changed), None) => has_changed,
         (Err(_), Some(_)) => false,
+        // An outage must not restore all archived histories.
+        (Err(ManagerError::Cold(error)), None) if !error.is_lost() => return Err(error.into()),
+        (Err(_), None) if !answers && inner.history_archive(id).is_some() => false,
         // Request a sync anyway: it will fail too, and record the error for users.
         (Err(_), None) => !inner.stopping(),
     };
@@ -270,7 +273,7 @@ async fn call_remote(
         if StoredUrl::read(&url).is_of_folders() {
             return folders::has_changed(&inner, id, &url);
         }
-        let mirror = Mirror::open(&inner.mirror_path(id))?;
+        let mirror = inner.open_refs(&runtime, id, &|| inner.stopping())?;
         if let StoredUrl::Documents { address } = StoredUrl::read(&url) {
             return documents::has_changed(&inner, &runtime, mirror.as_ref(), (&tenant, address));
         }

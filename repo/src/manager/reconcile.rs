@@ -277,6 +277,8 @@ async fn repository(inner: &Inner, catalog: &Catalog, record: &Record) -> Result
         if !is_idle && repository.indexed_at.is_some() {
             inner.mirrors.request(id, Needs::EXCHANGE);
         }
+    } else {
+        inner.reconcile_history_archive(repository).await?;
     }
     match repository.state {
         _ if is_idle => return Ok(()),

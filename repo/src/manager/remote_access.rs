@@ -65,6 +65,8 @@ pub struct RemoteAccess {
     /// Storage for archived repositories. `None` uses the cluster's cold storage.
     pub archive: Option<Arc<ColdStorage>>,
     pub idle: IdleDays,
+    /// Whether the text of an idle repository stays in the index, so that only its git data is archived.
+    pub keep_searchable: bool,
     /// Files that are never indexed, apart from the manager's own folders and catalog.
     pub own_files: OwnFiles,
     /// Whether folders that are not git repositories are read, from the first job on.

@@ -7,33 +7,47 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
+use aeterna_query::tree::{Filter, NameMatch, Node};
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
-use uuid::Uuid;
 
+use super::idle::archive_idle;
 use super::inner::Inner;
 use super::{ListFilter, Operations, RepoManager};
 use crate::ManagerError;
 use crate::catalog::{RepositoryUsage, UsageCounts, today};
-use crate::repository::{EventKind, Repository};
+use crate::repository::Repository;
 
 const FLUSH_INTERVAL: Duration = Duration::from_secs(10);
 const ARCHIVE_INTERVAL: Duration = Duration::from_secs(3600);
 /// Days for which usage counts are kept. In PostgreSQL, this also applies to events.
 const RETENTION_DAYS: i64 = 400;
 const PAGE_SIZE: u32 = 500;
+const NAMES_PER_FLUSH: usize = 100;
+/// A text that is in the names of more repositories names none of them.
+const MAX_NAMESAKES: u32 = 20;
 /// Maximum number of repositories in usage statistics. The most searched repositories are kept.
 const MAX_USAGE_ROWS: u32 = 100_000;
 
 pub(crate) async fn run(inner: Arc<Inner>) {
     let mut looked = None::<Instant>;
+    let mut lacked_shards = false;
     while !inner.stopping() {
-        if looked.is_none_or(|looked| looked.elapsed() >= ARCHIVE_INTERVAL) {
+        if lacked_shards && inner.remotes.idle.fewest().is_some() && !inner.catalogs().is_empty()
+            || looked.is_none_or(|looked| looked.elapsed() >= ARCHIVE_INTERVAL)
+        {
             if let Err(error) = inner.catalog.maintain_partitions(today() - RETENTION_DAYS).await {
                 tracing::warn!(%error, "cannot create or drop partitions");
             }
-            match archive_idle(&inner).await {
-                Ok(()) => looked = Some(Instant::now()),
+            inner.usage.expire_names();
+            // A node of a cluster gets its shards after the start.
+            let has_shards = !inner.catalogs().is_empty();
+            let archived = async {
+                inner.catalog.expire_usage(today() - RETENTION_DAYS).await?;
+                archive_idle(&inner).await
+            };
+            match archived.await {
+                Ok(()) => (looked, lacked_shards) = (Some(Instant::now()), !has_shards),
                 Err(error) => tracing::warn!(%error, "cannot look for unused repositories"),
             }
         }
@@ -44,6 +58,13 @@ pub(crate) async fn run(inner: Arc<Inner>) {
 }
 
 async fn flush(inner: &Inner) {
+    for key in inner.usage.due_names(NAMES_PER_FLUSH) {
+        if let Err(error) = touch_named(inner, &key.0, &key.1).await {
+            tracing::debug!(%error, "searches by name cannot be recorded yet");
+            break;
+        }
+        inner.usage.looked_up(key);
+    }
     let mut counts = inner.usage.take();
     if counts.is_empty() {
         return;
@@ -58,42 +79,34 @@ async fn flush(inner: &Inner) {
     }
 }
 
-/// Archives repositories that have been unused for as many days as their tenant allows. Days on which no node ran do
-/// not count.
-async fn archive_idle(inner: &Inner) -> Result<(), ManagerError> {
-    inner.catalog.expire_usage(today() - RETENTION_DAYS).await?;
-    let rule = &inner.remotes.idle;
-    let Some(fewest) = rule.fewest() else { return Ok(()) };
-    let days = inner.catalog.days_with_running_nodes().await?;
-    // Counts back `idle` days on which a node ran, not including today. Repositories last used on or before the
-    // resulting day are idle.
-    let since = |idle: u32| days.get(idle as usize).copied().filter(|_| idle > 0);
-    let Some(latest) = since(fewest) else { return Ok(()) };
-    for catalog in inner.catalogs() {
-        let mut after = RepositoryId(Uuid::nil());
-        loop {
-            let page = catalog.idle(latest + 1, (after, PAGE_SIZE)).await?;
-            for one in &page {
-                let idle = rule.of(&one.tenant);
-                if since(idle).is_some_and(|since| one.last <= since) {
-                    let why = format!("nobody has used it for {idle} days");
-                    inner.archive(one.id, None, &why).await?;
-                    let message = format!("archiving started: {why}");
-                    inner.event(one.id, EventKind::Queued, &message).await;
-                }
-            }
-            match page.last() {
-                Some(last) if page.len() == PAGE_SIZE as usize && !inner.stopping() => {
-                    after = last.id
-                }
-                _ => break,
-            }
+async fn touch_named(inner: &Inner, tenant: &str, name: &NameMatch) -> Result<(), ManagerError> {
+    let records = match name {
+        // PostgreSQL rejects texts with a NUL.
+        NameMatch::Substring(part) if !part.contains('\0') => {
+            let (tenant, name, limit) = (tenant.to_owned(), Some(part.clone()), MAX_NAMESAKES + 1);
+            let filter = ListFilter { tenant, name, state: None, after: None, limit };
+            let found = inner.catalog.list(&filter).await?;
+            if found.len() < limit as usize { found } else { Vec::new() }
         }
-    }
+        _ => {
+            let names = Node::Filter(Filter::Repository(name.clone())).repository_names();
+            let names = Vec::from_iter(names.unwrap_or_default());
+            inner.catalog.find_names(tenant, &names).await?
+        }
+    };
+    records.iter().for_each(|record| inner.usage.touch(tenant, record.repository.id));
     Ok(())
 }
 
 impl RepoManager {
+    /// Counts the value of a search's `repo:` as use of the repositories that it names.
+    #[doc(hidden)]
+    pub fn count_named(&self, tenant: &str, name: &NameMatch) {
+        if self.inner.remotes.idle.of(tenant) > 0 {
+            self.inner.usage.named(tenant, name);
+        }
+    }
+
     pub fn count_search(&self, tenant: &str) {
         self.inner.usage.add(tenant, None, UsageCounts { searches: 1, reads: 0 });
     }

@@ -77,6 +77,29 @@ async fn nothing_is_deleted_for_an_archive_that_was_stored_damaged() {
     scenario.teardown();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_history_is_kept_after_any_failed_step() {
+    for step in ARCHIVE_STEPS {
+        let scenario = FailScenario::setup();
+        let (data, origin) = (TempDir::new().unwrap(), origin());
+        let manager = with_archives(&data).await;
+        let id = add(&manager, &origin).await;
+        wait(&manager, id, |now| now.state == State::Ready).await;
+        fail::cfg(step, "return").unwrap();
+        drop(origin);
+        assert!(manager.catalog().request_history_archive(id).await.unwrap());
+        manager.shutdown().await;
+        drop(manager);
+        let manager = with_archives(&data).await;
+        // The sync that undoes the steps finds no remote.
+        wait(&manager, id, |now| now.state == State::Error).await;
+        assert_eq!(manager.index().shard_of(id).unwrap().history_archive(id), None, "{step}");
+        assert_eq!(content(&manager, id).await, b"first", "{step}");
+        manager.shutdown().await;
+        scenario.teardown();
+    }
+}
+
 /// Changes the last byte of each bundle below a folder, and returns the number of bundles.
 fn damage_bundles(folder: &Path) -> u64 {
     let mut count = 0;

@@ -11,7 +11,7 @@ use crate::document::{OmitReason, Part, RepositoryId};
 use crate::search::candidates::owners::OWNERS_UNKNOWN;
 use crate::search::gaps::files_left_out::{ALERT_START, SELECTED_ELSEWHERE, UNKNOWN_CHANGE};
 use crate::search::gaps::parts::UNEVEN_PARTS;
-use crate::search::history::gaps::{LIMITED, MISSING};
+use crate::search::history::gaps::{HISTORY_ARCHIVED, LIMITED, MISSING};
 use crate::search::snapshots::past::{self, NOT_INDEXED};
 use crate::search::{
     Alert, Counts, CoveredPart, Explain, FacetValue, Facets, Gap, GapItem, GapReason,
@@ -116,7 +116,7 @@ impl From<Skipped> for Gap {
                 GapReason::NoCommitThatOld
             }
             (SkipReason::IndexStale, OWNERS_UNKNOWN) => GapReason::OwnersUnknown,
-            (SkipReason::IndexStale, LIMITED | MISSING) => GapReason::HistoryCut,
+            (SkipReason::IndexStale, LIMITED | MISSING | HISTORY_ARCHIVED) => GapReason::HistoryCut,
             (SkipReason::IndexStale, UNEVEN_PARTS) => GapReason::UnevenParts,
             (SkipReason::FileNotIndexed, UNKNOWN_CHANGE) => GapReason::LastChangeUnknown,
             (SkipReason::FileNotIndexed, SELECTED_ELSEWHERE) => GapReason::TextElsewhere,

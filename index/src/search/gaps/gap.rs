@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+use crate::search::history::gaps::HISTORY_ARCHIVED;
+use crate::search::results::response::SKIPPED_ITEMS;
+
 /// Reason why an answer may lack results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
@@ -26,7 +29,7 @@ pub enum GapReason {
     NoCommitThatOld,
     /// `CODEOWNERS` is too large, or may be in another part of the repository.
     OwnersUnknown,
-    /// Older commits are not indexed, because of a limit or a shallow clone.
+    /// Older commits are not indexed, because of a limit, a shallow clone or an archived history.
     HistoryCut,
     /// Parts of a repository are missing, or were searched at different commits.
     UnevenParts,
@@ -117,6 +120,21 @@ impl Gap {
     /// Returns a gap without items.
     pub fn new(reason: GapReason, message: impl Into<String>) -> Self {
         Self { reason, message: message.into(), items: Vec::new() }
+    }
+
+    /// Returns the gap of an answer that may not leave out archived repositories, if there are any.
+    #[doc(hidden)]
+    pub fn of_archived(names: &[String]) -> Option<Self> {
+        let message = "these repositories are archived; restore them with `aeterna repo restore`, or \
+            exclude them with `-repo:`";
+        let gap = || Self::new(GapReason::RepositoryNotIndexed, message);
+        (!names.is_empty()).then(|| gap().with_names(names.iter().take(SKIPPED_ITEMS)))
+    }
+
+    /// Returns whether a gap with this message names repositories whose history is archived.
+    #[doc(hidden)]
+    pub fn is_of_archived_history(message: &str) -> bool {
+        message.ends_with(HISTORY_ARCHIVED)
     }
 
     /// Adds shards to the items.

@@ -53,9 +53,11 @@ pub(crate) fn missed(
     let skipped = kinds.into_iter().map(|(why, message)| {
         Gap::new(GapReason::RepositoryNotIndexed, message).with_names(names(why, SKIPPED_ITEMS))
     });
+    let archived = names(NotInIndex::Archived, SKIPPED_ITEMS + 1);
+    let required = request.require_complete.then(|| Gap::of_archived(&archived)).flatten();
     Missed {
-        skipped: skipped.filter(|skipped| !skipped.items.is_empty()).collect(),
-        archived: names(NotInIndex::Archived, SKIPPED_ITEMS + 1),
+        skipped: skipped.filter(|skipped| !skipped.items.is_empty()).chain(required).collect(),
+        archived,
     }
 }
 

@@ -19,6 +19,10 @@ pub(crate) const LIMITED: &str =
     "these repositories have more commits than are indexed (`history.max_commits`); add `after:`";
 pub(crate) const MISSING: &str =
     "the server lacks older commits of these repositories, as in a shallow clone";
+/// Message of the gap for archived histories. It also ends the message for a past revision.
+#[doc(hidden)]
+pub const HISTORY_ARCHIVED: &str = "the history is archived for lack of use; a search with `repo:` \
+    starts its restore, and finds it a moment later";
 const OUTDATED: &str = "the history of these repositories is being read again, as this version also \
     indexes the changes of merges and lock files; ask again later";
 const OMITTED: &str = "some changes that may match are not indexed, as they are too large or cannot be \
@@ -31,6 +35,7 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
         Gap::new(GapReason::HistoryCut, LIMITED),
         Gap::new(GapReason::HistoryCut, MISSING),
         Gap::new(GapReason::IndexStale, OUTDATED),
+        Gap::new(GapReason::HistoryCut, HISTORY_ARCHIVED),
     ];
     let earliest = earliest(query, &query.expr);
     for snapshot in snapshots {
@@ -42,7 +47,8 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
                 HistoryGap::Cut(HistoryCut::Limit(until)) => (1, Some(until)),
                 HistoryGap::Cut(HistoryCut::Missing(until)) => (2, Some(until)),
                 HistoryGap::Outdated if depends_on_changes(query) => (3, None),
-                HistoryGap::Outdated => continue,
+                HistoryGap::Archived(until) if until >= earliest => (4, None),
+                HistoryGap::Outdated | HistoryGap::Archived(_) => continue,
             };
             let items = &mut lists[list].items;
             if items.len() < SKIPPED_ITEMS

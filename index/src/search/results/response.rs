@@ -87,7 +87,7 @@ pub enum NotInIndex {
     Waiting,
     /// The last attempt to index it failed; another one will follow.
     Failed,
-    /// It is archived. An answer without it counts as complete and has an alert.
+    /// It is archived. An answer without it has an alert, and counts as complete unless the request requires that.
     Archived,
 }
 

@@ -22,6 +22,7 @@ use crate::advice::advise;
 use crate::answer::read_results;
 use crate::execute::{find, find_one_kind, request_of};
 use crate::parsed::ParsedRequest;
+use crate::predicates::ARCHIVED;
 use crate::resolved::{typed_span, without_position};
 use crate::saved::query_in_sets;
 use crate::sink::Sink;
@@ -116,6 +117,10 @@ impl<'a> Counter<'a> {
         self.request.query()
     }
 
+    pub(super) fn restore_histories(&self, names: &[String]) {
+        crate::named::restore_histories(self.state, self.caller, names);
+    }
+
     pub(super) fn is_late(&self) -> bool {
         Instant::now() >= self.until
     }
@@ -208,14 +213,20 @@ impl<'a> Counter<'a> {
                 return Err(refused(NO_VALUES));
             }
             let tally = &mut pages.tally;
-            add_alerts(&mut tally.alerts, outcome.alerts.into_iter().map(SearchNotice::from));
+            // Archived repositories make a count a lower bound, so their alert becomes a gap.
+            let alerts = outcome.alerts.into_iter().filter(|alert| alert.code != ARCHIVED);
+            add_alerts(&mut tally.alerts, alerts.map(SearchNotice::from));
             if !outcome.complete && outcome.skipped.is_empty() {
                 tally.skip(Gap::new(
                     GapReason::MatchLimit,
                     "the search stopped early; narrow the query",
                 ));
             }
-            outcome.skipped.into_iter().for_each(|gap| tally.skip(gap));
+            outcome
+                .skipped
+                .into_iter()
+                .chain(Gap::of_archived(&outcome.archived))
+                .for_each(|gap| tally.skip(gap));
             request.cursor = outcome.next;
             if request.cursor.is_none() {
                 return Ok(pages.tally);

@@ -243,6 +243,9 @@ impl<'a> Turns<'a> {
         let is_exact = !tally.gaps.iter().any(lowers_counts);
         let is_late = tally.gaps.iter().any(|gap| gap.reason == GapReason::ShardTimeout)
             || !is_exact && self.counter.is_late();
+        if tally.gaps.iter().any(|gap| Gap::is_of_archived_history(&gap.message)) {
+            self.counter.restore_histories(names);
+        }
         if let Some(parts) = split(names, days.clone(), &tally.gaps).filter(|_| !is_late) {
             return parts.into_iter().try_for_each(|(names, days)| self.search(&names, days, past));
         }
@@ -265,7 +268,9 @@ type Search = (Vec<String>, Range<usize>);
 /// Returns two searches that together may lack less, if a limit was reached or a repository could not be read.
 fn split(names: &[String], days: Range<usize>, gaps: &[Gap]) -> Option<[Search; 2]> {
     let is_too_large = gaps.iter().any(|gap| gap.reason == GapReason::MatchLimit);
-    let unread = gaps.iter().filter(|gap| gap.reason == GapReason::ShardUnavailable);
+    let unread = gaps.iter().filter(|gap| {
+        gap.reason == GapReason::ShardUnavailable && !Gap::is_of_archived_history(&gap.message)
+    });
     let unread = BTreeSet::from_iter(unread.flat_map(Gap::names).map(str::to_ascii_lowercase));
     let (some, others): (Vec<String>, Vec<String>) = if is_too_large {
         let (some, others) = names.split_at(names.len() / 2);

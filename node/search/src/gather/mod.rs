@@ -207,6 +207,13 @@ pub(crate) fn find(
     }
     let gathered = gather.finish(started.elapsed());
     let mut response = gathered.response;
+    // Nodes of earlier releases do not refuse for an archived repository.
+    if request.require_complete
+        && let Some(gap) = aeterna_index::search::Gap::of_archived(&response.archived)
+    {
+        response.complete = false;
+        response.skipped.push(gap);
+    }
     if request.require_complete && !response.complete {
         return Err(SearchFailure::Incomplete(response.skipped).into());
     }

@@ -411,6 +411,9 @@ settings! {
     // `Config` is released and cannot grow, so new settings go below.
     @later
 
+    /// Keep the text of an unused repository searchable, and archive only its git data. With `false`, searches leave it out.
+    archive_keep_searchable: bool = true, "archive.keep_searchable", "AETERNA_ARCHIVE_KEEP_SEARCHABLE", None;
+
     /// Seconds for which a node that was stopped keeps its place as a holder of its shards; 0 means six heartbeat timeouts.
     /// Use the same value on every node: the leader applies its own.
     restart_grace_seconds: u64 = 0, "cluster.restart_grace_seconds", "AETERNA_CLUSTER_RESTART_GRACE_SECONDS", Some((0, 900));

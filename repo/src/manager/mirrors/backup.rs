@@ -151,6 +151,9 @@ pub(crate) fn files_of(folder: &Path) -> Result<Vec<LocalFile>, ManagerError> {
 /// Removes the archive of a repository that is searchable again. The next sync retries a failure.
 pub(crate) async fn discard_archive(inner: &Inner, id: RepositoryId) {
     let discarded = async {
+        if inner.catalog.archive(id).await?.is_some_and(|archive| archive.keeps_text()) {
+            return Ok(());
+        }
         inner.archives()?.remove_archives(id.0, "").await?;
         Ok::<(), ManagerError>(inner.catalog_of(id)?.forget_archive(id).await?)
     };

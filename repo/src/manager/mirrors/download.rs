@@ -28,9 +28,7 @@ impl MirrorBackup<'_> {
     /// do without the remote. The caller must hold the mirror's lock.
     pub(crate) fn restore(&self, repository: &Repository) -> Result<(), ManagerError> {
         let (inner, home) = (self.inner, self.inner.mirror_path(self.id));
-        let is_complete = !marks::is_damaged(&home)
-            && inner.open_complete(self.id, &inner.indexed_commits(repository))?.is_some();
-        if is_complete || !inner.has_git() {
+        if super::is_complete(inner, repository)? || !inner.has_git() {
             return Ok(());
         }
         let newest = inner.cluster.as_ref().map_or(Ok(None), |_| self.newest(repository));
@@ -82,22 +80,41 @@ impl MirrorBackup<'_> {
         let is_archived = archive.as_ref().is_some_and(|archive| {
             matches!(archive.phase, ArchivePhase::Archived | ArchivePhase::Restoring)
         });
-        if let Some(newest) = newest.filter(|_| !is_archived) {
-            return Ok(newest.files.clone().map(|files| (files, Some(Stored::of(newest)))));
+        let stored = || newest.and_then(|one| Some((one.files.clone()?, Some(Stored::of(one)))));
+        // The mirror in cold storage may be partly deleted once the history is archived.
+        let history = self
+            .inner
+            .history_bundle(id, archive.as_ref())
+            .filter(|_| self.inner.owns_repository(self.id));
+        if newest.is_some() && !is_archived && history.is_none() {
+            return Ok(stored());
         }
         // An archive is never newer than an intact mirror of the owner. Replicas wait for the owner's upload.
         let home = self.inner.mirror_path(self.id);
         let is_needed =
             self.inner.owns_repository(self.id) && (!home.exists() || marks::is_damaged(&home));
         let bundle = archive.and_then(|archive| archive.bundle).filter(|_| is_needed);
-        let Some(bundle) = bundle else { return Ok(None) };
+        let Some(bundle) = history.or(bundle) else { return Ok(None) };
         match self.wait(self.cold.read_archive(&bundle)) {
             Err(ManagerError::Cold(error)) if error.is_lost() => {
                 tracing::error!(repository = %id, %error, "the archive of a repository is lost");
-                Ok(None)
+                // A bucket from an older backup has the mirror instead.
+                Ok(stored())
             }
             archived => Ok(Some((archived?.files, None))),
         }
+    }
+
+    /// Creates a mirror without objects at `new`, and returns it with the refs that it is to get.
+    pub(crate) fn download_metadata(
+        &self,
+        files: &Files,
+        folder: &Path,
+        new: &Path,
+    ) -> Result<(Mirror, RefSnapshot), ManagerError> {
+        let small = METADATA_FILES.iter().filter_map(|name| files.get_key_value(*name));
+        self.download_together(small, folder)?;
+        Ok(Mirror::create_like(new, folder)?)
     }
 
     fn download_files(
@@ -107,9 +124,7 @@ impl MirrorBackup<'_> {
         new: &Path,
     ) -> Result<(), ManagerError> {
         let (home, started) = (self.inner.mirror_path(self.id), Instant::now());
-        let metadata = METADATA_FILES.iter().filter_map(|name| files.get_key_value(*name));
-        self.download_together(metadata, folder)?;
-        let (new, refs) = Mirror::create_like(new, folder)?;
+        let (new, refs) = self.download_metadata(files, folder, new)?;
         let existing = Mirror::open(&home).ok().flatten().filter(|old| old.hash() == new.hash());
         let present = marks::stored(&home).filter(|present| {
             let is_prefix = |stored: &Stored| stored.bundles.starts_with(&present.bundles);

@@ -39,7 +39,10 @@ async fn use_of(inner: &Inner, id: RepositoryId) -> Result<Use, ManagerError> {
         Some(record) if record.removed || record.repository.state == State::Archived => {
             Ok(Use::None)
         }
-        Some(record) => Ok(Use::Needed(Box::new(record.repository))),
+        Some(record) => match inner.catalog.archive(id).await? {
+            Some(archive) if archive.keeps_text() => Ok(Use::None),
+            _ => Ok(Use::Needed(Box::new(record.repository))),
+        },
         None if !inner.catalog.has_cluster().await? => Err(CatalogError::Emptied.into()),
         // Only nodes of a cluster write these marks.
         None if marks::stored(&home).is_some() || marks::fetched(&home).is_some() => Ok(Use::None),

@@ -1,4 +1,4 @@
-//! One pass over a repository's mirror: verification, download, fetch request, compaction and upload, as needed.
+//! One pass over a repository's mirror: verification, download, fetch request, compaction, upload and erasure, as needed.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +6,7 @@ use aeterna_index::RepositoryId;
 use tokio::runtime::Handle;
 
 use super::queue::{Outcome, Turn};
-use super::{MirrorBackup, Role, compaction, marks, recorded_commits, role};
+use super::{MirrorBackup, Role, compaction, erasure, marks, recorded_commits, role};
 use crate::ManagerError;
 use crate::catalog::JobKind;
 use crate::git::{GitError, Mirror, remove_folder};
@@ -49,10 +49,13 @@ impl Pass<'_> {
         let cold = cold.map(|cluster| &*cluster.config.cold);
         let backup =
             cold.map(|cold| MirrorBackup { inner, runtime: self.runtime, cold, id, stop: &stop });
+        if self.turn.needs.repair {
+            inner.mirrors.note(id, |notes| notes.unchecked_uploads = 0);
+        }
         let mut outcome = Ok(Outcome::Done);
         let mut is_complete = self.is_complete(&repository)?;
         if let Some(backup) = &backup
-            && (self.turn.needs.exchange || !is_complete)
+            && (self.turn.needs.exchange || self.turn.needs.repair || !is_complete)
         {
             outcome = self.exchange(backup, &repository, &mut is_complete);
         }
@@ -71,18 +74,36 @@ impl Pass<'_> {
             notes.complete_at = notes.complete_at.max(repository.indexed_at);
             notes.has_requested_fetch = false;
         });
-        if self.role != Role::Owner {
-            // Only the owner removes garbage.
-            inner.mirrors.note(id, |notes| notes.collect_at = None);
-            return Ok(Outcome::Done);
+        if self.turn.needs.erase && inner.has_git() && !self.is_interrupted() {
+            let outcome = self.erase(backup.as_ref(), &repository)?;
+            if outcome != Outcome::Done {
+                return Ok(outcome);
+            }
         }
-        if let Some(backup) = &backup {
-            backup.collect_garbage_if_due()?;
+        if self.role != Role::Owner {
+            return Ok(Outcome::Done);
         }
         match self.turn.needs.compact && inner.has_git() {
             true => compaction::run(self, &repository),
             false => Ok(Outcome::Done),
         }
+    }
+
+    fn erase(
+        &self,
+        backup: Option<&MirrorBackup<'_>>,
+        repository: &Repository,
+    ) -> Result<Outcome, ManagerError> {
+        let erased = erasure::run(self, repository);
+        let Some(backup) = backup.filter(|_| self.role == Role::Owner) else { return erased };
+        if marks::needs_full_bundle(&self.inner.mirror_path(repository.id))
+            && self.exchange(backup, repository, &mut true)? != Outcome::Done
+        {
+            return Ok(Outcome::Deferred);
+        }
+        let stop = || self.is_interrupted();
+        MirrorBackup { stop: &stop, ..*backup }.collect_garbage(repository)?;
+        erased
     }
 
     fn is_cancelled(&self) -> bool {
@@ -102,7 +123,12 @@ impl Pass<'_> {
         let (catalog, id) = (&self.inner.catalog, self.turn.id);
         let record = self.runtime.block_on(catalog.record(id))?;
         let repository = record.filter(|record| !record.removed).map(|record| record.repository);
-        let repository = repository.filter(|repository| repository.state != State::Archived);
+        let mut repository = repository.filter(|repository| repository.state != State::Archived);
+        if let Some(found) = &repository
+            && self.runtime.block_on(self.inner.reconcile_history_archive(found))?
+        {
+            repository = None;
+        }
         // An emptied catalog knows no repository.
         if repository.is_none()
             && self.role == Role::Replica
@@ -110,6 +136,7 @@ impl Pass<'_> {
             && let Some(_lock) = self.inner.mirrors.try_lock(id)
         {
             remove_folder(&self.inner.mirror_path(id))?;
+            remove_folder(&self.inner.archived_refs_path(id))?;
         }
         Ok(repository)
     }

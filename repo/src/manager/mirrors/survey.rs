@@ -84,6 +84,8 @@ struct FoundMirrors {
     /// Sorted.
     indexed: Vec<RepositoryId>,
     ids: HashSet<RepositoryId>,
+    /// Repositories that need no mirror, as their history is archived.
+    archived: HashSet<RepositoryId>,
 }
 
 impl FoundMirrors {
@@ -103,7 +105,13 @@ fn find_lack(
     if found.state != state {
         let mut indexed: Vec<_> = snapshot.described().map(|(info, _)| info.id).collect();
         indexed.sort_unstable();
-        *found = FoundMirrors { state, indexed, ids: HashSet::new() };
+        let is_archived = |id: &RepositoryId| shard.history_archive(*id).is_some();
+        let archived: HashSet<_> = indexed.iter().copied().filter(is_archived).collect();
+        // A pass deletes or downloads the mirror. The catalog shows no new indexing for either change.
+        for id in archived.symmetric_difference(&found.archived) {
+            inner.mirrors.request(*id, super::Needs::EXCHANGE);
+        }
+        *found = FoundMirrors { state, indexed, ids: archived.clone(), archived };
     }
     let is_owner = cluster.searches(shard.number()).is_some();
     let has_mirror = |id: RepositoryId| {

@@ -83,12 +83,14 @@ impl Inner {
         self.cluster.as_ref().is_some_and(|cluster| cluster.is_searched_while_restoring(shard))
     }
 
-    /// Returns false if the mirror is known to have the revisions that the catalog names, and outside of a cluster.
+    /// Returns false if the mirror is known to have the revisions that the catalog names.
     pub(crate) fn may_lack_mirror(&self, repository: &Repository) -> bool {
         let (id, indexed_at) = (repository.id, repository.indexed_at);
-        self.cluster.is_some()
-            && indexed_at.is_some()
-            && (self.mirrors.notes(id).complete_at < indexed_at || !self.mirror_path(id).exists())
+        self.history_archive(id).is_some()
+            || self.cluster.is_some()
+                && indexed_at.is_some()
+                && (self.mirrors.notes(id).complete_at < indexed_at
+                    || !self.mirror_path(id).exists())
     }
 
     /// Returns whether the mirror has the revisions that the catalog names, after at most [`FILE_TIMEOUT`]. Starts no
@@ -98,15 +100,15 @@ impl Inner {
         if self.open_complete(id, &commits)?.is_some() {
             return Ok(true);
         }
-        if self.is_index_downloading(id) {
+        if self.is_index_downloading(id) || self.history_archive(id).is_some() {
             return Ok(false);
         }
         self.wait_for_pass(id, Instant::now(), FILE_TIMEOUT);
         Ok(self.open_complete(id, &commits)?.is_some())
     }
 
-    /// In a cluster, waits until the mirror has the revisions that the catalog names, by a download or by a fetch.
-    /// After a failed fetch, it waits only for the download.
+    /// Waits until the mirror has the revisions that the catalog names, by a download or by a fetch.
+    /// After a failed fetch, it waits only for the download. An archived history is restored.
     ///
     /// # Errors
     /// Fails with [`ManagerError::MirrorPending`] if there is no mirror after [`READ_TIMEOUT`], or earlier if it will
@@ -118,6 +120,9 @@ impl Inner {
         let (id, indexed_at) = (repository.id, repository.indexed_at);
         if !self.may_lack_mirror(repository) {
             return Ok(());
+        }
+        if self.history_archive(id).is_some() {
+            self.restore_history(id).await?;
         }
         let (inner, commits) = (self.clone(), recorded_commits(repository));
         let has_failed = repository.last_error.is_some();
