@@ -7,8 +7,8 @@ use std::time::Duration;
 use aeterna_access::Actor;
 use aeterna_index::search::{Gap, GapReason, SearchFailure, SearchOutcome, new_query};
 use aeterna_node_request::problem::Problem;
-use aeterna_query::tree::{Filter, NameMatch, Node};
-use aeterna_query::{About, Qualifier, Query};
+use aeterna_query::tree::{Filter, Node};
+use aeterna_query::{About, NameMatch, Qualifier, Query};
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 

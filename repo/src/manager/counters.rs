@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use aeterna_index::RepositoryId;
-use aeterna_query::tree::NameMatch;
+use aeterna_query::NameMatch;
 use parking_lot::Mutex;
 
 use crate::catalog::UsageCounts;

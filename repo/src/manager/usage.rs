@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
-use aeterna_query::tree::{Filter, NameMatch, Node};
+use aeterna_query::NameMatch;
+use aeterna_query::tree::{Filter, Node};
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 
