@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
-/// A local file that may lack some of its bytes. Bytes that have arrived must never change.
+/// A local file that may lack some of its bytes. Bytes that have arrived intact must never change.
 pub trait RemoteFile: Send + Sync {
     /// Starts fetching the ranges that are not in the local file yet. Does not wait.
     fn request(&self, ranges: &[Range<u64>]);
@@ -23,6 +23,11 @@ pub trait RemoteFile: Send + Sync {
     /// [`io::ErrorKind::TimedOut`] when the deadline has come: the fetch must go on, as the engine waits in short steps
     /// and calls again. Any other error means that the fetch has failed; a later call tries again.
     fn wait_for(&self, range: Range<u64>, deadline: Instant) -> io::Result<()>;
+
+    /// Reports bytes that have arrived and do not fit their checksum. If they are fetched again, [`Self::wait_for`]
+    /// waits for that.
+    #[doc(hidden)]
+    fn fetch_again(&self, _range: Range<u64>) {}
 }
 
 /// The files of a shard that is being restored.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use aeterna_index::{RepositoryId, Shard};
+use aeterna_index::{LogPosition, RepositoryId, Shard};
 use aeterna_repo_boxed::boxed;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::{Instant, timeout};
@@ -61,6 +61,8 @@ struct ComparedCopy {
     seen: Option<Changes>,
     /// The last counters at which the copy agreed with all records.
     agreed: Option<Changes>,
+    /// End of the index's log of changed attributes at the last comparison.
+    described: Option<LogPosition>,
 }
 
 #[boxed]
@@ -188,25 +190,45 @@ impl LastComparison {
         // A deleted row leaves no changed record, so only a full comparison detects it.
         let since =
             copy.agreed.filter(|at| at.deletions == now.deletions && at.changes <= now.changes);
-        let agrees = match since {
-            Some(since) if since == now => true,
-            Some(since) => {
-                let records = inner.catalog.changed_since(shard, since.changes).await?;
-                let agrees = compare_records(inner, &records, &is_copy)?;
-                inner.visibility.show_as_recorded(follows, &records);
-                agrees
-            }
+        let Some(open) = inner.index.shard(shard) else { return Ok(false) };
+        let described = open.description_changes().end();
+        let changed = match since {
+            Some(since) if since == now => Some(Vec::new()),
+            Some(since) => Some(inner.catalog.changed_since(shard, since.changes).await?),
+            None => None,
+        };
+        let changed =
+            changed.filter(|records| explain_attributes(inner, records, &open, copy.described));
+        let agrees = match &changed {
+            Some(records) => compare_records(inner, records, &is_copy)?,
             None => compare_all(inner, shard, &is_copy, &follows).await?,
         };
         if !follows() {
             return Ok(false);
         }
-        copy.agreed = if agrees { Some(now) } else { since };
-        let settled = inner.index.shard(shard).filter(|open| agrees && !has_pending_work(open));
+        copy.agreed = if agrees { Some(now) } else { changed.and(since) };
+        copy.described = Some(described);
+        let settled = Some(open).filter(|open| agrees && !has_pending_work(open));
         let settled = settled.map(|open| open.generation());
         cluster.table.change(shard, |entry| entry.settled = settled);
         Ok(true)
     }
+}
+
+/// Returns whether `records` include each repository whose attributes have changed in a copy since `described`. They do
+/// not if an upload has brought attributes that the catalog had taken back before.
+fn explain_attributes(
+    inner: &Inner,
+    records: &[Record],
+    copy: &Shard,
+    described: Option<LogPosition>,
+) -> bool {
+    let (log, snapshot) = (copy.description_changes(), copy.snapshot());
+    let Some(mut changed) = described.and_then(|at| log.since(at)) else { return false };
+    let ids: HashSet<RepositoryId> = records.iter().map(|record| record.repository.id).collect();
+    changed.all(|id| {
+        ids.contains(&id) || inner.visibility.is_unindexed(id) || snapshot.description(id).is_none()
+    })
 }
 
 fn note_change(cluster: &Shards, shard: u32) {
@@ -228,12 +250,12 @@ fn is_unreconciled(held: &ShardHandle) -> bool {
 
 /// Whether a shard is searched as a copy. This includes the time in which this node takes it over.
 fn is_searched_copy(inner: &Inner, cluster: &Shards, shard: u32) -> bool {
-    let is_copy = |held: Arc<ShardHandle>| held.with_copy_state(|_| ()).is_some();
+    let is_copy = |held: Arc<ShardHandle>| held.behind().is_some();
     cluster.held(shard).is_some_and(is_copy) && inner.index.shard(shard).is_some()
 }
 
-/// Notes which of the repositories are outdated, unindexed or removed, and lets their mirrors follow. Returns whether the
-/// copy agrees with all records.
+/// Notes the attributes of the repositories and which are outdated, unindexed or removed, shows them, and lets their
+/// mirrors follow. Returns whether the copy agrees with all records.
 fn compare_records(
     inner: &Inner,
     records: &[Record],
@@ -243,6 +265,7 @@ fn compare_records(
     for record in records {
         // After a takeover, the owner's state is newer than these records and must not be overwritten.
         if is_copy() {
+            inner.visibility.note_attributes(record, is_copy);
             reconcile::note_outdated(inner, record)?;
             inner.mirrors.follow(record);
             agrees &= record.removed || is_indexed_as_recorded(inner, record)?;
@@ -252,6 +275,7 @@ fn compare_records(
             inner.visibility.hide(&record.repository.tenant, record.repository.id);
         }
     }
+    inner.visibility.show_as_recorded(is_copy, records);
     Ok(agrees)
 }
 
@@ -316,6 +340,7 @@ pub(super) async fn show_new(inner: &Inner, held: &ShardHandle) -> Result<(), Ma
         }
     };
     let seen = cluster.ask_catalog(counters).await?;
+    let described = inner.index.shard(shard).map(|open| open.description_changes().end());
     let agrees = if seen.is_some() {
         let is_held = || cluster.held(shard).is_some_and(|now| std::ptr::eq(&*now, held));
         compare_all(inner, shard, &is_held, &is_held).await?
@@ -326,7 +351,7 @@ pub(super) async fn show_new(inner: &Inner, held: &ShardHandle) -> Result<(), Ma
         false
     };
     let mut last = inner.comparisons.last.lock().await;
-    last.copies.insert(shard, ComparedCopy { seen, agreed: seen.filter(|_| agrees) });
+    last.copies.insert(shard, ComparedCopy { seen, agreed: seen.filter(|_| agrees), described });
     last.due.insert(shard);
     note_change(cluster, shard);
     Ok(())

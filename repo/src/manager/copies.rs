@@ -1,15 +1,16 @@
-//! Updates a copy of a shard that is behind the catalog before it is read.
+//! Lets a read wait briefly for a copy that is behind the catalog, or a history that is behind its code.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use aeterna_index::search::Visible;
-use aeterna_index::{IndexError, RepositoryId};
+use aeterna_index::{IndexError, RepositoryId, Shard};
 use aeterna_repo_boxed::boxed;
 use tokio::task::JoinSet;
 
 use super::RepoManager;
+use super::commit_index::has_history;
 use super::comparison::compare_with_catalog;
 use super::inner::Inner;
 use crate::ManagerError;
@@ -19,6 +20,10 @@ use crate::shards::{Shards, catch_up};
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// A read updates a copy again if another push was recorded meanwhile.
 const MAX_CATCH_UPS: usize = 3;
+/// Time from the start of a search until which it waits for the history of recent pushes.
+const HISTORY_TIMEOUT: Duration = Duration::from_secs(1);
+/// A history that has been behind for longer is not about to arrive.
+const RECENT_PUSH: Duration = Duration::from_secs(60);
 
 #[boxed]
 impl RepoManager {
@@ -32,6 +37,55 @@ impl RepoManager {
     ) -> Vec<(String, RepositoryId)> {
         update(&self.inner, shards, visible).await
     }
+
+    /// Waits briefly until the history in these shards has the recent pushes to visible repositories. The search, which
+    /// `began` at that time, reports those that it still lacks.
+    #[doc(hidden)]
+    pub async fn wait_for_history(
+        &self,
+        shards: &[u32],
+        visible: &Visible,
+        began: tokio::time::Instant,
+    ) {
+        let waiting = history_of_pushes(&self.inner, shards, visible);
+        if tokio::time::timeout_at(began + HISTORY_TIMEOUT, waiting).await.is_err() {
+            tracing::debug!("a search goes on without the history of a recent push");
+        }
+    }
+}
+
+async fn history_of_pushes(inner: &Inner, shards: &[u32], visible: &Visible) {
+    let (Some(cluster), Some(1..)) = (&inner.cluster, inner.max_commits.get()) else { return };
+    let mut polled = BTreeSet::new();
+    loop {
+        let step = inner.backlog.commits_read.notified();
+        let is_awaited = |shard: &u32| {
+            (inner.owns_shard(*shard) || !polled.contains(shard))
+                && inner.index.shard(*shard).is_some_and(|open| lacks_push(inner, &open, visible))
+        };
+        let Some(shard) = shards.iter().copied().find(is_awaited) else { return };
+        if inner.owns_shard(shard) {
+            step.await;
+        } else {
+            polled.insert(shard);
+            catch_up(cluster, shard).await;
+        }
+    }
+}
+
+/// Returns whether a history lacks a push that is about to be read.
+fn lacks_push(inner: &Inner, shard: &Shard, visible: &Visible) -> bool {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let is_coming = |id: RepositoryId| {
+        visible.contains(&id)
+            && shard
+                .indexed_at(id)
+                .is_some_and(|at| now.abs_diff(Duration::from_millis(at)) < RECENT_PUSH)
+            && shard.repository(id).as_ref().is_some_and(has_history)
+            && !inner.running.attempts.is_set_aside(id)
+            && (!inner.backlog.bulk.defers_history() || shard.coverage(id).is_some())
+    };
+    !shard.is_restoring() && shard.commits_behind().into_iter().any(is_coming)
 }
 
 impl Inner {

@@ -4,14 +4,14 @@
 //! unindexed repositories, and then the index. In this order, each visible repository is either listed as unindexed or
 //! already in the index.
 //!
-//! `visible` is always locked before `unindexed` or `outdated`; those two are never locked together. `changes` is
-//! locked last, and written before the lock of the change is released.
+//! `visible` is always locked before `unindexed`, `recorded` or `outdated`; those are never locked together.
+//! `changes` is locked last, and written before the lock of the change is released.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use aeterna_index::search::{NotInIndex, UnindexedRepository, Visible};
-use aeterna_index::{ChangeLog, RepositoryId, ShardSet};
+use aeterna_index::{ChangeLog, ForgeTexts, RepositoryId, RepositoryInfo, ShardSet};
 use parking_lot::{Mutex, RwLock};
 
 use super::RepoManager;
@@ -23,6 +23,7 @@ use crate::repository::{Repository, State};
 const MAX_UNINDEXED: usize = 50_000;
 
 type Unindexed = Arc<BTreeMap<RepositoryId, UnindexedRepository>>;
+type Recorded = Arc<BTreeMap<RepositoryId, (RepositoryInfo, ForgeTexts)>>;
 type ByTenant = HashMap<String, Arc<HashSet<RepositoryId>>>;
 
 pub(crate) struct Visibility {
@@ -33,7 +34,9 @@ pub(crate) struct Visibility {
     /// Names of repositories whose index is behind the catalog: in a copy that lacks an upload, or because the shard's
     /// previous owner died before its last upload.
     outdated: Mutex<HashMap<RepositoryId, String>>,
-    /// Repositories whose entry in `visible` or `unindexed` has changed.
+    /// See [`RepoManager::recorded_attributes`].
+    recorded: Mutex<Recorded>,
+    /// Repositories whose entry in `visible`, `recorded` or `unindexed` has changed.
     changes: Mutex<ChangeLog>,
 }
 
@@ -43,12 +46,20 @@ impl RepoManager {
     pub fn visible_with_changes(&self, tenant: &str) -> (Arc<HashSet<RepositoryId>>, ChangeLog) {
         self.inner.visibility.with_changes(tenant)
     }
+
+    /// Returns the catalog's attributes of the indexed repositories that this node's index lacks, or has other attributes
+    /// of. Permissions must follow these. Read them after [`Self::visible_with_changes`], which logs their changes, and
+    /// before the open shards.
+    #[doc(hidden)]
+    pub fn recorded_attributes(&self) -> Recorded {
+        self.inner.visibility.recorded.lock().clone()
+    }
 }
 
 impl Visibility {
     pub(crate) fn new(index: Arc<ShardSet>, is_cluster: bool) -> Self {
-        let (visible, unindexed, outdated, changes) = Default::default();
-        Self { index, is_cluster, visible, unindexed, outdated, changes }
+        let (visible, unindexed, outdated, recorded, changes) = Default::default();
+        Self { index, is_cluster, visible, unindexed, outdated, recorded, changes }
     }
 
     fn with_changes(&self, tenant: &str) -> (Arc<HashSet<RepositoryId>>, ChangeLog) {
@@ -92,6 +103,7 @@ impl Visibility {
     pub(crate) fn hide(&self, tenant: &str, id: RepositoryId) {
         let mut visible = self.visible.write();
         self.change_visible(&mut visible, tenant, (id, false));
+        self.forget_attributes(id);
         self.forget_unindexed(id);
     }
 
@@ -128,6 +140,59 @@ impl Visibility {
             }
         }
         self.retain_in_shard(shard, &present, &present);
+        self.retain_attributes(|id| !in_shard(id) || present.contains(id));
+    }
+
+    /// Keeps a record's attributes for as long as the index lacks them. Does nothing if `is_current` returns false, which
+    /// is checked under the lock.
+    pub(crate) fn note_attributes(&self, record: &Record, is_current: impl Fn() -> bool) {
+        let (repository, now) = (&record.repository, (record.info(), record.texts()));
+        let Ok(shard) = self.index.shard_of(repository.id) else { return };
+        let differs = match shard.snapshot().description(repository.id) {
+            Some((info, texts)) => *info != now.0 || *texts != now.1,
+            None => repository.indexed_at.is_some() && repository.state != State::Archived,
+        };
+        let now = (differs && !record.removed).then_some(now);
+        let mut recorded = self.recorded.lock();
+        if recorded.get(&repository.id) != now.as_ref() && is_current() {
+            self.set_attributes(&mut recorded, repository.id, now);
+        }
+    }
+
+    fn set_attributes(
+        &self,
+        recorded: &mut Recorded,
+        id: RepositoryId,
+        to: Option<(RepositoryInfo, ForgeTexts)>,
+    ) {
+        match to {
+            Some(to) => _ = Arc::make_mut(recorded).insert(id, to),
+            None => _ = Arc::make_mut(recorded).remove(&id),
+        }
+        self.log(id);
+    }
+
+    pub(crate) fn forget_attributes(&self, id: RepositoryId) {
+        let mut recorded = self.recorded.lock();
+        if recorded.contains_key(&id) {
+            self.set_attributes(&mut recorded, id, None);
+        }
+    }
+
+    /// Leaves the attributes of a shard's repositories to its index, which an owner keeps up to date.
+    pub(crate) fn trust_index(&self, shard: u32) {
+        if let Some(open) = self.index.shard(shard) {
+            let snapshot = open.snapshot();
+            self.retain_attributes(|id| snapshot.description(*id).is_none());
+        }
+    }
+
+    fn retain_attributes(&self, keep: impl Fn(&RepositoryId) -> bool) {
+        let mut recorded = self.recorded.lock();
+        let gone: Vec<RepositoryId> = recorded.keys().copied().filter(|id| !keep(id)).collect();
+        for id in gone {
+            self.set_attributes(&mut recorded, id, None);
+        }
     }
 
     /// Shows these repositories and hides the removed ones. Does nothing if `is_current` returns false,
@@ -193,6 +258,11 @@ impl Visibility {
 
     pub(crate) fn describe_unindexed(&self, record: &Record) {
         let (info, texts) = (record.info(), record.texts());
+        let mut recorded = self.recorded.lock();
+        if recorded.contains_key(&info.id) {
+            self.set_attributes(&mut recorded, info.id, Some((info.clone(), texts.clone())));
+        }
+        drop(recorded);
         let mut unindexed = self.unindexed.lock();
         if unindexed.get(&info.id).is_some_and(|one| (&one.info, &one.texts) != (&info, &texts))
             && let Some(one) = Arc::make_mut(&mut *unindexed).get_mut(&info.id)

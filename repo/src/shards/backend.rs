@@ -47,6 +47,12 @@ pub trait ShardBackend: Send + Sync + 'static {
         false
     }
 
+    /// Returns whether a job waits for the commits of a push, to upload them together with its code.
+    #[doc(hidden)]
+    fn awaits_commits(&self, _shard: u32) -> bool {
+        false
+    }
+
     /// Opens a shard from its folder, unless it is open.
     fn open(&self, shard: u32) -> impl Future<Output = Result<(), ManagerError>> + Send;
 

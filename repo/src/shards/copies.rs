@@ -2,12 +2,10 @@
 //! written, and follows the uploads of its owner. A shard that this node should own is a copy too
 //! until the catalog answers, as ownership is claimed there first.
 //!
-//! A copy uses the shard's folder, like an owned shard. An update is assembled beside it: unchanged
-//! files are hard links, and only the others are fetched. Then the folders are exchanged and the
-//! shard is reopened, while running searches continue with the old files.
+//! A copy uses the shard's folder, like an owned shard. Its first content, its updates and the repair of damaged files
+//! all come from [`restoring`].
 
 use std::collections::HashSet;
-use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,20 +16,29 @@ use tracing::field::Empty;
 
 use super::backend::{ShardBackend, ShardEvent};
 use super::copy_state::{CopyState, Polled};
-use super::folder::{self, PreparedFolder, ShardPaths, is_manifest};
 use super::mistakes::{Mistake, is_made};
-use super::{ShardHandle, ShardSource, ShardState, Shards};
-use super::restoring;
-use crate::cold_storage::{ColdError, ColdFile, ColdManifest, ColdProgress, empty_folder};
+use super::restoring::{self, Holder, interruptible, is_interruption};
+use super::{ShardHandle, ShardState, Shards, folder};
+use crate::cold_storage::{ColdManifest, ColdProgress};
 use crate::{ManagerError, blocking, spans};
 
+const DAMAGE_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub async fn follow<W: ShardBackend>(backend: Arc<W>, shards: Arc<Shards>) {
     let mut polls = JoinSet::new();
     let mut running = HashSet::new();
+    let mut damage_checked_at = Instant::now();
     while !backend.is_stopping() {
+        if damage_checked_at.elapsed() >= DAMAGE_CHECK_INTERVAL {
+            damage_checked_at = Instant::now();
+            for held in shards.all_held() {
+                if !running.contains(&held.shard) && needs_repair(&*backend, &held) {
+                    held.change_copy_state(|copy| copy.is_wanted = true);
+                }
+            }
+        }
         for held in due(&shards) {
             if running.len() >= shards.config.follows.max(1) {
                 break;
@@ -74,6 +81,32 @@ fn due(shards: &Shards) -> Vec<Arc<ShardHandle>> {
     due
 }
 
+/// Returns whether a whole copy has changed since it was installed. Only setting aside a damaged file does that.
+fn is_damaged(backend: &impl ShardBackend, held: &ShardHandle) -> bool {
+    let installed = held.with_copy_state(CopyState::generations).flatten();
+    installed.is_some_and(|(code, commits)| {
+        backend.generation(held.shard) != Some(code)
+            || backend.commits_generation(held.shard) != commits
+    })
+}
+
+fn needs_repair(backend: &impl ShardBackend, held: &ShardHandle) -> bool {
+    held.is_replica()
+        && is_damaged(backend, held)
+        && held.with_copy_state(CopyState::may_repair) == Some(true)
+}
+
+/// Returns the upload that the folder of a whole and undamaged copy equals.
+pub(super) fn exact_content(
+    backend: &impl ShardBackend,
+    held: &ShardHandle,
+) -> Option<ColdManifest> {
+    if !held.has_whole_copy() || is_damaged(backend, held) {
+        return None;
+    }
+    held.with_copy_state(|copy| copy.polled.equals().cloned())?
+}
+
 /// Has a copy polled at once. Returns whether the shard then has every upload from before the call, or false after
 /// [`CATCH_UP_TIMEOUT`]. Concurrent callers share a poll, which continues if they stop waiting.
 pub(crate) async fn catch_up(shards: &Shards, shard: u32) -> bool {
@@ -102,15 +135,14 @@ pub(crate) async fn catch_up(shards: &Shards, shard: u32) -> bool {
     }
 }
 
-/// Makes a copy of a shard, and returns how many bytes were fetched. The caller must hold the
-/// shard's lock. If this node `is_owner`, a folder with changes since the newest upload is kept, as
-/// no other node has them, and the shard is searched while it is fetched. Returns `None` if the catalog
-/// has recorded this node's ownership meanwhile.
-pub(crate) async fn copy(
+/// Makes a copy of a shard, which is searched while it is fetched, and returns how many bytes were fetched. The caller
+/// must hold the shard's lock. An owner keeps a folder with changes since the newest upload, as no other node has them.
+/// Returns `None` if the catalog has recorded this node's ownership meanwhile.
+pub(super) async fn copy(
     backend: &impl ShardBackend,
     shards: &Shards,
     held: &Arc<ShardHandle>,
-    is_owner: bool,
+    holder: Holder<'_>,
     progress: ColdProgress,
 ) -> Result<Option<u64>, ManagerError> {
     shards.check_claim().await?;
@@ -122,58 +154,68 @@ pub(crate) async fn copy(
         handle.set_state(ShardState::Restoring { done, total });
         progress(done, total);
     });
-    let may_be_ahead =
-        is_owner && folder::is_current(backend, shards, held.shard, content.as_ref()).await?;
-    let polled = Polled { content, seen, listed_at: asked, may_be_ahead };
-    let restore = match is_owner && !may_be_ahead {
-        true => restoring::begin(backend, shards, held, polled.clone(), false).await?,
-        false => None,
-    };
-    let bytes = if let Some(restore) = restore {
-        if !restoring::as_copy(backend, shards, held, &restore, progress).await? {
-            return Ok(None);
-        }
-        restore.manifest().bytes()
-    } else if may_be_ahead {
+    let may_be_ahead = matches!(holder, Holder::Unclaimed)
+        && folder::is_current(backend, shards, held.shard, content.as_ref()).await?;
+    let bytes = if may_be_ahead {
         restoring::abandon(backend, held).await?;
         backend.open(held.shard).await?;
-        0
+        Some(0)
     } else {
-        restoring::abandon(backend, held).await?;
-        copy_content(backend, shards, held, polled.content.as_ref(), progress).await?
+        copy_content(backend, shards, held, (content.as_ref(), holder), progress).await?
     };
-    backend.show_copy(held).await?;
-    backend.notice(held, ShardEvent::IsCurrent);
-    held.set_copy_state(Some(CopyState::new(polled)));
-    Ok(Some(bytes))
+    if bytes.is_some() {
+        backend.show_copy(held).await?;
+        backend.notice(held, ShardEvent::IsCurrent);
+        let polled = Polled { content, seen, listed_at: asked, may_be_ahead };
+        held.set_copy_state(Some(CopyState::new(polled, backend.commits_generation(held.shard))));
+    }
+    Ok(bytes)
 }
 
-/// Installs `content` in a closed shard's folder and opens the shard. Returns the number of fetched bytes.
+/// Like [`fetch`], but fetches nothing if there is no content or the folder has it.
 async fn copy_content(
     backend: &impl ShardBackend,
     shards: &Shards,
-    held: &Arc<ShardHandle>,
-    content: Option<&ColdManifest>,
+    held: &ShardHandle,
+    (content, holder): (Option<&ColdManifest>, Holder<'_>),
     progress: ColdProgress,
-) -> Result<u64, ManagerError> {
-    let (places, id) = (backend.places(held.shard), shards.config.cluster);
-    let Some(content) = content else {
-        backend.replace(held.shard, Box::new(move || Ok(places.clear()?))).await?;
-        return Ok(0);
-    };
-    let wanted = content.clone();
-    let is_here = blocking::run("look-at-copy", move || Ok(places.is_copy(id, &wanted))).await?;
-    if is_here {
+) -> Result<Option<u64>, ManagerError> {
+    let id = shards.config.cluster;
+    if let Some(content) = content {
         let (places, wanted) = (backend.places(held.shard), content.clone());
-        let exchange = move || places.write_origin(id, Some(&wanted));
-        backend.replace(held.shard, Box::new(exchange)).await?;
-        return Ok(0);
+        if !blocking::run("look-at-copy", move || Ok(places.is_copy(id, &wanted))).await? {
+            return fetch(backend, shards, held, (content, holder), progress).await;
+        }
     }
-    let prepared = install(backend, shards, held, (None, content), progress).await?;
-    match prepared.lost.into_iter().next() {
-        Some(key) => Err(ColdError::Missing { key }.into()),
-        None => Ok(prepared.bytes),
+    restoring::abandon(backend, held).await?;
+    let (places, wanted) = (backend.places(held.shard), content.cloned());
+    let exchange = move || match &wanted {
+        Some(wanted) => places.write_origin(id, Some(wanted)),
+        None => Ok(places.clear()?),
+    };
+    backend.replace(held.shard, Box::new(exchange)).await?;
+    Ok(Some(0))
+}
+
+/// Installs `content` durably and opens the shard. Returns what [`copy`] does. If cold storage has lost a file, this
+/// fails, and a whole copy stays as it is.
+async fn fetch(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    held: &ShardHandle,
+    (content, holder): (&ColdManifest, Holder<'_>),
+    progress: ColdProgress,
+) -> Result<Option<u64>, ManagerError> {
+    let restore = restoring::fetch(backend, shards, held, (content, holder), progress).await?;
+    let Some(restore) = restore else { return Ok(None) };
+    if let Err(error) = restore.check_whole() {
+        restoring::abandon(backend, held).await?;
+        return Err(error.into());
     }
+    let (places, id, content) =
+        (backend.places(held.shard), shards.config.cluster, content.clone());
+    restoring::install(backend, held, Box::new(move || places.exchange(id, &content))).await?;
+    Ok(Some(restore.manifest().bytes()))
 }
 
 async fn follow_one(backend: &impl ShardBackend, shards: &Shards, held: &Arc<ShardHandle>) {
@@ -190,12 +232,12 @@ async fn follow_one(backend: &impl ShardBackend, shards: &Shards, held: &Arc<Sha
     };
     let Some(copied) = held.change_copy_state(begin) else { return };
     let began = Instant::now();
-    let result = tokio::select! {
-        biased;
-        () = held.stop.notified() => return,
-        result = fetch_newer(backend, shards, held, &copied, began) => result,
-    };
+    let result = fetch_newer(backend, shards, held, &copied, began).await;
     if let Err(error) = &result {
+        if is_interruption(error) || backend.is_stopping() {
+            held.change_copy_state(|copy| copy.is_wanted = true);
+            return;
+        }
         spans::failed(&tracing::Span::current(), error);
         if !copied.failing {
             tracing::warn!(shard = held.shard, %error, "a replica cannot follow its owner");
@@ -219,14 +261,16 @@ async fn fetch_newer(
     let after = copy.follows(held.epoch, &shards.config);
     backend.notice(held, ShardEvent::Asks { due: after.map_or(u64::MAX, |seen| seen.epoch) });
     let followed = match after {
-        Some(seen) => Some(cold.following(held.shard, seen).await?),
+        Some(seen) => Some(interruptible(shards, held, cold.following(held.shard, seen)).await?),
         None => None,
     };
     // The reported upload may be of another epoch, or follow a manifest that is lost.
     let followed = followed.filter(|(seen, _)| seen.or(before.seen) >= copy.reported());
     let ((seen, found), listed_at) = match followed {
         Some(followed) => (followed, before.listed_at),
-        None => (cold.newest_above(held.shard, before.seen).await?, began),
+        None => {
+            (interruptible(shards, held, cold.newest_above(held.shard, before.seen)).await?, began)
+        }
     };
     let now = Polled {
         content: None,
@@ -234,119 +278,24 @@ async fn fetch_newer(
         listed_at,
         may_be_ahead: before.may_be_ahead,
     };
-    let Some(content) = found else {
+    let Some(content) = found.or_else(|| before.content.clone()) else {
         backend.notice(held, ShardEvent::IsCurrent);
-        return Ok(Polled { content: before.content.clone(), ..now });
+        return Ok(now);
     };
     // A takeover re-uploads the same content under a new epoch, which needs no update.
     if before.content.as_ref().is_some_and(|known| known.origin == content.origin) {
-        backend.notice(held, ShardEvent::IsCurrent);
-        return Ok(Polled { content: Some(content), ..now });
+        if !needs_repair(backend, held) {
+            backend.notice(held, ShardEvent::IsCurrent);
+            return Ok(Polled { content: Some(content), ..now });
+        }
+        tracing::warn!(shard = held.shard, "a copy is damaged; fetching the damaged files again");
+        held.change_copy_state(CopyState::begin_repair);
     }
-    let quiet = Arc::new(|_, _| {});
-    let prepared = install(backend, shards, held, (before.equals(), &content), quiet).await?;
-    if let Some(key) = prepared.lost.into_iter().next() {
-        return Err(ColdError::Missing { key }.into());
-    }
+    fetch(backend, shards, held, (&content, Holder::Replica), Arc::new(|_, _| {})).await?;
     // Content that the owner has uploaded but not yet recorded in the catalog does not count as
     // outdated.
     backend.show_newer(held).await?;
     backend.notice(held, ShardEvent::IsCurrent);
     tracing::debug!(shard = held.shard, at = %content.position, "a copy was brought up to date");
     Ok(Polled { content: Some(content), may_be_ahead: false, ..now })
-}
-
-/// Updates an open copy to `content` while this node takes over the shard. The copy stays open. The caller must hold
-/// the shard's lock.
-pub(crate) async fn promote(
-    backend: &impl ShardBackend,
-    shards: &Shards,
-    held: &Arc<ShardHandle>,
-    content: Option<ColdManifest>,
-    progress: ColdProgress,
-) -> Result<PreparedFolder, ManagerError> {
-    let copied = held.copy_state().map(|copy| copy.polled);
-    if copied.as_ref().is_some_and(|copied| copied.may_be_ahead)
-        && folder::is_current(backend, shards, held.shard, content.as_ref()).await?
-    {
-        return Ok(PreparedFolder::local(content));
-    }
-    let known = copied.and_then(|copied| copied.equals().cloned());
-    match content {
-        Some(content)
-            if known.as_ref().is_none_or(|known| known.origin != content.origin)
-                && !is_made(Mistake::PromotedAsItIs) =>
-        {
-            install(backend, shards, held, (known.as_ref(), &content), progress).await
-        }
-        content => Ok(PreparedFolder::local(content.or(known))),
-    }
-}
-
-/// Replaces the content of a shard's folder and opens the shard. `known` is the folder's current content. If cold
-/// storage has lost files, a copy stays unchanged, while the shard's owner continues without them: see
-/// [`PreparedFolder::lost`].
-async fn install(
-    backend: &impl ShardBackend,
-    shards: &Shards,
-    held: &Arc<ShardHandle>,
-    (known, content): (Option<&ColdManifest>, &ColdManifest),
-    progress: ColdProgress,
-) -> Result<PreparedFolder, ManagerError> {
-    let places = backend.places(held.shard);
-    let (old, new) = (known.cloned(), content.clone());
-    let (places, missing) = blocking::run("link-copy", move || {
-        empty_folder(&places.restoring)?;
-        let mut here = HashSet::new();
-        for (name, file) in new.files() {
-            if link(&places, name, file, old.as_ref())? {
-                here.insert(name.clone());
-            }
-        }
-        let missing = new.only(|name| !here.contains(name));
-        Ok((places, missing))
-    })
-    .await?;
-    let lost = shards.config.cold.restore_available(&missing, &places.restoring, progress).await?;
-    let is_whole = lost.is_empty();
-    let may_lack = !held.is_replica() && !lost.iter().any(|key| is_manifest(content, key));
-    let mut here = known.cloned();
-    if is_whole || held.copy_state().is_some() && may_lack {
-        here = Some(content.clone());
-        let (cluster_id, content) = (shards.config.cluster, content.clone());
-        let exchange = move || places.exchange(cluster_id, &content);
-        backend.replace(held.shard, Box::new(exchange)).await?;
-    }
-    let bytes = missing.bytes();
-    let source = ShardSource::ColdStorage;
-    Ok(PreparedFolder { source, bytes, content: here, is_durable: true, lost })
-}
-
-/// Hard-links a local file into the new content if it is identical. Returns whether the file was linked.
-fn link(
-    places: &ShardPaths,
-    name: &str,
-    file: &ColdFile,
-    known: Option<&ColdManifest>,
-) -> Result<bool, ManagerError> {
-    let from = places.folder.join(name);
-    let is_same = match known.map(|known| known.files.as_ref().and_then(|files| files.get(name))) {
-        Some(None) => false,
-        Some(Some(_)) if is_made(Mistake::NamesTrusted) => true,
-        Some(Some(before)) => {
-            before.sha256 == file.sha256
-                && fs::metadata(&from).is_ok_and(|metadata| metadata.len() == file.bytes)
-        }
-        // The folder has no known manifest, so compare the file's checksum.
-        None => file.is_at(&from),
-    };
-    if !is_same {
-        return Ok(false);
-    }
-    let to = places.restoring.join(name);
-    if let Some(folder) = to.parent().filter(|folder| *folder != places.restoring) {
-        fs::create_dir_all(folder).map_err(ColdError::io("cannot create", folder))?;
-    }
-    fs::hard_link(&from, &to).map_err(ColdError::io("cannot link", from))?;
-    Ok(true)
 }

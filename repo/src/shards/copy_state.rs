@@ -19,6 +19,9 @@ const IDLE_FACTOR: u32 = 5;
 const IDLE_TIME_DIVISOR: u32 = 10;
 /// Time without an answer of the owner after which a copy polls at intervals.
 const OWNER_SILENCE: Duration = Duration::from_secs(3);
+/// Pause after the first repair of a copy. It doubles with each further one, as the disk or the upload may be at fault.
+const FIRST_REPAIR_PAUSE: Duration = Duration::from_secs(2);
+const MAX_REPAIR_PAUSE: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -78,6 +81,10 @@ pub(crate) struct CopyState {
     /// Set while the copy lacks bytes. Such a copy follows no uploads.
     pub(super) restore: Option<SearchedRestore>,
     pub(super) polled: Polled,
+    /// Generation of the index of commits when the copy was installed.
+    pub(super) commits: u64,
+    /// Start of the last repair since the last upload, and the pause after it.
+    repaired: Option<(Instant, Duration)>,
     /// Time at which the copy was last known to be up to date.
     current_at: Instant,
     /// Start of the last poll that has ended.
@@ -88,16 +95,18 @@ pub(crate) struct CopyState {
     /// Whether to poll at once.
     pub(super) is_wanted: bool,
     pub(super) failing: bool,
-    /// Whether this node is to own the shard, but its takeover has failed or waits for the catalog.
+    /// Whether this node is to own the shard, but its takeover has not succeeded yet.
     pub(super) awaits_takeover: bool,
 }
 
 impl CopyState {
-    pub(super) fn new(polled: Polled) -> Self {
+    pub(super) fn new(polled: Polled, commits: u64) -> Self {
         let at = polled.listed_at;
         Self {
             restore: None,
             polled,
+            commits,
+            repaired: None,
             current_at: at,
             polled_at: at,
             changed_at: at,
@@ -108,8 +117,18 @@ impl CopyState {
         }
     }
 
-    pub(super) fn restoring(polled: Polled, restore: SearchedRestore) -> Self {
-        Self { restore: Some(restore), ..Self::new(polled) }
+    /// Returns the generations that the indexes of code and commits must have; `None` unless they equal an upload.
+    pub(super) fn generations(&self) -> Option<(u64, u64)> {
+        Some((self.polled.equals().filter(|_| self.is_whole())?.generation, self.commits))
+    }
+
+    pub(super) fn may_repair(&self) -> bool {
+        self.repaired.is_none_or(|(at, pause)| at.elapsed() >= pause)
+    }
+
+    pub(super) fn begin_repair(&mut self) {
+        let pause = self.repaired.map_or(FIRST_REPAIR_PAUSE, |(_, pause)| pause * 2);
+        self.repaired = Some((Instant::now(), pause.min(MAX_REPAIR_PAUSE)));
     }
 
     pub(crate) fn is_whole(&self) -> bool {
@@ -164,7 +183,7 @@ impl CopyState {
         (self.polled_at, self.failing) = (began, polled.is_none());
         let Some(polled) = polled else { return };
         if polled.seen != self.polled.seen {
-            self.changed_at = began;
+            (self.changed_at, self.repaired) = (began, None);
         }
         (self.polled, self.current_at) = (polled, self.current_at.max(began));
     }
@@ -183,7 +202,9 @@ impl CopyState {
             follows: follows.filter(|_| !self.awaits_takeover),
             generation: self.polled.content.as_ref().map_or(0, |content| content.generation),
             current_at: self.current_at,
-            stale_at: self.current_at.checked_add(stale_after).filter(|_| !self.is_fenced()),
+            // An unfinished copy does not poll, so only the catalog shows what it lacks.
+            stale_at: self.current_at.checked_add(stale_after).filter(|_| self.is_whole()),
+            is_whole: self.is_whole(),
         }
     }
 

@@ -4,19 +4,21 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use aeterna_index::{MANIFEST_FILE, Shard};
+use aeterna_index::{IndexError, MANIFEST_FILE, Shard};
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::backend::ShardBackend;
+use super::copy_state::{CopyState, Polled};
 use super::mistakes::{Mistake, is_made};
-use super::{ShardHandle, ShardSource, Shards};
-use super::restoring;
+use super::restoring::{self, Holder};
+use super::{ShardHandle, ShardSource, Shards, copies};
 use crate::ManagerError;
 use crate::blocking;
 use crate::cold_storage::{
-    ColdError, ColdManifest, ColdProgress, ColdStorage, Position, ShardFence, empty_folder,
-    sync_files, sync_folder,
+    ColdError, ColdManifest, ColdProgress, Position, ShardFence, empty_folder, sync_files,
+    sync_folder,
 };
 use crate::git::write_durably;
 
@@ -154,6 +156,15 @@ impl ShardPaths {
                 .is_none_or(|(path, file)| file.is_at(&self.folder.join(path)))
     }
 
+    /// Hard-links a file of the folder into the restored one.
+    pub(super) fn link(&self, name: &str) -> Result<(), ColdError> {
+        let (from, to) = (self.folder.join(name), self.restoring.join(name));
+        if let Some(folder) = to.parent().filter(|folder| *folder != self.restoring) {
+            fs::create_dir_all(folder).map_err(ColdError::io("cannot create", folder))?;
+        }
+        fs::hard_link(&from, &to).map_err(ColdError::io("cannot link", from))
+    }
+
     /// Replaces the folder by the restored one while the shard is open. Running searches continue
     /// with the old files. After a crash in between, the folder has no origin.
     pub(crate) fn exchange(
@@ -205,8 +216,8 @@ pub(super) async fn is_current(
     blocking::run("look-at-shard", move || Ok(places.is_current(id, content.as_ref()))).await
 }
 
-/// Prepares the folder of a shard without a whole copy: keeps it if it has the content of the fence, and otherwise
-/// restores or empties it.
+/// Prepares the folder for an owner: keeps it if it has the content of the fence, and otherwise restores or empties it.
+/// A copy stays open. The caller must hold the shard's lock.
 pub(super) async fn prepare(
     backend: &impl ShardBackend,
     shards: &Shards,
@@ -214,39 +225,85 @@ pub(super) async fn prepare(
     fence: &ShardFence,
     progress: ColdProgress,
 ) -> Result<PreparedFolder, ManagerError> {
-    let (shard, cluster, content) = (held.shard, shards.config.cluster, fence.content.clone());
-    let is_current = is_current(backend, shards, shard, content.as_ref()).await?;
-    if !is_current
-        && let Some(prepared) =
-            restoring::as_owner(backend, shards, held, fence, progress.clone()).await?
-    {
-        return Ok(prepared);
+    let (shard, cluster, mut content) = (held.shard, shards.config.cluster, fence.content.clone());
+    let (places, copied) = (backend.places(shard), copies::exact_content(backend, held));
+    if held.has_whole_copy() {
+        let origin = |content: &Option<ColdManifest>| content.as_ref().map(|one| one.origin);
+        let may_be_ahead = held.with_copy_state(|copy| copy.polled.may_be_ahead) == Some(true);
+        if content.is_none()
+            || origin(&copied) == origin(&content)
+            || is_made(Mistake::PromotedAsItIs)
+            || may_be_ahead && is_current(backend, shards, shard, content.as_ref()).await?
+        {
+            return Ok(PreparedFolder::local(content.or(copied)));
+        }
+    } else if is_current(backend, shards, shard, content.as_ref()).await? {
+        restoring::abandon(backend, held).await?;
+        return blocking::run("install-shard", move || {
+            remove_folder(&places.restoring)?;
+            places.write_origin(cluster, content.as_ref())?;
+            Ok(PreparedFolder::local(content))
+        })
+        .await;
+    }
+    let mut lost = Vec::new();
+    for _ in 0..MAX_RESTORE_ATTEMPTS {
+        let Some(found) = content else { break };
+        let wanted = (&found, Holder::Owner(fence));
+        let restore = restoring::fetch(backend, shards, held, wanted, progress.clone()).await?;
+        let restore = restore.ok_or(IndexError::NotHeld { shard })?;
+        lost.extend(restore.lost());
+        if !lost.is_empty() {
+            // Searches would miss the lost documents silently until the shard is reconciled.
+            restoring::abandon(backend, held).await?;
+        }
+        let (source, bytes) = (ShardSource::ColdStorage, restore.manifest().bytes());
+        if !lost.iter().any(|key| is_manifest(&found, key)) {
+            let is_durable = install(backend, cluster, held, &found).await?;
+            return Ok(PreparedFolder { source, bytes, content: Some(found), is_durable, lost });
+        }
+        if held.has_whole_copy() {
+            return Ok(PreparedFolder { source, bytes, lost, ..PreparedFolder::local(copied) });
+        }
+        // Skip the manifests above `origin`, which are copies of the same content.
+        content = shards.config.cold.newest_below(shard, found.origin).await?;
     }
     restoring::abandon(backend, held).await?;
-    let places = backend.places(shard);
-    let prepared = if is_current {
-        PreparedFolder::local(content)
-    } else {
-        let bytes = content.as_ref().map_or(0, ColdManifest::bytes);
-        let _turn = shards.turns.download(held, bytes).await;
-        fetch(&shards.config.cold, &places, (shard, content), progress).await?
-    };
     blocking::run("install-shard", move || {
-        match prepared.source {
-            ShardSource::Local => {}
-            ShardSource::ColdStorage => places.install()?,
-            ShardSource::Empty => {
-                remove_folder(&places.restoring)?;
-                places.clear()?;
-            }
-        }
-        // For restored files, `make_durable` writes the origin after syncing them.
-        if prepared.is_durable {
-            places.write_origin(cluster, prepared.content.as_ref())?;
-        }
-        Ok(prepared)
+        remove_folder(&places.restoring)?;
+        places.clear()?;
+        places.write_origin(cluster, None)?;
+        Ok(PreparedFolder { source: ShardSource::Empty, lost, ..PreparedFolder::local(None) })
     })
     .await
+}
+
+/// Installs an owner's fetched files, and returns whether they are durable. Only the few files that update a copy are
+/// synced before the shard is served.
+async fn install(
+    backend: &impl ShardBackend,
+    cluster: Uuid,
+    held: &ShardHandle,
+    content: &ColdManifest,
+) -> Result<bool, ManagerError> {
+    let (places, is_update, new) =
+        (backend.places(held.shard), held.has_whole_copy(), content.clone());
+    let exchange = move || match is_update {
+        true => places.exchange(cluster, &new),
+        false => Ok(places.install()?),
+    };
+    match is_update || held.restore().is_some() {
+        true => restoring::install(backend, held, Box::new(exchange)).await?,
+        false => blocking::run("install-shard", exchange).await?,
+    }
+    held.set_unsynced((!is_update).then(|| content.clone()));
+    // Reconciling may write to the folder.
+    let polled = Polled { may_be_ahead: true, ..Polled::from_listing(content, Instant::now()) };
+    held.change_copy_state(|copy| *copy = CopyState::new(polled, copy.commits));
+    if is_update {
+        backend.show_newer(held).await?;
+    }
+    Ok(is_update)
 }
 
 /// Compares an open shard's index of commits with the upload that its folder is based on. Returns the generation that
@@ -292,33 +349,8 @@ pub(crate) async fn make_durable(
     places.write_origin(cluster, Some(content))
 }
 
-/// Fetches the newest usable content. An upload whose index manifest is lost is unusable.
-async fn fetch(
-    cold: &ColdStorage,
-    places: &ShardPaths,
-    (shard, mut content): (u32, Option<ColdManifest>),
-    progress: ColdProgress,
-) -> Result<PreparedFolder, ManagerError> {
-    let mut lost = Vec::new();
-    for _ in 0..MAX_RESTORE_ATTEMPTS {
-        let Some(found) = content else { break };
-        empty_folder(&places.restoring)?;
-        let missing = cold.restore_available(&found, &places.restoring, progress.clone()).await?;
-        let is_of_use = !missing.iter().any(|key| is_manifest(&found, key));
-        lost.extend(missing);
-        if is_of_use {
-            let (source, bytes) = (ShardSource::ColdStorage, found.bytes());
-            let content = Some(found);
-            return Ok(PreparedFolder { source, bytes, content, is_durable: false, lost });
-        }
-        // Skip the manifests above `origin`, which are copies of the same content.
-        content = cold.newest_below(shard, found.origin).await?;
-    }
-    let source = ShardSource::Empty;
-    Ok(PreparedFolder { source, bytes: 0, content: None, is_durable: true, lost })
-}
-
-pub(crate) fn is_manifest(content: &ColdManifest, key: &str) -> bool {
+/// An upload whose index manifest is lost is unusable.
+fn is_manifest(content: &ColdManifest, key: &str) -> bool {
     content.files().any(|(name, file)| name == MANIFEST_FILE && file.key == key)
 }
 

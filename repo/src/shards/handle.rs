@@ -43,7 +43,7 @@ pub struct ShardHandle {
     copied: Mutex<Option<CopyState>>,
     /// Held from the start of a takeover until its download or its end.
     opening: Mutex<Option<OwnedSemaphorePermit>>,
-    /// Cancels a running poll, or the download of a takeover.
+    /// Cancels a running poll or download.
     pub(crate) stop: Notify,
     /// Set while this is the shard's current handle. Locked before `state` and `copied`.
     table: Mutex<Option<Arc<ShardTable>>>,
@@ -97,7 +97,7 @@ impl ShardHandle {
     fn publish(&self) {
         let table = self.table.lock();
         let Some(table) = table.as_ref() else { return };
-        let follows = self.is_replica().then_some(self.epoch);
+        let follows = (self.is_replica() || self.restore().is_some()).then_some(self.epoch);
         // In this order, a copy that becomes an owned shard is listed as at least one of them.
         let copy = self.with_copy_state(|copy| copy.entry(follows, table.stale_after));
         let copy = copy.filter(|_| self.behind().is_some());

@@ -7,8 +7,8 @@ use tokio::time::Instant;
 
 use super::backend::{ShardBackend, ShardEvent};
 use super::mistakes::{Mistake, is_made};
-use super::{Activated, ShardHandle, ShardSource, ShardState, Shards};
-use super::{copies, folder, uploads};
+use super::restoring::{Holder, is_interruption};
+use super::{Activated, ShardHandle, ShardSource, ShardState, Shards, copies, folder, uploads};
 use crate::catalog::Fence;
 use crate::cold_storage::ColdProgress;
 use crate::{ManagerError, spans};
@@ -54,6 +54,7 @@ pub async fn activate(
         Some(copy) => copy.under(epoch, restoring),
         None => ShardHandle::new(shard, epoch),
     });
+    held.change_copy_state(|copy| copy.awaits_takeover = true);
     shards.hold(held.clone());
     let copied_under = copy.map_or(epoch, |copy| copy.epoch);
     held.set_opening(shards.turns.opening().await);
@@ -149,10 +150,7 @@ async fn take_over(
         });
         progress(done, total);
     });
-    let prepared = match held.has_whole_copy() {
-        true => copies::promote(backend, shards, held, cold_fence.content.take(), progress).await?,
-        false => folder::prepare(backend, shards, held, &cold_fence, progress).await?,
-    };
+    let prepared = folder::prepare(backend, shards, held, &cold_fence, progress).await?;
     crate::failpoint!("shard-restored");
     backend.open(shard).await?;
     // Take the generation from the upload, because the local index may have later commits.
@@ -184,7 +182,7 @@ async fn serve_as_copy(
 ) -> Result<Option<Activated>, ManagerError> {
     let bytes = match held.has_whole_copy() {
         true => Some(0),
-        false => copies::copy(backend, shards, held, true, progress).await?,
+        false => copies::copy(backend, shards, held, Holder::Unclaimed, progress).await?,
     };
     Ok(bytes.map(|bytes| {
         let source = if bytes > 0 { ShardSource::ColdStorage } else { ShardSource::Local };
@@ -193,7 +191,9 @@ async fn serve_as_copy(
 }
 
 /// Makes a copy of a shard that another node owns under an epoch, from cold storage. The copy is
-/// searched but not written. An existing copy follows the new epoch from now on.
+/// searched, also during its download, but not written. An existing copy follows the new epoch from now on.
+///
+/// [`release`] interrupts the download. So does [`activate`] under a later epoch, which continues it.
 ///
 /// # Errors
 /// [`ManagerError::StaleEpoch`] if a later epoch is known. If copying fails, the shard is not held.
@@ -217,9 +217,15 @@ pub async fn replicate(
     }
     let held = Arc::new(ShardHandle::new(shard, epoch));
     shards.hold(held.clone());
-    if let Err(error) = copies::copy(backend, shards, &held, false, progress).await {
+    if let Err(error) = copies::copy(backend, shards, &held, Holder::Replica, progress).await {
+        if is_interruption(&error) && held.restore().is_some() {
+            // The interrupting call continues the download or releases the shard.
+            held.set_state(ShardState::Failed { error: error.to_string() });
+            return Err(error);
+        }
         tracing::warn!(shard, epoch, %error, "the shard could not be copied");
         held.set_state(ShardState::Releasing);
+        held.drop_copy();
         backend.close(shard).await?;
         shards.forget(shard);
         return Err(error);

@@ -111,19 +111,21 @@ impl Shards {
         self.held(shard).is_some_and(|held| held.restore().is_some() && held.behind().is_some())
     }
 
-    /// Ends the downloads of takeovers and the fetches of their searches, because the node stops.
+    /// Ends the downloads of shards and the fetches of their searches, because the node stops.
     pub(super) fn stop_restores(&self) {
         self.turns.stop();
         self.all_held().iter().filter_map(|held| held.restore()).for_each(|restore| restore.end());
     }
 
-    /// Takes a shard's lock. Interrupts a takeover that holds it for a download under an epoch before `epoch`.
+    /// Takes a shard's lock. Interrupts a download that holds it under an epoch before `epoch`. A takeover that is
+    /// repeated does not interrupt the update of its copy, which might then never end.
     pub(super) async fn lock_before(&self, shard: u32, epoch: u64) -> OwnedMutexGuard<()> {
         let mut locking = pin!(self.shard_lock(shard).lock_owned());
         loop {
             if let Some(held) = self.held(shard)
                 && held.epoch < epoch
-                && matches!(held.state(), ShardState::Restoring { .. })
+                && (matches!(held.state(), ShardState::Restoring { .. })
+                    || held.with_copy_state(|copy| copy.awaits_takeover) == Some(false))
             {
                 held.stop.notify_one();
             }

@@ -1,157 +1,191 @@
-//! Searches a shard while its owner restores it.
+//! Brings an upload from cold storage to the disk: for a takeover, a move, a new replica, or the update of a copy.
 //!
-//! The shard is opened read-only on sparse files in the `.restoring` folder, and is then a copy whose reads fetch their
-//! pages from cold storage. When all files are downloaded and verified, the folder is installed and the shard reopened.
-//! The restore belongs to the copy's state, so it outlasts a failed activation, and the next one continues it.
+//! The upload is assembled in the `.restoring` folder. Files that the shard's folder has are hard links, and the others
+//! begin sparse. Unless a whole copy answers meanwhile, the shard is opened read-only on these files, and is then a copy
+//! whose reads fetch their pages from cold storage. Such a restore belongs to the copy's state, so it outlasts a failed
+//! or interrupted call, and the next activation continues it.
 
+use std::collections::BTreeSet;
+use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_index::IndexError;
 use tokio::time::Instant;
 
-use super::backend::ShardBackend;
+use super::backend::{Exchange, ShardBackend};
 use super::copy_state::{CopyState, Polled, SearchedRestore};
-use super::folder::PreparedFolder;
-use super::{ShardHandle, ShardSource, Shards};
-use crate::ManagerError;
+use super::mistakes::{Mistake, is_made};
+use super::{ShardHandle, ShardPaths, Shards, copies};
 use crate::catalog::Fence;
-use crate::cold_storage::{ColdError, ColdManifest, ColdProgress, ShardFence, SparseRestore};
+use crate::cold_storage::{
+    ColdError, ColdFile, ColdManifest, ColdProgress, ShardFence, SparseRestore, empty_folder,
+};
+use crate::{ManagerError, blocking};
 
 /// Interval at which an owner that restores without a claim asks whether the catalog is back.
 const CLAIM_INTERVAL: Duration = Duration::from_secs(2);
 /// Attempts to open a shard whose pages cannot be fetched.
 const OPEN_ATTEMPTS: u32 = 3;
 const OPEN_RETRY: Duration = Duration::from_secs(1);
+/// How long a new owner answers from an older copy, before it searches the newest upload from cold storage.
+const OLD_COPY_TIME: Duration = Duration::from_secs(1);
 
-/// Restores the content of a fence and opens the shard. Returns `None` if it has to be restored without being searched.
-pub(super) async fn as_owner(
-    backend: &impl ShardBackend,
-    shards: &Shards,
-    held: &ShardHandle,
-    fence: &ShardFence,
-    progress: ColdProgress,
-) -> Result<Option<PreparedFolder>, ManagerError> {
-    let Some(content) = &fence.content else { return Ok(None) };
-    let polled = Polled::from_listing(content, Instant::now());
-    let Some(restore) = begin(backend, shards, held, polled, true).await? else { return Ok(None) };
-    let lost = tokio::select! {
-        biased;
-        lost = download(shards, held, &restore, progress) => lost?,
-        error = fenced_off(shards, fence) => return Err(error.into()),
-    };
-    if !lost.is_empty() {
-        // Searches would miss the lost documents silently until the shard is reconciled.
-        abandon(backend, held).await?;
-    }
-    let places = backend.places(held.shard);
-    let installed = backend.replace(held.shard, Box::new(move || Ok(places.install()?))).await;
-    installed.inspect_err(|_| held.drop_copy())?;
-    held.set_unsynced(Some(content.clone()));
-    // Reconciling may write to the folder.
-    let polled = Polled { may_be_ahead: true, ..Polled::from_listing(content, Instant::now()) };
-    held.change_copy_state(|copy| *copy = CopyState::new(polled));
-    let (source, bytes) = (ShardSource::ColdStorage, content.bytes());
-    Ok(Some(PreparedFolder {
-        source,
-        bytes,
-        content: Some(content.clone()),
-        is_durable: false,
-        lost,
-    }))
+#[derive(Clone, Copy)]
+pub(super) enum Holder<'a> {
+    /// Another node owns the shard.
+    Replica,
+    /// An owner that waits for the catalog.
+    Unclaimed,
+    Owner(&'a ShardFence),
 }
 
-/// Finishes the restore of an owner that waits for the catalog, and opens the shard. Returns false if ownership was
-/// claimed first; the restore then continues behind a fence.
-pub(super) async fn as_copy(
+/// Fetches and verifies the files of `content` that the disk lacks; some may turn out [lost](SparseRestore::lost). The
+/// caller must hold the shard's lock, and [`install`] the result. Returns `None` if [`Holder::Unclaimed`] could claim
+/// the shard first; the restore then continues behind a fence.
+pub(super) async fn fetch(
     backend: &impl ShardBackend,
     shards: &Shards,
     held: &ShardHandle,
-    restore: &SparseRestore,
+    (content, holder): (&ColdManifest, Holder<'_>),
     progress: ColdProgress,
-) -> Result<bool, ManagerError> {
-    let lost = tokio::select! {
-        biased;
-        lost = download(shards, held, restore, progress) => lost?,
-        claimed = claim(backend, shards, held) => return claimed.map(|()| false),
-    };
-    if let Some(key) = lost.into_iter().next() {
-        held.drop_copy();
-        return Err(ColdError::Missing { key }.into());
-    }
-    let (places, cluster) = (backend.places(held.shard), shards.config.cluster);
-    let content = restore.manifest().clone();
-    let exchange = move || places.exchange(cluster, &content);
-    backend.replace(held.shard, Box::new(exchange)).await.inspect_err(|_| held.drop_copy())?;
-    held.change_copy_state(|copy| copy.restore = None);
-    Ok(true)
-}
-
-/// Begins or continues the restore of the polled content, and has the shard searched. Returns `None` if the backend
-/// cannot do that, or a file that is needed at once is lost.
-pub(super) async fn begin(
-    backend: &impl ShardBackend,
-    shards: &Shards,
-    held: &ShardHandle,
-    polled: Polled,
-    is_fenced: bool,
 ) -> Result<Option<Arc<SparseRestore>>, ManagerError> {
-    let Some(content) = &polled.content else { return Ok(None) };
     let restore = match held.restore().filter(|it| it.manifest().origin == content.origin) {
         Some(restore) => restore,
-        None => {
-            abandon(backend, held).await?;
-            let Some(restore) = fetch_small_files(backend, shards, held, content).await? else {
-                return Ok(None);
-            };
-            if restore.missing_bytes() == 0 || !open(backend, held, &restore).await? {
-                return Ok(Some(restore));
+        None => begin(backend, shards, held, content).await?,
+    };
+    let is_update = held.has_whole_copy() && matches!(holder, Holder::Replica);
+    if backend.opens_restoring() && !is_update {
+        if held.has_whole_copy() {
+            let downloading = download(shards, held, (&restore, holder), progress.clone());
+            if let Ok(downloaded) = tokio::time::timeout(OLD_COPY_TIME, downloading).await {
+                return downloaded.map(|()| Some(Arc::clone(&restore)));
             }
-            restore
+        }
+        search(backend, shards, held, (content, holder), &restore).await?;
+    }
+    let change_of_owner = async {
+        match holder {
+            Holder::Owner(fence) => Err(ManagerError::from(fenced_off(shards, fence).await)),
+            Holder::Unclaimed => claim(backend, shards, held).await,
+            Holder::Replica => std::future::pending().await,
         }
     };
-    let searched = SearchedRestore { files: Arc::clone(&restore), is_fenced };
-    held.set_copy_state(Some(CopyState::restoring(polled, searched)));
+    tokio::select! {
+        biased;
+        downloaded = download(shards, held, (&restore, holder), progress) => downloaded?,
+        claimed = change_of_owner => return claimed.map(|()| None),
+    }
     Ok(Some(restore))
 }
 
-async fn fetch_small_files(
+/// Puts fetched files in place by `exchange`, and opens the shard. Running searches continue with the old files.
+pub(super) async fn install(
+    backend: &impl ShardBackend,
+    held: &ShardHandle,
+    exchange: Exchange,
+) -> Result<(), ManagerError> {
+    if let Err(error) = backend.replace(held.shard, exchange).await {
+        abandon(backend, held).await?;
+        return Err(error);
+    }
+    let commits = backend.commits_generation(held.shard);
+    held.change_copy_state(|copy| (copy.restore, copy.commits) = (None, commits));
+    Ok(())
+}
+
+/// Prepares the `.restoring` folder. Bytes that the restore of another upload has fetched are kept where they fit.
+async fn begin(
     backend: &impl ShardBackend,
     shards: &Shards,
     held: &ShardHandle,
     content: &ColdManifest,
-) -> Result<Option<Arc<SparseRestore>>, ManagerError> {
-    if !backend.opens_restoring() {
-        return Ok(None);
-    }
-    let folder = backend.places(held.shard).restoring;
-    match shards.config.cold.begin_restore(content, &folder).await {
-        Ok(restore) => Ok(Some(Arc::new(restore))),
-        Err(error) if error.is_lost() => Ok(None),
-        Err(error) => Err(error.into()),
+) -> Result<Arc<SparseRestore>, ManagerError> {
+    let (places, wanted, earlier) = (backend.places(held.shard), content.clone(), held.restore());
+    let (known, is_first) = (copies::exact_content(backend, held), earlier.is_none());
+    let (places, local) = blocking::run("compare-files", move || {
+        if is_first {
+            empty_folder(&places.restoring)?;
+        }
+        let local = wanted.files().filter(|file| is_local(&places, *file, &wanted, known.as_ref()));
+        let local: BTreeSet<String> = local.map(|(name, _)| name.clone()).collect();
+        Ok((places, local))
+    })
+    .await?;
+    abandon(backend, held).await?;
+    let missing = content.only(|name| !local.contains(name));
+    let restore = shards.config.cold.begin_restore(&missing, &places.restoring, earlier).await?;
+    let linking = move || Ok(local.iter().try_for_each(|name| places.link(name))?);
+    blocking::run("link-files", linking).await?;
+    Ok(Arc::new(restore))
+}
+
+/// Returns whether the shard's folder has a file of `content`. `known` is the upload that the folder equals.
+fn is_local(
+    places: &ShardPaths,
+    (name, file): (&String, &ColdFile),
+    content: &ColdManifest,
+    known: Option<&ColdManifest>,
+) -> bool {
+    let path = places.folder.join(name);
+    match known.map(|known| known.files.as_ref().and_then(|files| files.get(name))) {
+        Some(None) => false,
+        Some(Some(_)) if is_made(Mistake::NamesTrusted) => true,
+        Some(Some(before)) => {
+            before.sha256 == file.sha256
+                && fs::metadata(&path).is_ok_and(|metadata| metadata.len() == file.bytes)
+        }
+        None => content.has_file_at(file, &path),
     }
 }
 
-/// Opens a shard on sparse files and shows its repositories. Returns false if it cannot be searched before it is whole.
-async fn open(
+/// Has the shard searched on the files of a restore, unless they are whole at once or cannot be opened.
+async fn search(
     backend: &impl ShardBackend,
+    shards: &Shards,
     held: &ShardHandle,
-    restore: &SparseRestore,
-) -> Result<bool, ManagerError> {
-    let (shard, folder, mut attempt) = (held.shard, backend.places(held.shard).restoring, 1);
+    (content, holder): (&ColdManifest, Holder<'_>),
+    restore: &Arc<SparseRestore>,
+) -> Result<(), ManagerError> {
+    let replaces_copy = held.has_whole_copy();
+    if held.restore().is_none() {
+        interruptible(shards, held, restore.prepare_for_searches()).await?;
+        let is_useful = restore.missing_bytes() > 0 && restore.lost().is_empty();
+        if !is_useful || !open(backend, held.shard, restore).await {
+            return Ok(());
+        }
+        if !replaces_copy {
+            backend.show_copy(held).await?;
+        }
+        tracing::info!(shard = held.shard, epoch = held.epoch, "shard searched from cold storage");
+    }
+    let is_fenced = matches!(holder, Holder::Owner(_));
+    let mut copy = CopyState::new(Polled::from_listing(content, Instant::now()), 0);
+    copy.restore = Some(SearchedRestore { files: Arc::clone(restore), is_fenced });
+    copy.awaits_takeover = !matches!(holder, Holder::Replica);
+    held.set_copy_state(Some(copy));
+    if replaces_copy {
+        backend.show_newer(held).await?;
+        shards.followed.notify_waiters();
+    }
+    Ok(())
+}
+
+/// Opens a shard on sparse files. Returns false if it cannot be searched before it is whole.
+async fn open(backend: &impl ShardBackend, shard: u32, restore: &SparseRestore) -> bool {
+    let (folder, mut attempt) = (backend.places(shard).restoring, 1);
     while let Err(error) = backend.open_restoring(shard, folder.clone(), restore.files()).await {
         let is_unfetched = matches!(&error, ManagerError::Index(error) if error.is_unfetched());
         if !is_unfetched || attempt == OPEN_ATTEMPTS {
             // The download waits longer for each part, and finds out whether files are lost.
             tracing::warn!(shard, %error, "the shard cannot be searched until it is restored");
-            return Ok(false);
+            return false;
         }
         attempt += 1;
+        restore.refetch_footers();
         tokio::time::sleep(OPEN_RETRY).await;
     }
-    backend.show_copy(held).await?;
-    tracing::info!(shard, epoch = held.epoch, "shard searched from cold storage");
-    Ok(true)
+    true
 }
 
 /// Ends a shard's restore if it is searched, and closes the shard.
@@ -166,25 +200,42 @@ pub(super) async fn abandon(
     backend.close(held.shard).await
 }
 
-/// Downloads the rest when it is this shard's turn. Returns the keys of lost files.
+/// Downloads the rest. Only owners take turns, so that none waits for a replica; the callers limit those.
 async fn download(
     shards: &Shards,
     held: &ShardHandle,
-    restore: &SparseRestore,
+    (restore, holder): (&Arc<SparseRestore>, Holder<'_>),
     progress: ColdProgress,
-) -> Result<Vec<String>, ManagerError> {
+) -> Result<(), ManagerError> {
     let (total, missing) = (restore.manifest().bytes(), restore.missing_bytes());
     progress(total.saturating_sub(missing), total);
     let downloading = async {
-        let _turn = shards.turns.download(held, missing).await;
+        let _turn = match holder {
+            Holder::Replica => None,
+            Holder::Unclaimed | Holder::Owner(_) => shards.turns.download(held, missing).await,
+        };
         restore.download(progress).await
     };
+    interruptible(shards, held, downloading).await
+}
+
+/// Reads from cold storage until the node stops or another call needs the shard.
+pub(super) async fn interruptible<T>(
+    shards: &Shards,
+    held: &ShardHandle,
+    reading: impl Future<Output = Result<T, ColdError>>,
+) -> Result<T, ManagerError> {
     tokio::select! {
         biased;
         () = shards.turns.stopped() => Err(ManagerError::ShuttingDown),
         () = held.stop.notified() => Err(IndexError::NotHeld { shard: held.shard }.into()),
-        lost = downloading => Ok(lost?),
+        read = reading => Ok(read?),
     }
+}
+
+/// Returns whether [`interruptible`] has ended because another call needs the shard.
+pub(super) fn is_interruption(error: &ManagerError) -> bool {
+    matches!(error, ManagerError::Index(IndexError::NotHeld { .. }))
 }
 
 /// Returns when a later owner has fenced the shard. Other errors are left to the download, which meets them too.

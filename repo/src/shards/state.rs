@@ -9,7 +9,7 @@ use super::copy_state::CopyStatus;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "state", rename_all = "lowercase")]
 pub enum ShardState {
-    /// The shard is being taken over: fenced, fetched from cold storage if necessary, and opened. It may be searched
+    /// The shard is being taken over or copied: fetched from cold storage if necessary, and opened. It may be searched
     /// meanwhile: see [`searched_restores`](super::Shards::searched_restores).
     Restoring {
         done: u64,

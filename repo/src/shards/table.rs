@@ -31,6 +31,8 @@ pub struct CopyEntry {
     /// The copy has every upload from before this time.
     pub current_at: Instant,
     pub stale_at: Option<Instant>,
+    /// False while the copy is searched from cold storage. It then follows no uploads.
+    pub is_whole: bool,
 }
 
 impl CopyEntry {
@@ -44,7 +46,9 @@ impl ShardEntry {
     /// Returns whether the copy may lack an upload that a search needs. An owner uploads before it records a change.
     #[inline]
     pub fn needs_poll(&self, now: Instant) -> bool {
-        self.copy.is_some_and(|copy| copy.is_stale(now) || Some(copy.current_at) < self.changed_at)
+        self.copy.is_some_and(|copy| {
+            copy.is_whole && (copy.is_stale(now) || Some(copy.current_at) < self.changed_at)
+        })
     }
 
     /// Returns whether the copy answers as its owner would at the last comparison with the catalog. `open` is the

@@ -14,6 +14,8 @@ use tokio::time::Instant;
 const SHORT_BYTES: u64 = 128 << 10;
 const SHORT_AT_ONCE: usize = 64;
 const LONG_AT_ONCE: usize = 8;
+/// Limits the repeated requests for late ranges, which only add load if all ranges are slow.
+const REPEATS_AT_ONCE: usize = 16;
 /// Limits of the pending ranges that were only announced. Ranges that a search waits for may use as much again.
 const MAX_PENDING_RANGES: usize = 4096;
 /// Refuses only long ranges.
@@ -32,6 +34,7 @@ const MIN_PART_BYTES: u64 = 256 << 10;
 pub(crate) struct Priority {
     short: Semaphore,
     long: Semaphore,
+    repeats: Semaphore,
     state: Mutex<State>,
 }
 
@@ -79,7 +82,12 @@ pub(crate) struct ShortParts(Arc<Priority>);
 impl Priority {
     pub(crate) fn new() -> Self {
         let (short, long) = (Semaphore::new(SHORT_AT_ONCE), Semaphore::new(LONG_AT_ONCE));
-        Self { short, long, state: Mutex::default() }
+        Self { short, long, repeats: Semaphore::new(REPEATS_AT_ONCE), state: Mutex::default() }
+    }
+
+    pub(crate) async fn repeat_slot(&self) -> Option<SemaphorePermit<'_>> {
+        // The semaphore is never closed.
+        self.repeats.acquire().await.ok()
     }
 
     pub(crate) fn admit(self: &Arc<Self>, bytes: u64, need: Need) -> Result<Ticket, Refusal> {

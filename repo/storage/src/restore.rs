@@ -1,28 +1,27 @@
-//! Downloads the files of a manifest into a folder, and verifies their checksums.
+//! Downloads files and verifies their checksums. A file counts as damaged only if fetching it again does not help.
 
 use std::fs::{self, File};
-use std::io::Write;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+use std::sync::Arc;
 
 use aeterna_index::Shard;
 use aeterna_repo_boxed::boxed;
-use futures_util::{StreamExt, TryStreamExt};
-use parking_lot::Mutex;
+use futures_util::{StreamExt, stream};
+use tokio::sync::watch;
 
-use super::calls::FetchedPart;
+use super::calls::ranges;
 use super::checksums::Hasher;
-use super::layout::commits_name;
 use super::manifest::{ColdFile, ColdManifest};
+use super::sparse_file::{Lane, MAX_RANGE_BYTES, SparseFile};
 use super::upload::blocking;
 use super::{ColdError, ColdProgress, ColdStorage};
 
-pub(crate) const CONCURRENT_PARTS: usize = 4;
-
-struct HashingWriter {
-    file: File,
-    hasher: Hasher,
-}
+const CONCURRENT_PARTS: usize = 4;
+const READ_BYTES: u64 = 256 << 10;
+/// Number of times that an object with a wrong checksum is fetched again.
+pub(crate) const MAX_REFETCHES: usize = 2;
 
 #[boxed]
 impl ColdStorage {
@@ -37,116 +36,113 @@ impl ColdStorage {
         into: &Path,
         progress: ColdProgress,
     ) -> Result<(), ColdError> {
-        self.restore_files(manifest, into, progress, None).await?;
+        let restore = self.begin_restore(manifest, into, None).await?;
+        restore.download(progress).await?;
+        restore.check_whole()?;
         let (manifest, into) = (manifest.clone(), into.to_owned());
         blocking(move || sync_files(&manifest, &into)).await
-    }
-
-    /// Like [`ColdStorage::restore`], but continues without lost files and returns their keys. The
-    /// caller must sync the files (`sync_files`).
-    #[doc(hidden)]
-    pub async fn restore_available(
-        &self,
-        manifest: &ColdManifest,
-        into: &Path,
-        progress: ColdProgress,
-    ) -> Result<Vec<String>, ColdError> {
-        let lost = Mutex::default();
-        self.restore_files(manifest, into, progress, Some(&lost)).await?;
-        Ok(lost.into_inner())
-    }
-
-    async fn restore_files(
-        &self,
-        manifest: &ColdManifest,
-        into: &Path,
-        progress: ColdProgress,
-        lost: Option<&Mutex<Vec<String>>>,
-    ) -> Result<(), ColdError> {
-        if manifest.files().any(|(path, _)| commits_name(path).is_some()) {
-            let folder = into.join(Shard::COMMITS_FOLDER);
-            fs::create_dir_all(&folder).map_err(ColdError::io("cannot create", folder))?;
-        }
-        let total = manifest.bytes();
-        progress(0, total);
-        let done = AtomicU64::new(0);
-        let advance = |bytes| progress(done.fetch_add(bytes, Ordering::Relaxed) + bytes, total);
-        let advance = &advance;
-        let files: Vec<(PathBuf, ColdFile)> =
-            manifest.files().map(|(name, file)| (into.join(name), file.clone())).collect();
-        let fetching = files.into_iter().map(|(path, file)| async move {
-            let restored =
-                self.restore_file((&file, manifest.xxh3_of(&file)), &path, advance).await;
-            match (restored, lost) {
-                (Err(error), Some(lost)) if error.is_lost() => {
-                    tracing::error!(%error, "a file of a shard is lost");
-                    let removed = fs::remove_file(&path);
-                    removed.map_err(ColdError::io("cannot remove", path))?;
-                    lost.lock().push(file.key.clone());
-                    Ok(())
-                }
-                (result, _) => result,
-            }
-        });
-        futures_util::stream::iter(fetching)
-            .buffer_unordered(self.calls.limits.files.max(1))
-            .try_collect::<()>()
-            .await
     }
 
     /// Fetches and verifies a file, but does not sync it.
     pub(crate) async fn restore_file(
         &self,
-        (file, xxh3): (&ColdFile, Option<&str>),
+        object: &ColdFile,
         path: &Path,
-        report: &impl Fn(u64),
     ) -> Result<(), ColdError> {
-        let damaged = |detail: String| ColdError::Damaged { key: file.key.clone(), detail };
-        let (hasher, checksum) = Hasher::of(file, xxh3);
-        let created = path.to_owned();
-        let mut writing = blocking(move || {
-            let file =
-                File::create_new(&created).map_err(ColdError::io("cannot create", created))?;
-            Ok(HashingWriter { file, hasher })
-        })
-        .await?;
-        let fetching = self.calls.parts(file.bytes).map(|range| async move {
-            let wanted = range.end - range.start;
-            let part = self.calls.part(&file.key, range).await;
-            part.map(|part| (part, wanted))
-        });
-        let mut parts = futures_util::stream::iter(fetching).buffered(CONCURRENT_PARTS);
-        while let Some(fetched) = parts.next().await {
-            let (part, wanted) = match fetched {
-                Ok(fetched) => fetched,
-                Err(error) => {
-                    drop(parts);
-                    return Err(self.calls.cause(file, error).await);
-                }
-            };
-            if part.bytes().len() as u64 != wanted {
-                return Err(damaged(format!("it has fewer than its {} bytes", file.bytes)));
-            }
-            writing = write(writing, part, path).await?;
-            report(wanted);
-        }
-        drop(parts);
-        writing.hasher.check(file, checksum)
+        let (created, bytes) = (path.to_owned(), object.bytes);
+        blocking(move || create_sparse(&created, bytes)).await?;
+        let (_running, has_ended) = watch::channel(false);
+        let file = SparseFile::new(&self.calls, (object.clone(), path.to_owned()), has_ended);
+        download(&file, None, Lane::Download, &|| {}).await
     }
 }
 
-async fn write(
-    mut writing: HashingWriter,
-    part: FetchedPart,
-    path: &Path,
-) -> Result<HashingWriter, ColdError> {
-    let path = path.to_owned();
-    blocking(move || {
-        writing.hasher.update(part.bytes());
-        writing.file.write_all(part.bytes()).map_err(ColdError::io("cannot write", path))?;
-        Ok(writing)
-    })
-    .await
+impl ColdManifest {
+    /// Like [`ColdFile::is_at`], by the fastest checksum that this manifest has of the file.
+    #[doc(hidden)]
+    pub fn has_file_at(&self, file: &ColdFile, path: &Path) -> bool {
+        let (hasher, checksum) = Hasher::of(file, self.xxh3_of(file));
+        fs::metadata(path).is_ok_and(|found| found.is_file() && found.len() == file.bytes)
+            && hash(hasher, path, 0..file.bytes).is_ok_and(|hasher| hasher.finish() == checksum)
+    }
+}
+
+pub(crate) fn create_sparse(path: &Path, bytes: u64) -> Result<(), ColdError> {
+    let created = File::create_new(path).and_then(|file| file.set_len(bytes));
+    created.map_err(ColdError::io("cannot create", path))
+}
+
+/// Fetches the missing bytes of a file and verifies it. Calls `report` after each part.
+pub(crate) async fn download(
+    file: &Arc<SparseFile>,
+    xxh3: Option<&str>,
+    lane: Lane,
+    report: &(dyn Fn() + Sync),
+) -> Result<(), ColdError> {
+    let mut refetches = 0;
+    loop {
+        let (hasher, checksum) = Hasher::of(&file.object, xxh3);
+        let hasher = match fetch_parts(file, hasher, (lane, refetches > 0), report).await {
+            Ok(hasher) => hasher,
+            Err(error) if lane == Lane::Urgent => return Err(error),
+            Err(error) => return Err(file.calls.cause(&file.object, error).await),
+        };
+        match hasher.check(&file.object, checksum) {
+            Err(_) if refetches < MAX_REFETCHES => refetches += 1,
+            checked => return checked,
+        }
+        let key = &file.object.key;
+        tracing::warn!(key, "a downloaded file has a wrong checksum; fetching it again");
+    }
+}
+
+/// Fills or mends each part, and hashes the local file. The checksum thus covers the bytes that searches have fetched.
+async fn fetch_parts(
+    file: &Arc<SparseFile>,
+    mut hasher: Hasher,
+    (lane, mends): (Lane, bool),
+    report: &(dyn Fn() + Sync),
+) -> Result<Hasher, ColdError> {
+    let longest = if lane == Lane::Urgent { MAX_RANGE_BYTES } else { u64::MAX };
+    let parts = file.calls.parts(file.object.bytes, longest);
+    let fetching = parts.map(|part| fetch_part(file, part, (lane, mends)));
+    let mut parts = stream::iter(fetching).buffered(CONCURRENT_PARTS);
+    while let Some(part) = parts.next().await {
+        let (part, path) = (part?, file.path.clone());
+        hasher = blocking(move || hash(hasher, &path, part)).await?;
+        report();
+    }
+    Ok(hasher)
+}
+
+async fn fetch_part(
+    file: &Arc<SparseFile>,
+    part: Range<u64>,
+    (lane, mends): (Lane, bool),
+) -> Result<Range<u64>, ColdError> {
+    let admit = || file.calls.priority.admit_always(part.end - part.start);
+    let ticket = (lane == Lane::Urgent).then(admit);
+    let _slot = match &ticket {
+        Some(ticket) => ticket.slot().await,
+        None => None,
+    };
+    match mends {
+        true => file.mend(&part, lane).await?,
+        false => file.fill(&part, lane).await?,
+    }
+    Ok(part)
+}
+
+fn hash(mut hasher: Hasher, path: &Path, range: Range<u64>) -> Result<Hasher, ColdError> {
+    let failed = |error| ColdError::io("cannot read", path)(error);
+    let (file, length) = (File::open(path).map_err(failed)?, range.end - range.start);
+    let mut buffer = vec![0; length.min(READ_BYTES) as usize];
+    for piece in ranges(length, READ_BYTES) {
+        let bytes = &mut buffer[..(piece.end - piece.start) as usize];
+        file.read_exact_at(bytes, range.start + piece.start).map_err(failed)?;
+        hasher.update(bytes);
+    }
+    Ok(hasher)
 }
 
 /// Syncs the files of a manifest in a folder. Some may have been removed meanwhile.

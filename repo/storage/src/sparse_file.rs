@@ -1,6 +1,8 @@
 //! A local file that has the full length of its object, and is filled in any order: by searches with the ranges that
 //! they need, and by the download with the rest.
 
+mod mending;
+
 use std::fs::File;
 use std::io;
 use std::ops::Range;
@@ -14,7 +16,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::watch;
 
-use super::calls::{Calls, ranges};
+use super::calls::{Calls, FetchedPart, ranges};
 use super::counters::{ColdAction, ColdOutcome};
 use super::priority::{Need, Refusal, Ticket};
 use super::range_set::RangeSet;
@@ -36,10 +38,17 @@ const RANGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval at which a waiting search asks again while too many ranges are pending.
 const FULL_RETRY: Duration = Duration::from_millis(20);
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Lane {
+    Download,
+    /// Ahead of all downloads. The caller must hold the slot of a [`Ticket`].
+    Urgent,
+}
+
 pub(crate) struct SparseFile {
     pub(crate) object: ColdFile,
     pub(crate) path: PathBuf,
-    calls: Arc<Calls>,
+    pub(crate) calls: Arc<Calls>,
     runtime: Handle,
     has_ended: watch::Receiver<bool>,
     state: Mutex<State>,
@@ -55,6 +64,10 @@ struct State {
     /// Ranges that are being fetched for searches. The parts of the download are not among them, as searches must not
     /// wait for those.
     pending: RangeSet,
+    /// Present ranges that a search has found damaged, and that are being fetched again.
+    doubted: RangeSet,
+    /// Ranges that were fetched again, or are doubted.
+    refetched: RangeSet,
     /// Why the last range failed.
     failure: String,
     is_lost: bool,
@@ -80,6 +93,10 @@ impl State {
             ranges(end - start, MAX_RANGE_BYTES).map(move |one| start + one.start..start + one.end)
         };
         merged.into_iter().flat_map(split).collect()
+    }
+
+    fn is_readable(&self, range: &Range<u64>) -> bool {
+        self.present.covers(range) && !self.doubted.overlaps(range)
     }
 
     fn expects(&self, range: &Range<u64>) -> bool {
@@ -111,8 +128,14 @@ impl SparseFile {
         self.state.lock().present.ranges().map(|range| range.end - range.start).sum()
     }
 
+    /// Continues with the bytes that an ended restore has written to the same file.
+    pub(crate) fn adopt(&self, earlier: &Self) {
+        let (earlier, mut state) = (earlier.state.lock(), self.state.lock());
+        earlier.present.ranges().for_each(|range| state.present.insert(range));
+    }
+
     /// Returns the parts of `range` that the file lacks.
-    pub(crate) fn gaps(&self, range: &Range<u64>) -> Vec<Range<u64>> {
+    fn gaps(&self, range: &Range<u64>) -> Vec<Range<u64>> {
         self.state.lock().present.gaps(range)
     }
 
@@ -122,19 +145,42 @@ impl SparseFile {
         self.changed.notify_all();
     }
 
-    /// Writes the fetched bytes of `range` that the file lacks. Blocks.
-    pub(crate) fn write(&self, range: &Range<u64>, bytes: &[u8]) -> Result<(), ColdError> {
-        if bytes.len() as u64 != range.end - range.start {
+    /// Fetches a part from its first missing byte to its last.
+    pub(crate) async fn fill(
+        self: &Arc<Self>,
+        part: &Range<u64>,
+        lane: Lane,
+    ) -> Result<(), ColdError> {
+        let gaps = self.gaps(part);
+        let Some((first, last)) = gaps.first().zip(gaps.last()) else { return Ok(()) };
+        let (range, file) = (first.start..last.end, Arc::clone(self));
+        let fetched = self.fetch(&range, lane).await?;
+        blocking(move || file.write(&range, fetched.bytes())).await
+    }
+
+    async fn fetch(&self, range: &Range<u64>, lane: Lane) -> Result<FetchedPart, ColdError> {
+        let part = match lane {
+            Lane::Download => self.calls.part(&self.object.key, range.clone()).await?,
+            Lane::Urgent => self.calls.urgent_part(&self.object, range.clone()).await?,
+        };
+        if part.bytes().len() as u64 != range.end - range.start {
             let detail = format!("it has fewer than its {} bytes", self.object.bytes);
             return Err(ColdError::Damaged { key: self.object.key.clone(), detail });
         }
-        let failed = |error| ColdError::io("cannot write", &self.path)(error);
-        // Opened for each write, since a node may restore more files than it can keep open.
-        let file = File::options().write(true).open(&self.path).map_err(failed)?;
+        Ok(part)
+    }
+
+    /// The file is opened for each write, since a node may restore more files than it can keep open.
+    fn open(&self) -> io::Result<File> {
+        let file = File::options().read(true).write(true).open(&self.path)?;
         // After the end, the path may name a file of another restore.
-        if *self.has_ended.borrow() {
-            return Err(failed(ended()));
-        }
+        if *self.has_ended.borrow() { Err(ended()) } else { Ok(file) }
+    }
+
+    /// Writes the fetched bytes of `range` that the file lacks. Blocks.
+    fn write(&self, range: &Range<u64>, bytes: &[u8]) -> Result<(), ColdError> {
+        let failed = |error| ColdError::io("cannot write", &self.path)(error);
+        let file = self.open().map_err(failed)?;
         let _writing = self.writing.lock();
         for gap in self.gaps(range) {
             let within = (gap.start - range.start) as usize..(gap.end - range.start) as usize;
@@ -179,7 +225,7 @@ impl SparseFile {
         let mut started = self.start_awaited(range);
         let mut state = self.state.lock();
         loop {
-            if state.present.covers(range) {
+            if state.is_readable(range) {
                 return Ok(());
             }
             if *self.has_ended.borrow() {
@@ -226,11 +272,17 @@ impl RemoteFile for SparseFile {
         let _ = self.start(ranges, BLOCK_BYTES, Need::Announced);
     }
 
+    fn fetch_again(&self, range: Range<u64>) {
+        if let Some(this) = self.this.upgrade() {
+            this.doubt(range);
+        }
+    }
+
     fn wait_for(&self, range: Range<u64>, deadline: Instant) -> io::Result<()> {
         if range.end > self.object.bytes {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        if self.state.lock().present.covers(&range) {
+        if self.state.lock().is_readable(&range) {
             return Ok(());
         }
         let is_threaded = |runtime: Handle| runtime.runtime_flavor() == RuntimeFlavor::MultiThread;
@@ -284,7 +336,7 @@ impl Fetch {
         if self.ticket.is_futile() {
             return Err(unavailable("other reads have just failed".to_owned()));
         }
-        let fetching = calls.urgent_part(object, self.range.clone());
+        let fetching = self.file.fetch(&self.range, Lane::Urgent);
         let fetched = tokio::time::timeout(RANGE_TIMEOUT, fetching).await.unwrap_or_else(|_| {
             let reason = format!("no answer within {RANGE_TIMEOUT:?}");
             calls.counters.failed(ColdAction::Read, ColdOutcome::Failed, &reason);

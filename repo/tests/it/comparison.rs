@@ -4,8 +4,8 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_index::RepositoryId;
 use aeterna_index::search::NotInIndex;
+use aeterna_index::{IndexError, RepositoryId};
 use aeterna_repo::catalog::naming::RepositoryChanges;
 use aeterna_repo::catalog::{Catalog, CatalogError, Fence, ForgeDescription, IndexedFacts};
 use aeterna_repo::{DEFAULT_TENANT, RepoManager, State};
@@ -81,6 +81,25 @@ impl Pair {
         self.owner.catalog().under(Fence { shard: self.shard, epoch: 1 })
     }
 
+    /// Ends the uploads, and has the copy set aside its segments. Returns its generation after that.
+    async fn damage_copy(&self) -> u64 {
+        self.owner.hand_over_shard(self.shard).await.unwrap();
+        self.catch_up().await;
+        let copy = self.replica.index().shard_of(self.id).unwrap();
+        for entry in fs::read_dir(self.replica.index().folder_of(self.shard)).unwrap() {
+            let path = entry.unwrap().path();
+            if path.extension().is_some_and(|extension| extension == "segment") {
+                // The open file is mapped, so it is replaced, by one of the same length.
+                let zeros = vec![0; path.metadata().unwrap().len() as usize];
+                fs::remove_file(&path).unwrap();
+                fs::write(&path, zeros).unwrap();
+            }
+        }
+        // The repair may begin before the scrub has ended.
+        assert!(matches!(copy.scrub(), Ok(()) | Err(IndexError::Closed { .. })));
+        copy.generation()
+    }
+
     async fn stop(self) {
         self.owner.shutdown().await;
         self.replica.shutdown().await;
@@ -147,6 +166,10 @@ async fn a_copy_with_other_attributes_differs() {
         };
         catalog.describe(pair.id, &to).await.unwrap();
         assert_eq!(pair.are_equal_after_poll().await, is_same, "{to:?}");
+        let recorded = pair.replica.recorded_attributes();
+        let recorded = recorded.get(&pair.id).map(|(info, texts)| (info.public, &texts.topics));
+        assert_eq!(recorded, (!is_same).then_some((to.public, &to.topics)));
+        assert_eq!(pair.replica.outdated(&[pair.shard]).is_empty(), is_same, "{to:?}");
     }
     pair.stop().await;
 }
@@ -175,18 +198,77 @@ async fn an_equal_copy_names_archived_and_failed_repositories() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_with_a_damaged_segment_differs() {
+async fn a_copy_with_a_damaged_segment_differs_until_it_is_fetched_again() {
     let pair = Pair::start().await;
-    for entry in fs::read_dir(pair.replica.index().folder_of(pair.shard)).unwrap() {
-        let path = entry.unwrap().path();
-        if path.extension().is_some_and(|extension| extension == "segment") {
-            // The open file is mapped, and must keep its length.
-            fs::remove_file(&path).unwrap();
-            fs::write(&path, [0; 4096]).unwrap();
-        }
-    }
-    pair.replica.index().shard_of(pair.id).unwrap().scrub().unwrap();
+    let damaged = pair.damage_copy().await;
+    let entry = pair.replica.shard_table()[pair.shard as usize];
+    assert!(!entry.equals_owner(Instant::now(), Some(damaged)));
+    until("repaired", async || pair.are_equal().await).await;
+    assert_eq!(search(&pair.replica, "needle").len(), 1);
+    pair.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_takeover_fetches_the_damaged_files_of_a_copy() {
+    let pair = Pair::start().await;
+    pair.damage_copy().await;
+    pair.replica.activate_shard(pair.shard, 2, quiet()).await.unwrap();
+    assert_eq!(search(&pair.replica, "needle").len(), 1);
+    pair.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_attributes_of_a_repository_that_a_copy_lacks_are_known() {
+    let pair = Pair::start().await;
+    let (catalog, mut other) = (pair.catalog().await, new("acme/other", "u"));
+    let index = pair.owner.index();
+    let is_in_shard = |id: &RepositoryId| index.number_of(*id) == pair.shard;
+    other.id = index.new_ids(DEFAULT_TENANT, "other").find(is_in_shard).unwrap();
+    inserted(&catalog, &other).await;
+    catalog.set_state(other.id, State::Cloning).await.unwrap();
+    catalog.set_state(other.id, State::Indexing).await.unwrap();
+    let revisions = [("main".to_owned(), "1".repeat(40))].into();
+    let facts = IndexedFacts { revisions, document_count: 1 };
+    catalog.set_indexed(other.id, &facts, None, -1).await.unwrap();
     assert!(!pair.are_equal().await);
+    assert_eq!(pair.replica.outdated(&[pair.shard]), ["acme/other"]);
+    assert_eq!(pair.replica.recorded_attributes()[&other.id].0.name, "acme/other");
+    pair.replica.activate_shard(pair.shard, 2, quiet()).await.unwrap();
+    assert!(pair.replica.recorded_attributes().contains_key(&other.id));
+    pair.replica.release_shard(pair.shard, false).await.unwrap();
+    assert!(pair.replica.recorded_attributes().is_empty());
+    pair.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upload_does_not_bring_back_attributes_that_the_catalog_has_withdrawn() {
+    let pair = Pair::start().await;
+    let owned = pair.owner.index().shard_of(pair.id).unwrap();
+    let mut info = owned.repository(pair.id).unwrap();
+    info.public = true;
+    owned.set_repository(info).unwrap();
+    pair.owner.hand_over_shard(pair.shard).await.unwrap();
+    assert!(!pair.are_equal_after_poll().await);
+    assert!(!pair.replica.recorded_attributes()[&pair.id].0.public);
+    pair.replica.activate_shard(pair.shard, 2, quiet()).await.unwrap();
+    assert!(pair.replica.recorded_attributes().is_empty());
+    assert!(!pair.replica.index().shard_of(pair.id).unwrap().repository(pair.id).unwrap().public);
+    pair.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_search_of_the_history_waits_for_the_commits_of_a_recent_push() {
+    let pair = Pair::start().await;
+    for node in [&pair.owner, &pair.replica] {
+        node.index_history(100);
+        // A wait for a copy's poll has a time limit of its own.
+        until("read", async || {
+            let visible = node.visible(DEFAULT_TENANT);
+            node.wait_for_history(&[pair.shard], &visible, Instant::now() + TIMEOUT).await;
+            node.index().shard_of(pair.id).unwrap().commits_behind().is_empty()
+        })
+        .await;
+    }
     pair.stop().await;
 }
 

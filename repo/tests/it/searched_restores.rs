@@ -1,8 +1,9 @@
 //! Tests of searching a shard while it is restored, on an object store that holds back the download.
 
 use std::fmt::{self, Write};
-use std::sync::Arc;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
@@ -10,19 +11,20 @@ use aeterna_index::search::SearchRequest;
 use aeterna_repo::cold_storage::{ColdFile, ColdLimits, ColdStorage};
 use aeterna_repo::{Activated, DEFAULT_TENANT, ManagerError, RepoManager, ShardSource, ShardState};
 use async_trait::async_trait;
-use futures_util::stream::BoxStream;
+use futures_util::stream::{self, BoxStream};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{
-    CopyOptions, Error, GetOptions, GetRange, GetResult, ListResult, MultipartUpload, ObjectMeta,
-    ObjectStore, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
+    CopyOptions, Error, GetOptions, GetRange, GetResult, GetResultPayload, ListResult,
+    MultipartUpload, ObjectMeta, ObjectStore, PutMultipartOptions, PutOptions, PutPayload,
+    PutResult, Result,
 };
 use sqlx::{Connection, Executor, SqliteConnection};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::shared::{SharedStorage, activate_all, quiet, search, settled};
-use crate::support::{Origin, TIMEOUT, add};
+use crate::support::{Origin, TIMEOUT, add, sync};
 
 /// An odd size, by which the store tells the parts of a download from the ranges of searches.
 const PART_BYTES: u64 = 100_001;
@@ -36,11 +38,30 @@ enum Gate {
     Broken,
 }
 
+type SentRange = (Path, Range<u64>);
+
 #[derive(Debug)]
 struct GatedStore {
     store: LocalFileSystem,
     gate: watch::Sender<Gate>,
     failed_reads: AtomicU64,
+    /// Whether the next range of a search is never answered.
+    loses_request: AtomicBool,
+    /// While this is set, an answer is damaged unless it overlaps one of these earlier ones.
+    garbled: Mutex<Option<Vec<SentRange>>>,
+}
+
+impl GatedStore {
+    fn garbles(&self, location: &Path, range: &Range<u64>) -> bool {
+        let mut garbled = self.garbled.lock().unwrap();
+        let is_of_shard = location.as_ref().starts_with("shards/");
+        let Some(sent) = garbled.as_mut().filter(|_| is_of_shard) else { return false };
+        let is_first = !sent
+            .iter()
+            .any(|(at, sent)| at == location && sent.start < range.end && range.start < sent.end);
+        sent.push((location.clone(), range.clone()));
+        is_first
+    }
 }
 
 impl fmt::Display for GatedStore {
@@ -59,8 +80,17 @@ impl ObjectStore for GatedStore {
                 self.failed_reads.fetch_add(1, Ordering::Relaxed);
                 return Err(Error::Generic { store: "gated", source: "it is broken".into() });
             }
+            if !is_part && self.loses_request.swap(false, Ordering::Relaxed) {
+                return std::future::pending().await;
+            }
         }
-        self.store.get_opts(location, options).await
+        let mut found = self.store.get_opts(location, options.clone()).await?;
+        if !options.head && self.garbles(location, &found.range) {
+            let mut bytes = self.store.get_opts(location, options).await?.bytes().await?.to_vec();
+            bytes.iter_mut().for_each(|byte| *byte ^= 1);
+            found.payload = GetResultPayload::Stream(Box::pin(stream::iter([Ok(bytes.into())])));
+        }
+        Ok(found)
     }
 
     async fn put_opts(&self, at: &Path, body: PutPayload, how: PutOptions) -> Result<PutResult> {
@@ -98,7 +128,7 @@ impl ObjectStore for GatedStore {
 /// A shard whose owner is gone, with one segment of many parts in cold storage.
 struct Orphan {
     shared: SharedStorage,
-    _origin: Origin,
+    origin: Origin,
     id: RepositoryId,
     shard: u32,
     segment: ColdFile,
@@ -111,16 +141,7 @@ type Activation = JoinHandle<Result<Activated, ManagerError>>;
 impl Orphan {
     async fn new() -> Self {
         let (shared, origin) = (SharedStorage::new(), Origin::new());
-        let mut noise = 1u64;
-        for file in 0..FILES {
-            let mut text = format!("{} common\n", word(file));
-            for _ in 0..3000 {
-                noise = noise.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                writeln!(text, "{noise:x}").unwrap();
-            }
-            origin.write(&format!("{file}.txt"), text.as_bytes());
-        }
-        origin.commit("noise");
+        commit_noise(&origin, 0..FILES);
         let owner = shared.open("a").await;
         activate_all(&owner, 1).await;
         let id = add(&owner, &origin.url(), &[]).await.id;
@@ -135,12 +156,14 @@ impl Orphan {
             store: LocalFileSystem::new_with_prefix(shared.cold_folder()).unwrap(),
             gate: watch::Sender::new(Gate::HoldsParts),
             failed_reads: AtomicU64::new(0),
+            loses_request: AtomicBool::new(false),
+            garbled: Mutex::default(),
         });
         // The held parts take every slot of downloads.
         let limits =
             ColdLimits { part_bytes: PART_BYTES, calls: 1, attempts: 1, ..ColdLimits::default() };
         let cold = Arc::new(ColdStorage::over(store.clone(), "", limits).unwrap());
-        Self { shared, _origin: origin, id, shard, segment, store, cold }
+        Self { shared, origin, id, shard, segment, store, cold }
     }
 
     async fn successor(&self) -> Arc<RepoManager> {
@@ -159,6 +182,24 @@ impl Orphan {
         activation
     }
 
+    /// Starts to make a replica, and returns when it is searched.
+    async fn copied(&self, node: &Arc<RepoManager>) -> JoinHandle<Result<(), ManagerError>> {
+        let (taker, shard) = (node.clone(), self.shard);
+        let copying = tokio::spawn(async move { taker.replicate_shard(shard, 1, quiet()).await });
+        until(|| node.searched_restores() == [shard]).await;
+        copying
+    }
+
+    /// Has the first owner return under `epoch`, upload more files, and go again.
+    async fn push(&self, epoch: u64, files: u64) {
+        let owner = self.shared.open("a").await;
+        owner.activate_shard(self.shard, epoch, quiet()).await.unwrap();
+        commit_noise(&self.origin, FILES..FILES + files);
+        sync(&owner, self.id).await;
+        owner.release_shard(self.shard, true).await.unwrap();
+        owner.shutdown().await;
+    }
+
     fn set(&self, gate: Gate) {
         self.store.gate.send_replace(gate);
     }
@@ -167,6 +208,19 @@ impl Orphan {
         let index = self.shared.config("b").index_path;
         ["", ".origin"].iter().any(|end| index.join(format!("{:04}{end}", self.shard)).exists())
     }
+}
+
+fn commit_noise(origin: &Origin, files: Range<u64>) {
+    let mut noise = files.start + 1;
+    for file in files {
+        let mut text = format!("{} common\n", word(file));
+        for _ in 0..3000 {
+            noise = noise.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            writeln!(text, "{noise:x}").unwrap();
+        }
+        origin.write(&format!("{file}.txt"), text.as_bytes());
+    }
+    origin.commit("noise");
 }
 
 fn word(file: u64) -> String {
@@ -307,6 +361,96 @@ async fn an_owner_without_the_catalog_is_searched_and_fences_when_it_is_back() {
     assert_eq!(orphan.shared.cold.newest(shard).await.unwrap().unwrap().position.epoch, 2);
     orphan.set(Gate::Open);
     assert!(!activation.await.unwrap().unwrap().awaits_catalog);
+    assert_eq!(count(&b, "common count:all"), Some(FILES as usize));
+    b.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_replica_is_searched_and_a_takeover_continues_its_download() {
+    let orphan = Orphan::new().await;
+    let (b, shard) = (orphan.successor().await, orphan.shard);
+    let copying = orphan.copied(&b).await;
+    b.release_shard(shard, false).await.unwrap();
+    assert_eq!(copying.await.unwrap().unwrap_err().code(), "shard-not-held");
+    assert!(b.shard_states().is_empty() && b.index().shard(shard).is_none());
+
+    let copying = orphan.copied(&b).await;
+    assert_eq!(count(&b, &word(7)), Some(1));
+    assert_eq!((b.copied_shards(), b.disk_report().copies), (Vec::new(), Vec::new()));
+    let open = b.index().shard(shard).unwrap();
+    let activation = orphan.searched(&b, 2).await;
+    assert_eq!(copying.await.unwrap().unwrap_err().code(), "shard-not-held");
+    until(|| b.searched_copy(shard).unwrap().behind.is_zero()).await;
+    assert!(Arc::ptr_eq(&open, &b.index().shard(shard).unwrap()), "the restore began again");
+    orphan.set(Gate::Open);
+    assert_eq!(activation.await.unwrap().unwrap().lost, [""; 0]);
+    assert_eq!(count(&b, "common count:all"), Some(FILES as usize));
+    b.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_owner_searches_the_newest_upload_whatever_its_copy_lacks() {
+    for is_whole in [false, true] {
+        let orphan = Orphan::new().await;
+        let (b, shard) = (orphan.successor().await, orphan.shard);
+        let copying = orphan.copied(&b).await;
+        if is_whole {
+            orphan.set(Gate::Open);
+            copying.await.unwrap().unwrap();
+            orphan.set(Gate::HoldsParts);
+        }
+        orphan.push(2, 20).await;
+        let taker = b.clone();
+        let activation = tokio::spawn(async move { taker.activate_shard(shard, 3, quiet()).await });
+        until(|| b.searched_copy(shard).is_some_and(|copy| copy.behind.is_zero())).await;
+        until(|| count(&b, &word(FILES)) == Some(1)).await;
+        assert!(!activation.is_finished());
+        orphan.set(Gate::Open);
+        assert_eq!(activation.await.unwrap().unwrap().lost, [""; 0]);
+        assert_eq!(count(&b, "common count:all"), Some(FILES as usize + 20));
+        b.shutdown().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_restore_of_a_later_upload_keeps_the_bytes_of_unchanged_files() {
+    let shared = SharedStorage::new();
+    let [files, into] = [(); 2].map(|()| tempfile::TempDir::new().unwrap());
+    let (mut fence, mut earlier) = (shared.cold.fence(0, 1).await.unwrap(), None);
+    std::fs::write(files.path().join("1.segment"), "unchanged").unwrap();
+    for (generation, text, missing) in [(1, "one", 12), (2, "two", 3)] {
+        std::fs::write(files.path().join("manifest"), text).unwrap();
+        let upload =
+            shared.cold.upload(&mut fence, files.path(), generation, quiet()).await.unwrap();
+        let restore = shared.cold.begin_restore(&upload, into.path(), earlier).await.unwrap();
+        assert_eq!(restore.missing_bytes(), missing);
+        restore.download(quiet()).await.unwrap();
+        assert!(upload.files().all(|(name, file)| file.is_at(&into.path().join(name))));
+        earlier = Some(Arc::new(restore));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_range_without_an_answer_is_requested_again() {
+    let orphan = Orphan::new().await;
+    let b = orphan.successor().await;
+    let _activation = orphan.searched(&b, 2).await;
+    orphan.store.loses_request.store(true, Ordering::Relaxed);
+    assert_eq!(count(&b, "common count:all"), Some(FILES as usize));
+    assert!(!orphan.store.loses_request.load(Ordering::Relaxed));
+    b.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bytes_that_were_damaged_in_transit_are_fetched_again() {
+    let orphan = Orphan::new().await;
+    let b = orphan.successor().await;
+    *orphan.store.garbled.lock().unwrap() = Some(Vec::new());
+    let activation = orphan.searched(&b, 2).await;
+    assert_eq!(count(&b, &word(7)), Some(1));
+    orphan.set(Gate::Open);
+    let activated = activation.await.unwrap().unwrap();
+    assert_eq!((activated.source, activated.lost), (ShardSource::ColdStorage, Vec::new()));
     assert_eq!(count(&b, "common count:all"), Some(FILES as usize));
     b.shutdown().await;
 }

@@ -46,7 +46,7 @@ impl Map {
             }
         };
         // SAFETY: a file is never truncated, only unlinked, and the lock on the data folder keeps other processes away.
-        // Only the holes of a remote file are written to, and no byte is read before it has arrived.
+        // In a remote file, only holes and bytes that fail their checksum change, and neither is read as data.
         let map = unsafe { Mmap::map(&file) }.map_err(IndexError::io("cannot map", path))?;
         let map = Self { map, path: path.to_owned(), origin, scans: Mutex::default() };
         map.set_access(Advice::Random);

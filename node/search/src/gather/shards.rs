@@ -74,7 +74,8 @@ pub fn searchable_shards(
     let needs_copies = selection.has(Role::Copy);
     let are_compared = !(needs_copies || selection.has(Role::Replica))
         || Handle::current().block_on(manager.compare_for_search(!needs_copies));
-    // Permissions depend on the attributes in the index, so replicas are judged before these are read.
+    // Permissions depend on the attributes that the comparison has noted, and on those in the index. So replicas are
+    // judged before these are read.
     let (table, now) = (manager.shard_table(), Instant::now());
     let open = if selection.has(Role::Replica) { manager.index().shards() } else { Vec::new() };
     selection.retain_replicas(|shard| {
@@ -93,6 +94,10 @@ pub fn searchable_shards(
         true => Handle::current().block_on(manager.update_copies(&others, &visible)),
         false => Vec::new(),
     };
+    let reads_history = query.history_kind().is_some() || query.names_past_revision();
+    if reads_history {
+        Handle::current().block_on(manager.wait_for_history(&others, &visible, now));
+    }
     let table = manager.shard_table();
     let mut local = selection.finish(&table, are_compared);
     let is_copy = |shard: u32| entry_of(&table, shard).copy.is_some();
@@ -102,7 +107,7 @@ pub fn searchable_shards(
         outdated.into_iter().partition(|one| is_copy(shard_of(one)));
     // The commits that such a copy reaches may have been removed by a forced push.
     if !in_copies.is_empty()
-        && (query.history_kind().is_some() || query.names_past_revision())
+        && reads_history
         && let Visible::Only(ids) = &mut visible
     {
         let ids = Arc::make_mut(ids);
@@ -136,7 +141,7 @@ fn entry_of(table: &[ShardEntry], shard: u32) -> ShardEntry {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Role {
     Owner,
-    /// A copy whose owner can be asked instead.
+    /// A copy whose owner can be asked instead, or that cannot catch up because it is still downloaded.
     Replica,
     /// A copy that is searched even if it is behind.
     Copy,
@@ -164,6 +169,7 @@ impl Selection {
             let role = match entry_of(table, shard).copy {
                 // Under an epoch that the copy does not follow yet, this node itself may be the owner.
                 Some(copy) if declines_stale && copy.follows >= Some(epoch) => Role::Replica,
+                Some(copy) if !copy.is_whole && copy.follows.is_some() => Role::Replica,
                 Some(_) => Role::Copy,
                 None => Role::Owner,
             };
@@ -241,7 +247,13 @@ mod tests {
     }
 
     fn copy(follows: Option<u64>) -> ShardEntry {
-        let copy = CopyEntry { follows, generation: 1, current_at: Instant::now(), stale_at: None };
+        let copy = CopyEntry {
+            follows,
+            generation: 1,
+            current_at: Instant::now(),
+            stale_at: None,
+            is_whole: true,
+        };
         ShardEntry { copy: Some(copy), ..ShardEntry::default() }
     }
 
@@ -263,6 +275,13 @@ mod tests {
         assert_eq!((declined.serving, declined.stale.len()), (vec![0], 0));
         let searched = without_catalog(&table, false);
         assert_eq!((searched.serving, searched.stale.len()), (vec![0, 1], 1));
+    }
+
+    #[test]
+    fn a_doubtful_copy_that_is_still_downloaded_is_searched_only_by_its_owner() {
+        let mut table = [copy(Some(EPOCH)), copy(Some(EPOCH - 1)), copy(None)];
+        table.iter_mut().flat_map(|entry| &mut entry.copy).for_each(|copy| copy.is_whole = false);
+        assert_eq!(without_catalog(&table, false).serving, [2]);
     }
 
     #[test]

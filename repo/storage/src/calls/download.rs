@@ -4,8 +4,10 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::TryStreamExt;
+use futures_util::future::select_all;
 use object_store::path::Path;
 use object_store::{Error, GetOptions, GetResultPayload};
 use tokio::sync::OwnedSemaphorePermit;
@@ -16,6 +18,11 @@ use super::{Calls, Fault, unexpected_answer};
 use crate::buffers::{Buffer, Buffers};
 use crate::counters::ColdAction;
 use crate::{ColdError, ColdFile};
+
+/// An urgent range is late after this time, and a microsecond for each of its bytes.
+const LATE_AFTER: Duration = Duration::from_millis(400);
+/// Multiples of that time at which the requests for an urgent range begin, unless one has been answered.
+const REQUEST_TIMES: [u32; 4] = [0, 1, 3, 6];
 
 /// Holds a slot of the concurrency limit until it is dropped.
 pub(crate) struct FetchedPart {
@@ -31,11 +38,11 @@ impl FetchedPart {
 }
 
 impl Calls {
-    /// Divides a download into parts. The size of each is chosen when it is taken.
-    pub(crate) fn parts(&self, size: u64) -> impl Iterator<Item = Range<u64>> + Send {
-        let mut end = 0;
+    /// Divides a download into parts of at most `longest` bytes. The size of each is chosen when it is taken.
+    pub(crate) fn parts(&self, size: u64, longest: u64) -> impl Iterator<Item = Range<u64>> + Send {
+        let (mut end, longest) = (0, longest.min(self.limits.part_bytes));
         std::iter::from_fn(move || {
-            let (start, bytes) = (end, self.priority.part_bytes(self.limits.part_bytes).max(1));
+            let (start, bytes) = (end, self.priority.part_bytes(longest).max(1));
             end = size.min(bytes.saturating_add(start));
             (start < end).then_some(start..end)
         })
@@ -76,19 +83,40 @@ impl Calls {
     }
 
     /// Fetches a range without waiting for the rate limit, which delays downloads by as much instead. The caller must
-    /// hold the slot of a [`Ticket`](crate::priority::Ticket).
+    /// hold the slot of a [`Ticket`](crate::priority::Ticket). A late range is requested again while the earlier requests
+    /// continue, and the first answer counts.
     pub(crate) async fn urgent_part(
         &self,
         file: &ColdFile,
         range: Range<u64>,
     ) -> Result<FetchedPart, ColdError> {
-        match self.fetch_range(&self.urgent_buffers, &file.key, range).await {
+        let late = LATE_AFTER + Duration::from_micros(range.end - range.start);
+        let requests = REQUEST_TIMES
+            .map(|times| Box::pin(self.request_after(late * times, &file.key, range.clone())));
+        let (answer, ..) = select_all(requests).await;
+        match answer {
             Ok(buffer) => {
                 self.download.charge(buffer.bytes.len() as u64);
                 Ok(FetchedPart { buffer, _slot: None })
             }
             Err(error) => Err(self.cause(file, error).await),
         }
+    }
+
+    async fn request_after(
+        &self,
+        delay: Duration,
+        key: &str,
+        range: Range<u64>,
+    ) -> Result<Buffer, ColdError> {
+        let _slot = if delay.is_zero() {
+            None
+        } else {
+            tokio::time::sleep(delay).await;
+            tracing::debug!(key, ?range, ?delay, "a range is late; requesting it again");
+            self.priority.repeat_slot().await
+        };
+        self.fetch_range(&self.urgent_buffers, key, range).await
     }
 
     async fn fetch_range(
