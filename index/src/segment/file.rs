@@ -19,7 +19,7 @@ use std::io::Read;
 use std::ops::Range;
 use std::path::Path;
 
-use self::checksums::{COARSE, Checksums, FINE, PageSet};
+use self::checksums::{COARSE, Checksums, PageSet};
 use self::footer::Footer;
 pub(crate) use self::footer::tail_of;
 use self::map::Map;
@@ -234,7 +234,7 @@ impl SectionFile {
                 // The coarse checksums decide: fine ones may have been copied from a file with the same section table.
                 let around = coarse.pages_of(&finest.bytes_of(&(page..page + 1)));
                 self.wait_for(coarse, &around)?;
-                if finest.grain != FINE || !self.fits(coarse, around.start) {
+                if !self.fits(coarse, around.start) && !self.fits_again(coarse, &around)? {
                     return Err(mismatch(&self.map, around.start));
                 }
             }
@@ -246,6 +246,16 @@ impl SectionFile {
     fn wait_for(&self, table: Checksums, pages: &Range<usize>) -> Result<(), IndexError> {
         self.map.read(table.bytes_of(pages))?;
         self.map.read(table.checksums_of(pages)).map(drop)
+    }
+
+    /// Has a page of a remote file and its checksum fetched again, and compares them.
+    fn fits_again(&self, table: Checksums, page: &Range<usize>) -> Result<bool, IndexError> {
+        let Some(remote) = self.map.remote() else { return Ok(false) };
+        for range in [table.bytes_of(page), table.checksums_of(page)] {
+            remote.fetch_again(range.start as u64..range.end as u64);
+        }
+        self.wait_for(table, page)?;
+        Ok(self.fits(table, page.start))
     }
 
     /// Compares a page that has arrived with its checksum.

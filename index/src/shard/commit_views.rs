@@ -198,6 +198,13 @@ impl Shard {
         pending.filter_map(|(id, _)| code.infos.get(id).cloned()).collect()
     }
 
+    /// Returns the repositories whose history lacks the commits that their code is at.
+    #[doc(hidden)]
+    pub fn commits_behind(&self) -> Vec<RepositoryId> {
+        let view = self.commit_view();
+        view.gaps.iter().filter(|(_, gap)| matches!(gap, Gap::Behind)).map(|(id, _)| *id).collect()
+    }
+
     /// Returns the current snapshot for a search of the history.
     pub(crate) fn commit_view(&self) -> Arc<Snapshot> {
         let Some(index) = &self.commits else { return self.snapshot() };

@@ -45,7 +45,8 @@ struct ClusterPage {
 fn tile(report: &ClusterReport, shard: &Shard, about: &Node) -> Option<Tile> {
     let node = about.name.as_str();
     let is_here = |name: &Option<String>| name.as_deref() == Some(node);
-    let (kind, role) = if report.is_searched_while_restoring(node, shard.shard) {
+    let is_searched = report.is_searched_while_restoring(node, shard.shard);
+    let (kind, role) = if is_searched && is_here(&shard.owner) {
         ("searched", "restoring, and searched meanwhile".to_owned())
     } else if is_here(&shard.owner) {
         let moves = shard.moving_to.as_ref().map(|to| format!(", moves to {to}"));

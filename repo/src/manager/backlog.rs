@@ -20,6 +20,8 @@ pub(crate) struct Backlog {
     pub(crate) commits: WorkQueue<()>,
     /// Repositories without indexed commits, which are read in batches. [`Self::commits`] wakes their thread.
     pub(crate) first_commits: WorkQueue<()>,
+    /// Has no thread; lists the repositories whose job waits for their commits.
+    pub(crate) awaited_commits: WorkQueue<()>,
     /// Notifies all waiters after each step that reads commits.
     pub(crate) commits_read: Notify,
     /// Holds no items; only wakes the thread that merges segments of commits.
@@ -40,6 +42,7 @@ impl Backlog {
         self.history.pending.lock().retain(|id, _| !in_shard(id));
         self.commits.pending.lock().retain(|id, _| !in_shard(id));
         self.first_commits.pending.lock().retain(|id, _| !in_shard(id));
+        self.awaited_commits.pending.lock().retain(|id, _| !in_shard(id));
     }
 }
 

@@ -37,7 +37,9 @@ const BATCH_TIME: Duration = Duration::from_secs(2);
 /// With more new commits than this, all commits are listed again.
 const MAX_PUSHED: usize = 5_000;
 /// How long a job waits for the pushed commits to be read. Later ones are uploaded after the code.
-const PUSH_WAIT: Duration = Duration::from_secs(1);
+const PUSH_WAIT: Duration = Duration::from_secs(5);
+/// The same for a repository without an indexed history, and the interval at which a longer wait is reconsidered.
+const BRIEF_WAIT: Duration = Duration::from_secs(1);
 
 type Tips = BTreeMap<String, String>;
 /// For each new revision, an indexed one whose commit is its ancestor.
@@ -105,14 +107,21 @@ pub(super) async fn read_pushed(inner: &Inner, id: RepositoryId) {
     if inner.backlog.bulk.defers_history() && inner.backlog.first_commits.contains(id) {
         return;
     }
-    let until = tokio::time::Instant::now() + PUSH_WAIT;
+    let began = tokio::time::Instant::now();
+    inner.backlog.awaited_commits.insert(id, ());
     loop {
         let step = inner.backlog.commits_read.notified();
-        if shard.coverage(id).is_some_and(|(read, _)| read == tips)
-            || tokio::time::timeout_at(until, step).await.is_err()
-        {
-            return;
+        let read = shard.coverage(id).map(|(read, _)| read);
+        let is_coming = read.is_some()
+            && inner.owns_repository(id)
+            && !inner.stopping()
+            && !inner.running.attempts.is_set_aside(id);
+        let limit = if is_coming { PUSH_WAIT } else { BRIEF_WAIT };
+        let left = limit.saturating_sub(began.elapsed());
+        if left.is_zero() || read.as_ref() == Some(&tips) {
+            return inner.backlog.awaited_commits.remove(id);
         }
+        _ = tokio::time::timeout(left.min(BRIEF_WAIT), step).await;
     }
 }
 

@@ -246,6 +246,7 @@ async fn index_fetched(
         (shard.revisions(id).unwrap_or_default(), shard.documents(id));
     drop(shard);
     inner.visibility.forget_unindexed(id);
+    inner.visibility.forget_attributes(id);
     inner.config.indexed.observe(started.elapsed());
     super::commit_index::read_pushed(inner, id).await;
     crate::failpoint!("job-indexed");

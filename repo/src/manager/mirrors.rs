@@ -54,7 +54,7 @@ enum Role {
     /// Hands the shard over or releases it, and only finishes uploads.
     Leaving,
     Replica,
-    /// Searches a copy while it takes the shard over.
+    /// Searches a copy while it takes the shard over, or while it downloads the copy's index.
     Successor,
 }
 

@@ -224,12 +224,21 @@ fn difference(inner: &Inner, repository: &Repository) -> Result<Option<Differenc
     })
 }
 
-/// Returns whether the index lacks what the catalog records as indexed.
+/// Returns whether the index lacks what the catalog records as indexed, or has other attributes.
 ///
 /// An index that differs may also be ahead, because a job changes and uploads it before it records the result. That
 /// job has not ended then, and the index was changed after the catalog's last record.
 fn is_behind(inner: &Inner, repository: &Repository) -> Result<bool, ManagerError> {
     let shard = inner.index.shard_of(repository.id)?;
+    // A job records the default branch and the licence before it indexes, so these are left out.
+    if let Some((info, texts)) = shard.snapshot().description(repository.id) {
+        let Repository { name, public, fork, archived, topics, description, .. } = repository;
+        if (&info.name, &info.public, &info.fork, &info.archived) != (name, public, fork, archived)
+            || (&texts.topics, &texts.description) != (topics, description)
+        {
+            return Ok(true);
+        }
+    }
     Ok(match difference(inner, repository)? {
         None => false,
         Some(Difference::Missing) => true,
@@ -272,6 +281,7 @@ async fn repository(inner: &Inner, catalog: &Catalog, record: &Record) -> Result
     let difference = difference(inner, repository)?;
     let is_idle = matches!(repository.state, State::Requested | State::Pending | State::Rejected);
     if inner.cluster.is_some() {
+        inner.visibility.note_attributes(record, || true);
         // Searches report the repository as outdated until its next job is done.
         inner.visibility.set_outdated(repository, !is_idle && is_behind(inner, repository)?);
         if !is_idle && repository.indexed_at.is_some() {

@@ -64,6 +64,10 @@ impl ShardBackend for Inner {
             .is_some_and(|shard| !commit_index::pending_in(self, &shard).is_empty())
     }
 
+    fn awaits_commits(&self, shard: u32) -> bool {
+        self.backlog.awaited_commits.has(|id| self.index.number_of(id) == shard)
+    }
+
     async fn open(&self, shard: u32) -> Result<(), ManagerError> {
         let index = self.index.clone();
         blocking::run("open-shard", move || Ok(index.open_shard(shard).map(drop)?)).await
@@ -140,7 +144,8 @@ impl ShardBackend for Inner {
         mirrors::spare_files(self, &cluster.config.cold, shard).await
     }
 
-    fn serves(&self, _: &ShardHandle) {
+    fn serves(&self, held: &ShardHandle) {
+        self.visibility.trust_index(held.shard);
         self.scheduler.notify_one();
         self.backlog.wake_all();
     }

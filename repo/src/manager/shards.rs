@@ -97,7 +97,7 @@ impl RepoManager {
         }
     }
 
-    /// Lists the shards that are searched while [`Self::activate_shard`] downloads them, or after that has failed.
+    /// Lists the shards that are searched during their download, or after that of [`Self::activate_shard`] has failed.
     pub fn searched_restores(&self) -> Vec<u32> {
         self.inner.cluster.iter().flat_map(|cluster| cluster.searched_restores()).collect()
     }

@@ -190,10 +190,15 @@ impl ColdStorage {
         at: Position,
     ) -> Result<ColdManifest, ColdError> {
         let key = layout::manifest(place, at);
-        match self.calls.read(&key, self.calls.limits.manifest_bytes).await? {
-            Some(bytes) => ColdManifest::decode(place, at, &bytes),
-            None => Err(ColdError::Missing { key }),
+        let mut refetches = super::restore::MAX_REFETCHES;
+        while let Some(bytes) = self.calls.read(&key, self.calls.limits.manifest_bytes).await? {
+            match ColdManifest::decode(place, at, &bytes) {
+                // The damage may have happened in transit.
+                Err(ColdError::Damaged { .. }) if refetches > 0 => refetches -= 1,
+                decoded => return decoded,
+            }
         }
+        Err(ColdError::Missing { key })
     }
 
     /// Writes a manifest for the owner of a shard. Fails if its position is taken.

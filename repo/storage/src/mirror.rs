@@ -87,7 +87,7 @@ impl ColdStorage {
         file: &ColdFile,
         into: &std::path::Path,
     ) -> Result<(), ColdError> {
-        self.restore_file((file, None), into, &|_| {}).await
+        self.restore_file(file, into).await
     }
 
     #[doc(hidden)]

@@ -182,7 +182,7 @@ fn every_read_is_answered_while_the_owner_is_paused_dead_or_restarting() {
     ] {
         assert_caught_up(&cluster, other, &read);
     }
-    // A job waits only a second for the history of its push. If that is late, the answer says so.
+    // A job waits only a few seconds for the history of its push. If that is late, the answer says so.
     let of_history = [
         (search("type:commit note"), "write a note"),
         (search("seasonal_rebate repo:owner/shop rev:HEAD~1"), "src/cart.rs"),

@@ -4,6 +4,7 @@ use std::fs;
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::checksums::FINE;
 use super::footer::FINE_CHECKSUMS;
 use super::map::merged;
 use super::*;

@@ -28,6 +28,7 @@ use crate::sets::RepositorySets;
 
 type Ids = Arc<HashSet<RepositoryId>>;
 type Unindexed = Arc<BTreeMap<RepositoryId, UnindexedRepository>>;
+type Recorded = Arc<BTreeMap<RepositoryId, (RepositoryInfo, ForgeTexts)>>;
 type Description<'a> = (&'a RepositoryInfo, &'a ForgeTexts);
 
 /// The cache through which nodes share visible sets.
@@ -66,7 +67,9 @@ pub struct Inputs {
     readers: Option<Arc<Readers>>,
     reader_changes: ChangeLog,
     of_tenant: Ids,
-    /// Changes of `of_tenant` and of the unindexed repositories.
+    /// The catalog's attributes, where the index is behind it.
+    recorded: Recorded,
+    /// Changes of `of_tenant`, of `recorded` and of the unindexed repositories.
     repository_changes: ChangeLog,
     shards: Vec<(Arc<Shard>, ChangeLog)>,
 }
@@ -80,8 +83,18 @@ impl Inputs {
         (readers, reader_changes): (Option<Arc<Readers>>, ChangeLog),
     ) -> Self {
         let (of_tenant, repository_changes) = manager.visible_with_changes(collection);
+        let recorded = manager.recorded_attributes();
         let shards = with_changes(manager.index().shards());
-        Self { policies, ceiling, readers, reader_changes, of_tenant, repository_changes, shards }
+        Self {
+            policies,
+            ceiling,
+            readers,
+            reader_changes,
+            of_tenant,
+            recorded,
+            repository_changes,
+            shards,
+        }
     }
 
     /// Returns the repositories that have changed since a set was computed, and those whose readers have. `None` if any
@@ -128,6 +141,8 @@ fn with_changes(shards: Vec<Arc<Shard>>) -> Vec<(Arc<Shard>, ChangeLog)> {
 /// The attributes of this node's repositories. They are read after the logs, and thus have all logged changes.
 struct Descriptions {
     unindexed: Unindexed,
+    /// These replace the attributes in `snapshots`.
+    recorded: Recorded,
     snapshots: Vec<(u32, Arc<Snapshot>)>,
 }
 
@@ -135,21 +150,25 @@ impl Descriptions {
     /// A repository that is indexed after `unindexed` was read appears in both.
     fn now(unindexed: Unindexed, inputs: &Inputs) -> Self {
         let snapshots = inputs.shards.iter().map(|(shard, _)| (shard.number(), shard.snapshot()));
-        Self { unindexed, snapshots: snapshots.collect() }
+        Self { unindexed, recorded: Arc::clone(&inputs.recorded), snapshots: snapshots.collect() }
     }
 
     fn all(&self) -> impl Iterator<Item = Description<'_>> {
         let indexed = self.snapshots.iter().flat_map(|(_, snapshot)| snapshot.described());
+        let indexed = indexed.filter(|(info, _)| !self.recorded.contains_key(&info.id));
+        let indexed = indexed.chain(self.recorded.values().map(|one| (&one.0, &one.1)));
         self.unindexed.values().map(|one| (&one.info, &one.texts)).chain(indexed)
     }
 
     fn of(&self, id: RepositoryId) -> impl Iterator<Item = Description<'_>> {
-        let indexed = self.snapshots.iter().filter_map(move |(_, one)| one.description(id));
+        let in_index = || self.snapshots.iter().find_map(|(_, one)| one.description(id));
+        let indexed = self.recorded.get(&id).map(|one| (&one.0, &one.1)).or_else(in_index);
         self.unindexed.get(&id).map(|one| (&one.info, &one.texts)).into_iter().chain(indexed)
     }
 
     fn parts(&self) -> impl Iterator<Item = &RepositoryInfo> {
-        self.snapshots.iter().flat_map(|(_, snapshot)| snapshot.parts())
+        let recorded = self.recorded.values().map(|(info, _)| info);
+        self.snapshots.iter().flat_map(|(_, snapshot)| snapshot.parts()).chain(recorded)
     }
 }
 
@@ -248,6 +267,10 @@ impl VisibleSets {
     /// forges restrict access, as these permissions have no digest.
     fn key(&self, known_as: &Actor, inputs: &Inputs, described: &Descriptions) -> Option<Key> {
         if !self.cache.is_shared() || inputs.readers.is_some() || inputs.ceiling.is_limited() {
+            return None;
+        }
+        // The key does not cover attributes that the index lacks.
+        if !described.recorded.is_empty() {
             return None;
         }
         let states = described.snapshots.iter().map(|(shard, snapshot)| (shard, snapshot.state()));

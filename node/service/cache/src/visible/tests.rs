@@ -101,6 +101,7 @@ struct Node {
     reader_changes: ChangeLog,
     of_tenant: Ids,
     unindexed: Unindexed,
+    recorded: Recorded,
     repository_changes: ChangeLog,
 }
 
@@ -120,6 +121,7 @@ impl Node {
             reader_changes: ChangeLog::default(),
             of_tenant: Ids::default(),
             unindexed: Unindexed::default(),
+            recorded: Recorded::default(),
             repository_changes: ChangeLog::default(),
         }
     }
@@ -160,6 +162,7 @@ impl Node {
             readers: Some(Arc::new(self.readers.clone())),
             reader_changes: self.reader_changes.clone(),
             of_tenant: Arc::clone(&self.of_tenant),
+            recorded: Arc::clone(&self.recorded),
             repository_changes: self.repository_changes.clone(),
             shards: with_changes(self.index.shards()),
         }
@@ -213,6 +216,21 @@ fn only_changed_repositories_are_decided_again() {
     assert_eq!(node.check("ann"), (16, 20));
     node.policies = policies(&POLICIES.replace("resource.fork", "false"));
     assert_eq!(node.check("ann"), (17, 20));
+}
+
+#[test]
+fn the_attributes_in_the_catalog_outrank_those_in_a_copy() {
+    let (mut node, texts) = (Node::new(), ForgeTexts::default());
+    node.push(info(0), &texts, 1);
+    node.show(id(0), true);
+    assert_eq!(node.check("ann").0, 1);
+    // The copy has repository 0 with attributes that Ann may find, and lacks the others.
+    for (number, fork, visible) in [(0, true, 0), (1, true, 0), (2, false, 1)] {
+        let now = RepositoryInfo { fork, ..info(number) };
+        Arc::make_mut(&mut node.recorded).insert(id(number), (now, texts.clone()));
+        node.show(id(number), true);
+        assert_eq!(node.check("ann"), (visible, 1));
+    }
 }
 
 /// Repositories 1 and 2 are parts of repository 0, and 3 has the issues of 4.
