@@ -107,7 +107,8 @@ pub trait ShardHost: Send + Sync + 'static {
 
     /// Returns whether the host searches shards while it restores them, and so limits its downloads itself. All
     /// activations then start at once, and [`ShardHost::release`] is called during one that is no longer wanted. It
-    /// must interrupt the download, or wait for the activation.
+    /// must interrupt the download, or wait for the activation. The same holds for [`ShardHost::replicate`], during
+    /// which [`ShardHost::activate`] is called too if this node becomes the owner.
     fn searches_while_restoring(&self) -> bool {
         false
     }

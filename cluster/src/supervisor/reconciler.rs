@@ -77,7 +77,7 @@ struct ReconcilerState {
     copied: BTreeMap<ShardId, Epoch>,
     busy: BTreeMap<ShardId, Step>,
     running: BTreeMap<Id, ShardId>,
-    /// Releases that interrupt an activation. Their shards get no other step until both have ended.
+    /// Releases that interrupt a restore. Their shards get no other step until both have ended.
     interruptions: BTreeMap<ShardId, AbortOnDropHandle<()>>,
     retries: BTreeMap<ShardId, Retry>,
     sizes: Sizes,
@@ -152,7 +152,10 @@ impl Reconciler {
         let held: BTreeMap<ShardId, HostedShard> =
             inputs.held.iter().map(|held| (held.shard, held.clone())).collect();
         memory.learn(map, &held, &inputs.peers);
-        self.interrupt_activations(map, &held, memory);
+        if self.host.searches_while_restoring() {
+            self.take_over_copies(map, memory, tasks);
+            self.interrupt_restores(map, &held, memory);
+        }
         let me = self.router.me();
         memory.handed_over.retain(|shard, epoch| {
             let entry = map.shard(*shard);
@@ -185,31 +188,57 @@ impl Reconciler {
             {
                 continue;
             }
-            memory.busy.insert(shard, step);
-            self.activity.begin(shard, step);
-            let task = tasks.spawn(self.step(map, shard, step));
-            memory.running.insert(task.id(), shard);
+            self.start(map, (shard, step), memory, tasks);
         }
     }
 
-    /// Releases the shards that are being restored although they have another owner or epoch now, or this node stops.
-    fn interrupt_activations(
+    fn start(
+        &self,
+        map: &ShardMap,
+        (shard, step): (ShardId, Step),
+        memory: &mut ReconcilerState,
+        tasks: &mut JoinSet<Finished>,
+    ) {
+        memory.busy.insert(shard, step);
+        self.activity.begin(shard, step);
+        let task = tasks.spawn(self.step(map, shard, step));
+        memory.running.insert(task.id(), shard);
+    }
+
+    /// Activates the shards that became this node's own while it copies them. The copying's result is then ignored.
+    fn take_over_copies(
+        &self,
+        map: &ShardMap,
+        memory: &mut ReconcilerState,
+        tasks: &mut JoinSet<Finished>,
+    ) {
+        for (shard, step) in memory.busy.clone() {
+            if let (Step::Replicate(_), Some(entry)) = (step, map.shard(shard))
+                && entry.owner.as_ref() == Some(self.router.me())
+                && !memory.interruptions.contains_key(&shard)
+            {
+                memory.running.retain(|_, running| *running != shard);
+                self.start(map, (shard, Step::Activate(entry.epoch)), memory, tasks);
+            }
+        }
+    }
+
+    /// Releases the shards that are being restored or copied although the map no longer asks for it, or this node stops.
+    fn interrupt_restores(
         &self,
         map: &ShardMap,
         held: &BTreeMap<ShardId, HostedShard>,
         memory: &mut ReconcilerState,
     ) {
-        if !self.host.searches_while_restoring() {
-            return;
-        }
-        let is_closing = *self.mode.borrow() == Mode::Close;
+        let (me, is_closing) = (self.router.me(), *self.mode.borrow() == Mode::Close);
         for (&shard, step) in &memory.busy {
-            let Step::Activate(epoch) = *step else { continue };
-            let is_mine = map.shard(shard).is_some_and(|entry| {
-                entry.owner.as_ref() == Some(self.router.me()) && entry.epoch == epoch
-            });
+            let Some(entry) = map.shard(shard) else { continue };
+            let is_mine = entry.owner.as_ref() == Some(me) && *step == Step::Activate(entry.epoch);
+            let is_copied = entry.moving_to.as_ref() == Some(me) || entry.replicas.contains(me);
+            let is_wanted = is_mine || is_copied && matches!(step, Step::Replicate(_));
+            let is_restore = matches!(step, Step::Activate(_) | Step::Replicate(_));
             let is_opening = held.get(&shard).is_some_and(|one| one.state == HostedState::Opening);
-            if is_opening && (is_closing || !is_mine) {
+            if is_restore && is_opening && (is_closing || !is_wanted) {
                 let host = Arc::clone(&self.host);
                 let release = async move {
                     if let Err(error) = host.release(shard, is_mine).await {
@@ -272,7 +301,9 @@ impl Reconciler {
     fn finish(&self, finished: Result<(Id, Finished), JoinError>, memory: &mut ReconcilerState) {
         let (shard, step, result) = match finished {
             Ok((id, finished)) => {
-                memory.running.remove(&id);
+                if memory.running.remove(&id).is_none() {
+                    return;
+                }
                 finished
             }
             Err(error) => {

@@ -205,6 +205,16 @@ impl ShardHost for Host {
 
     async fn replicate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
         self.may_fail()?;
+        if self.searches_while_restoring {
+            let opening = Open { epoch, state: HostedState::Opening, writes: 0 };
+            self.held.lock().unwrap().insert(shard, opening);
+            let held_under = || self.held.lock().unwrap().get(&shard).map(|open| open.epoch);
+            let has_ended = |is_open: &bool| *is_open || held_under() != Some(epoch);
+            let _ = self.gate.subscribe().wait_for(has_ended).await;
+            if held_under() != Some(epoch) {
+                return Err(HostError::Failed("interrupted".to_owned()));
+            }
+        }
         if self.has_replicas {
             let stored = self.cold.shards.lock().unwrap().get(&shard).copied().unwrap_or_default();
             let copy = Open { epoch, state: HostedState::Replica, writes: stored.writes };

@@ -88,6 +88,26 @@ async fn restores_that_are_searched_begin_at_once_and_end_when_they_are_not_want
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_copy_that_is_being_downloaded_is_taken_over_or_given_up_at_once() {
+    let fake = Fake::with_other_leader(2, 2);
+    for shard in 0..2 {
+        fake.assign(shard, 1);
+        fake.apply(Command::BeginMove { shard: ShardId(shard), seen: Epoch(1), to: name(0) });
+    }
+    let node = start(fake, Host::searching_while_restoring);
+    node.host.set_gate(false);
+    let epochs = |node: &Node| Vec::from_iter(node.host.held().iter().map(|held| held.epoch.0));
+    node.until("both are copied", |node| epochs(node) == [1, 1]).await;
+    node.fake.assign(0, 0);
+    node.fake.apply(Command::AbortMove { shard: ShardId(1), seen: Epoch(1) });
+    node.until("one is taken over", |node| epochs(node) == [2]).await;
+    assert_eq!(node.events(), [Event::Released(ShardId(1), false)]);
+    node.host.set_gate(true);
+    node.until("served", |node| node.serves(&[(0, 2)])).await;
+    assert_eq!(node.supervisor.status().failures, []);
+}
+
+#[tokio::test(start_paused = true)]
 async fn restores_are_limited_and_begin_with_the_smallest_shard() {
     let fake = Fake::with_other_leader(2, 5);
     (0..5).for_each(|shard| fake.assign(shard, 0));
