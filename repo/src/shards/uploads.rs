@@ -14,14 +14,16 @@ use tracing::field::Empty;
 
 use super::backend::{ShardBackend, ShardEvent};
 use super::folder::{self, remove_folder};
-use super::registry::{ShardHandle, Shards};
-use crate::cold_storage::ShardFence;
+use super::{ShardHandle, Shards};
+use crate::cold_storage::{ColdError, ManifestScope, ShardFence, StoredFiles};
 use crate::{ManagerError, blocking, spans};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval of uploads while only the index of commits changes and more commits are to be read. Most segments of a long
 /// reading are merged soon, and are thus never uploaded.
 const READING_INTERVAL: Duration = Duration::from_secs(30);
+/// Interval at which cold storage is checked for the files of a shard that does not change.
+pub(super) const LOSS_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 
 pub async fn upload<W: ShardBackend>(backend: Arc<W>, shards: Arc<Shards>) {
     let mut uploads = JoinSet::new();
@@ -116,20 +118,20 @@ fn is_due(backend: &impl ShardBackend, shards: &Shards, held: &ShardHandle) -> b
     held.set_ahead(has_code || has_commits);
     let commits_wait =
         || held.has_uploaded_within(READING_INTERVAL) && backend.is_reading_commits(held.shard);
-    let has_work = has_code
+    let has_work = has_code && !backend.awaits_commits(held.shard)
         || has_commits && !commits_wait()
-        || held.is_collection_due(shards.config.garbage_every);
+        || held.is_check_due();
     held.is_unsynced() || has_work && !held.is_upload_delayed()
 }
 
-fn handle_result(
+fn handle_result<T>(
     backend: &impl ShardBackend,
     shards: &Shards,
     held: &ShardHandle,
-    result: &Result<(), ManagerError>,
+    result: &Result<T, ManagerError>,
 ) {
     match result {
-        Ok(()) => {}
+        Ok(_) => {}
         Err(error) if error.is_fenced() => backend.fenced(held.shard, error),
         Err(error) => {
             tracing::warn!(shard = held.shard, %error, "an upload failed and will be retried");
@@ -157,7 +159,7 @@ async fn sync(
     Ok(())
 }
 
-/// Uploads the last commit of a shard if cold storage lacks it, and collects garbage if that is due.
+/// Uploads the last commit of a shard if cold storage lacks it. If a check is due, also uploads what is lost.
 pub(crate) async fn upload_one(
     backend: &impl ShardBackend,
     shards: &Shards,
@@ -167,21 +169,64 @@ pub(crate) async fn upload_one(
     let (Some(fence), Some(_)) = (fence.as_mut(), backend.generation(held.shard)) else {
         return Ok(());
     };
-    upload_changes(backend, shards, held, fence).await?;
-    if held.is_collection_due(shards.config.garbage_every) {
-        held.begin_collection();
-        let grace = shards.config.garbage_grace;
-        match shards.config.cold.collect_garbage(fence, grace).await {
-            Ok(collected) => tracing::debug!(shard = held.shard, ?collected, "garbage collected"),
-            Err(error) if error.is_fenced() => return Err(error.into()),
-            // The upload has succeeded, so a failed garbage collection is only logged. The next collection deletes the
-            // rest.
-            Err(error) => {
-                tracing::warn!(shard = held.shard, %error, "cannot delete unneeded files from cold storage")
-            }
-        }
+    match held.is_check_due() {
+        true => repair(backend, shards, held, fence).await.map(drop),
+        false => upload_changes(backend, shards, held, fence).await,
     }
+}
+
+/// Makes cold storage hold the whole last commit of a served shard, and then deletes what it no longer needs. Uploads
+/// do not wait for the deletions.
+pub(crate) async fn repair_and_collect(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    shard: u32,
+) -> Result<(), ManagerError> {
+    let config = &shards.config;
+    let held = shards.held(shard).ok_or(IndexError::NotHeld { shard })?;
+    let (stored, newest) = {
+        let mut fence = held.fence.lock().await;
+        let fence = fence.as_mut().ok_or(IndexError::NotHeld { shard })?;
+        let repaired = repair(backend, shards, &held, fence).await;
+        handle_result(backend, shards, &held, &repaired);
+        let stored = repaired?;
+        let Some(newest) = fence.content.clone() else { return Ok(()) };
+        config.cold.check_fence(fence).await?;
+        (stored, newest)
+    };
+    let collected =
+        config.cold.collect_among(stored, (&newest, held.epoch), config.garbage_grace).await?;
+    tracing::debug!(shard, ?collected, "garbage collected");
     Ok(())
+}
+
+/// Uploads a shard's changes and what cold storage has lost. Returns the files that it then has.
+async fn repair(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    held: &ShardHandle,
+    fence: &mut ShardFence,
+) -> Result<StoredFiles, ManagerError> {
+    let cold = &shards.config.cold;
+    // A shard that was never written is not uploaded.
+    if fence.content.is_some() || backend.generation(held.shard) != Some(0) {
+        upload_changes(backend, shards, held, fence).await?;
+    }
+    let mut stored = cold.check_upload(fence).await?;
+    if stored.is_none() {
+        held.set_uploaded(None);
+        upload_changes(backend, shards, held, fence).await?;
+        stored = cold.check_upload(fence).await?;
+    }
+    let stored = stored.ok_or_else(|| ColdError::Unavailable {
+        action: "keeping",
+        key: ManifestScope::Shard(held.shard).to_string(),
+        reason: "uploaded files have disappeared again".to_owned(),
+    })?;
+    // Clears the error of an earlier check.
+    held.set_uploaded(held.uploaded());
+    held.check_after(LOSS_CHECK_INTERVAL);
+    Ok(stored)
 }
 
 async fn upload_changes(
@@ -211,7 +256,6 @@ async fn upload_changes(
     places.write_origin(shards.config.cluster, Some(&manifest))?;
     held.set_stored(manifest.position, commits);
     held.set_uploaded(Some(generation));
-    held.note_garbage();
     tracing::debug!(shard, at = %manifest.position, generation, "uploaded");
     Ok(())
 }
