@@ -25,7 +25,7 @@ pub struct Holdings {
     /// The shards, owned or not, of which the node has a complete and current copy. A copy that is still being
     /// downloaded, lacks its mirrors or has been behind for long is missing here; one that is a moment behind is not.
     pub copies: BTreeSet<ShardId>,
-    /// The owned shards that are searched while they are restored, with missing pages fetched from cold storage. They
+    /// The shards that are searched while they are restored or copied, with missing pages fetched from cold storage. They
     /// are not among `copies`.
     pub searched_while_restoring: BTreeSet<ShardId>,
     /// All bytes of each shard on the disk: index, history and mirrors. This includes shards that are incomplete, or
