@@ -14,7 +14,7 @@ pub(super) struct Retention(Option<Wait>);
 struct Wait {
     since: Instant,
     held: usize,
-    /// When the node last owned nothing or was receiving shards.
+    /// When the node last owned nothing, or shards last moved.
     unsettled_at: Instant,
 }
 
@@ -31,11 +31,13 @@ impl Retention {
         let holders = shards().flat_map(|shard| shard.owner.iter().chain(&shard.replicas));
         let held = holders.filter(|name| *name == me).count();
         let wait = self.0.get_or_insert(Wait { since: now, held, unsettled_at: now });
-        if !owns || held > wait.held || shards().any(|shard| shard.moving_to.as_ref() == Some(me)) {
+        let is_rebalancing =
+            shards().any(|shard| shard.moving_to.is_some() || shard.replicas.len() >= rules.copies);
+        if !owns || held > wait.held || is_rebalancing {
             wait.unsettled_at = now;
         }
         wait.held = held;
-        if now - wait.unsettled_at >= rules.return_grace {
+        if now - wait.unsettled_at >= rules.settle * 2 {
             self.0 = None;
             return false;
         }
@@ -69,7 +71,7 @@ mod tests {
             (1, &without, true),
             (200, &without, true),
             (201, &with, true),
-            (220, &with, true),
+            (205, &with, true),
             (240, &with, false),
             (300, &without, true),
             (900, &without, false),

@@ -35,6 +35,7 @@ struct NodeView {
 #[template(path = "cluster.html")]
 struct ClusterPage {
     status: ClusterStatus,
+    notes: Vec<String>,
     nodes: Vec<NodeView>,
     /// Numbers of the shards that have no owner.
     unassigned: Vec<u32>,
@@ -98,6 +99,8 @@ impl NodeView {
             holdings.extend((!held.can_write).then(|| "cannot write".to_owned()));
             holdings.extend((!held.reaches_database).then(|| "no database".to_owned()));
         }
+        let is_impaired = report.impaired.iter().any(|one| one.node == about.name);
+        holdings.extend(is_impaired.then(|| "has stepped aside".to_owned()));
         facts.retain(|fact| !fact.is_empty());
         let mut tiles = Vec::from_iter(shards.iter().filter_map(|one| tile(report, one, &about)));
         tiles.sort_by_key(|tile| matches!(&*tile.kind, "copy" | "missing"));
@@ -135,5 +138,15 @@ pub async fn show(visitor: Visitor) -> Result<Response, Problem> {
     };
     let shards = shards.into_iter().map(sized).collect();
     let frame = visitor.frame("Cluster").at("/cluster").live(true);
-    page(&frame, &ClusterPage { status: report.status, nodes, unassigned, shards, events })
+    page(
+        &frame,
+        &ClusterPage {
+            status: report.status,
+            notes: report.notes,
+            nodes,
+            unassigned,
+            shards,
+            events,
+        },
+    )
 }
