@@ -126,7 +126,9 @@ impl Calls {
             waiting.1.insert(call, sender);
             call
         };
-        self.send(to, Kind::Request, method, call, body);
+        if !self.link.blocked.lock().contains(&to) {
+            self.send(to, Kind::Request, method, call, body);
+        }
         let answer = timeout(deadline, answer).await;
         self.waiting.lock().1.remove(&call);
         match answer {

@@ -19,6 +19,7 @@ use crate::network::Link;
 use crate::node::{Move, PAGE, ShardRequest, ShardResponse, Size};
 
 const CLIENTS: usize = 3;
+const RETRY: Duration = Duration::from_millis(500);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub struct Clients {
@@ -210,6 +211,34 @@ impl Clients {
         let reading =
             all.map(|((node, shard), hedges)| self.read_acknowledged(node, shard, hedges));
         futures_util::future::join_all(reading).await.into_iter().flatten().next()
+    }
+
+    /// Adds a document to every shard through all nodes but one. Returns when each of these nodes has given a complete
+    /// answer with all documents that were acknowledged until then.
+    pub async fn add_and_find_everywhere(&self, except: usize) {
+        let mut adding = Vec::new();
+        for node in (0..self.size.nodes).filter(|node| *node != except) {
+            adding.extend((0..self.size.shards).map(|shard| self.add_and_find(node, shard)));
+        }
+        futures_util::future::join_all(adding).await;
+    }
+
+    async fn add_and_find(&self, through: usize, shard: u32) {
+        let wanted = loop {
+            let document = self.documents.fetch_add(1, Ordering::Relaxed);
+            self.add(through, shard, document).await;
+            let acknowledged = self.checker.acknowledged_documents(shard);
+            if acknowledged.contains(&document) {
+                break acknowledged;
+            }
+            sleep(RETRY).await;
+        };
+        let has_all = |found: ShardResponse| {
+            found.is_complete && wanted.iter().all(|document| found.documents.contains(document))
+        };
+        while !self.read(through, shard, false).await.is_some_and(has_all) {
+            sleep(RETRY).await;
+        }
     }
 
     async fn read_acknowledged(&self, through: usize, shard: u32, hedges: bool) -> Option<String> {

@@ -375,6 +375,29 @@ impl Cluster {
         maps.max_by_key(|map| map.version())
     }
 
+    /// `None` stands for all nodes.
+    pub fn block_calls(&self, from: Option<usize>, to: Option<usize>, is_blocked: bool) {
+        let nodes = |one: Option<usize>| one.map_or(0..self.slots.len(), |one| one..one + 1);
+        for slot in &self.slots[nodes(from)] {
+            let mut blocked = slot.machine.link.blocked.lock();
+            match is_blocked {
+                true => blocked.extend(nodes(to)),
+                false => blocked.retain(|node| !nodes(to).contains(node)),
+            }
+        }
+    }
+
+    /// Starts [`Clients::add_and_find_everywhere`]. The result becomes `None` when that has ended.
+    pub fn use_everything(&self, except: usize) -> Arc<Mutex<Option<String>>> {
+        let left = shared(Some("a document is not added, or not found".to_owned()));
+        let (clients, message) = (Arc::clone(&self.clients), Arc::clone(&left));
+        self.client_clock.spawn(async move {
+            clients.add_and_find_everywhere(except).await;
+            *message.lock() = None;
+        });
+        left
+    }
+
     pub fn cut_database(&self, is_cut: bool) {
         (0..self.slots.len()).for_each(|node| self.database.set_cut(node, is_cut));
     }

@@ -15,6 +15,11 @@ pub enum Fault {
         to: usize,
     },
     Isolation(usize),
+    /// Calls are lost, while gossip passes. `None` stands for all nodes.
+    BlockedCalls {
+        from: Option<usize>,
+        to: Option<usize>,
+    },
     /// This many messages in a thousand are lost.
     Loss(u64),
     /// Messages take up to this long, and may overtake each other.
@@ -84,7 +89,12 @@ const fn kind(name: &'static str, make: fn(usize, usize, &mut Random) -> Fault) 
     Kind { name, make }
 }
 
-const KINDS: [Kind; 20] = [
+const KINDS: [Kind; 21] = [
+    kind("BlockedCalls", |one, other, rng| {
+        let ends = [(None, Some(one)), (Some(one), None), (Some(one), Some(other))];
+        let (from, to) = ends[rng.index(ends.len())];
+        Fault::BlockedCalls { from, to }
+    }),
     kind("Partition", |one, other, _| Fault::Partition(one, other)),
     kind("OneWayPartition", |from, to, _| Fault::OneWayPartition { from, to }),
     kind("Isolation", |one, _, _| Fault::Isolation(one)),

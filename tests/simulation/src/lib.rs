@@ -12,6 +12,7 @@ mod cluster;
 mod disk;
 mod faults;
 mod host;
+mod impairments;
 mod index;
 mod machine;
 mod membership;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use aeterna_cluster::consensus::{Electorate, RaftId};
 use aeterna_cluster::gossip::{Holdings, HoldingsView, Liveness};
+use aeterna_cluster::health::Checks;
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::supervisor::MembershipApi;
 use aeterna_cluster::supervisor::view::{PeerView, PeersView};
@@ -32,6 +33,26 @@ pub struct NodeReport {
     /// The shards that the node serves, with their sizes in bytes.
     pub serving: BTreeMap<u32, u64>,
     pub disk: DiskReport,
+    pub checks: CheckResults,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckResults {
+    cannot_call: BTreeSet<NodeName>,
+    has_store: bool,
+    has_passed: bool,
+}
+
+impl CheckResults {
+    pub fn of(checks: &Checks) -> Self {
+        let mut report = Holdings::default();
+        checks.report(&mut report);
+        Self {
+            cannot_call: report.cannot_call,
+            has_store: report.reaches_cold_storage,
+            has_passed: report.has_passed_checks,
+        }
+    }
 }
 
 /// A node's [`Holdings`], with the truth about them.
@@ -46,13 +67,17 @@ pub struct DiskReport {
     pub real: BTreeSet<u32>,
 }
 
-impl DiskReport {
+impl NodeReport {
     fn holdings(&self) -> Arc<Holdings> {
         let mut disk = aeterna_repo::shards::DiskReport::default();
-        disk.copies.extend(&self.copies);
-        disk.bytes.extend(self.on_disk.iter().map(|shard| (*shard, 1)));
-        disk.is_unwritable = !self.can_write;
-        Arc::new(aeterna_host::holdings(&disk, self.reaches_database))
+        disk.copies.extend(&self.disk.copies);
+        disk.bytes.extend(self.disk.on_disk.iter().map(|shard| (*shard, 1)));
+        disk.is_unwritable = !self.disk.can_write;
+        let mut holdings = aeterna_host::holdings(&disk, self.disk.reaches_database);
+        holdings.cannot_call.clone_from(&self.checks.cannot_call);
+        holdings.reaches_cold_storage = self.checks.has_store;
+        holdings.has_passed_checks = self.checks.has_passed;
+        Arc::new(holdings)
     }
 }
 
@@ -171,16 +196,15 @@ impl Peers {
         let now = Instant::now();
         match self.known.get_mut(name) {
             None => {
-                Arc::make_mut(&mut self.holdings).insert(name.clone(), facts.disk.holdings());
+                Arc::make_mut(&mut self.holdings).insert(name.clone(), facts.holdings());
                 self.known.insert(name.clone(), Peer { facts, since: now, is_seen: false });
             }
             Some(known) => {
                 let was = (known.facts.generation, known.facts.heartbeat);
                 let is = (facts.generation, facts.heartbeat);
                 if is > was {
-                    if facts.disk != known.facts.disk {
-                        Arc::make_mut(&mut self.holdings)
-                            .insert(name.clone(), facts.disk.holdings());
+                    if facts.disk != known.facts.disk || facts.checks != known.facts.checks {
+                        Arc::make_mut(&mut self.holdings).insert(name.clone(), facts.holdings());
                     }
                     let is_seen = known.is_seen || is.0 == was.0;
                     *known = Peer { facts, since: now, is_seen };

@@ -3,6 +3,7 @@
 //! A node's host in turmoil only carries its packets. The node itself runs in a separate runtime ([`crate::machine`]),
 //! so that it can be paused or have a wrong clock while its packets are on their way.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
@@ -25,6 +26,8 @@ pub struct Link {
     outgoing: UnboundedSender<Packet>,
     /// `None` while the node is down.
     incoming: Mutex<Option<UnboundedSender<Bytes>>>,
+    /// The nodes that this one's calls do not reach. Its heartbeats and answers do.
+    pub blocked: Mutex<BTreeSet<usize>>,
 }
 
 impl Link {
@@ -60,7 +63,8 @@ pub fn connect(simulation: &mut turmoil::Sim<'_>, nodes: usize) -> Vec<Arc<Link>
     let mut links = Vec::new();
     for number in 0..nodes {
         let (outgoing, packets) = unbounded_channel();
-        let link = Arc::new(Link { outgoing, incoming: Mutex::default() });
+        let link =
+            Arc::new(Link { outgoing, incoming: Mutex::default(), blocked: Mutex::default() });
         links.push(Arc::clone(&link));
         let packets = Mutex::new(Some(packets));
         simulation.host(host_name(number), move || {

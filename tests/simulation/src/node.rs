@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use aeterna_cluster::consensus::{Consensus, ConsensusConfig};
 use aeterna_cluster::copies::Copies;
+use aeterna_cluster::health::{Checks, Services};
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::peers::ControlService;
 use aeterna_cluster::router::{Router, Target};
@@ -16,7 +17,7 @@ use aeterna_cluster::supervisor::rules::Rules;
 use aeterna_cluster::supervisor::{MembershipApi, Parts, Supervisor, SupervisorConfig};
 use aeterna_proto::{ProposeRequest, RaftRequest, ShardMapRequest};
 use aeterna_repo::catalog::Fence;
-use aeterna_repo::cold_storage::{ClusterClaim, ColdLimits, ColdStorage};
+use aeterna_repo::cold_storage::{ClusterClaim, ColdLimits, ColdProbe, ColdStorage};
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -31,7 +32,7 @@ use crate::catalog::{Catalog, Document};
 use crate::checker::Checker;
 use crate::disk::{Disk, DiskLatency};
 use crate::host::{self, Host};
-use crate::membership::{Heartbeats, INTERVAL, NodeReport};
+use crate::membership::{CheckResults, Heartbeats, INTERVAL, NodeReport};
 use crate::mistakes::{Mistake, is_made};
 use crate::network::{Link, host_name};
 use crate::shutdown::{self, Shutdown, ShutdownPhase};
@@ -91,6 +92,7 @@ pub struct RunningNode {
     pub supervisor: Arc<Supervisor>,
     pub ending: Arc<Shutdown>,
     pub heartbeats: Arc<Heartbeats>,
+    checks: Arc<Checks>,
 }
 
 impl RunningNode {
@@ -112,7 +114,9 @@ impl RunningNode {
             owner.is_some_and(|owner| owner.shard_bytes.contains_key(&id))
                 && Copies::for_shard(id, size.copies, &map, &holdings, is_running).is_complete()
         };
-        map.members().iter().all(is_well) && (0..).map(ShardId).zip(map.shards()).all(is_complete)
+        self.supervisor.impaired().is_empty()
+            && map.members().iter().all(is_well)
+            && (0..).map(ShardId).zip(map.shards()).all(is_complete)
     }
 }
 
@@ -196,6 +200,14 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
         Arc::clone(&membership),
         Arc::clone(&peers) as _,
     );
+    let checks = Arc::new(Checks::new(
+        name.clone(),
+        Arc::clone(&membership),
+        Arc::clone(&peers) as _,
+        HEARTBEAT_TIMEOUT,
+    ));
+    let services = NodeServices { cold: ColdProbe::new(&cold), catalog: setup.catalog.clone() };
+    tokio::spawn(check(Arc::clone(&checks), services));
     let host = Host::new(host::HostSetup {
         node: *number,
         disk: setup.folder.clone(),
@@ -218,7 +230,7 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
         },
     ));
     let ending = Shutdown::begin();
-    let running = RunningNode { consensus, router, host, supervisor, ending, heartbeats };
+    let running = RunningNode { consensus, router, host, supervisor, ending, heartbeats, checks };
     let node = Node {
         answers: ControlService {
             consensus: Arc::clone(&running.consensus),
@@ -313,11 +325,36 @@ async fn beat(
             map_version: process.router.map().version(),
             serving,
             disk: process.host.report(),
+            checks: CheckResults::of(&process.checks),
         });
         for other in (0..nodes).filter(|other| *other != number) {
             calls.send_heartbeat(other, &message);
         }
     }
+}
+
+struct NodeServices {
+    cold: ColdProbe,
+    catalog: Catalog,
+}
+
+#[async_trait]
+impl Services for NodeServices {
+    fn doubts_cold_storage(&self) -> bool {
+        self.cold.has_new_failures()
+    }
+
+    async fn check_cold_storage(&self, deadline: Duration) -> bool {
+        self.cold.passes(deadline).await
+    }
+
+    async fn check_database(&self) -> bool {
+        self.catalog.answers().await
+    }
+}
+
+async fn check(checks: Arc<Checks>, services: NodeServices) {
+    checks.run(&services).await;
 }
 
 async fn work(host: Arc<Host>) {

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 
 use crate::cluster::{Cluster, NORMAL_NETWORK_LATENCY, THREAD_PREFIX, record_panics, take_panic};
 use crate::faults::{BAD_DATABASE, BAD_STORE, Fault, Plan};
+use crate::impairments::impair;
 use crate::machine::{MachineState, NORMAL_CLOCK_RATE, NORMAL_DISK_LATENCY, cloned};
 use crate::network::host_name;
 use crate::node::HEARTBEAT_TIMEOUT;
@@ -84,6 +85,9 @@ fn simulate(seed: u64) -> anyhow::Result<Report> {
     let mut fault_phase = FAULT_PHASE;
     if size.copies > 1 && injector.rng.permille(500) {
         restart_all(&mut cluster, &mut injector.rng)?;
+        fault_phase = cluster.now + FAULT_PHASE / 2;
+    } else if injector.rng.permille(300) {
+        impair(&mut cluster, &mut injector.rng)?;
         fault_phase = cluster.now + FAULT_PHASE / 2;
     }
     cluster.clients.allow_moves();
@@ -272,6 +276,7 @@ impl FaultInjector {
             Fault::Isolation(node) => each_other(cluster, node, |network, one, other| {
                 network.partition(one, other);
             }),
+            Fault::BlockedCalls { from, to } => cluster.block_calls(from, to, true),
             Fault::Loss(permille) => cluster.network().set_fail_rate(permille as f64 / 1e3),
             Fault::Delay(most) => cluster.network().set_max_message_latency(most),
             Fault::Crash(node) => cluster.crash(node, lasts, false)?,
@@ -390,6 +395,7 @@ fn end(fault: &Fault, cluster: &mut Cluster) {
         Fault::Isolation(node) => each_other(cluster, node, |network, one, other| {
             network.repair(one, other);
         }),
+        Fault::BlockedCalls { from, to } => cluster.block_calls(from, to, false),
         Fault::Loss(_) => cluster.network().set_fail_rate(0.0),
         Fault::Delay(_) => cluster.network().set_max_message_latency(NORMAL_NETWORK_LATENCY),
         // These faults need no undoing here: the simulated machine restarts or resumes the node by itself.

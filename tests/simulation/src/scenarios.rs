@@ -47,7 +47,7 @@ pub fn wait_until(
     Ok(())
 }
 
-fn pass(cluster: &mut Cluster, time: Duration) -> anyhow::Result<()> {
+pub fn pass(cluster: &mut Cluster, time: Duration) -> anyhow::Result<()> {
     let until = cluster.now + time;
     wait_until(cluster, "later", |cluster| (cluster.now < until).then(String::new))
 }
