@@ -1,0 +1,76 @@
+//! Tests of the status and the readiness of a node that fails alone. The simulation has the other faults.
+
+use super::database::database;
+use super::{SOON, repositories, results};
+use crate::harness::{Cluster, POSTGRES, TcpProxy, server};
+
+fn wait_until_unready(cluster: &Cluster, node: usize, reason: &str) {
+    cluster.wait_until("unready", || {
+        let ready = cluster.get(node, "/readyz");
+        ready.status == 503 && ready.text().contains(reason)
+    });
+}
+
+#[test]
+fn a_node_without_the_database_steps_aside_until_it_has_it_again() {
+    let (database, _shared, setting) = database();
+    let [.., address, _] = server(POSTGRES);
+    let own = TcpProxy::to(address.parse().unwrap());
+    let mut cluster = Cluster::start(2, &[SOON, "cluster.shards=2", &setting]);
+    cluster.settled(0, 2);
+    let git = repositories(1).remove(0);
+    cluster.add(0, &git.url());
+    let victim = cluster.owner_of(0, "owner/repository0");
+    let via = 1 - victim;
+    cluster.kill(victim);
+    cluster.set_for_restarts(&format!("database_url={}", database.behind(&own)));
+    cluster.start_again(victim);
+    cluster.all_settled();
+
+    own.cut();
+    let status = cluster.wait_for(via, "stepped aside", |status| {
+        status["impaired"][0]["cause"] == "database"
+            && status["nodes"][via]["shardsServing"] == 2
+            && status["reasons"].to_string().contains("has stepped aside")
+    });
+    assert_ne!(status["status"], "green", "{status}");
+    wait_until_unready(&cluster, victim, "cannot reach the database");
+    let metric = "code_search_nodes_impaired{reason=\"database\"}";
+    cluster.wait_until("counted", || cluster.metric(via, metric) == Some(1.0));
+    git.write("src/new.rs", b"fn pushed_meanwhile() {}\n");
+    git.commit("second");
+    cluster.wait_until("synced", || {
+        cluster.cli(via, &["repo", "sync", "owner/repository0"]).code == 0
+    });
+    cluster.wait_until("found", || {
+        results(&cluster.search(via, "pushed_meanwhile", "").json()).len() == 1
+    });
+
+    own.reconnect();
+    cluster.wait_until("ready", || cluster.get(victim, "/readyz").status == 200);
+}
+
+#[test]
+fn a_dead_node_is_a_note_and_one_that_is_cut_off_is_not_ready() {
+    let mut cluster = Cluster::start(3, &[SOON, "cluster.shards=3", "cluster.replicas=2"]);
+    for node in 0..3 {
+        cluster.wait_for(node, "a voter", |status| {
+            status["status"] == "green" && status["raft"]["voters"].as_array().unwrap().len() == 3
+        });
+    }
+    cluster.kill(2);
+    let note = "node-3 is dead and holds no shards";
+    cluster.wait_for(0, "green without it", |status| {
+        status["status"] == "green" && status["notes"].to_string().contains(note)
+    });
+    assert!(cluster.cli(0, &["cluster", "status"]).stdout.contains(note));
+    assert!(cluster.get(0, "/cluster").text().contains(note));
+
+    // With another key, no packet or call passes in either direction.
+    let key = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(key.path(), "0123456789abcdef".repeat(4)).unwrap();
+    cluster.set_for_restarts(&format!("cluster.key_file={}", key.path().display()));
+    cluster.start_again(2);
+    wait_until_unready(&cluster, 2, "cut off from the other nodes");
+    cluster.wait_until("ready", || cluster.get(0, "/readyz").status == 200);
+}
