@@ -67,6 +67,12 @@ pub struct ClusterStatus {
 pub struct ClusterReport {
     #[serde(flatten)]
     pub status: ClusterStatus,
+    /// Findings that do not affect the colour, such as a dead node whose copies have all been replaced.
+    #[serde(default)]
+    pub notes: Vec<String>,
+    /// The running nodes that have stepped aside, ordered by name.
+    #[serde(default)]
+    pub impaired: Vec<ImpairedNode>,
     /// The reports of the running nodes, ordered by name. Nodes of earlier releases have none.
     #[serde(default)]
     pub holdings: Vec<NodeHoldings>,
@@ -81,7 +87,7 @@ impl ClusterReport {
         holdings: Vec<NodeHoldings>,
         missing_copies: Vec<MissingCopy>,
     ) -> Self {
-        Self { status, holdings, missing_copies }
+        Self { status, notes: Vec::new(), impaired: Vec::new(), holdings, missing_copies }
     }
 
     pub fn holdings_of(&self, node: &str) -> Option<&NodeHoldings> {
@@ -90,6 +96,26 @@ impl ClusterReport {
 
     pub fn is_searched_while_restoring(&self, node: &str, shard: u32) -> bool {
         self.holdings_of(node).is_some_and(|held| held.searched_while_restoring.contains(&shard))
+    }
+}
+
+/// A node that fails where others succeed. It gives up its shards and the leadership, and is not ready.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ImpairedNode {
+    /// Name of the node.
+    pub node: String,
+    /// `incoming-calls`, `outgoing-calls`, `database` or `cold-storage`; for the answering node also `cut-off`.
+    pub cause: String,
+    /// What fails and what to check, for people.
+    pub reason: String,
+}
+
+impl ImpairedNode {
+    #[doc(hidden)]
+    pub fn new(node: String, cause: String, reason: String) -> Self {
+        Self { node, cause, reason }
     }
 }
 

@@ -100,8 +100,11 @@ fn report_table(report: &ClusterReport) -> String {
         joined(row, held.unwrap_or_else(|| ["-"; 3].map(str::to_owned)))
     });
     let heading = joined(NODE_HEADING, ["COPIES", "SIZE", "WRITABLE"]);
+    let note = |note: &String| format!("  note: {}\n", printable(note.as_bytes()));
+    let mut lines: Vec<String> = report.notes.iter().map(note).collect();
+    lines.push(columns(heading, rows.collect()));
     let is_searched = |one: &Restore| report.is_searched_while_restoring(&one.node, one.shard);
-    table_with(&report.status, &columns(heading, rows.collect()), is_searched)
+    table_with(&report.status, &lines.concat(), is_searched)
 }
 
 fn joined<T>([a, b, c, d, e, f, g, h]: [T; 8], [i, j, k]: [T; 3]) -> [T; 11] {
