@@ -9,6 +9,7 @@ mod forges;
 mod forwards;
 mod green;
 mod idle;
+mod impaired;
 mod operations;
 mod outage;
 mod pages;
