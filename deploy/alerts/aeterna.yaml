@@ -22,9 +22,20 @@ groups:
           summary: "The search cluster has no leader"
           description: "Shards of dead nodes stay unserved, and no node can be drained or removed."
           runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternanoleader
+      - alert: AeternaNodeImpaired
+        expr: >-
+          max by (reason) (code_search_nodes_impaired) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Nodes that have stepped aside ({{ $labels.reason }}): {{ $value }}"
+          description: "They run, but fail where other nodes succeed. The others serve their shards, with less capacity."
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternanodeimpaired
       - alert: AeternaNodeUnreachable
         expr: >-
           max(code_search_nodes_unreachable) > 0
+          unless max(code_search_nodes_impaired{reason=~".*-calls"}) > 0
         for: 2m
         labels:
           severity: critical

@@ -53,6 +53,40 @@ tests:
     alert_rule_test:
       - eval_time: 5m
         alertname: AeternaNoLeader
+  - name: AeternaNodeImpaired fires
+    interval: 1m
+    input_series:
+      - series: 'code_search_nodes_impaired{instance="a", reason="database"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: AeternaNodeImpaired
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              reason: database
+            exp_annotations:
+              summary: "Nodes that have stepped aside (database): 1"
+              description: "They run, but fail where other nodes succeed. The others serve their shards, with less capacity."
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternanodeimpaired
+  - name: AeternaNodeImpaired does not fire
+    interval: 1m
+    input_series:
+      - series: 'code_search_nodes_impaired{instance="a", reason="database"}'
+        values: '0x60'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: AeternaNodeImpaired
+  - name: AeternaNodeUnreachable does not fire for a node that has stepped aside
+    interval: 1m
+    input_series:
+      - series: 'code_search_nodes_unreachable{instance="a"}'
+        values: '1x60'
+      - series: 'code_search_nodes_impaired{instance="a", reason="incoming-calls"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: AeternaNodeUnreachable
   - name: AeternaNodeUnreachable fires
     interval: 1m
     input_series:
