@@ -247,7 +247,8 @@ impl Router {
                 continue;
             };
             // The owner has the newest content, but a replica is better than a suspected owner.
-            let best = [owner].into_iter().chain(&shard.replicas).filter_map(|name| {
+            let next = shard.moving_to.iter().filter(|_| shard.copied);
+            let best = [owner].into_iter().chain(&shard.replicas).chain(next).filter_map(|name| {
                 let target = targets.entry(name).or_insert_with(|| self.target(name, view));
                 let target = target.as_ref().ok()?;
                 let is_preferred = is_preferred(name, (number, shard), &holdings);

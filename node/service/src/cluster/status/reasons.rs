@@ -31,8 +31,9 @@ impl Cluster {
             .partition(|shard| view.has_searchable_copy(ShardId(shard.shard)));
         let is_searched = |shard: &&&Shard| {
             let id = ShardId(shard.shard);
-            let owner = view.map.shard(id).and_then(|entry| entry.owner.as_ref());
-            owner.is_some_and(|owner| view.is_searched_while_restoring(owner, id))
+            let entry = view.map.shard(id).into_iter();
+            let mut holders = entry.flat_map(|entry| entry.owner.iter().chain(&entry.replicas));
+            holders.any(|node| view.is_searched_while_restoring(node, id))
         };
         let from_cold_storage = not_served.iter().filter(is_searched).count();
         let not_served = not_served.len() - from_cold_storage;
