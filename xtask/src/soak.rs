@@ -18,6 +18,8 @@ pub(crate) enum Stage {
     Chaos,
     /// A cluster is restored from backups
     Drill,
+    /// A cluster runs for 90 days on a fast clock
+    Ageing,
     /// A cluster of the last release is upgraded under load
     Upgrade,
     /// rustdoc, a warning being an error
@@ -71,6 +73,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         }
         Stage::Chaos => task(&crate::chaos::RUN_WITH_COPIES),
         Stage::Drill => task(&["drill"]),
+        Stage::Ageing => task(&["ageing"]),
         Stage::Upgrade => task(&["upgrade"]),
         Stage::Documentation => task(&["check", "documentation"]),
         Stage::Api => task(&["check", "api"]),

@@ -1,5 +1,6 @@
 //! Background work: extracting symbols, and merging and recompressing segments, one step at a time.
 
+mod erase;
 mod policy;
 mod quiet;
 
@@ -8,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+pub use self::erase::Erasure;
 use super::Shard;
 use super::manifest::SegmentEntry;
 use super::merge::{known_symbols, scans_of};
@@ -29,7 +31,7 @@ use crate::sort::SharedSort;
 const SMALLEST_CLASS: u64 = 1 << 20;
 /// Segments with more than this share of deleted documents are rewritten.
 const DEAD_PART: f64 = 0.5;
-/// Segments with less content than this are not rewritten because of deleted documents.
+/// Segments with less content than this lose their deleted documents only by an [`Erasure`].
 const SMALLEST_REWRITE: u64 = 16 << 20;
 
 /// Result of one maintenance step.
@@ -54,7 +56,7 @@ impl Shard {
     ///
     /// 1. merging many small segments, or segments with many of the same contents;
     /// 2. extracting the symbols of a segment that has none;
-    /// 3. any other merge, including that of [`Shard::request_quiet_merge`];
+    /// 3. any other merge;
     /// 4. recompressing a segment that was compressed quickly;
     /// 5. extracting symbols again, because an older extractor found them or [`Shard::retry_symbols`] was called.
     ///
@@ -113,21 +115,7 @@ impl Shard {
             Some(Task::Symbols(loaded)) => (Maintenance::Symbols, vec![*loaded]),
             Some(Task::Recompress(loaded)) => (Maintenance::Merged, vec![*loaded]),
         };
-        let mut largest: Option<(u32, RepositoryId)> = None;
-        for loaded in &segments {
-            let view = loaded.segment.view()?;
-            for blob in 0..view.blobs.len() {
-                let length = view.blobs.get(blob).length;
-                if largest.is_none_or(|(most, _)| length > most)
-                    && let Some(document) =
-                        view.documents_of(blob).find(|document| loaded.alive.contains(*document))
-                {
-                    let place = view.documents.get(document).repository as usize;
-                    largest = Some((length, loaded.segment.meta.repositories[place]));
-                }
-            }
-        }
-        Ok(largest.map(|(_, id)| (step, id)))
+        Ok(with_largest_file(&segments)?.map(|id| (step, id)))
     }
 
     pub(super) fn maintain_groups(
@@ -454,6 +442,24 @@ impl Shard {
         let mixed = snapshot.segments.iter().find(|loaded| loaded.segment.mixes_repositories())?;
         Some(vec![mixed.clone()])
     }
+}
+
+fn with_largest_file(segments: &[Loaded]) -> Result<Option<RepositoryId>, IndexError> {
+    let mut largest: Option<(u32, RepositoryId)> = None;
+    for loaded in segments {
+        let view = loaded.segment.view()?;
+        for blob in 0..view.blobs.len() {
+            let length = view.blobs.get(blob).length;
+            if largest.is_none_or(|(most, _)| length > most)
+                && let Some(document) =
+                    view.documents_of(blob).find(|document| loaded.alive.contains(*document))
+            {
+                let place = view.documents.get(document).repository as usize;
+                largest = Some((length, loaded.segment.meta.repositories[place]));
+            }
+        }
+    }
+    Ok(largest.map(|(_, id)| id))
 }
 
 #[cfg(test)]

@@ -36,10 +36,16 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
     let mut deferrals = Deferrals::new();
     let mut schedule = MergeSchedule::default();
     let (mut next_merge, mut timeout) = (Instant::now(), Duration::ZERO);
+    let mut upkeep_woken = SystemTime::now();
     while !inner.stopping() {
         let woken = inner.backlog.maintenance.wait(timeout);
         if inner.stopping() {
             return;
+        }
+        // The upkeep follows the wall clock, for which no thread can wait.
+        if !upkeep_woken.elapsed().is_ok_and(|time| time < SWEEP_INTERVAL) {
+            inner.backlog.upkeep.wake();
+            upkeep_woken = SystemTime::now();
         }
         let is_older = |age| swept.is_none_or(|swept| swept.elapsed() >= age);
         let is_due = match deferrals.values().any(Deferral::has_waited) {

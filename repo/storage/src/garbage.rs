@@ -5,11 +5,15 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use aeterna_repo_boxed::boxed;
-use futures_util::StreamExt;
+use futures_util::{StreamExt, TryStreamExt};
 use object_store::ObjectMeta;
+use uuid::Uuid;
 
 use super::layout::{self, ManifestScope, Position};
-use super::{ColdError, ColdManifest, ColdStorage, ShardFence};
+use super::{ColdError, ColdManifest, ColdStorage, ShardFence, StoredFiles};
+
+/// The budget of a node's upkeep. Uploads of repaired and rewritten files have the limits of all uploads.
+pub(crate) const UPKEEP_REQUESTS_PER_SECOND: u64 = 200;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CollectedGarbage {
@@ -20,7 +24,7 @@ pub struct CollectedGarbage {
 
 #[boxed]
 impl ColdStorage {
-    /// Removes superseded manifests and unreferenced files that are older than `grace` by the store's clock. Keeps the
+    /// Removes manifests that were superseded `grace` ago, and older files that no other manifest names. Keeps the
     /// newest content with its files, and all objects of later epochs. Only the shard's owner may call this. A
     /// concurrent takeover is safe: no object that the new owner needs is removed.
     ///
@@ -49,43 +53,71 @@ impl ColdStorage {
         self.collect(newest, newest.position.epoch, grace).await
     }
 
+    /// Removes the mirror of a repository that no longer exists, unless it was written within `grace`.
+    #[doc(hidden)]
+    pub async fn collect_mirror(&self, id: Uuid, grace: Duration) -> Result<(), ColdError> {
+        let folder = ManifestScope::Mirror(id).to_string();
+        self.pace_upkeep(1).await;
+        self.calls.remove_unfinished(&folder, grace).await;
+        let objects = self.calls.list(&folder, None).await?;
+        if objects.iter().all(|(_, meta)| is_old(meta, grace)) {
+            self.delete_paced(objects.into_iter().map(|(key, _)| key).collect()).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until the budget of the upkeep allows more requests.
+    #[doc(hidden)]
+    pub async fn pace_upkeep(&self, requests: u64) {
+        self.calls.upkeep.take(requests).await;
+    }
+
+    async fn delete_paced(&self, keys: Vec<String>) -> Result<(), ColdError> {
+        let deleting = futures_util::stream::iter(keys).map(|key| async move {
+            self.pace_upkeep(1).await;
+            self.calls.delete(&key).await
+        });
+        deleting.buffer_unordered(self.calls.limits.files.max(1)).try_collect().await
+    }
+
     async fn collect(
         &self,
         newest: &ColdManifest,
         epoch: u64,
         grace: Duration,
     ) -> Result<CollectedGarbage, ColdError> {
-        let mut collected = CollectedGarbage::default();
+        self.pace_upkeep(1).await;
+        let files = self.stored_in(&layout::files(newest.place)).await?;
+        self.collect_among(files, (newest, epoch), grace).await
+    }
+
+    /// Like [`Self::collect_garbage`], for files that were listed while `newest` was the newest content and no upload
+    /// ran. Later uploads may run meanwhile.
+    #[doc(hidden)]
+    pub async fn collect_among(
+        &self,
+        files: StoredFiles,
+        (newest, epoch): (&ColdManifest, u64),
+        grace: Duration,
+    ) -> Result<CollectedGarbage, ColdError> {
         let place = newest.place;
-        // Files must be listed before the manifests that may name them are read.
-        let files = self.calls.list(&layout::files(place), None).await?;
-        for folder in [layout::manifests(place), layout::files(place)] {
-            self.calls.remove_unfinished(&folder, grace).await;
-        }
-        let manifests = self.calls.list(&layout::manifests(place), None).await?;
-        let mut kept = Vec::new();
-        for (key, meta) in &manifests {
-            let Some(at) = key.rsplit('/').next().and_then(layout::position) else { continue };
-            if at < newest.position && is_old(meta, grace) {
-                self.calls.delete(key).await?;
-                collected.manifests += 1;
-            } else {
-                kept.push(at);
-            }
-        }
+        self.calls.remove_unfinished(&place.to_string(), grace).await;
+        self.pace_upkeep(1 + files.further_pages() as u64).await;
+        let listed = self.calls.list(&layout::manifests(place), None).await?;
+        let (superseded, kept) = split_manifests(&listed, newest.position, grace);
+        let manifests = superseded.len() as u64;
+        self.delete_paced(superseded.iter().map(|at| layout::manifest(place, *at)).collect())
+            .await?;
         let is_ours =
             |key: &str| layout::epoch_of_file(place, key).is_some_and(|written| written <= epoch);
-        let old = files.iter().filter(|(key, meta)| is_ours(key) && is_old(meta, grace));
+        let old = files.0.iter().filter(|(key, meta)| is_ours(key) && is_old(meta, grace));
         let mut unnamed: BTreeMap<String, u64> =
             old.map(|(key, meta)| (key.clone(), meta.size)).collect();
         spare_files_of(newest, &mut unnamed);
         self.spare_named(place, kept, &mut unnamed).await?;
-        for (key, bytes) in unnamed {
-            self.calls.delete(&key).await?;
-            collected.files += 1;
-            collected.bytes += bytes;
-        }
-        Ok(collected)
+        let (files, bytes) = (unnamed.len() as u64, unnamed.values().sum());
+        self.delete_paced(unnamed.into_keys().collect()).await?;
+        Ok(CollectedGarbage { manifests, files, bytes })
     }
 
     /// Takes the files that the manifests at `kept` name out of `unnamed`. Manifests are read only while files remain.
@@ -95,7 +127,10 @@ impl ColdStorage {
         kept: Vec<Position>,
         unnamed: &mut BTreeMap<String, u64>,
     ) -> Result<(), ColdError> {
-        let reading = futures_util::stream::iter(kept).map(|at| self.read_manifest(place, at));
+        let reading = futures_util::stream::iter(kept).map(|at| async move {
+            self.pace_upkeep(1).await;
+            self.read_manifest(place, at).await
+        });
         let mut manifests = reading.buffered(self.calls.limits.files.max(1));
         while !unnamed.is_empty()
             && let Some(manifest) = manifests.next().await
@@ -112,6 +147,19 @@ impl ColdStorage {
         }
         Ok(())
     }
+}
+
+/// Returns the manifests to delete, and those to keep. A restore may begin until a manifest has a successor, so its
+/// grace period begins then, however old it is itself.
+fn split_manifests(
+    listed: &[(String, ObjectMeta)],
+    newest: Position,
+    grace: Duration,
+) -> (Vec<Position>, Vec<Position>) {
+    let position = |key: &str| key.rsplit('/').next().and_then(layout::position);
+    let old = listed.iter().filter(|(_, meta)| is_old(meta, grace));
+    let first_kept = old.filter_map(|(key, _)| position(key)).filter(|at| *at <= newest).max();
+    listed.iter().filter_map(|(key, _)| position(key)).partition(|at| Some(*at) < first_kept)
 }
 
 fn spare_files_of(manifest: &ColdManifest, unnamed: &mut BTreeMap<String, u64>) {

@@ -15,14 +15,15 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::checksums::Checksums;
 use super::ledger::Ledger;
+use super::losses::StoredFiles;
 use super::manifest::{ColdFile, ColdManifest};
 use super::multipart::ObjectUpload;
 use super::{ColdError, ColdProgress, ColdStorage, ManifestScope, ShardFence, layout};
 
 #[derive(Debug, Default)]
 pub(crate) struct ResumeState {
-    /// Sizes of uploaded files, by key.
-    files: BTreeMap<String, u64>,
+    /// `None` if cold storage was not listed.
+    files: Option<StoredFiles>,
     /// Uploaded parts of incomplete files.
     ledger: Ledger,
 }
@@ -42,7 +43,7 @@ pub struct LocalFile {
 
 #[boxed]
 impl ColdStorage {
-    /// Uploads the files in `exported` that cold storage lacks, then a manifest of all files.
+    /// Uploads the files in `exported` that cold storage lacks or has lost, then a manifest of all files.
     /// Finally checks whether the shard was taken over meanwhile. `generation` is that of the
     /// exported index.
     ///
@@ -67,12 +68,13 @@ impl ColdStorage {
             }
             checked => checked?,
         }
-        let (mut files, missing) = compare(exported, fence.content.as_ref())?;
+        let before = self.sent_before(fence).await?;
+        let (mut files, missing) =
+            compare(exported, fence.content.as_ref(), before.files.as_ref())?;
         let total = missing.iter().map(|local| local.bytes).sum();
         let done = AtomicU64::new(0);
         let advance = |bytes| progress(done.fetch_add(bytes, Ordering::Relaxed) + bytes, total);
         let (shard, epoch) = (fence.shard, fence.epoch);
-        let before = self.sent_before(fence, &missing).await?;
         fence.may_have_sent = true;
         let into = Target { place: shard.into(), epoch, before: &before };
         let (sent, checksums) = self.upload_files(into, missing, &advance).await?;
@@ -108,23 +110,24 @@ impl ColdStorage {
         }
     }
 
-    /// Returns the files and parts that an interrupted upload has already sent.
-    async fn sent_before(
-        &self,
-        fence: &ShardFence,
-        missing: &[LocalFile],
-    ) -> Result<ResumeState, ColdError> {
+    /// Returns the files and parts that cold storage has from earlier uploads, also interrupted ones.
+    async fn sent_before(&self, fence: &mut ShardFence) -> Result<ResumeState, ColdError> {
         let mut before = ResumeState::default();
         let folder = layout::files_of(fence.shard.into(), fence.epoch);
         if let Some(path) = &fence.ledger {
             before.ledger = Ledger::open(path);
             self.abort_other_uploads(&before.ledger, |key| key.starts_with(&folder)).await;
         }
-        if !fence.may_have_sent || missing.is_empty() {
+        if !fence.may_have_sent && fence.unchecked_uploads > 0 {
+            fence.unchecked_uploads -= 1;
             return Ok(before);
         }
-        let listed = self.calls.list(&folder, None).await?;
-        before.files = listed.into_iter().map(|(key, meta)| (key, meta.size)).collect();
+        let stored = match &fence.content {
+            Some(content) => self.check_files(content).await?,
+            None => self.stored_in(&folder).await?,
+        };
+        fence.unchecked_uploads = stored.further_pages();
+        before.files = Some(stored);
         Ok(before)
     }
 
@@ -172,7 +175,7 @@ impl ColdStorage {
         sent: &impl Fn(u64),
     ) -> Result<ColdFile, ColdError> {
         let bytes = file.bytes;
-        if before.files.get(&file.key) == Some(&bytes) {
+        if before.files.as_ref().is_some_and(|stored| stored.has(&file)) {
             sent(bytes);
             return Ok(file);
         }
@@ -224,6 +227,7 @@ fn other_content(key: &str) -> ColdError {
 fn compare(
     exported: &Path,
     before: Option<&ColdManifest>,
+    listed: Option<&StoredFiles>,
 ) -> Result<(BTreeMap<String, ColdFile>, Vec<LocalFile>), ColdError> {
     let before = before.and_then(|manifest| manifest.files.as_ref());
     let (mut stored, mut missing) = (BTreeMap::new(), Vec::new());
@@ -236,6 +240,7 @@ fn compare(
     }
     for local in files {
         let known = before.and_then(|files| files.get(&local.name));
+        let known = known.filter(|file| listed.is_none_or(|listed| listed.has(file)));
         match known.filter(|file| file.bytes == local.bytes && !local.path.ends_with(MANIFEST_FILE))
         {
             Some(file) => drop(stored.insert(local.name, file.clone())),

@@ -159,6 +159,31 @@ fn the_contents_of_a_removed_repository_are_erased_from_a_merged_segment() {
 }
 
 #[test]
+fn a_large_segment_is_rewritten_only_for_text_that_has_left_the_history() {
+    let folder = tempfile::tempdir().unwrap();
+    let options = ShardOptions { merge_factor: 3, nice: 0, ..ShardOptions::default() };
+    let set = ShardSet::open(folder.path(), 1, options).unwrap();
+    let shard = &set.shards()[0];
+    add(&set, 1);
+    add_content(&set, 2, [2; 20], b"a private key\n");
+    add_content(&set, 3, [3; 20], b"a password\n");
+    while shard.maintain(&|| false).unwrap() != Maintenance::Idle {}
+    let due = |in_history: bool| shard.erasures_above(0, &mut |_, _| in_history).unwrap();
+    assert!(due(false).is_empty());
+
+    add_content(&set, 2, [4; 20], b"no key\n");
+    assert_eq!([true, false].map(|in_history| due(in_history).len()), [0, 1]);
+    assert_eq!(shard.due_erasures(&mut |_, _| true).unwrap().len(), 1, "the segment is small");
+
+    shard.remove_repository(repository(3).id).unwrap();
+    let erasure = due(true).pop().unwrap();
+    let erase = || shard.erase(&erasure, Sharing::default(), &|| false).unwrap();
+    assert_eq!([erase(), erase()], [true, false]);
+    assert_eq!((shard.stats().contents, found(&set).0), (2, 1));
+    assert!(due(false).is_empty());
+}
+
+#[test]
 fn segments_that_do_not_fit_into_one_are_not_merged() {
     let folder = tempfile::tempdir().unwrap();
     let options =

@@ -8,11 +8,15 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::cold_storage::Position;
-use crate::git::GitError;
+use crate::git::{GitError, write_durably};
 
 /// Epoch of the last fetch from the remote. A download removes it.
 const FETCHED: &str = "fetched";
 const STORED: &str = "stored";
+/// Fingerprint of the last state that had no unreachable objects.
+const ERASED: &str = "erased";
+/// Present while the bundles in cold storage may have objects that the mirror has dropped.
+const NEEDS_FULL_BUNDLE: &str = "needs-full-bundle";
 const DAMAGED: &str = "damaged";
 const UNREACHABLE: &str = "unreachable";
 
@@ -62,7 +66,7 @@ pub(super) fn stored(home: &Path) -> Option<Stored> {
     read(home, STORED)
 }
 
-pub(super) fn set_stored(home: &Path, stored: &Stored) -> Result<(), GitError> {
+fn set_stored(home: &Path, stored: &Stored) -> Result<(), GitError> {
     write(home, STORED, stored)
 }
 
@@ -72,6 +76,27 @@ pub(super) fn unreachable(home: &Path) -> Option<Unreachable> {
 
 pub(super) fn set_unreachable(home: &Path, unreachable: &Unreachable) -> Result<(), GitError> {
     write(home, UNREACHABLE, unreachable)
+}
+
+pub(super) fn erased(home: &Path) -> Option<u64> {
+    read(home, ERASED)
+}
+
+pub(super) fn set_erased(home: &Path, fingerprint: u64) -> Result<(), GitError> {
+    write(home, ERASED, &fingerprint)
+}
+
+pub(super) fn needs_full_bundle(home: &Path) -> bool {
+    home.join(NEEDS_FULL_BUNDLE).exists()
+}
+
+pub(super) fn set_needs_full_bundle(home: &Path) -> Result<(), GitError> {
+    write_durably(&home.join(NEEDS_FULL_BUNDLE), b"")
+}
+
+pub(super) fn set_uploaded(home: &Path, stored: &Stored) -> Result<(), GitError> {
+    set_stored(home, stored)?;
+    remove_file(&home.join(NEEDS_FULL_BUNDLE))
 }
 
 pub(crate) fn is_damaged(home: &Path) -> bool {

@@ -23,6 +23,8 @@ const FIRST_RETRY_DELAY: Duration = Duration::from_millis(250);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// After this many passes, a mirror that is behind waits for the next read or push.
 const MAX_PASSES_BEHIND: u32 = 10;
+/// Passes that the upkeep requests for a mirror whose jobs are in the way. Their delays add up to a minute.
+const MAX_UPKEEP_PASSES: u32 = 8;
 /// After an unsuccessful pass, reads request no other for this long.
 const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Interval at which waiting threads check conditions that send no signal.
@@ -35,21 +37,30 @@ pub(crate) struct Needs {
     pub(super) exchange: bool,
     pub(super) verify: bool,
     pub(super) compact: bool,
+    /// An exchange that always looks for lost files, and that nobody waits for.
+    pub(super) repair: bool,
+    /// Drop all unreachable objects, and delete superseded bundles.
+    pub(super) erase: bool,
 }
 
 impl Needs {
-    pub(crate) const EXCHANGE: Self = Self { exchange: true, verify: false, compact: false };
-    pub(super) const VERIFY: Self = Self { exchange: false, verify: true, compact: false };
+    const NONE: Self =
+        Self { exchange: false, verify: false, compact: false, repair: false, erase: false };
+    pub(crate) const EXCHANGE: Self = Self { exchange: true, ..Self::NONE };
+    pub(super) const VERIFY: Self = Self { verify: true, ..Self::NONE };
+    pub(crate) const REPAIR: Self = Self { repair: true, ..Self::NONE };
 
     fn add(&mut self, other: Self) {
         self.exchange |= other.exchange;
         self.verify |= other.verify;
         self.compact |= other.compact;
+        self.repair |= other.repair;
+        self.erase |= other.erase;
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(crate) enum Outcome {
     Done,
     /// The mirror still lacks indexed commits.
     Behind,
@@ -69,13 +80,10 @@ pub(super) struct Notes {
     pub(super) position: Option<Position>,
     /// A manifest whose files cannot be restored.
     pub(super) lost: Option<Position>,
-    /// Whether the next upload must be a full bundle.
-    pub(super) needs_full_bundle: bool,
+    /// Uploads that are left until the next listing of the stored files.
+    pub(super) unchecked_uploads: usize,
     pub(super) has_requested_fetch: bool,
     pub(super) verify_after: Option<Instant>,
-    pub(super) uploaded_at: Option<Instant>,
-    /// Time of the next garbage collection in cold storage.
-    pub(super) collect_at: Option<Instant>,
 }
 
 /// Position in the queue. Urgent passes come first.
@@ -98,6 +106,7 @@ struct Entry {
     slot: Option<Slot>,
     running: Option<(Needs, Arc<AtomicBool>)>,
     last: Option<Ended>,
+    last_erasure: Option<Ended>,
     failures: u32,
     /// Time of the last indexing that a replica has seen in the catalog.
     followed: Option<OffsetDateTime>,
@@ -174,6 +183,22 @@ impl MirrorQueue {
         let slot = Slot { is_background: false, due: Instant::now() };
         self.change(|entries| entries.schedule(id, Needs::EXCHANGE, slot));
         slot.due
+    }
+
+    /// Runs the upkeep of a mirror, and blocks until its end. Returns `None` if it was cancelled or `stop` came first.
+    pub(crate) fn tend(&self, id: RepositoryId, stop: impl Fn() -> bool) -> Option<Outcome> {
+        for attempt in 0..MAX_UPKEEP_PASSES {
+            let asked = self.change(|entries| {
+                let slot = Slot { is_background: true, due: Instant::now() };
+                entries.schedule(id, Needs { erase: true, ..Needs::REPAIR }, slot);
+                slot.due
+            });
+            match self.wait_for((id, asked), |entry| entry.last_erasure, &stop) {
+                Some(Outcome::Deferred) => self.sleep(FIRST_RETRY_DELAY * 2_u32.pow(attempt)),
+                outcome => return outcome,
+            }
+        }
+        Some(Outcome::Deferred)
     }
 
     /// Like [`Self::request_now`], unless a pass has just ended without success.
@@ -282,15 +307,26 @@ impl MirrorQueue {
     /// Waits for the end of a pass that began at `asked` or later. Returns `None` if `stop` came first.
     pub(super) fn wait(
         &self,
+        request: (RepositoryId, Instant),
+        stop: impl Fn() -> bool,
+    ) -> Option<Outcome> {
+        self.wait_for(request, |entry| entry.last, stop)
+    }
+
+    fn wait_for(
+        &self,
         (id, asked): (RepositoryId, Instant),
+        last: fn(&Entry) -> Option<Ended>,
         stop: impl Fn() -> bool,
     ) -> Option<Outcome> {
         let mut entries = self.entries.lock();
         loop {
-            if let Some(last) = entries.all.get(&id)?.last.filter(|last| last.began >= asked) {
+            let entry = entries.all.get(&id)?;
+            if let Some(last) = last(entry).filter(|last| last.began >= asked) {
                 return Some(last.outcome);
             }
-            if entries.is_closed || stop() {
+            let is_forgotten = entry.slot.is_none() && entry.running.is_none();
+            if is_forgotten || entries.is_closed || stop() {
                 return None;
             }
             self.changed.wait_for(&mut entries, CHECK_INTERVAL);
@@ -419,15 +455,19 @@ impl Drop for Turn<'_> {
                 return;
             }
             entry.last = Some(Ended { began, at: now, outcome });
+            if needs.erase {
+                entry.last_erasure = entry.last;
+            }
             let delay = FIRST_RETRY_DELAY.saturating_mul(2_u32.saturating_pow(entry.failures));
             entry.failures = entry.failures.saturating_add(1);
             let next = match outcome {
                 Outcome::Done => {
                     entry.failures = 0;
-                    entry.notes.collect_at.map(|due| (Needs::default(), due))
+                    None
                 }
                 Outcome::Behind if entry.failures >= MAX_PASSES_BEHIND => None,
-                _ => Some((needs, now + delay.min(MAX_RETRY_DELAY))),
+                // An erasure reads the whole history, so only the upkeep repeats it.
+                _ => Some((Needs { erase: false, ..needs }, now + delay.min(MAX_RETRY_DELAY))),
             };
             if let Some((needs, due)) = next {
                 entries.schedule(id, needs, Slot { is_background: true, due });

@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 use std::fs;
 use std::path::Path;
-use std::time::Instant;
 
 use gix::bstr::BString;
 use gix::hash::ObjectId;
@@ -33,7 +32,7 @@ struct BundlePlan {
 }
 
 impl MirrorBackup<'_> {
-    /// Uploads the mirror unless `newest`, the newest manifest, describes it.
+    /// Uploads the mirror unless `newest`, the newest manifest, describes it and has all its files.
     pub(super) fn upload(
         &self,
         repository: &Repository,
@@ -41,21 +40,36 @@ impl MirrorBackup<'_> {
         newest: Option<&ColdManifest>,
     ) -> Result<(), ManagerError> {
         let Some(mirror) = Mirror::open(&self.inner.mirror_path(self.id))? else { return Ok(()) };
-        let notes = self.inner.mirrors.notes(self.id);
-        let is_usable = |newest: &&ColdManifest| {
-            !notes.needs_full_bundle && notes.lost != Some(newest.position)
+        let is_usable = match newest {
+            Some(newest) => !self.is_lost(newest)? && !marks::needs_full_bundle(mirror.path()),
+            None => false,
         };
         let folder = self.temporary_folder("bundle");
         remove_folder(&folder)?;
         let uploaded =
-            self.upload_from((repository, &mirror), &folder, epoch, newest.filter(is_usable));
+            self.upload_from((repository, &mirror), &folder, epoch, newest.filter(|_| is_usable));
         remove_folder(&folder)?;
-        marks::set_stored(mirror.path(), &uploaded?)?;
+        marks::set_uploaded(mirror.path(), &uploaded?)?;
         let archive = self.runtime.block_on(self.inner.catalog.archive(self.id))?;
         if archive.is_some_and(|archive| archive.phase == ArchivePhase::Restored) {
             self.runtime.block_on(discard_archive(self.inner, self.id));
         }
         Ok(())
+    }
+
+    fn is_lost(&self, newest: &ColdManifest) -> Result<bool, ManagerError> {
+        let queue = &self.inner.mirrors;
+        let notes = queue.notes(self.id);
+        let (has_all, unchecked) = match notes.unchecked_uploads.checked_sub(1) {
+            Some(left) => (true, left),
+            None => {
+                let stored = self.wait(self.cold.check_files(newest))?;
+                let has_all = stored.has_all(newest);
+                (has_all, if has_all { stored.further_pages() } else { 0 })
+            }
+        };
+        queue.note(self.id, |notes| notes.unchecked_uploads = unchecked);
+        Ok(!has_all || notes.lost == Some(newest.position))
     }
 
     fn upload_from(
@@ -102,18 +116,13 @@ impl MirrorBackup<'_> {
             made => drop(made?),
         }
         let (queue, files) = (&self.inner.mirrors, files_of(folder)?);
-        let known = queue.notes(self.id).position;
+        // Replicas would overlook a manifest at the position of a lost one.
+        let written = marks::stored(mirror.path()).map(|stored| stored.position);
+        let known = queue.notes(self.id).position.max(written.filter(|at| at.epoch == epoch));
         let manifest =
             self.wait(self.cold.upload_mirror((self.id.0, epoch), known, files, kept))?;
         tracing::debug!(repository = %self.id, bytes = manifest.bytes(), "mirror uploaded");
-        let now = Instant::now();
-        let every = self.inner.cluster.as_ref().map(|cluster| cluster.config.garbage_every);
-        let due = every.and_then(|every| now.checked_add(every));
-        queue.note(self.id, |notes| {
-            (notes.position, notes.needs_full_bundle) = (Some(manifest.position), false);
-            notes.uploaded_at = Some(now);
-            notes.collect_at = notes.collect_at.into_iter().chain(due).min();
-        });
+        queue.note(self.id, |notes| notes.position = Some(manifest.position));
         Ok(Stored::of(&manifest))
     }
 
@@ -146,7 +155,13 @@ impl MirrorBackup<'_> {
             return Ok(plan);
         }
         let path = folder.join("tips-before");
-        self.wait(self.cold.restore_mirror_file(tips, &path))?;
+        match self.wait(self.cold.restore_mirror_file(tips, &path)) {
+            Err(ManagerError::Cold(error)) if error.is_lost() => {
+                marks::remove_file(&path)?;
+                return Ok(plan);
+            }
+            restored => restored?,
+        }
         let text = fs::read_to_string(&path).map_err(GitError::io("cannot read", &path))?;
         fs::remove_file(&path).map_err(GitError::io("cannot remove", &path))?;
         let objects = mirror.objects(1)?;
@@ -158,19 +173,14 @@ impl MirrorBackup<'_> {
         Ok(plan)
     }
 
-    /// Removes superseded objects from cold storage. This follows uploads after a delay, and once more when the grace
-    /// period of the last upload is over.
-    pub(super) fn collect_garbage_if_due(&self) -> Result<(), ManagerError> {
-        let (queue, now) = (&self.inner.mirrors, Instant::now());
-        let notes = queue.notes(self.id);
-        let is_due = notes.collect_at.is_some_and(|due| due <= now);
-        let Some(cluster) = self.inner.cluster.as_ref().filter(|_| is_due) else { return Ok(()) };
-        let grace = cluster.config.garbage_grace;
-        if let Some(newest) = self.wait(self.cold.newest_mirror_from(self.id.0, notes.position))? {
-            self.wait(self.cold.collect_mirror_garbage(&newest, grace))?;
+    pub(super) fn collect_garbage(&self, repository: &Repository) -> Result<(), ManagerError> {
+        let cluster = self.inner.cluster.as_ref().filter(|_| !repository.is_further_part());
+        let Some(cluster) = cluster else { return Ok(()) };
+        // The newest manifest takes a listing and a read.
+        self.runtime.block_on(self.cold.pace_upkeep(2));
+        if let Some(newest) = self.newest(repository)? {
+            self.wait(self.cold.collect_mirror_garbage(&newest, cluster.config.garbage_grace))?;
         }
-        let next = notes.uploaded_at.and_then(|at| at.checked_add(grace));
-        queue.note(self.id, |notes| notes.collect_at = next.filter(|next| *next > now));
         Ok(())
     }
 }
