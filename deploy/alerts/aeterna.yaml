@@ -183,6 +183,16 @@ groups:
           summary: "Leaders elected in 15 minutes: {{ $value | humanize }}"
           description: "Nodes do not hear from each other in time."
           runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternaleaderchanges
+      - alert: AeternaUpkeepLate
+        expr: >-
+          time() - max(code_search_last_upkeep_timestamp_seconds) > 30 * 3600
+        for: 6h
+        labels:
+          severity: warning
+        annotations:
+          summary: "A shard has had no upkeep for 36 hours"
+          description: "Removed text is not erased, and lost files of cold storage may not be replaced."
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternaupkeeplate
       - alert: AeternaBackupMissing
         expr: >-
           time() - max by (kind) (code_search_last_backup_timestamp_seconds) > 36 * 3600

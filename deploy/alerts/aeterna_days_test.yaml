@@ -3,6 +3,29 @@ rule_files:
   - aeterna.yaml
 evaluation_interval: 30m
 tests:
+  - name: AeternaUpkeepLate fires
+    interval: 1m
+    input_series:
+      - series: 'code_search_last_upkeep_timestamp_seconds{instance="a"}'
+        values: '60x2400'
+    alert_rule_test:
+      - eval_time: 38h
+        alertname: AeternaUpkeepLate
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+            exp_annotations:
+              summary: "A shard has had no upkeep for 36 hours"
+              description: "Removed text is not erased, and lost files of cold storage may not be replaced."
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternaupkeeplate
+  - name: AeternaUpkeepLate does not fire
+    interval: 1m
+    input_series:
+      - series: 'code_search_last_upkeep_timestamp_seconds{instance="a"}'
+        values: '86400x2400'
+    alert_rule_test:
+      - eval_time: 38h
+        alertname: AeternaUpkeepLate
   - name: AeternaBackupMissing fires
     interval: 1m
     input_series:

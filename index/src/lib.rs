@@ -135,5 +135,5 @@ pub use shard::{
     MANIFEST_FILE, Maintenance, OmittedChange, OmittedContent, OmittedFile, Shard, ShardSet,
     ShardStats, Sharing, Snapshot, StoredCommits, Updates,
 };
-pub use shard::{ChangeLog, CommitSource, LogPosition, RevisionSource, Scratch};
+pub use shard::{ChangeLog, CommitSource, Erasure, LogPosition, RevisionSource, Scratch};
 pub use ticket::{Ticket, TicketKind};

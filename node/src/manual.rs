@@ -46,6 +46,7 @@ pub static PAGES: &[Page] = pages![
         "cluster"
         "three-machines"
         "kubernetes"
+        "storage"
         "recovery"
         "runbooks"
         "cluster-internals"

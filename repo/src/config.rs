@@ -14,6 +14,8 @@ use crate::disk::DiskProbe;
 pub use aeterna_repo_model::DatabaseUrl;
 pub use aeterna_repo_model::git::GitConfig;
 
+pub(crate) const UPKEEP_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+
 #[derive(Clone, Debug)]
 pub struct ManagerConfig {
     /// Folder of the mirrors (`CODE_SEARCH_BASE_PATH`), with one folder per repository id.
@@ -62,9 +64,9 @@ pub struct ClusterShards {
     /// Delay after a failed upload, doubled after each further failure.
     pub upload_retry: Duration,
     pub upload_retry_longest: Duration,
-    /// Minimum interval between garbage collections of a shard in cold storage. A collection only runs after an upload.
+    /// Interval of a shard's upkeep, which erases removed text, repairs cold storage and collects its garbage.
     pub garbage_every: Duration,
-    /// Minimum age at which unused objects are deleted, as another node may still be restoring them.
+    /// Minimum time for which superseded objects are kept, as another node may still be restoring them.
     pub garbage_grace: Duration,
     /// Interval at which the disk is checked again for mirrors of removed and archived repositories.
     pub mirrors_every: Duration,
@@ -93,8 +95,8 @@ impl ClusterShards {
             uploads: 2,
             upload_retry: Duration::from_secs(1),
             upload_retry_longest: Duration::from_secs(60),
-            garbage_every: Duration::from_secs(3600),
-            garbage_grace: Duration::from_secs(24 * 3600),
+            garbage_every: UPKEEP_INTERVAL,
+            garbage_grace: UPKEEP_INTERVAL / 2,
             mirrors_every: Duration::from_secs(6 * 3600),
             follow_every: Duration::from_millis(defaults::FOLLOW_EVERY_MS),
             list_every: Duration::from_secs(30),

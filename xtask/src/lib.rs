@@ -15,6 +15,7 @@
 //! assert_eq!(sum_of("searches_total", scraped), Some(5.0));
 //! ```
 
+mod ageing;
 mod azure;
 mod bench;
 mod browser;
@@ -87,6 +88,8 @@ enum Task {
     Upgrade(upgrade::Options),
     /// Lose the database, the bucket or both of a cluster, and restore them from backups
     Drill(drill::Options),
+    /// Run a cluster for months on a fast clock, and check what it stores
+    Ageing(ageing::Options),
     /// Make a container image of the server, without a container engine
     #[command(disable_help_flag = true)]
     Image(packaging::Options),
@@ -111,6 +114,7 @@ pub fn run() -> ExitCode {
         Task::Chaos(options) => chaos::run(&options),
         Task::Upgrade(options) => upgrade::run(&options),
         Task::Drill(options) => drill::run(&options),
+        Task::Ageing(options) => ageing::run(&options),
         Task::Image(options) => packaging::run("image", &options),
         Task::Package(options) => packaging::run("package", &options),
         Task::Kubernetes(options) => kubernetes::run(&options),

@@ -13,7 +13,7 @@ use crate::document::RepositoryId;
 use crate::segment::Segment;
 use crate::segment::file::SectionFile;
 
-const QUARANTINE: &str = "quarantine";
+pub(super) const QUARANTINE: &str = "quarantine";
 /// Number of files to keep in the quarantine, newest first.
 const QUARANTINED_FILES: usize = 16;
 

@@ -64,7 +64,7 @@ use self::folder::Folder;
 use self::gate::{Gate, Writing};
 pub use self::history::{Changed, History, HistoryGaps, HistoryUpdate, LastChange};
 use self::live::Live;
-pub use self::maintain::Maintenance;
+pub use self::maintain::{Erasure, Maintenance};
 pub use self::manifest::MANIFEST as MANIFEST_FILE;
 use self::manifest::{Manifest, SegmentEntry, sync_folder};
 pub use self::past::{CommitSource, RevisionSource};

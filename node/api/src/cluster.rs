@@ -79,6 +79,10 @@ pub struct ClusterReport {
     /// The copies that `cluster.replicas` asks for and that do not exist, ordered by shard.
     #[serde(default)]
     pub missing_copies: Vec<MissingCopy>,
+    /// End of the last upkeep of the shard that has waited longest. Missing if a shard has had none, or the database does
+    /// not answer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_upkeep: Option<String>,
 }
 
 impl ClusterReport {
@@ -87,7 +91,8 @@ impl ClusterReport {
         holdings: Vec<NodeHoldings>,
         missing_copies: Vec<MissingCopy>,
     ) -> Self {
-        Self { status, notes: Vec::new(), impaired: Vec::new(), holdings, missing_copies }
+        let (notes, impaired, last_upkeep) = Default::default();
+        Self { status, notes, impaired, holdings, missing_copies, last_upkeep }
     }
 
     pub fn holdings_of(&self, node: &str) -> Option<&NodeHoldings> {

@@ -102,6 +102,9 @@ fn report_table(report: &ClusterReport) -> String {
     let heading = joined(NODE_HEADING, ["COPIES", "SIZE", "WRITABLE"]);
     let note = |note: &String| format!("  note: {}\n", printable(note.as_bytes()));
     let mut lines: Vec<String> = report.notes.iter().map(note).collect();
+    if let Some(at) = &report.last_upkeep {
+        lines.push(format!("  last upkeep of storage ended at {}\n", printable(at.as_bytes())));
+    }
     lines.push(columns(heading, rows.collect()));
     let is_searched = |one: &Restore| report.is_searched_while_restoring(&one.node, one.shard);
     table_with(&report.status, &lines.concat(), is_searched)

@@ -72,7 +72,9 @@ pub async fn status(
     State(state): State<Arc<ServerState>>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<ClusterReport>, Problem> {
+    let last_upkeep = state.manager.last_upkeep().await.ok().flatten();
     let mut report = cluster_of(&state)?.report();
+    report.last_upkeep = last_upkeep.map(aeterna_node_api::time_of);
     report.status.policy_version = state.access.policy_version();
     Ok(Json(report))
 }

@@ -194,6 +194,10 @@ pub(super) async fn measure(state: &ServerState) -> Result<String, Problem> {
         }
         false => (Vec::new(), None),
     };
+    // Without the catalog, the metric keeps its value.
+    if let Ok(ended) = state.manager.last_upkeep().await {
+        state.metrics.set_last_upkeep(ended.map_or(0, |at| at.unix_timestamp()));
+    }
     let mut gauges = RepositoryGauges {
         by_state,
         waiting: health.waiting as u64,

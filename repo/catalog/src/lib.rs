@@ -96,6 +96,7 @@ mod stages;
 mod text;
 mod token_origins;
 mod tokens;
+mod upkeep;
 mod usage;
 
 use std::fs::File;

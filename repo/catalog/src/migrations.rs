@@ -74,6 +74,7 @@ migrations! {
     "20270101000040_public_evidence",
     "20270101000060_history_archives",
     "20270101000061_history_jobs",
+    "20270101000070_upkeep",
 }
 
 const FIRST_RELEASE: i64 = 20_261_122_000_012;

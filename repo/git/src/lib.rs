@@ -71,6 +71,7 @@ mod ssh_agent;
 mod submodules;
 mod tips;
 mod tree;
+mod unreachable;
 mod verify;
 mod wiki_pages;
 

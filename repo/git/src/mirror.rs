@@ -194,7 +194,7 @@ pub(super) fn files_in(folder: &Path) -> Result<BTreeSet<PathBuf>, GitError> {
 }
 
 /// Returns the total size of the files below a folder, in bytes. Unreadable files count as 0.
-fn folder_size(folder: &Path) -> u64 {
+pub(super) fn folder_size(folder: &Path) -> u64 {
     let Ok(entries) = fs::read_dir(folder) else { return 0 };
     entries
         .flatten()

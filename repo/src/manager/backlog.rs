@@ -26,6 +26,8 @@ pub(crate) struct Backlog {
     pub(crate) commits_read: Notify,
     /// Holds no items; only wakes the thread that merges segments of commits.
     pub(crate) commit_merges: WorkQueue<()>,
+    /// Holds no items; only wakes the thread of the upkeep.
+    pub(crate) upkeep: WorkQueue<()>,
     pub(crate) bulk: Bulk,
 }
 
@@ -35,6 +37,7 @@ impl Backlog {
         self.history.wake();
         self.commits.wake();
         self.commit_merges.wake();
+        self.upkeep.wake();
     }
 
     pub(crate) fn forget_shard(&self, in_shard: impl Fn(&RepositoryId) -> bool) {

@@ -404,7 +404,8 @@ async fn remove(inner: &Arc<Inner>, id: RepositoryId) -> Result<(), ManagerError
         Ok(())
     })
     .await?;
-    if inner.catalog.archive(id).await?.is_some() {
+    // In a cluster, a former owner may have left an archive that the catalog does not know.
+    if inner.cluster.is_some() || inner.catalog.archive(id).await?.is_some() {
         inner.archives()?.remove_archives(id.0, "").await?;
     }
     if let Some(cluster) = &inner.cluster {

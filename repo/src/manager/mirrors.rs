@@ -10,6 +10,7 @@
 mod backup;
 mod compaction;
 mod download;
+mod erasure;
 mod inventory;
 mod leftovers;
 mod marks;
@@ -34,8 +35,7 @@ pub(super) use self::leftovers::spare_files;
 pub(super) use self::marks::{is_damaged, set_fetched};
 use self::pass::Pass;
 pub(super) use self::pass::verify;
-use self::queue::Outcome;
-pub(super) use self::queue::{MirrorQueue, Needs};
+pub(super) use self::queue::{MirrorQueue, Needs, Outcome};
 pub(super) use self::waiting::{flush, wait_until_stored};
 use super::inner::Inner;
 use crate::git::{self, GitError, Mirror, ObjectDb};

@@ -55,6 +55,7 @@ mod status;
 mod types;
 mod unindexed_files;
 mod update;
+mod upkeep;
 mod usage;
 mod validation;
 mod visibility;
@@ -179,6 +180,7 @@ impl RepoManager {
         let failed = FailedTasks::default();
         let mut threads = vec![
             start_thread("maintenance", &inner, &failed, maintenance::run)?,
+            start_thread("upkeep", &inner, &failed, upkeep::run)?,
             start_thread("history", &inner, &failed, history::run)?,
             start_thread("commits", &inner, &failed, commit_index::read)?,
             start_thread("commit-merges", &inner, &failed, commit_index::merge)?,

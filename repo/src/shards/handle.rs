@@ -3,7 +3,7 @@
 //! Each change of its state is published in the table of shards, which searches read.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -36,9 +36,8 @@ pub struct ShardHandle {
     /// Held by the task of [`upload_now`](super::upload_now), so that a shard has at most one.
     pub(crate) urgent: Arc<AsyncMutex<()>>,
     ended: watch::Sender<bool>,
-    /// Time of the last garbage collection.
-    collected: Mutex<Instant>,
-    has_garbage: AtomicBool,
+    /// Time of the next check for files that cold storage has lost.
+    check_at: Mutex<Instant>,
     /// State of a copy, kept while this node becomes the owner.
     copied: Mutex<Option<CopyState>>,
     /// Held from the start of a takeover until its download or its end.
@@ -79,8 +78,7 @@ impl ShardHandle {
             fence: AsyncMutex::default(),
             urgent: Arc::default(),
             ended: watch::Sender::new(false),
-            has_garbage: AtomicBool::new(false),
-            collected: Mutex::new(Instant::now()),
+            check_at: Mutex::new(Instant::now() + super::uploads::LOSS_CHECK_INTERVAL),
             copied: Mutex::default(),
             opening: Mutex::default(),
             stop: Notify::new(),
@@ -266,18 +264,12 @@ impl ShardHandle {
         let _ = self.ended.subscribe().wait_for(|ended| *ended).await;
     }
 
-    pub(crate) fn note_garbage(&self) {
-        self.has_garbage.store(true, Ordering::Release);
+    pub(crate) fn is_check_due(&self) -> bool {
+        *self.check_at.lock() <= Instant::now()
     }
 
-    /// Returns whether the last garbage collection is `every` ago, and was followed by an upload.
-    pub(crate) fn is_collection_due(&self, every: Duration) -> bool {
-        self.has_garbage.load(Ordering::Acquire) && self.collected.lock().elapsed() >= every
-    }
-
-    pub(crate) fn begin_collection(&self) {
-        self.has_garbage.store(false, Ordering::Release);
-        *self.collected.lock() = Instant::now();
+    pub(crate) fn check_after(&self, delay: Duration) {
+        *self.check_at.lock() = Instant::now() + delay;
     }
 
     pub(crate) fn upload_error(&self) -> Option<String> {

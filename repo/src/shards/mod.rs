@@ -36,7 +36,7 @@ pub use self::state::{Activated, SearchedCopy, ShardSource, ShardState, ShardSta
 #[doc(hidden)]
 pub use self::table::{CopyEntry, ShardEntry};
 pub use self::uploads::upload;
-pub(crate) use self::uploads::upload_now;
+pub(crate) use self::uploads::{repair_and_collect, upload_now};
 
 #[doc(hidden)]
 pub use crate::compat::shards::*;

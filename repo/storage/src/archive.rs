@@ -161,7 +161,7 @@ fn sanitize(name: &str) -> String {
 }
 
 /// Returns an archive's folder: the first three segments of its bundle's key.
-fn folder_of(bundle: &str) -> &str {
+pub(crate) fn folder_of(bundle: &str) -> &str {
     let end = bundle.match_indices('/').nth(2).map_or(bundle.len(), |(at, _)| at);
     &bundle[..end]
 }

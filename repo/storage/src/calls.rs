@@ -3,6 +3,7 @@
 mod download;
 
 use std::future::Future;
+use std::num::NonZeroU64;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -21,6 +22,7 @@ pub(crate) use self::download::FetchedPart;
 use super::bandwidth::Bandwidth;
 use super::buffers::Buffers;
 use super::counters::{ColdAction, ColdOutcome, Counters};
+use super::garbage::UPKEEP_REQUESTS_PER_SECOND;
 use super::priority::Priority;
 use super::{ColdError, ColdLimits};
 
@@ -62,6 +64,8 @@ pub(crate) struct Calls {
     pub(crate) priority: Arc<Priority>,
     pub(crate) counters: Counters,
     pub(crate) upload: Bandwidth,
+    /// Counts requests instead of bytes.
+    pub(crate) upkeep: Bandwidth,
     download: Bandwidth,
     buffers: Buffers,
     urgent_buffers: Buffers,
@@ -98,6 +102,7 @@ impl Calls {
             part_slots: Arc::new(Semaphore::new(limits.calls.max(1))),
             priority: Arc::new(Priority::new()),
             upload: Bandwidth::new(limits.upload_rate),
+            upkeep: Bandwidth::new(NonZeroU64::new(UPKEEP_REQUESTS_PER_SECOND)),
             download: Bandwidth::new(limits.download_rate),
             buffers: Buffers::default(),
             urgent_buffers: Buffers::default(),

@@ -25,6 +25,8 @@ pub struct ShardFence {
     pub content: Option<ColdManifest>,
     /// Whether an interrupted upload may have left files that no manifest names.
     pub(crate) may_have_sent: bool,
+    /// Uploads that are left until the next listing of the stored files.
+    pub(crate) unchecked_uploads: usize,
     /// File that records the uploaded parts of large files.
     pub(crate) ledger: Option<PathBuf>,
 }
@@ -75,6 +77,7 @@ impl ColdStorage {
             position: Position { epoch, sequence: 0 },
             content: None,
             may_have_sent: true,
+            unchecked_uploads: 0,
             ledger: None,
         };
         if let Some(top) = self.positions(shard.into(), None).await?.last() {

@@ -59,6 +59,7 @@ mod garbage;
 mod key_files;
 mod layout;
 mod ledger;
+mod losses;
 mod manifest;
 mod mirror;
 #[cfg(feature = "mistakes")]
@@ -104,6 +105,7 @@ use self::calls::{Calls, Store};
 #[doc(hidden)]
 pub use self::{
     archive::{ArchiveManifest, BUNDLE},
+    losses::StoredFiles,
     restore::{empty_folder, sync_files, sync_folder},
     sparse_restore::SparseRestore,
     upload::LocalFile,

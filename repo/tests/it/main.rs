@@ -54,6 +54,7 @@ mod store_faults;
 mod support;
 mod trees;
 mod unindexed;
+mod upkeep;
 mod uploads;
 mod urls;
 mod usage;

@@ -99,11 +99,23 @@ pub struct World {
     binary: PathBuf,
     backing: Backing,
     size: Size,
+    /// Variables of the nodes, beside those of the backing.
+    environment: Vec<(&'static str, String)>,
 }
 
 impl World {
     /// Starts nodes on an empty folder, and waits until they serve all shards.
     pub fn start(binary: &Path, folder: &Path, backing: Backing, size: Size) -> Result<Self> {
+        Self::start_with(binary, folder, backing, size, Vec::new())
+    }
+
+    pub(crate) fn start_with(
+        binary: &Path,
+        folder: &Path,
+        backing: Backing,
+        size: Size,
+        environment: Vec<(&'static str, String)>,
+    ) -> Result<Self> {
         if folder.exists() {
             fs::remove_dir_all(folder)?;
         }
@@ -112,7 +124,8 @@ impl World {
         let numbered = (1..=size.nodes).map(|number| Node::new(number, folder));
         let nodes = numbered.collect::<Result<_>>()?;
         let folder = folder.to_owned();
-        let mut world = Self { nodes, folder, binary: binary.to_owned(), backing, size };
+        let mut world =
+            Self { nodes, folder, binary: binary.to_owned(), backing, size, environment };
         world.start_all()?;
         Ok(world)
     }
@@ -131,7 +144,7 @@ impl World {
 
     pub fn start_node(&mut self, number: usize) -> Result<()> {
         let settings = self.settings(number);
-        let environment = self.backing.environment();
+        let environment = [self.backing.environment(), self.environment.clone()].concat();
         let launch =
             Launch { binary: &self.binary, settings: &settings, environment: &environment };
         self.nodes[number].start(&launch)

@@ -38,11 +38,11 @@ impl Forge {
         self.is_away.store(is_away, Ordering::SeqCst);
     }
 
-    pub(super) fn folder(&self) -> &Path {
+    pub(crate) fn folder(&self) -> &Path {
         &self.folder
     }
 
-    pub(super) fn url_of(&self, name: &str) -> String {
+    pub(crate) fn url_of(&self, name: &str) -> String {
         format!("http://{}/{name}", self.server.address)
     }
 }

@@ -276,6 +276,7 @@ impl Cluster {
                 () = cluster.record_events() => {}
                 () = cluster.ask_owners() => {}
                 () = cluster.track_backups() => {}
+                () = cluster.repair_for_new_holders() => {}
                 () = stop.drained.cancelled() => {}
             }
         });

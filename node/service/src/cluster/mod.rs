@@ -19,6 +19,7 @@ mod operations;
 mod parts;
 pub mod recover;
 mod registry;
+mod repairs;
 mod restore_guard;
 mod saved_map;
 mod start;

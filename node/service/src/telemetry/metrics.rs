@@ -134,6 +134,7 @@ pub struct Metrics {
     history_bytes: Gauge,
     history_commits: Gauge,
     history_pending: Gauge,
+    last_upkeep: Gauge,
     resident_bytes: Gauge,
 }
 
@@ -181,6 +182,7 @@ impl Metrics {
             history_bytes: Gauge::default(),
             history_commits: Gauge::default(),
             history_pending: Gauge::default(),
+            last_upkeep: Gauge::default(),
             resident_bytes: Gauge::default(),
         };
         // Prometheus needs a sample of 0 to compute a rate, so that dashboards show the first
@@ -307,6 +309,12 @@ impl Metrics {
             self.history_pending.clone(),
         );
         to.register_with_unit(
+            "code_search_last_upkeep_timestamp",
+            "End of the last upkeep of the shard that has waited longest; 0 if a shard has had none",
+            Unit::Seconds,
+            self.last_upkeep.clone(),
+        );
+        to.register_with_unit(
             "process_resident_memory",
             "Resident memory of the process",
             Unit::Bytes,
@@ -371,6 +379,11 @@ impl Metrics {
         let outcome = call.failed.unwrap_or("succeeded");
         let labels = RemoteLabels { operation: call.operation, outcome };
         self.git_duration.get_or_create(&labels).observe(call.elapsed.as_secs_f64());
+    }
+
+    #[doc(hidden)]
+    pub fn set_last_upkeep(&self, unix_seconds: i64) {
+        self.last_upkeep.set(unix_seconds);
     }
 
     pub fn encode(&self, now: &RepositoryGauges) -> String {
