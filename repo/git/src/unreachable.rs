@@ -44,7 +44,7 @@ impl Git<'_> {
         let printed = self.run(command, revisions(tips, &[]).as_bytes(), mirror.path())?;
         String::from_utf8_lossy(&printed).trim().parse().map_err(|_| GitError::Bundle {
             path: mirror.path().to_owned(),
-            detail: "git cannot count objects; install version 2.26 or later".to_owned(),
+            detail: "git has printed no count of objects".to_owned(),
         })
     }
 }

@@ -35,21 +35,15 @@ impl ColdStorage {
         Ok(StoredFiles(self.calls.list(folder, None).await?.into_iter().collect()))
     }
 
-    /// Lists the files of a manifest's shard or mirror. Deletes those of the manifest that have a wrong size, because no
-    /// upload overwrites an object.
+    /// Lists the files of a manifest's shard or mirror, and logs if some of the manifest are lost.
     #[doc(hidden)]
     pub async fn check_files(&self, manifest: &ColdManifest) -> Result<StoredFiles, ColdError> {
-        let mut stored = self.stored_in(&layout::files(manifest.place)).await?;
+        let stored = self.stored_in(&layout::files(manifest.place)).await?;
         let lost: Vec<&ColdFile> =
             manifest.files().map(|(_, file)| file).filter(|file| !stored.has(file)).collect();
         if let Some(first) = lost.first() {
             let (files, first) = (lost.len(), first.key.as_str());
             tracing::warn!(files, first, "cold storage has lost files; check its lifecycle rules");
-        }
-        for file in lost {
-            if stored.0.remove(&file.key).is_some() {
-                self.calls.delete(&file.key).await?;
-            }
         }
         Ok(stored)
     }

@@ -182,8 +182,12 @@ impl ColdStorage {
         if bytes <= self.calls.limits.part_bytes {
             let path = local.path.clone();
             let content = blocking(move || read(&path, 0..bytes)).await?;
-            if !self.calls.create(&file.key, content).await? {
-                return Err(other_content(&file.key));
+            if !self.calls.create(&file.key, content.clone()).await? {
+                // A key is only used for one content, so the stored object is damaged.
+                self.calls.delete(&file.key).await?;
+                if !self.calls.create(&file.key, content).await? {
+                    return Err(other_content(&file.key));
+                }
             }
             sent(bytes);
             return Ok(file);
