@@ -2,6 +2,9 @@
 //!
 //! Each repository has a small file, which a caller with access to the commits provides. Changes are found by path and
 //! content instead of document number, so merging segments does not affect them.
+//!
+//! A push to a large repository rewrites only a second file, which has the changes since the first was written. Earlier
+//! versions ignore it, and take these commits for unread.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::Path;
@@ -12,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::Shard;
+use super::folder::Folder;
 use super::history_records::{Records, encode};
 use crate::IndexError;
 use crate::document::{ContentId, RepositoryId, RevisionName};
@@ -22,6 +26,10 @@ const AUTHORS: u32 = 1;
 const CHANGES: u32 = 2;
 /// Limit on outdated changes. With more, the last changes of all documents are looked up again.
 const MAX_OUTDATED: usize = 1_000;
+/// Recent changes get their own file if there are this many others, and this many for each revision. The file has its own
+/// list of revisions in the manifest.
+const MIN_OLDER: usize = 256;
+const MIN_OLDER_PER_REVISION: usize = 32;
 
 /// The last change of one file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,10 +82,21 @@ pub(crate) struct HistoryEntry {
     /// Whether authors were decoded with the encodings of their commits.
     #[serde(default)]
     pub(crate) decoded: bool,
+    /// The file with later changes and further authors.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    recent: Option<Box<HistoryEntry>>,
 }
 
 impl HistoryEntry {
-    pub(crate) fn file(&self) -> String {
+    pub(crate) fn newest(&self) -> &Self {
+        self.recent.as_deref().unwrap_or(self)
+    }
+
+    pub(crate) fn files(&self) -> impl Iterator<Item = String> {
+        [self].into_iter().chain(self.recent.as_deref()).map(Self::file)
+    }
+
+    fn file(&self) -> String {
         file_name(self.number)
     }
 }
@@ -101,34 +120,40 @@ pub struct History {
     entry: HistoryEntry,
     authors: Vec<String>,
     changes: Records,
+    /// Number of the authors in the file of `changes`.
+    older_authors: usize,
+    /// These take precedence over `changes`.
+    recent: Option<Records>,
     misread: bool,
 }
 
 impl History {
     /// The covered revisions with their commits.
     pub fn commits(&self) -> &BTreeMap<RevisionName, String> {
-        &self.entry.commits
+        &self.entry.newest().commits
     }
 
     /// Whether all commits that could matter were read.
     pub fn is_complete(&self) -> bool {
-        self.entry.complete
+        self.entry.newest().complete
     }
 
     /// Why the history is incomplete; `None` if it is complete, or if that was not recorded.
     pub fn gaps(&self) -> Option<&HistoryGaps> {
-        self.entry.gaps.as_ref()
+        self.entry.newest().gaps.as_ref()
     }
 
     /// Whether the file has turned out to be damaged, or names are garbled because an earlier version took all commits
     /// for UTF-8. The history must then be read again.
     pub fn is_misread(&self) -> bool {
-        self.misread || self.changes.is_damaged()
+        self.misread || self.records().any(Records::is_damaged)
     }
 
     /// Number of files with a known last change.
     pub fn len(&self) -> usize {
-        self.changes.len()
+        let is_new = |key| !matches!(self.changes.find(key), Ok(Some(_)));
+        let recent = self.recent.as_ref().and_then(|recent| recent.all().ok());
+        self.changes.len() + recent.map_or(0, |all| all.filter(|(key, _)| is_new(*key)).count())
     }
 
     /// Whether no last change is known.
@@ -154,24 +179,51 @@ impl History {
         path: &[u8],
         content: &ContentId,
     ) -> Result<Option<Changed>, IndexError> {
-        self.changes.find(key(path, content))
+        let key = key(path, content);
+        if let Some(recent) = &self.recent
+            && let Some(changed) = recent.find(key)?
+        {
+            return Ok(Some(changed));
+        }
+        self.changes.find(key)
+    }
+
+    fn records(&self) -> impl Iterator<Item = &Records> {
+        [&self.changes].into_iter().chain(&self.recent)
+    }
+
+    /// Returns all changes, sorted by key.
+    fn all(&self) -> Result<Vec<(u128, Changed)>, IndexError> {
+        match &self.recent {
+            Some(recent) => Ok(merged(self.changes.all()?, recent.all()?)),
+            None => Ok(self.changes.all()?.collect()),
+        }
+    }
+
+    /// Whether an update is added to the file of recent changes. Pushes write least if that file grows to about the square
+    /// root of the other.
+    fn takes_as_recent(&self, update: &HistoryUpdate) -> bool {
+        let older = self.changes.len();
+        let recent = self.recent.as_ref().map_or(0, Records::len) + update.changes.len();
+        older >= MIN_OLDER.max(update.commits.len() * MIN_OLDER_PER_REVISION)
+            && recent <= 2 * older.isqrt()
     }
 
     /// Asks for all records, before most of them are looked up.
     pub(super) fn prefetch(&self) {
-        self.changes.prefetch();
+        self.records().for_each(Records::prefetch);
     }
 
     /// Returns the changes of an earlier history that are outdated in this one. An element `None` stands for files that
     /// the earlier history lacked. Returns `None` if there are too many, if the authors were renumbered, or if a file
     /// cannot be read.
     pub(super) fn outdated(&self, before: &Self) -> Option<HashSet<Option<Changed>>> {
-        if !self.authors.starts_with(&before.authors) || before.changes.is_damaged() {
+        if !self.authors.starts_with(&before.authors) || before.records().any(Records::is_damaged) {
             return None;
         }
         let mut outdated = HashSet::new();
-        let mut known = before.changes.all().ok()?.peekable();
-        for (key, changed) in self.changes.all().ok()? {
+        let mut known = before.all().ok()?.into_iter().peekable();
+        for (key, changed) in self.all().ok()? {
             while let Some((_, gone)) = known.next_if(|(other, _)| *other < key) {
                 outdated.insert(Some(gone));
             }
@@ -191,17 +243,45 @@ impl History {
         self.entry == *entry
     }
 
-    pub(super) fn from_file(file: SectionFile, entry: &HistoryEntry) -> Result<Self, IndexError> {
-        let authors: Vec<String> = serde_json::from_slice(file.section(AUTHORS)?)
-            .map_err(|error| file.damaged(error.to_string()))?;
-        let changes = Records::open(file, CHANGES, authors.len())?;
+    pub(super) fn open(folder: Folder<'_>, entry: &HistoryEntry) -> Result<Self, IndexError> {
+        let mut authors = Vec::new();
+        let changes = read_file(folder.open(&entry.file())?, &mut authors)?;
+        let older_authors = authors.len();
+        let recent = match &entry.recent {
+            Some(recent) => Some(read_file(folder.open(&recent.file())?, &mut authors)?),
+            None => None,
+        };
         // U+FFFD replaced bytes that were not UTF-8. The escape character starts Japanese text in ISO-2022-JP.
         let is_broken = |author: &String| author.contains(['\u{fffd}', '\u{1b}']);
-        let misread = !entry.decoded && authors.iter().any(is_broken);
-        Ok(Self { entry: entry.clone(), authors, changes, misread })
+        let misread = !entry.decoded && authors[..older_authors].iter().any(is_broken);
+        Ok(Self { entry: entry.clone(), authors, changes, older_authors, recent, misread })
     }
 }
 
+/// Returns the records of a file, and appends its authors.
+fn read_file(file: SectionFile, authors: &mut Vec<String>) -> Result<Records, IndexError> {
+    let further: Vec<String> = serde_json::from_slice(file.section(AUTHORS)?)
+        .map_err(|error| file.damaged(error.to_string()))?;
+    authors.extend(further);
+    Records::open(file, CHANGES, authors.len())
+}
+
+/// Merges sorted changes. A newer one replaces an older one with the same key.
+fn merged(
+    older: impl Iterator<Item = (u128, Changed)>,
+    newer: impl Iterator<Item = (u128, Changed)>,
+) -> Vec<(u128, Changed)> {
+    let (mut all, mut older) = (Vec::new(), older.peekable());
+    for change in newer {
+        all.extend(std::iter::from_fn(|| older.next_if(|(key, _)| *key < change.0)));
+        older.next_if(|(key, _)| *key == change.0);
+        all.push(change);
+    }
+    all.extend(older);
+    all
+}
+
+/// Writes all changes, or only the [recent](History::takes_as_recent) ones.
 fn write(path: &Path, update: &HistoryUpdate, before: Option<&History>) -> Result<(), IndexError> {
     let mut authors: Vec<String> = before.map_or(Vec::new(), |before| before.authors.clone());
     let known = authors.iter().zip(0..).map(|(author, number)| (author.clone(), number));
@@ -217,18 +297,24 @@ fn write(path: &Path, update: &HistoryUpdate, before: Option<&History>) -> Resul
         let author = places[change.author as usize];
         (key(&change.path, &change.content), Changed { seconds: change.seconds, author })
     });
-    let kept = before.map(|before| before.changes.all()).transpose()?.into_iter().flatten();
-    let mut changes: Vec<(u128, Changed)> = said.chain(kept).collect();
-    // The sort is stable, so new changes stay before earlier ones with the same key.
-    changes.order_by_key(|(key, _)| *key);
-    changes.dedup_by_key(|(key, _)| *key);
-    let authors = serde_json::to_vec(&authors)
+    let mut said: Vec<(u128, Changed)> = said.collect();
+    said.order_by_key(|(key, _)| *key);
+    said.dedup_by_key(|(key, _)| *key);
+    let (first_author, kept) = match before {
+        Some(before) if before.takes_as_recent(update) => {
+            let recent = before.recent.as_ref().map(Records::all).transpose()?;
+            (before.older_authors, recent.into_iter().flatten().collect())
+        }
+        Some(before) => (0, before.all()?),
+        None => (0, Vec::new()),
+    };
+    let authors = serde_json::to_vec(&authors[first_author..])
         .map_err(|error| IndexError::io("cannot encode", path)(error.into()))?;
     let mut writer = SectionWriter::create(path)?;
     writer.section(AUTHORS, &authors)?;
     writer.begin(CHANGES);
-    for (key, changed) in &changes {
-        writer.append(&encode(*key, *changed))?;
+    for (key, changed) in merged(kept.into_iter(), said.into_iter()) {
+        writer.append(&encode(key, changed))?;
     }
     writer.finish().map(drop)
 }
@@ -294,7 +380,7 @@ impl Shard {
         for (id, entry) in entries {
             match manifest.repositories.get_mut(&id) {
                 Some(state) => (state.history, is_changed) = (Some(entry), true),
-                None => discard(&self.folder.join(entry.file())),
+                None => discard(&self.folder.join(entry.newest().file())),
             }
         }
         if is_changed { self.commit_or_discard(manifest, written) } else { written }
@@ -311,12 +397,17 @@ impl Shard {
         let before = self.history(id).filter(|_| update.keep);
         let number = self.next_id.fetch_add(1, Ordering::Relaxed);
         write(&self.folder.join(file_name(number)), update, before.as_deref())?;
-        Ok(HistoryEntry {
+        let entry = HistoryEntry {
             number,
             commits: update.commits.clone(),
             complete: update.complete,
             gaps: gaps.filter(|_| !update.complete).cloned(),
             decoded: true,
+            recent: None,
+        };
+        Ok(match before.filter(|before| before.takes_as_recent(update)) {
+            Some(before) => HistoryEntry { recent: Some(Box::new(entry)), ..before.entry.clone() },
+            None => entry,
         })
     }
 
@@ -342,7 +433,7 @@ mod tests {
     }
 
     fn read(folder: &Path, entry: &HistoryEntry) -> History {
-        History::from_file(SectionFile::open(&folder.join(entry.file())).unwrap(), entry).unwrap()
+        History::open(Folder::local(folder), entry).unwrap()
     }
 
     #[test]
@@ -391,6 +482,7 @@ mod tests {
             complete: true,
             gaps: None,
             decoded: false,
+            recent: None,
         };
         let change = |path: &[u8], byte, seconds, author| LastChange {
             path: path.to_vec(),
@@ -436,6 +528,62 @@ mod tests {
         assert_eq!(known(b"a", 2), (i64::MAX, "Bob <b@x>"));
         assert_eq!(known(b"new", 1), (8, "Ada <a@x>"));
         assert_eq!((history.len(), history.authors().len()), (4, 3));
+    }
+
+    #[test]
+    fn pushes_write_only_recent_changes_which_earlier_versions_take_for_unread() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = || Shard::open(folder.path(), 0, crate::ShardOptions::default()).unwrap();
+        let (shard, id) = (open(), RepositoryId(uuid::Uuid::from_u128(1)));
+        let info = crate::RepositoryInfo {
+            id,
+            tenant: "default".to_owned(),
+            name: "a/b".to_owned(),
+            default_branch: None,
+            fork: false,
+            archived: false,
+            public: true,
+            license: None,
+            part: None,
+        };
+        let state = serde_json::from_value(serde_json::json!({ "info": info, "revisions": {} }));
+        let mut manifest = shard.snapshot().manifest.clone();
+        manifest.repositories.insert(id, state.unwrap());
+        shard.commit_manifest(manifest).unwrap();
+        let push = |seconds: i64, files: std::ops::Range<i64>| {
+            let change = |file: i64| LastChange {
+                path: file.to_le_bytes().into(),
+                content: content(1),
+                seconds,
+                author: 0,
+            };
+            let update = HistoryUpdate {
+                commits: BTreeMap::from([("main".to_owned(), seconds.to_string())]),
+                complete: true,
+                keep: true,
+                authors: vec![format!("author {seconds}")],
+                changes: files.map(change).collect(),
+            };
+            shard.set_history(id, &update).unwrap();
+            let newest = shard.history(id).unwrap().entry.newest().file();
+            std::fs::metadata(folder.path().join(newest)).unwrap().len()
+        };
+        let whole = push(0, 0..2_500);
+        // Each push replaces half of the changes of the one before.
+        let written: u64 = (1..=30).map(|at| push(at, 2_490 + 5 * at..2_500 + 5 * at)).sum();
+        assert!(written < 2 * whole, "{written} of {whole}");
+        drop(shard);
+        let history = open().history(id).unwrap();
+        assert_eq!((&*history.entry.commits["main"], &*history.commits()["main"]), ("19", "30"));
+        assert_eq!(history.len(), 2_650);
+        for file in 0..2_650_i64 {
+            let found = history.of(&file.to_le_bytes(), &content(1)).unwrap();
+            let push = ((file - 2_490) / 5).clamp(0, 30);
+            assert_eq!(found.seconds, push);
+            assert_eq!(history.authors()[found.author as usize], format!("author {push}"));
+        }
+        std::fs::remove_file(folder.path().join(history.entry.newest().file())).unwrap();
+        assert!(open().history(id).is_none(), "it is read again");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Writes a file of sections, with its checksums and its footer.
 
 use std::fs::{File, OpenOptions};
-use std::io::Write;
+use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use super::checksums::PageHasher;
@@ -10,10 +10,11 @@ use crate::IndexError;
 
 /// The kernel is asked to start writing after this many bytes, so that the final sync is short.
 const WRITE_BEHIND: u64 = 32 << 20;
+const BUFFER_BYTES: usize = 64 << 10;
 
 /// Writes a file of sections and hashes its pages. Dropping an unfinished writer removes the file.
 pub(crate) struct SectionWriter {
-    file: File,
+    file: BufWriter<File>,
     path: PathBuf,
     sections: Vec<Entry>,
     length: u64,
@@ -47,7 +48,7 @@ impl SectionWriter {
             .open(path)
             .map_err(IndexError::io("cannot create", path))?;
         Ok(Self {
-            file,
+            file: BufWriter::with_capacity(BUFFER_BYTES, file),
             path: path.to_owned(),
             sections: Vec::new(),
             length: 0,
@@ -77,7 +78,7 @@ impl SectionWriter {
         }
         self.length += bytes.len() as u64;
         if self.length - self.flushed >= WRITE_BEHIND {
-            start_writeback(&self.file, self.flushed, self.length - self.flushed);
+            start_writeback(self.file.get_ref(), self.flushed, self.length - self.flushed);
             self.flushed = self.length;
         }
         Ok(())
@@ -91,7 +92,7 @@ impl SectionWriter {
     /// Writes the checksums and the footer, syncs the file, and returns its length.
     pub(crate) fn finish(mut self) -> Result<u64, IndexError> {
         let length = self.write_footer()?;
-        self.file.sync_all().map_err(IndexError::io("cannot sync", &self.path))?;
+        self.file.get_ref().sync_all().map_err(IndexError::io("cannot sync", &self.path))?;
         self.finished = true;
         Ok(length)
     }
@@ -107,6 +108,7 @@ impl SectionWriter {
         let hasher = std::mem::take(&mut self.hasher);
         let tail = footer::encode(&self.sections, self.length, hasher);
         self.write(&tail)?;
+        self.file.flush().map_err(IndexError::io("cannot write", &self.path))?;
         Ok(self.length + tail.len() as u64)
     }
 
