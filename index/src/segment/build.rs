@@ -23,7 +23,7 @@ use crate::options::{ProgressSink, ShardOptions, yield_to_searches};
 use crate::sort::SharedSort;
 
 /// Number of contents that a thread takes at a time. They are close to each other in the source.
-const BATCH: usize = 128;
+pub(super) const BATCH: usize = 128;
 
 pub(crate) struct NewDocument {
     pub(crate) repository: RepositoryId,
@@ -286,11 +286,7 @@ impl Builder<'_> {
             self.flush(shared, &output, std::mem::take(described))?;
             block.reuse(output);
         }
-        let encoded = match read {
-            Ok(encoded) => encoded,
-            Err((OmitReason::Binary, _)) => encoding_of_binary(first),
-            Err(_) => None,
-        };
+        let encoded = encoding_record(first, read);
         let record = |number: &u32| {
             let known = describe(&shared.documents[*number as usize], text);
             (*number, described.language(known.language), known.flags, known.attributes)
@@ -316,14 +312,13 @@ impl Builder<'_> {
         Ok(text.len() as u64)
     }
 
-    /// Reads the text of a document into `buffer`. Returns its encoding unless that is UTF-8, or why the text is
-    /// omitted, with its length.
-    fn read(
+    /// Reads the text of a document into `buffer`.
+    pub(super) fn read(
         &self,
         document: &NewDocument,
         reader: &mut Reader<'_>,
         buffer: &mut Vec<u8>,
-    ) -> Result<Result<Option<Encoded>, (OmitReason, u64)>, IndexError> {
+    ) -> Result<Reading, IndexError> {
         buffer.clear();
         match document.entry.kind {
             FileKind::Symlink => return Ok(Err((OmitReason::Symlink, 0))),
@@ -380,6 +375,17 @@ impl Builder<'_> {
     fn finish(&self, shared: &Shared, open: OpenSegment) -> Result<Built, IndexError> {
         let Self { options, own_contents, layout, .. } = *self;
         open.finish(shared.documents, options.threads, own_contents, layout, shared.is_quick)
+    }
+}
+
+/// The encoding of a text unless that is UTF-8, or why the text is omitted, with its length.
+pub(super) type Reading = Result<Option<Encoded>, (OmitReason, u64)>;
+
+pub(super) fn encoding_record(document: &NewDocument, read: Reading) -> Option<Encoded> {
+    match read {
+        Ok(encoded) => encoded,
+        Err((OmitReason::Binary, _)) => encoding_of_binary(document),
+        Err(_) => None,
     }
 }
 
@@ -480,7 +486,7 @@ pub(crate) fn attribute_code(entry: &FileEntry) -> u8 {
     digits.iter().fold(named, |code, digit| code * 3 + digit)
 }
 
-fn describe(document: &NewDocument, text: &[u8]) -> StoredFacts {
+pub(super) fn describe(document: &NewDocument, text: &[u8]) -> StoredFacts {
     if let Some(known) = document.known {
         return known;
     }

@@ -133,7 +133,11 @@ fn write_sieves(
     Ok(written)
 }
 
-fn copy(view: &View, range: Range<usize>, writer: &mut SectionWriter) -> Result<(), IndexError> {
+pub(super) fn copy(
+    view: &View,
+    range: Range<usize>,
+    writer: &mut SectionWriter,
+) -> Result<(), IndexError> {
     let file = view.segment.file();
     for start in range.clone().step_by(COPIED_BYTES) {
         let part = start..range.end.min(start + COPIED_BYTES);

@@ -60,6 +60,11 @@ impl Sketch {
         Some(Self { contents, threshold })
     }
 
+    /// Estimates the bytes of the blobs that `counts` accepts.
+    pub(crate) fn bytes_of(&self, counts: impl Fn(u32) -> bool) -> u64 {
+        self.overlap(self, |blob, _| counts(blob))
+    }
+
     /// Estimates the bytes that both segments have. `may_share` gets a content's blob in each, and says if it counts.
     pub(crate) fn overlap(&self, other: &Self, may_share: impl Fn(u32, u32) -> bool) -> u64 {
         let threshold = self.threshold.min(other.threshold);

@@ -210,7 +210,12 @@ impl OpenSegment {
             layout,
             is_quick,
         };
-        let mut tables = self.document_tables(input, &mut meta)?;
+        let row = |(number, record): &(u32, Document)| {
+            let NewDocument { repository, entry, .. } = &input[*number as usize];
+            DocumentRow { repository: *repository, path: &entry.path, record: *record }
+        };
+        let rows = Vec::from_iter(self.documents.iter().map(row));
+        let mut tables = document_tables(&rows, &mut meta, &mut self.writer, &self.path)?;
         tables.insert(section::UNITS, encode(&self.units));
         tables.insert(section::PIECES, encode(&self.pieces));
         tables.insert(section::BLOBS, encode(&self.blobs));
@@ -267,59 +272,66 @@ impl OpenSegment {
         }
         all
     }
+}
 
-    /// Writes the lists of the paths' grams. Returns the sections of the documents, their paths, and the documents of
-    /// each blob.
-    fn document_tables(
-        &mut self,
-        input: &[NewDocument],
-        meta: &mut Meta,
-    ) -> Result<BTreeMap<u32, Vec<u8>>, IndexError> {
-        let mut paths = Vec::new();
-        let mut records = Vec::with_capacity(self.documents.len());
-        let mut collector = Collector::new();
-        let mut runs = RunFile::create(self.path.parent().unwrap_or(Path::new(".")))?;
-        let mut blocks = 0;
-        for (index, (number, record)) in self.documents.iter().enumerate() {
-            let document = &input[*number as usize];
-            if meta.repositories.last() != Some(&document.repository) {
-                meta.repositories.push(document.repository);
+pub(super) struct DocumentRow<'a> {
+    pub(super) repository: RepositoryId,
+    pub(super) path: &'a [u8],
+    /// Its `repository` and `path_end` are ignored.
+    pub(super) record: Document,
+}
+
+/// Writes the lists of the paths' grams, and adds the repositories to `meta`. Returns the sections of the sorted
+/// documents, their paths, and the documents of each blob.
+pub(super) fn document_tables(
+    documents: &[DocumentRow<'_>],
+    meta: &mut Meta,
+    writer: &mut SectionWriter,
+    segment: &Path,
+) -> Result<BTreeMap<u32, Vec<u8>>, IndexError> {
+    let mut paths = Vec::new();
+    let mut records = Vec::with_capacity(documents.len());
+    let mut collector = Collector::new();
+    let mut runs = RunFile::create(segment.parent().unwrap_or(Path::new(".")))?;
+    let mut blocks = 0;
+    for (index, document) in documents.iter().enumerate() {
+        if meta.repositories.last() != Some(&document.repository) {
+            meta.repositories.push(document.repository);
+        }
+        paths.extend_from_slice(document.path);
+        records.push(Document {
+            repository: meta.repositories.len() as u32 - 1,
+            path_end: paths.len() as u32,
+            ..document.record
+        });
+        collector.add(match meta.layout {
+            Layout::Code | Layout::Temporary => document.path,
+            Layout::History => file_path(document.path).unwrap_or_default(),
+        });
+        let last = index + 1 == documents.len();
+        if ((index + 1) as u32).is_multiple_of(PATH_BLOCK) || last {
+            collector.end_unit(true);
+            blocks += 1;
+            if collector.units() == RUN_UNITS || last {
+                let base = blocks - collector.units();
+                runs.push(&collector.take_run(), base)?;
             }
-            paths.extend_from_slice(&document.entry.path);
-            records.push(Document {
-                repository: meta.repositories.len() as u32 - 1,
-                path_end: paths.len() as u32,
-                ..*record
-            });
-            collector.add(match meta.layout {
-                Layout::Code | Layout::Temporary => &document.entry.path,
-                Layout::History => file_path(&document.entry.path).unwrap_or_default(),
-            });
-            let last = index + 1 == self.documents.len();
-            if ((index + 1) as u32).is_multiple_of(PATH_BLOCK) || last {
-                collector.end_unit(true);
-                blocks += 1;
-                if collector.units() == RUN_UNITS || last {
-                    let base = blocks - collector.units();
-                    runs.push(&collector.take_run(), base)?;
-                }
-            }
         }
-        runs.merge(blocks, 1, &mut self.writer, PATH_LISTS)?;
-        let mut by_blob: Vec<u32> = (0..records.len() as u32).collect();
-        by_blob.order_by_key(|document| (records[*document as usize].blob, *document));
-        let mut starts = vec![0u32; self.blobs.len() + 1];
-        for record in &records {
-            starts[record.blob as usize + 1] += 1;
-        }
-        for blob in 0..self.blobs.len() {
-            starts[blob + 1] += starts[blob];
-        }
-        Ok(BTreeMap::from([
-            (section::DOCUMENTS, encode(&records)),
-            (section::PATHS, paths),
-            (section::BLOB_STARTS, little_endian(&starts)),
-            (section::BLOB_DOCUMENTS, little_endian(&by_blob)),
-        ]))
     }
+    runs.merge(blocks, 1, writer, PATH_LISTS)?;
+    let mut by_blob: Vec<u32> = (0..records.len() as u32).collect();
+    by_blob.order_by_key(|document| (records[*document as usize].blob, *document));
+    let mut starts = vec![0u32; meta.blobs as usize + 1];
+    for record in &records {
+        starts[record.blob as usize + 1] += 1;
+    }
+    for blob in 0..meta.blobs as usize {
+        starts[blob + 1] += starts[blob];
+    }
+    Ok(BTreeMap::from([
+        (section::DOCUMENTS, encode(&records)),
+        (section::PATHS, paths),
+        (section::BLOB_STARTS, little_endian(&starts)),
+        (section::BLOB_DOCUMENTS, little_endian(&by_blob)),
+    ]))
 }

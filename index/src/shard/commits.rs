@@ -7,7 +7,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use roaring::RoaringBitmap;
@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::commit_order::depths;
 use super::commit_reach::Reach;
 use super::commit_views::CommitViews;
+use super::forks::{Additions, NewSegments, SHARING_TRIES};
 use super::gate::UntilClosed;
 use super::live::Live;
 use super::manifest::{Manifest, RepositoryState, RevisionState, sync_folder};
@@ -31,7 +32,7 @@ use crate::document::{
 };
 use crate::options::{NoProgress, ShardOptions};
 use crate::segment::Segment;
-use crate::segment::build::{BlobLocation, Builder, Built, NewDocument, StoredFacts};
+use crate::segment::build::{BlobLocation, Builder, NewDocument, StoredFacts};
 use crate::segment::source::{Groups, Source};
 use crate::segment::tables::Layout;
 use crate::sort::SharedSort;
@@ -265,11 +266,10 @@ impl Shard {
         bases: &BTreeMap<RepositoryId, BTreeMap<RevisionName, RevisionName>>,
         sharing: Sharing,
     ) -> Result<Vec<Coverage>, IndexError> {
-        let groups = match updates {
-            [] => return Ok(Vec::new()),
-            [_] => Arc::default(),
-            _ => self.groups.get(sharing, &self.snapshot()),
-        };
+        if updates.is_empty() {
+            return Ok(Vec::new());
+        }
+        let groups = self.groups.get(sharing, &self.snapshot());
         let shard = self.commit_shard();
         let _writing = shard.writing()?;
         if !shard.folder.exists() {
@@ -277,14 +277,21 @@ impl Shard {
                 .map_err(IndexError::io("cannot create", &shard.folder))?;
             sync_folder(&self.folder)?;
         }
-        let built = shard.ended(shard.build_commits(updates, &groups))?;
-        let coverages = shard.commit_commits(updates, bases, &built);
-        if let Err(error) = &coverages {
-            shard.discard_unnamed(built.iter().map(|built| built.path.clone()));
-            shard.report(error);
+        let mut tries = 0;
+        loop {
+            let may_extend = tries < SHARING_TRIES;
+            let new = shard.build_commits(updates, &groups, may_extend)?;
+            let coverages = shard.commit_commits(updates, bases, &new);
+            if let Err(error) = &coverages {
+                shard.discard_unnamed(new.paths().map(|(_, path)| path));
+                shard.report(error);
+            }
+            release_memory_of(new.built.iter().map(|built| built.content_bytes).sum());
+            if !may_extend || !matches!(coverages, Err(IndexError::Retry)) {
+                return coverages;
+            }
+            tries += 1;
         }
-        release_memory_of(built.iter().map(|built| built.content_bytes).sum());
-        coverages
     }
 
     /// Removes the history of a repository. Unknown repositories are no error.
@@ -342,7 +349,8 @@ impl Shard {
         &self,
         updates: &[CommitUpdate],
         groups: &Groups,
-    ) -> Result<Vec<Built>, IndexError> {
+        may_extend: bool,
+    ) -> Result<NewSegments<'_>, IndexError> {
         let (mut documents, mut texts) = (Vec::new(), Vec::new());
         for update in updates {
             let stored = stored_places(&self.snapshot(), update.repository.id);
@@ -377,17 +385,22 @@ impl Shard {
             own_contents: true,
             layout: Layout::History,
         };
-        builder.build(&documents)
+        let repositories = updates.iter().map(|update| update.repository.id).collect();
+        let groups = if may_extend { groups } else { &Groups::new() };
+        self.write_segments(
+            &builder,
+            Additions { documents, repositories, groups, is_hurried: false },
+        )
     }
 
     fn commit_commits(
         &self,
         updates: &[CommitUpdate],
         bases: &BTreeMap<RepositoryId, Bases>,
-        built: &[Built],
+        new: &NewSegments<'_>,
     ) -> Result<Vec<Coverage>, IndexError> {
-        let open = |built: &Built| Ok((built.id, Segment::open(&built.path)?));
-        let segments = built.iter().map(open).collect::<Result<Vec<_>, IndexError>>()?;
+        let open = |(id, path): (u64, PathBuf)| Ok((id, Segment::open(&path)?));
+        let segments = new.paths().map(open).collect::<Result<Vec<_>, IndexError>>()?;
         let _commit = self.commit.lock();
         let snapshot = self.snapshot();
         let mut manifest = snapshot.manifest.clone();
@@ -405,12 +418,7 @@ impl Shard {
             });
             add_changes(&mut changed, id, lives);
         }
-        let written = built.iter().try_for_each(|built| {
-            let live = changed.remove(&built.id).unwrap_or_default();
-            manifest.segments.push(self.entry_of(built, &live)?);
-            Ok(())
-        });
-        let written = written.and_then(|()| self.write_live(&mut manifest, changed));
+        let written = self.add_segments(&mut manifest, new, changed);
         self.commit_or_discard(manifest, written).map(|()| coverages)
     }
 }

@@ -1,4 +1,5 @@
-//! Stores the contents that forks and copies have in common once, by merging their segments.
+//! Decides which repositories store their common contents once, and finds the segments to merge for it. Such a merge is
+//! needed where an update has not [recognised](super::forks) the contents, as with forks that are indexed simultaneously.
 //!
 //! Small contents share a unit only if the same repositories have them. So the candidates of a search in one repository
 //! depend on which of its files another has too, and someone who can push to the first can test guesses at the files
@@ -11,7 +12,7 @@ use parking_lot::Mutex;
 
 use super::snapshot::{Loaded, Snapshot};
 use crate::IndexError;
-use crate::document::RepositoryId;
+use crate::document::{RepositoryId, RepositoryInfo};
 use crate::segment::View;
 use crate::segment::source::Groups;
 use crate::sort::SharedSort;
@@ -21,7 +22,7 @@ use crate::sort::SharedSort;
 const SMALLEST_SAVING: u64 = 256 << 10;
 const SMALLEST_PART: u64 = 4;
 /// Maximum number of documents in a merge of forks, as they are held in memory. Further forks start another segment.
-const MAX_DOCUMENTS: u64 = 1 << 20;
+pub(super) const MAX_DOCUMENTS: u64 = 1 << 20;
 
 /// Which repositories of a tenant may store a content together. Repositories of different tenants never do.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -34,9 +35,12 @@ pub enum Sharing {
 }
 
 impl Sharing {
-    fn groups(self, snapshot: &Snapshot) -> Groups {
+    pub(super) fn groups<'a>(
+        self,
+        repositories: impl Iterator<Item = &'a RepositoryInfo>,
+    ) -> Groups {
         let mut first_of_tenant = HashMap::new();
-        let sharing = snapshot.repositories().filter(|info| self == Self::All || info.public);
+        let sharing = repositories.filter(|info| self == Self::All || info.public);
         sharing
             .map(|info| (info.id, *first_of_tenant.entry(&info.tenant).or_insert(info.id)))
             .collect()
@@ -53,10 +57,15 @@ impl GroupsCache {
         let key = Arc::downgrade(snapshot);
         let mut cached = self.0.lock();
         if !cached.0.ptr_eq(&key) || cached.1 != sharing {
-            *cached = (key, sharing, Arc::new(sharing.groups(snapshot)));
+            *cached = (key, sharing, Arc::new(sharing.groups(snapshot.repositories())));
         }
         Arc::clone(&cached.2)
     }
+}
+
+/// Returns the bytes of content that must be saved for a segment to be rewritten.
+pub(super) fn needed_saving(loaded: &Loaded) -> u64 {
+    SMALLEST_SAVING.max(loaded.entry.content_bytes / SMALLEST_PART)
 }
 
 /// Returns a segment and the smaller ones that have much in common with it. Their distinct contents are estimated to
@@ -74,7 +83,7 @@ pub(super) fn overlapping(
         let mut inputs = vec![(*largest).clone()];
         let mut bytes = largest.entry.content_bytes;
         let mut documents = u64::from(largest.alive.count());
-        let needed = SMALLEST_SAVING.max(bytes / SMALLEST_PART);
+        let needed = needed_saving(largest);
         for other in segments[place + 1..].iter().filter(|one| one.entry.content_bytes >= needed) {
             let saved = overlap(groups, largest, other)?;
             let more_bytes = bytes + other.entry.content_bytes.saturating_sub(saved);

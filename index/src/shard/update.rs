@@ -6,10 +6,10 @@ use std::time::Duration;
 use roaring::RoaringBitmap;
 
 use super::apply::Changes;
+use super::forks::{Additions, NewSegments, SHARING_TRIES};
 use super::gate::UntilClosed;
-use super::live::Live;
 use super::manifest::{Manifest, RepositoryState, RevisionState};
-use super::{Shard, now_ms};
+use super::{Shard, Sharing, now_ms};
 use crate::IndexError;
 use crate::allocator::release_memory_of;
 use crate::document::{
@@ -41,7 +41,10 @@ pub struct Applied {
 
 /// Updates of several repositories, for [`Shard::apply_all`].
 #[derive(Default)]
-pub struct Updates<'a>(BTreeMap<RepositoryId, Entry<'a>>);
+pub struct Updates<'a> {
+    entries: BTreeMap<RepositoryId, Entry<'a>>,
+    sharing: Option<Sharing>,
+}
 
 struct Entry<'a> {
     update: &'a RepositoryUpdate,
@@ -58,12 +61,20 @@ impl<'a> Updates<'a> {
         texts: Option<&'a ForgeTexts>,
         source: &'a dyn ContentSource,
     ) {
-        self.0.insert(update.repository.id, Entry { update, texts, source, branch_kind: None });
+        self.entries
+            .insert(update.repository.id, Entry { update, texts, source, branch_kind: None });
     }
 
     /// Makes the inserted update of a repository record what its branches are. Other updates keep that record.
     pub fn set_branch_kind(&mut self, id: RepositoryId, kind: BranchKind) {
-        self.0.entry(id).and_modify(|entry| entry.branch_kind = Some(kind));
+        self.entries.entry(id).and_modify(|entry| entry.branch_kind = Some(kind));
+    }
+
+    /// Lets the updates use texts that are stored for other repositories, if their own sources supply the same.
+    /// Otherwise only a later merge stores such texts once.
+    #[doc(hidden)]
+    pub fn set_sharing(&mut self, sharing: Sharing) {
+        self.sharing = Some(sharing);
     }
 }
 
@@ -112,16 +123,18 @@ impl Shard {
     ) -> Result<BTreeMap<RepositoryId, Applied>, IndexError> {
         let _writing = self.writing()?;
         // All callers take turns in the order of the ids, so none waits for one that waits for it.
-        let _turns = updates.0.keys().map(|id| self.turn(*id)).collect::<Result<Vec<_>, _>>()?;
+        let _turns =
+            updates.entries.keys().map(|id| self.turn(*id)).collect::<Result<Vec<_>, _>>()?;
         let progress = UntilClosed { gate: &self.gate, progress };
         let mut tries = 0;
         loop {
-            let built = self.ended(self.build_missing(updates, &progress))?;
-            let applied = self.commit_updates(updates, &built);
+            let sharing = updates.sharing.filter(|_| tries < SHARING_TRIES);
+            let (new, holders) = self.build_missing(updates, sharing, &progress)?;
+            let applied = self.commit_updates(updates, &new, &holders);
             if applied.is_err() {
-                self.discard_unnamed(built.iter().map(|(built, _)| built.path.clone()));
+                self.discard_unnamed(new.paths().map(|(_, path)| path));
             }
-            release_memory_of(built.iter().map(|(built, _)| built.content_bytes).sum());
+            release_memory_of(new.built.iter().map(|built| built.content_bytes).sum());
             tries += 1;
             if !matches!(applied, Err(IndexError::Retry)) || tries == APPLY_TRIES {
                 return applied;
@@ -144,12 +157,13 @@ impl Shard {
     fn build_missing(
         &self,
         updates: &Updates<'_>,
+        sharing: Option<Sharing>,
         progress: &dyn ProgressSink,
-    ) -> Result<Vec<BuiltFor>, IndexError> {
+    ) -> Result<(NewSegments<'_>, Vec<Holders>), IndexError> {
         let snapshot = self.snapshot();
         let limit = self.options.content_limit();
         let (mut documents, mut holders) = (Vec::new(), Vec::new());
-        for (&repository, Entry { update, .. }) in &updates.0 {
+        for (&repository, Entry { update, .. }) in &updates.entries {
             check_bases(&snapshot.manifest, update)?;
             let changes = Changes::plan(&snapshot, repository, &update.revisions, limit)?;
             documents.reserve(changes.missing.len());
@@ -159,8 +173,10 @@ impl Shard {
             }
         }
         fail::fail_point!("apply-before-build");
-        let sources: Vec<_> = updates.0.iter().map(|(id, entry)| (*id, entry.source)).collect();
-        let names: Vec<_> = updates.0.values().map(|one| &*one.update.repository.name).collect();
+        let sources: Vec<_> =
+            updates.entries.iter().map(|(id, entry)| (*id, entry.source)).collect();
+        let names: Vec<_> =
+            updates.entries.values().map(|one| &*one.update.repository.name).collect();
         let builder = Builder {
             folder: &self.folder,
             options: &self.options,
@@ -171,28 +187,32 @@ impl Shard {
             own_contents: true,
             layout: Layout::Code,
         };
-        let is_hurried = sources.len() > 1 || self.has_many_small(&snapshot);
-        let built = builder.build_new(&documents, is_hurried)?;
-        fail::fail_point!("apply-after-build");
-        let with_holders = |built: Built| {
-            let of_documents = built.order.iter().map(|number| holders[*number as usize].clone());
-            let of_documents = of_documents.collect();
-            (built, of_documents)
+        let others = snapshot.repositories().filter(|info| !updates.entries.contains_key(&info.id));
+        let infos = others.chain(updates.entries.values().map(|entry| &entry.update.repository));
+        let groups = sharing.map(|sharing| sharing.groups(infos)).unwrap_or_default();
+        let additions = Additions {
+            documents,
+            repositories: updates.entries.keys().copied().collect(),
+            groups: &groups,
+            is_hurried: sources.len() > 1 || self.has_many_small(&snapshot),
         };
-        Ok(built.into_iter().map(with_holders).collect())
+        let new = self.write_segments(&builder, additions)?;
+        fail::fail_point!("apply-after-build");
+        Ok((new, holders))
     }
 
     fn commit_updates(
         &self,
         updates: &Updates<'_>,
-        built: &[BuiltFor],
+        new: &NewSegments<'_>,
+        holders: &[Holders],
     ) -> Result<BTreeMap<RepositoryId, Applied>, IndexError> {
         let _commit = self.commit.lock();
         let snapshot = self.snapshot();
         let limit = self.options.content_limit();
         let mut manifest = snapshot.manifest.clone();
-        let (mut live, mut applied) = (BTreeMap::new(), counts_of(built));
-        for (&id, entry @ Entry { update, .. }) in &updates.0 {
+        let (mut live, mut applied) = (BTreeMap::new(), counts_of(&new.built, holders));
+        for (&id, entry @ Entry { update, .. }) in &updates.entries {
             check_bases(&snapshot.manifest, update)?;
             let changes = Changes::plan_after(live, &snapshot, (id, &update.revisions), limit)?;
             let applied = applied.entry(id).or_default();
@@ -204,26 +224,19 @@ impl Shard {
             live = changes.live;
             update_revisions(&mut manifest, entry);
         }
-        let written = self
-            .write_live(&mut manifest, live)
-            .and_then(|()| self.add_built(&mut manifest, built));
+        let mut sets: HashMap<(u64, RepositoryId, &str), RoaringBitmap> = HashMap::new();
+        new.for_each_document(|index, segment, number| {
+            let (id, revisions) = &holders[index];
+            for name in revisions {
+                sets.entry((segment, *id, name)).or_default().insert(number);
+            }
+        });
+        for ((segment, id, name), set) in sets {
+            live.entry(segment).or_default().set(id, name, set);
+        }
+        let written = self.add_segments(&mut manifest, new, live);
         self.commit_or_discard(manifest, written)?;
         Ok(applied)
-    }
-
-    fn add_built(&self, manifest: &mut Manifest, built: &[BuiltFor]) -> Result<(), IndexError> {
-        for (built, holders) in built {
-            let mut sets: HashMap<(RepositoryId, &str), RoaringBitmap> = HashMap::new();
-            for (document, (id, revisions)) in holders.iter().enumerate() {
-                for name in revisions {
-                    sets.entry((*id, name)).or_default().insert(document as u32);
-                }
-            }
-            let mut live = Live::default();
-            sets.into_iter().for_each(|((id, name), set)| live.set(id, name, set));
-            manifest.segments.push(self.entry_of(built, &live)?);
-        }
-        Ok(())
     }
 
     /// Removes a repository from the index. Unknown repositories are no error.
@@ -288,14 +301,14 @@ impl Shard {
     }
 }
 
-/// A built segment with the repository and the revisions that hold each of its documents.
-type BuiltFor = (Built, Vec<(RepositoryId, Vec<String>)>);
+/// The repository and the revisions that hold a new document.
+type Holders = (RepositoryId, Vec<String>);
 
 /// Counts what new segments add to each repository.
-fn counts_of(built: &[BuiltFor]) -> BTreeMap<RepositoryId, Applied> {
+fn counts_of(built: &[Built], holders: &[Holders]) -> BTreeMap<RepositoryId, Applied> {
     let mut all: BTreeMap<RepositoryId, Applied> = BTreeMap::new();
-    for (built, holders) in built {
-        holders.iter().for_each(|(id, _)| all.entry(*id).or_default().documents_added += 1);
+    holders.iter().for_each(|(id, _)| all.entry(*id).or_default().documents_added += 1);
+    for built in built {
         for (id, stored) in &built.by_repository {
             let applied = all.entry(*id).or_default();
             applied.contents += stored.contents;

@@ -164,6 +164,7 @@ fn apply_all(
     let objects = batch.iter().map(open).collect::<Result<Vec<_>, _>>()?;
     let sources: Vec<_> = objects.iter().map(MirrorSource::new).collect();
     let mut updates = Updates::default();
+    updates.set_sharing(inner.sharing);
     for (one, source) in batch.iter().zip(&sources) {
         updates.insert(&one.update, Some(&one.texts), source);
         // Folders are never batched.

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::{
-    CommitUpdate, Coverage, HistoryCut, IndexError, Maintenance, RepositoryId, RepositoryInfo,
-    Shard, StoredCommits,
+    CommitKey, CommitUpdate, Coverage, HistoryCut, IndexError, Maintenance, NewCommit,
+    RepositoryId, RepositoryInfo, Shard, StoredCommits,
 };
 use gix::hash::ObjectId;
 use tokio::runtime::Handle;
@@ -32,6 +32,8 @@ const SHORT_STEP: Duration = Duration::from_millis(250);
 const LONG_STEP: Duration = Duration::from_secs(20);
 /// Limit on the changed lines of a step, and of a batch of steps.
 const STEP_BYTES: usize = 32 << 20;
+/// The step of a fork may be this many times as large and as long as a long one.
+const FORK_STEP_FACTOR: u32 = 3;
 /// A batch takes no further repository after this time.
 const BATCH_TIME: Duration = Duration::from_secs(2);
 /// With more new commits than this, all commits are listed again.
@@ -375,23 +377,14 @@ impl Step<'_> {
         if unread.is_empty() && known.as_ref().is_some_and(is_same) {
             return Ok(None);
         }
+        let last_stored_with = |key: CommitKey| -> Result<Option<ObjectId>, IndexError> {
+            let keys = shard.commits_stored_with(self.id, key, self.inner.sharing)?;
+            Ok(graph.unread(|key| !keys.contains(key) || stored.has(key)).pop())
+        };
         // Read for at least as long as the listing took, so that frequent interruptions cannot spend most of the time
         // on listing.
-        let (shortest, reading) = (SHORT_STEP.max(started.elapsed()), Instant::now());
-        let (mut commits, mut bytes) = (Vec::new(), 0);
-        let excluded = self.inner.excluded(self.id);
-        for id in unread {
-            let (mut commit, size) = read_commit(trees, id)?;
-            excluded.apply_to(&mut commit);
-            commits.push(commit);
-            bytes += size;
-            let spent = reading.elapsed();
-            if bytes >= self.room
-                || spent >= shortest && (spent >= self.longest || self.others_wait())
-            {
-                break;
-            }
-        }
+        let shortest = SHORT_STEP.max(started.elapsed());
+        let (commits, bytes) = self.read(trees, &unread, shortest, &last_stored_with)?;
         let tip = |(name, commit): (String, String)| {
             let number = object_id(&commit).and_then(|id| graph.number_of(&id));
             (name, (commit, number))
@@ -406,6 +399,42 @@ impl Step<'_> {
             cut: graph.cut,
         };
         Ok(Some((update, bases, bytes)))
+    }
+
+    /// Reads the first of the unread commits, and returns them with their size. A fork shares a segment only if one step
+    /// has all of its commits, so it reads on to the last of them unless a push waits.
+    fn read(
+        &self,
+        trees: &mut Trees<'_, '_>,
+        unread: &[ObjectId],
+        shortest: Duration,
+        last_stored_with: &dyn Fn(CommitKey) -> Result<Option<ObjectId>, IndexError>,
+    ) -> Result<(Vec<NewCommit>, usize), ManagerError> {
+        let (inner, started) = (self.inner, Instant::now());
+        let (mut commits, mut bytes, mut last) = (Vec::new(), 0, None);
+        let excluded = inner.excluded(self.id);
+        for &id in unread {
+            let (mut commit, size) = read_commit(trees, id)?;
+            excluded.apply_to(&mut commit);
+            let key = CommitKey::new(id.as_bytes(), commit.committed);
+            commits.push(commit);
+            bytes += size;
+            let spent = started.elapsed();
+            let is_over = bytes >= self.room
+                || spent >= shortest && (spent >= self.longest || self.others_wait());
+            if is_over && last.is_none() {
+                last = Some(last_stored_with(key)?.unwrap_or(id));
+            }
+            if let Some(last) = last
+                && (last == id
+                    || bytes >= STEP_BYTES * FORK_STEP_FACTOR as usize
+                    || spent >= LONG_STEP * FORK_STEP_FACTOR
+                    || inner.backlog.commits.has(|id| inner.owns_repository(id)))
+            {
+                break;
+            }
+        }
+        Ok((commits, bytes))
     }
 
     fn others_wait(&self) -> bool {

@@ -449,6 +449,9 @@ impl Pending<'_> {
         let mut updates = Updates::default();
         updates.insert(&update, Some(&texts), &source);
         updates.set_branch_kind(id, kind);
+        if kind == BranchKind::Revisions {
+            updates.set_sharing(self.indexing.inner.sharing);
+        }
         let applied = self.shard.apply_all(&updates, &sink)?.remove(&id).unwrap_or_default();
         self.applied.documents_added += applied.documents_added;
         self.applied.documents_removed += applied.documents_removed;
