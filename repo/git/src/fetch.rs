@@ -18,7 +18,7 @@ use super::refs::{RefSnapshot, Selector, TAGS};
 use super::remote::{self, Received};
 use super::{GitError, RemoteUrl, selection};
 
-/// Maximum number of packs in a mirror. Each fetch adds one, which makes lookups of objects slower.
+/// Maximum number of packs in a mirror. Each makes lookups of objects slower, and only small ones are joined.
 /// A mirror with more packs is fetched from scratch.
 const MAX_PACKS: usize = 200;
 /// Number of attempts to remove a folder that another process writes to, and the delay between attempts.
@@ -202,7 +202,7 @@ fn copy(
     let existing = existing.filter(|mirror| mirror.hash() == source.hash);
     let target = Target::new(place, existing, source.hash)?;
     failpoint!("fetch-objects");
-    let files = source.copy_into(&target.mirror, own, context)?;
+    let files = source.copy_into((&target.mirror, target.fresh), own, context)?;
     let mirror = target.finish(place, &source.refs)?;
     Ok(Fetched { mirror, refs: source.refs, notices: source.notices, source: Some(files) })
 }

@@ -21,6 +21,7 @@ use super::error::describe;
 use super::fetch::FetchContext;
 use super::mirror::{Mirror, sync_file, sync_folder};
 use super::own_files::OwnFiles;
+use super::pushed::{note_loose, with_packs};
 use super::refs::{HEADS, RefSnapshot};
 
 /// Bytes copied between two checks for cancellation.
@@ -166,27 +167,39 @@ impl LocalSource {
         Ok(Self { location, objects, hash, refs, notices, shallow })
     }
 
-    /// Copies missing files into the mirror without changing its refs. Returns the files of the source.
+    /// Copies missing files into the mirror without changing its refs. Returns the files that the mirror needs.
     pub(crate) fn copy_into(
         &self,
-        mirror: &Mirror,
+        (mirror, is_first): (&Mirror, bool),
         own: &OwnFiles,
         context: &FetchContext<'_>,
     ) -> Result<SourceFiles, GitError> {
-        let mut copied =
-            Copier { source: self, target: mirror.objects_path(), context, done: 0, total: 0 };
+        let mut copied = Copier {
+            source: self,
+            target: mirror.objects_path(),
+            context,
+            done: 0,
+            total: 0,
+            loose: Vec::new(),
+        };
         // Repacking the source moves objects to other files. Repeat until nothing has moved.
         let mut files = self.files(own)?;
+        let mut needed = with_packs(mirror, files.keys().cloned().collect())?;
         for _ in 0..MAX_ROUNDS {
-            copied.run(&files)?;
+            copied.run(&files, &needed)?;
             let again = self.files(own)?;
             if again.keys().eq(files.keys()) {
                 break;
             }
             files = again;
+            needed = with_packs(mirror, files.keys().cloned().collect())?;
         }
         Self::copy_shallow(Some(self), mirror)?;
-        Ok(SourceFiles(files.into_keys().collect()))
+        // Packing the objects of the first copy would cost more than indexing them.
+        if !is_first {
+            note_loose(mirror, &copied.loose)?;
+        }
+        Ok(SourceFiles(needed))
     }
 
     /// Gives the mirror the source's list of commits without parents.
@@ -401,12 +414,20 @@ struct Copier<'a> {
     context: &'a FetchContext<'a>,
     done: u64,
     total: u64,
+    /// The loose objects that were missing, with their sizes.
+    loose: Vec<(PathBuf, u64)>,
 }
 
 impl Copier<'_> {
-    fn run(&mut self, files: &Files) -> Result<(), GitError> {
-        let missing: Vec<_> =
-            files.iter().filter(|(relative, (_, size))| !self.has(relative, *size)).collect();
+    fn run(&mut self, files: &Files, needed: &BTreeSet<PathBuf>) -> Result<(), GitError> {
+        let missing: Vec<_> = files
+            .iter()
+            .filter(|(relative, (_, size))| {
+                needed.contains(*relative) && !self.has(relative, *size)
+            })
+            .collect();
+        let loose = missing.iter().filter(|(relative, _)| !relative.starts_with("pack"));
+        self.loose.extend(loose.map(|(relative, (_, size))| (relative.to_path_buf(), *size)));
         self.total = self.done + missing.iter().map(|(_, (_, size))| size).sum::<u64>();
         let whole: u64 = files.values().map(|(_, size)| size).sum();
         if whole > self.context.config.max_repository_bytes {

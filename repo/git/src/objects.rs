@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use aeterna_index::{ContentId, ReadError};
 use gix::hash::{Kind as HashKind, ObjectId, Prefix, oid};
@@ -21,6 +22,7 @@ use gix::zlib::Inflate;
 use super::GitError;
 use super::mapping::Mapping;
 use super::mirror::files_in;
+use super::pushed::is_of_loose;
 
 /// Maximum number of bytes that are allocated for an object, whatever the headers of its pack claim.
 const ALLOCATION_LIMIT: usize = 3 << 30;
@@ -47,6 +49,12 @@ pub struct ObjectDb {
     loose: Vec<loose::Store>,
     damaged: Vec<(PathBuf, String)>,
     cache_bytes: usize,
+    /// The indexes that existed when this was opened.
+    listed: BTreeSet<PathBuf>,
+    /// The objects folder, unless the caller is its only writer.
+    shared_folder: Option<PathBuf>,
+    /// See [`ObjectDb::repacked`].
+    repacked: OnceLock<Box<ObjectDb>>,
 }
 
 #[derive(Clone, Copy)]
@@ -59,12 +67,21 @@ impl ObjectDb {
     /// Opens the objects folder of a mirror. Packs that cannot be opened are left out.
     pub fn open(objects: &Path, hash: HashKind, cache_bytes: usize) -> Result<Self, GitError> {
         let alternates = std::fs::read_to_string(objects.join(ALTERNATES)).unwrap_or_default();
-        Self::open_with(
-            objects,
-            &Vec::from_iter(alternates.lines().map(PathBuf::from)),
-            hash,
-            cache_bytes,
-        )
+        let borrowed = Vec::from_iter(alternates.lines().map(PathBuf::from));
+        let db = Self::open_with(objects, &borrowed, hash, cache_bytes)?;
+        Ok(Self { shared_folder: Some(objects.to_owned()), ..db })
+    }
+
+    /// Opens the folder again if loose objects have moved into a pack. Unlike packs, they cannot be read after their
+    /// removal.
+    fn repacked(&self) -> Option<&Self> {
+        if self.repacked.get().is_none() {
+            let folder = self.shared_folder.as_ref()?;
+            indexes(folder).ok()?.difference(&self.listed).find(|path| is_of_loose(path))?;
+            let db = Self::open(folder, self.hash, self.cache_bytes).ok()?;
+            self.repacked.get_or_init(|| Box::new(db));
+        }
+        self.repacked.get().map(Box::as_ref)
     }
 
     /// Borrowed folders that are gone are left out.
@@ -105,6 +122,9 @@ impl ObjectDb {
             loose: objects.iter().map(|folder| loose::Store::at(folder, hash)).collect(),
             damaged: Vec::new(),
             cache_bytes: cache_bytes.max(1),
+            listed: indexes.clone(),
+            shared_folder: None,
+            repacked: OnceLock::new(),
         };
         for path in indexes {
             match open_pack(path, hash, db.packs.len()) {
@@ -149,7 +169,9 @@ impl ObjectDb {
     /// Whether an object exists. Packed objects are not read.
     #[doc(hidden)]
     pub fn has(&self, id: &oid) -> bool {
-        self.find(id, 0).is_some() || self.find_loose(id).is_ok()
+        self.find(id, 0).is_some()
+            || self.find_loose(id).is_ok()
+            || self.repacked().is_some_and(|db| db.has(id))
     }
 
     /// Returns the store of a loose object, with its kind and size.
@@ -183,6 +205,9 @@ impl ObjectDb {
             let mut entries = 0..0;
             index.lookup_prefix(prefix, Some(&mut entries));
             found.extend(entries.map(|entry| index.oid_at_index(entry).to_owned()));
+        }
+        if let Some(db) = self.repacked() {
+            found.extend(db.with_prefix(prefix)?);
         }
         Ok(found.into_iter().collect())
     }
@@ -242,13 +267,18 @@ impl ObjectReader<'_> {
                 self.last = place.pack;
                 self.read_packed(place, limit, into)
             }
-            None => self.read_loose(id, limit, into),
+            None => self.read_loose(id, limit, into).or_else(|error| {
+                let mut reader = self.db.repacked().ok_or(error)?.reader();
+                reader.hops = self.hops;
+                reader.read(id, limit, into)
+            }),
         }
     }
 
     pub fn header(&mut self, id: &oid) -> Result<(Kind, u64), ReadError> {
         let Some(place) = self.db.find(id, self.last) else {
-            return self.db.find_loose(id).map(|(_, kind, size)| (kind, size));
+            let header = self.db.find_loose(id).map(|(_, kind, size)| (kind, size));
+            return header.or_else(|error| self.db.repacked().ok_or(error)?.reader().header(id));
         };
         let pack = &self.db.packs[place.pack];
         let entry = pack.data.entry(place.offset).map_err(corrupt)?;

@@ -1,4 +1,4 @@
-//! Joins the packs of document mirrors. Each import adds a small pack, and small packs are joined into larger ones.
+//! Joins the packs of a mirror. Each import or [push](super::pushed) adds a small pack, and small packs are joined into larger ones.
 //!
 //! Imports do not wait for a join. A join only reads the mirror, and writes the new pack to a separate folder. The next
 //! import moves that pack into place with a rename.
@@ -22,9 +22,20 @@ const MAX_PACKS: usize = 50;
 /// Packs with at least this many objects are never joined. Even repositories with millions of documents have few such
 /// packs.
 const LARGE: u64 = 500_000;
-const JOINED: &str = "joined";
+pub(super) const JOINED: &str = "joined";
 /// File in [`JOINED`] that names the joined pack and the packs that it replaces. It is written last.
 const NAMES: &str = "names";
+
+pub(super) struct Join<'a> {
+    /// The indexes of the packs to replace.
+    pub(super) packs: &'a [PathBuf],
+    /// Further objects, in hex.
+    pub(super) loose: &'a [&'a str],
+    /// Start of the new pack's name.
+    pub(super) prefix: &'a str,
+    /// Number of objects that are tried as the base of a new delta. Existing deltas are reused.
+    pub(super) window: u32,
+}
 
 impl Git<'_> {
     /// Joins small packs if there are many. [`Mirror::replace_joined_packs`] puts the result in place.
@@ -35,11 +46,12 @@ impl Git<'_> {
         }
         // A crash leaves an unfinished folder.
         remove_folder(&folder)?;
-        let packs = to_join(sizes(mirror)?);
+        let packs = to_join(sizes(mirror)?, MAX_PACKS);
         if packs.is_empty() {
             return Ok(());
         }
-        let joined = self.join(mirror, &folder, &packs);
+        let joined =
+            self.join(mirror, &Join { packs: &packs, loose: &[], prefix: "pack", window: 0 });
         if joined.is_err() {
             // A failed cleanup must not mask the original error.
             let _ = remove_folder(&folder);
@@ -47,7 +59,9 @@ impl Git<'_> {
         joined
     }
 
-    fn join(&self, mirror: &Mirror, folder: &Path, packs: &[PathBuf]) -> Result<(), GitError> {
+    pub(super) fn join(&self, mirror: &Mirror, join: &Join<'_>) -> Result<(), GitError> {
+        let Join { packs, loose, prefix, window } = *join;
+        let folder = &mirror.path().join(JOINED);
         // Do not create parent folders: the mirror may be removed meanwhile, and must not reappear.
         for part in ["", "pack", "info"] {
             let part = folder.join(part);
@@ -56,16 +70,18 @@ impl Git<'_> {
         // `git` writes temporary files to its objects folder. It gets a separate folder, because a concurrent import
         // would delete such files from the mirror.
         write_durably(&folder.join("info/alternates"), b"../objects\n")?;
-        let mut objects = String::new();
+        let mut objects: String = loose.iter().flat_map(|id| [*id, "\n"]).collect();
         for pack in packs {
             list_objects(pack, mirror.hash(), &mut objects)?;
         }
         let mut command = self.command(mirror);
         command.env("GIT_OBJECT_DIRECTORY", folder);
-        // Existing deltas are reused, and no new ones are computed.
-        command.args(["pack-objects", "-q", "--window=0"]).arg(folder.join("pack/pack"));
+        // This limits the memory of the search for deltas.
+        command.args(["-c", "core.bigFileThreshold=16m", "-c", "pack.windowMemory=64m"]);
+        command.args(["pack-objects", "-q", "--delta-base-offset", &format!("--window={window}")]);
+        command.arg(folder.join("pack").join(prefix));
         let sum = self.run(command, objects.as_bytes(), mirror.path())?;
-        let mut names = format!("pack-{}\n", String::from_utf8_lossy(sum.trim_ascii()));
+        let mut names = format!("{prefix}-{}\n", String::from_utf8_lossy(sum.trim_ascii()));
         for end in ["pack", "idx"] {
             let path = folder.join("pack").join(names.trim_end()).with_extension(end);
             let synced = File::open(&path).and_then(|file| file.sync_all());
@@ -121,7 +137,7 @@ impl Mirror {
 }
 
 /// Returns the indexes of a mirror's packs with their number of objects. Damaged ones are left out.
-fn sizes(mirror: &Mirror) -> Result<Vec<(u64, PathBuf)>, GitError> {
+pub(super) fn sizes(mirror: &Mirror) -> Result<Vec<(u64, PathBuf)>, GitError> {
     let size = |path: PathBuf| {
         let index = index::File::at(&path, mirror.hash()).ok()?;
         Some((u64::from(index.num_objects()), path))
@@ -131,9 +147,9 @@ fn sizes(mirror: &Mirror) -> Result<Vec<(u64, PathBuf)>, GitError> {
 
 /// Selects the packs to join, keeping a geometric progression: each remaining pack has at least twice as many objects
 /// as all smaller packs together. So few packs remain, and each object is copied only a few times.
-fn to_join(mut packs: Vec<(u64, PathBuf)>) -> Vec<PathBuf> {
+pub(super) fn to_join(mut packs: Vec<(u64, PathBuf)>, max_packs: usize) -> Vec<PathBuf> {
     packs.retain(|(objects, _)| *objects < LARGE);
-    if packs.len() <= MAX_PACKS {
+    if packs.len() <= max_packs {
         return Vec::new();
     }
     packs.sort();
@@ -151,7 +167,11 @@ fn to_join(mut packs: Vec<(u64, PathBuf)>) -> Vec<PathBuf> {
 }
 
 /// Appends the ids of a pack's objects, in their order in the pack.
-fn list_objects(index: &Path, hash: HashKind, into: &mut String) -> Result<(), GitError> {
+pub(super) fn list_objects(
+    index: &Path,
+    hash: HashKind,
+    into: &mut String,
+) -> Result<(), GitError> {
     let file = index::File::at(index, hash)
         .map_err(|error| GitError::Mirror { path: index.to_owned(), detail: error.to_string() })?;
     let mut objects: Vec<(u64, u32)> =
@@ -344,7 +364,7 @@ mod tests {
     fn pack_sizes_form_a_geometric_progression() {
         let join = |packs: &mut Vec<u64>| {
             let named = |(at, objects): (usize, &u64)| (*objects, PathBuf::from(at.to_string()));
-            let joined = to_join(packs.iter().enumerate().map(named).collect());
+            let joined = to_join(packs.iter().enumerate().map(named).collect(), MAX_PACKS);
             let at = |path: &PathBuf| path.to_str().unwrap().parse::<usize>().unwrap();
             let joined: Vec<usize> = joined.iter().map(at).collect();
             let sum: u64 = joined.iter().map(|at| packs[*at]).sum();

@@ -9,6 +9,7 @@ use super::GitError;
 use super::bundle::Git;
 use super::fetch::remove_folder;
 use super::mirror::{Mirror, files_in, sync_folder, write_durably};
+use super::packs::JOINED;
 
 impl Git<'_> {
     /// Adds a pack to the mirror `into`, with the objects of `mirror` that `tips` reach and `without` do not.
@@ -68,6 +69,7 @@ impl Mirror {
         }
         sync_folder(&folder)?;
         between()?;
+        remove_folder(&self.path().join(JOINED))?;
         let (indexes, others): (Vec<_>, Vec<_>) =
             old.into_iter().partition(|path| has_extension(path, "idx"));
         for path in indexes.into_iter().chain(others) {

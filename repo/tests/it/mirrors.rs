@@ -259,3 +259,32 @@ async fn bundles_follow_rewritten_history_and_removals() {
     }
     b.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn many_small_pushes_keep_the_full_bundle_and_leave_few_files_in_the_mirror() {
+    let shared = SharedStorage::new();
+    let a = shared.open("a").await;
+    activate_all(&a, 1).await;
+    let origin = Origin::with_file("a", "one");
+    let id = add(&a, &origin.url(), &[]).await.id;
+    let first = bundled(&shared, id, 1, &origin.head()).await;
+    for number in 0..26 {
+        for file in ["b", "c", "d", "e"] {
+            origin.write(file, format!("{file} {number}").as_bytes());
+        }
+        let commit = origin.commit("push");
+        sync(&a, id).await;
+        let files = bundled(&shared, id, 2 + number % 24, &commit).await;
+        assert_eq!(files["000000.bundle"], first["000000.bundle"]);
+    }
+    settled(&a).await;
+    a.shutdown().await;
+    let counted = git(&shared.config("a").base_path.join(id.to_string()), &["count-objects"]);
+    assert!(counted.starts_with("27 objects"), "{counted}");
+    drop(origin);
+    let b = shared.open("b").await;
+    activate_all(&b, 2).await;
+    assert_eq!(content(&b, id, "a").await, b"one");
+    assert_eq!(content(&b, id, "b").await, b"b 25");
+    b.shutdown().await;
+}

@@ -13,6 +13,7 @@ use super::queue::{Needs, Outcome};
 use super::refs_with_objects;
 use crate::ManagerError;
 use crate::git::{Git, Mirror, remove_folder};
+use crate::manager::inner::Inner;
 use crate::repository::Repository;
 
 const MIN_UNREACHABLE_BYTES: u64 = 1 << 20;
@@ -20,13 +21,40 @@ const MIN_UNREACHABLE_BYTES: u64 = 1 << 20;
 const UNREACHABLE_SHARE: u64 = 4;
 
 pub(super) fn run(pass: &Pass<'_>, repository: &Repository) -> Result<Outcome, ManagerError> {
+    compact(pass, repository, false)
+}
+
+/// Like [`run`], however few objects are unreachable.
+pub(super) fn force(pass: &Pass<'_>, repository: &Repository) -> Result<Outcome, ManagerError> {
+    compact(pass, repository, true)
+}
+
+/// Returns the objects from which everything that the mirror must keep is reachable, sorted.
+pub(super) fn tips(
+    inner: &Inner,
+    mirror: &Mirror,
+    repository: &Repository,
+) -> Result<Vec<ObjectId>, ManagerError> {
+    let (mut tips, objects) = (inner.indexed_commits(repository), mirror.objects(1)?);
+    tips.retain(|commit| objects.has(commit));
+    tips.extend(refs_with_objects(mirror)?.into_iter().map(|(_, id)| id));
+    tips.sort_unstable();
+    tips.dedup();
+    Ok(tips)
+}
+
+fn compact(
+    pass: &Pass<'_>,
+    repository: &Repository,
+    is_forced: bool,
+) -> Result<Outcome, ManagerError> {
     let (inner, id) = (pass.inner, repository.id);
     let Some(mirror) = Mirror::open(&inner.mirror_path(id))? else { return Ok(Outcome::Done) };
     let (config, stop) = (&inner.config.git, || pass.is_interrupted());
     let git = Git { program: &config.git_program, timeout: config.bundle_timeout, stop: &stop };
     let folder = inner.config.base_path.join(format!("tmp-{id}.compacted"));
     let compaction = Compaction { pass, repository, mirror: &mirror, git, folder: &folder };
-    let outcome = compaction.run();
+    let outcome = compaction.run(is_forced);
     remove_folder(&folder)?;
     outcome
 }
@@ -40,12 +68,12 @@ struct Compaction<'a> {
 }
 
 impl Compaction<'_> {
-    fn run(&self) -> Result<Outcome, ManagerError> {
+    fn run(&self, is_forced: bool) -> Result<Outcome, ManagerError> {
         let (inner, id) = (self.pass.inner, self.repository.id);
-        let tips = self.tips(self.repository)?;
+        let tips = tips(inner, self.mirror, self.repository)?;
         let bytes = self.unreachable_bytes(&tips)?;
         self.record(&tips, bytes)?;
-        if bytes < MIN_UNREACHABLE_BYTES.max(self.mirror.size() / UNREACHABLE_SHARE) {
+        if !is_forced && bytes < MIN_UNREACHABLE_BYTES.max(self.mirror.size() / UNREACHABLE_SHARE) {
             return Ok(Outcome::Done);
         }
         if self.has_queued_push()? {
@@ -56,18 +84,20 @@ impl Compaction<'_> {
         let record = self.pass.runtime.block_on(inner.catalog.record(id))?;
         let Some(record) = record else { return Ok(Outcome::Done) };
         // Jobs may have run meanwhile. Their pushes need the commits that they overwrote.
-        let now = self.tips(&record.repository)?;
+        let now = self::tips(inner, self.mirror, &record.repository)?;
         if now != tips {
             if self.has_queued_push()? {
                 return Ok(Outcome::Deferred);
             }
             self.git.copy_reachable(self.mirror, (&now, &tips), &compacted)?;
         }
+        if inner.cluster.is_some() {
+            marks::set_needs_full_bundle(self.mirror.path())?;
+        }
         self.mirror.replace_objects(&compacted, || Ok(()))?;
         self.record(&now, 0)?;
         tracing::info!(repository = %id, bytes, "dropped unreachable objects of a mirror");
         if inner.cluster.is_some() {
-            inner.mirrors.note(id, |notes| notes.needs_full_bundle = true);
             inner.mirrors.request(id, Needs::EXCHANGE);
         }
         Ok(Outcome::Done)
@@ -77,16 +107,6 @@ impl Compaction<'_> {
     fn has_queued_push(&self) -> Result<bool, ManagerError> {
         let oldest = self.pass.inner.catalog.oldest_push(self.repository.id);
         Ok(self.pass.runtime.block_on(oldest)?.is_some())
-    }
-
-    fn tips(&self, repository: &Repository) -> Result<Vec<ObjectId>, ManagerError> {
-        let (mut tips, objects) =
-            (self.pass.inner.indexed_commits(repository), self.mirror.objects(1)?);
-        tips.retain(|commit| objects.has(commit));
-        tips.extend(refs_with_objects(self.mirror)?.into_iter().map(|(_, id)| id));
-        tips.sort_unstable();
-        tips.dedup();
-        Ok(tips)
     }
 
     fn unreachable_bytes(&self, tips: &[ObjectId]) -> Result<u64, ManagerError> {
