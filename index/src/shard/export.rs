@@ -75,7 +75,7 @@ impl Shard {
             }
         }
         let histories = manifest.repositories.values().filter_map(|state| state.history.as_ref());
-        for name in histories.map(HistoryEntry::file) {
+        for name in histories.flat_map(HistoryEntry::files) {
             match self.link(name, into) {
                 Ok(file) => files.push(file),
                 // A damaged history is left out; it is rebuilt later.

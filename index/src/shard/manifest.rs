@@ -96,7 +96,7 @@ impl RepositoryState {
 
     /// Whether some of its commits are not covered by the history yet.
     pub(crate) fn history_pending(&self) -> bool {
-        let read = self.history.as_ref().map(|history| &history.commits);
+        let read = self.history.as_ref().map(|history| &history.newest().commits);
         let is_read = |(name, revision): (&RevisionName, &RevisionState)| {
             read.is_some_and(|commits| commits.get(name) == Some(&revision.commit))
         };
@@ -214,7 +214,7 @@ impl Manifest {
     pub(crate) fn files(&self) -> impl Iterator<Item = String> {
         let histories = self.repositories.values().filter_map(|state| state.history.as_ref());
         let segments = self.segments.iter().flat_map(SegmentEntry::files);
-        segments.chain(histories.map(HistoryEntry::file))
+        segments.chain(histories.flat_map(HistoryEntry::files))
     }
 
     pub(crate) fn names(&self) -> HashSet<String> {

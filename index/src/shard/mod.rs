@@ -18,6 +18,7 @@ mod damage;
 mod exclusions;
 mod export;
 pub(crate) mod folder;
+mod forks;
 mod gate;
 mod history;
 mod history_archive;
@@ -97,6 +98,8 @@ pub struct Shard {
     commit: Mutex<()>,
     /// Held while symbols are extracted or segments are merged.
     maintenance: Mutex<()>,
+    /// Held by an update that adds a fork to existing segments.
+    extending: Mutex<()>,
     /// The segments of [`Shard::request_quiet_merge`].
     quiet_merge: Mutex<Vec<u64>>,
     /// Repositories that are being updated.
@@ -173,6 +176,7 @@ impl Shard {
             past: Mutex::default(),
             commit: Mutex::default(),
             maintenance: Mutex::default(),
+            extending: Mutex::default(),
             quiet_merge: Mutex::default(),
             busy: Mutex::default(),
             queried: Mutex::default(),

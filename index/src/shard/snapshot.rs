@@ -254,8 +254,7 @@ fn histories(
             _ => unread.push((*id, entry)),
         }
     }
-    let read =
-        folder.map(&unread, |(_, entry)| History::from_file(folder.open(&entry.file())?, entry));
+    let read = folder.map(&unread, |(_, entry)| History::open(folder, entry));
     for ((id, _), history) in unread.iter().zip(read) {
         match history {
             Ok(history) => {

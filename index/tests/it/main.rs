@@ -36,6 +36,7 @@ mod planned;
 mod pulled;
 mod questions;
 mod ranked;
+mod recognised;
 mod recompression;
 mod released_query;
 mod released_results;

@@ -57,6 +57,7 @@ mod packs;
 mod patch;
 mod progress;
 mod publicity;
+mod pushed;
 mod refs;
 mod remerge;
 mod remote;

@@ -27,6 +27,32 @@ pub(super) async fn verify_mirror(
     .await
 }
 
+/// Removes the files that a local source has dropped, and packs the objects of small pushes. This follows indexing,
+/// which needs the old commits.
+pub(super) async fn shrink_mirror(
+    inner: &Arc<Inner>,
+    record: &Record,
+    fetched: Arc<Fetched>,
+    cancel: &Arc<AtomicBool>,
+) {
+    let is_of_git = matches!(StoredUrl::read(&record.repository.url), StoredUrl::Git(_));
+    let (inner, cancel, id) = (inner.clone(), cancel.clone(), record.repository.id);
+    let shrink = move || {
+        fetched.prune()?;
+        if is_of_git && inner.has_git() {
+            aeterna_index::yield_to_searches(inner.config.background_nice);
+            let (config, stop) = (&inner.config.git, || cancel.load(Ordering::Acquire));
+            let (program, timeout) = (&config.git_program, config.bundle_timeout);
+            git::Git { program, timeout, stop: &stop }.pack_pushes(&fetched)?;
+        }
+        Ok(())
+    };
+    match blocking::run("prune", shrink).await {
+        Ok(()) | Err(ManagerError::Git(GitError::Cancelled)) => {}
+        Err(error) => tracing::warn!(repository = %id, %error, "cannot repack a mirror"),
+    }
+}
+
 pub(super) async fn restore_mirror(
     inner: &Arc<Inner>,
     (record, archive): (&Record, Option<&Archive>),

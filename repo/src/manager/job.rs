@@ -9,7 +9,7 @@ use aeterna_index::{Applied, RepositoryId};
 use super::archiving;
 use super::batches::{self, FirstUpdate};
 use super::blocking;
-use super::fetching::{fetch, restore_mirror, verify_mirror};
+use super::fetching::{fetch, restore_mirror, shrink_mirror, verify_mirror};
 use super::folders;
 use super::history_archive;
 use super::indexing::{self, Indexer};
@@ -168,11 +168,7 @@ async fn index(
     record_fetch(inner, id, &fetched).await?;
     index_fetched(inner, (job, &wanted), (&fetched, upload), cancel).await?;
     inner.visibility.clear_outdated(id);
-    // Packs that a local source has since repacked were kept to diff against the old commits. Indexing is done, so
-    // remove them.
-    if let Err(error) = blocking::run("prune", move || Ok(fetched.prune()?)).await {
-        tracing::warn!(repository = %id, %error, "cannot remove old packs of a mirror");
-    }
+    shrink_mirror(inner, &record, fetched, cancel).await;
     drop(lock);
     // The mirror of a local repository has the files of its source, and documents are never overwritten.
     let url = &record.repository.url;

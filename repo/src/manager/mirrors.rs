@@ -115,7 +115,7 @@ fn run_next(inner: &Inner, runtime: &Handle) {
 }
 
 impl Inner {
-    fn has_git(&self) -> bool {
+    pub(super) fn has_git(&self) -> bool {
         *self.mirrors.has_git.get_or_init(|| git::is_installed(&self.config.git.git_program))
     }
 
