@@ -5,7 +5,7 @@
 //! what it has fetched.
 //!
 //! Cold storage holds a mirror as git bundles. A full bundle is followed by one incremental bundle per sync. When the
-//! incremental bundles are too many or too large, a new full bundle replaces them.
+//! incremental bundles are too many, one replaces them; when they are too large, a new full bundle does.
 
 mod backup;
 mod compaction;

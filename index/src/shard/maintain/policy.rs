@@ -11,7 +11,7 @@ use std::time::Duration;
 /// The fixed cost of a merge, in bytes of content. Rewriting a smaller segment adds little to it.
 const FIXED_BYTES: u64 = 128 << 10;
 /// Maximum write amplification of a merge that is due at once.
-const MAX_AMPLIFICATION: u64 = 4;
+const MAX_AMPLIFICATION: u64 = 3;
 /// Fewer new bytes count as this many, since even the smallest segment slows down searches.
 const MIN_NEW_BYTES: u64 = 8 << 10;
 /// The quiet time of a merge is this times the square of its write amplification.

@@ -126,20 +126,31 @@ impl MirrorBackup<'_> {
         let (home, started) = (self.inner.mirror_path(self.id), Instant::now());
         let (new, refs) = self.download_metadata(files, folder, new)?;
         let existing = Mirror::open(&home).ok().flatten().filter(|old| old.hash() == new.hash());
-        let present = marks::stored(&home).filter(|present| {
-            let is_prefix = |stored: &Stored| stored.bundles.starts_with(&present.bundles);
-            stored.is_some_and(is_prefix) && !marks::is_damaged(&home)
+        let bytes: u64 = files.values().map(|file| file.bytes).sum();
+        let present = marks::stored(&home).zip(stored).and_then(|(present, stored)| {
+            let pairs = present.bundles.iter().zip(&stored.bundles);
+            let common = pairs.take_while(|(a, b)| a == b).count();
+            // A bundle that replaces incremental ones repeats their objects. Joining packs drops only small repetitions.
+            let has_room = |mirror: &Mirror| mirror.size() <= 2 * bytes;
+            let is_joined = || 0 < common && common < stored.bundles.len();
+            let is_usable = common == present.bundles.len()
+                || is_joined() && existing.as_ref().is_some_and(has_room);
+            (is_usable && !marks::is_damaged(&home)).then_some(common)
         });
         if let (Some(mirror), Some(present)) = (&existing, present) {
             mirror.remove_leftovers()?;
-            match self.add_bundles(mirror, (files, present.bundles.len()), folder) {
+            match self.add_bundles(mirror, (files, present), folder) {
                 // The mirror lacks objects that the new bundles build on.
                 Err(ManagerError::Git(GitError::Bundle { .. })) => {}
                 added => {
                     added?;
                     mirror.sync()?;
                     adopt_refs(mirror, &new, &refs)?;
-                    return Ok(marks::set_downloaded(&home, stored)?);
+                    marks::set_downloaded(&home, stored)?;
+                    if let Err(error) = self.with_git(|git| git.join_small_packs(mirror)) {
+                        tracing::warn!(repository = %self.id, %error, "cannot repack a mirror");
+                    }
+                    return Ok(());
                 }
             }
         }
@@ -156,7 +167,6 @@ impl MirrorBackup<'_> {
             git::sync_folder(&self.inner.config.base_path)?;
         }
         let seconds = started.elapsed().as_secs_f64();
-        let bytes: u64 = files.values().map(|file| file.bytes).sum();
         self.inner.mirrors_restored.restored(bytes);
         let message =
             format!("its mirror was restored from cold storage: {bytes} bytes in {seconds:.1} s");

@@ -16,16 +16,21 @@ use crate::cold_storage::ColdManifest;
 use crate::git::{BundleContents, GitError, Mirror, Tips, remove_folder};
 use crate::repository::Repository;
 
-const MAX_INCREMENTS: usize = 50;
+/// The next upload replaces this many incremental bundles by one.
+const MAX_INCREMENTS: usize = 24;
+/// That is a full bundle if they have more than one in this many bytes of the last.
+const JOINED_PART: u64 = 4;
 /// Incremental bundles are kept up to this total size, even if the full bundle is smaller.
 const SMALL_INCREMENTS: u64 = 1 << 20;
 /// Maximum number of unchanged revisions that an incremental bundle builds on.
 const MAX_OLD_TIPS: usize = 256;
 /// File with object ids. The bundles hold these objects and everything that they refer to.
 const TIPS_FILE: &str = "tips";
+/// The [`TIPS_FILE`] of the full bundle alone. Uploads of earlier versions drop it.
+const FULL_TIPS_FILE: &str = "full-tips";
 
 struct BundlePlan {
-    /// Stored bundles to keep, in the order of their names.
+    /// Stored bundles to keep, with the [`FULL_TIPS_FILE`].
     kept: Files,
     /// Objects that these bundles have with everything that they refer to, sorted.
     without: Vec<ObjectId>,
@@ -107,7 +112,7 @@ impl MirrorBackup<'_> {
             let into = folder.join(format!("{number:06}.bundle"));
             self.with_git(|git| git.create_bundle(mirror, &contents, &into))
         };
-        match create(kept.len(), BundleContents { refs: new, without }) {
+        match create(bundles(&kept).count(), BundleContents { refs: new, without }) {
             // The mirror may lack objects of former commits. A full bundle of its refs needs none of them.
             Err(GitError::Bundle { .. }) => {
                 kept.clear();
@@ -126,7 +131,7 @@ impl MirrorBackup<'_> {
         Ok(Stored::of(&manifest))
     }
 
-    /// Plans an incremental bundle, or a full one if the existing increments are too many or too large.
+    /// Plans an incremental bundle, or a full one if the existing increments are too large.
     fn plan(
         &self,
         mirror: &Mirror,
@@ -139,7 +144,7 @@ impl MirrorBackup<'_> {
         else {
             return Ok(plan);
         };
-        let bundles: Files =
+        let mut bundles: Files =
             bundles(files).map(|(name, file)| (name.clone(), file.clone())).collect();
         let full = bundles.values().next().map_or(0, |file| file.bytes);
         let increments: u64 = bundles.values().skip(1).map(|file| file.bytes).sum();
@@ -147,13 +152,18 @@ impl MirrorBackup<'_> {
             files.get("config").is_some_and(|file| file.is_at(&folder.join("config")));
         // The tips of a shallow history do not tell which objects cold storage has.
         let is_shallow = folder.join("shallow").exists() || files.contains_key("shallow");
-        if bundles.len() > MAX_INCREMENTS
-            || increments > full.max(SMALL_INCREMENTS)
-            || !same_format
-            || is_shallow
-        {
+        if increments > full.max(SMALL_INCREMENTS) || !same_format || is_shallow {
             return Ok(plan);
         }
+        let full_tips = if bundles.len() == 1 { Some(tips) } else { files.get(FULL_TIPS_FILE) };
+        let tips = if bundles.len() > MAX_INCREMENTS {
+            let is_small = increments <= full.max(SMALL_INCREMENTS) / JOINED_PART;
+            let Some(full_tips) = full_tips.filter(|_| is_small) else { return Ok(plan) };
+            bundles = Files::from_iter(bundles.pop_first());
+            full_tips
+        } else {
+            tips
+        };
         let path = folder.join("tips-before");
         match self.wait(self.cold.restore_mirror_file(tips, &path)) {
             Err(ManagerError::Cold(error)) if error.is_lost() => {
@@ -170,6 +180,7 @@ impl MirrorBackup<'_> {
         plan.without = known.filter(|id| reader.header(id).is_ok()).collect();
         plan.without.sort_unstable();
         plan.kept = bundles;
+        plan.kept.extend(full_tips.map(|file| (FULL_TIPS_FILE.to_owned(), file.clone())));
         Ok(plan)
     }
 
