@@ -22,6 +22,7 @@ const PERF_STOP_DEADLINE: Duration = Duration::from_secs(60);
 pub(super) struct Side<'a> {
     target: Target,
     database: Option<&'a Database<'a>>,
+    warm_ups: usize,
 }
 
 /// Milliseconds of processor time for one search.
@@ -42,11 +43,12 @@ impl Cost {
 
 impl<'a> Side<'a> {
     pub(super) fn of(deployment: &'a Deployment<'a>) -> Result<Self> {
-        Ok(Self { target: deployment.target()?, database: deployment.database.as_ref() })
+        let warm_ups = if deployment.topology.copies() > 1 { deployment.nodes.len() } else { 1 };
+        Ok(Self { target: deployment.target()?, database: deployment.database.as_ref(), warm_ups })
     }
 
     pub(super) fn zoekt(zoekt: &Zoekt) -> Self {
-        Self { target: Target::zoekt(zoekt), database: None }
+        Self { target: Target::zoekt(zoekt), database: None, warm_ups: 1 }
     }
 }
 
@@ -64,15 +66,17 @@ pub(super) fn verified_files(deployment: &Deployment<'_>, literals: &[Pattern]) 
     Ok(to_f64(verified) / to_f64(literals.len() as u64))
 }
 
-/// Returns the cost of each side, after a pass that is not measured. A literal goes to the same node in each pass, and so
-/// to the same copies unless the cluster chooses others.
+/// Returns the cost of each side, after passes that are not measured. With replicas, these send each literal to each node,
+/// so that all copies have read its pages.
 pub(super) fn measure(
     sides: &[Side<'_>],
     literals: &[Pattern],
     passes: usize,
 ) -> Result<Vec<Cost>> {
-    for Side { target, .. } in sides {
-        target.turn(&target.requests(literals), 0)?;
+    for Side { target, warm_ups, .. } in sides {
+        for first_node in 0..*warm_ups {
+            target.turn(&target.requests(literals), first_node)?;
+        }
     }
     let share = |time: Duration| milliseconds(time) / to_f64((passes * literals.len()) as u64);
     let zero =
