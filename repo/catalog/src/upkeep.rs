@@ -1,14 +1,61 @@
-//! The end of each shard's last upkeep, so that its schedule survives restarts and moves.
+//! The end of each shard's last upkeep, so that its schedule survives restarts and moves, and the recent removals.
 
 use std::ops::Range;
 
+use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
+use uuid::Uuid;
 
 use super::{Catalog, CatalogError, now, on, time_of};
 
+/// Time for which the upkeep looks for late uploads of a removed repository.
+const REMOVAL_MILLIS: i64 = 7 * 24 * 3600 * 1000;
+
 #[boxed]
 impl Catalog {
+    #[doc(hidden)]
+    pub async fn record_removal(&self, shard: u32, id: RepositoryId) -> Result<(), CatalogError> {
+        let set = on!(self, pool => sqlx::query(
+            "INSERT INTO codesearch_removals (shard, repository_id, removed_at) VALUES ($1, $2, $3) \
+             ON CONFLICT DO NOTHING",
+        )
+        .bind(i64::from(shard))
+        .bind(id.0)
+        .bind(now())
+        .execute(pool)
+        .await
+        .map(drop));
+        set.map_err(CatalogError::database("recording a removal"))
+    }
+
+    /// Lists the recently removed repositories of a shard, unless their ids are in use again.
+    #[doc(hidden)]
+    pub async fn removals(&self, shard: u32) -> Result<Vec<RepositoryId>, CatalogError> {
+        let ids = on!(self, pool => sqlx::query_scalar::<_, Uuid>(
+            "SELECT m.repository_id FROM codesearch_removals m WHERE m.shard = $1 \
+             AND NOT EXISTS (SELECT 1 FROM codesearch_repositories r WHERE r.id = m.repository_id)",
+        )
+        .bind(i64::from(shard))
+        .fetch_all(pool)
+        .await);
+        let ids = ids.map_err(CatalogError::database("listing removals"))?;
+        Ok(ids.into_iter().map(RepositoryId).collect())
+    }
+
+    #[doc(hidden)]
+    pub async fn expire_removals(&self, shard: u32) -> Result<(), CatalogError> {
+        let deleted = on!(self, pool => sqlx::query(
+            "DELETE FROM codesearch_removals WHERE shard = $1 AND removed_at < $2",
+        )
+        .bind(i64::from(shard))
+        .bind(now() - REMOVAL_MILLIS)
+        .execute(pool)
+        .await
+        .map(drop));
+        deleted.map_err(CatalogError::database("expiring removals"))
+    }
+
     #[doc(hidden)]
     pub async fn record_upkeep(&self, shard: u32) -> Result<(), CatalogError> {
         let set = on!(self, pool => sqlx::query(

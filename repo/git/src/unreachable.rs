@@ -16,9 +16,9 @@ impl Mirror {
         folder_size(&self.objects_path())
     }
 
-    /// Counts an object once, even if several packs have it. Nothing may write to the mirror meanwhile.
+    /// Returns the number of distinct objects, and the wrapping sum of their ids. Nothing may write to the mirror meanwhile.
     #[doc(hidden)]
-    pub fn count_objects(&self) -> Result<usize, GitError> {
+    pub fn count_objects(&self) -> Result<(usize, u64), GitError> {
         // Eight bytes tell the objects of one repository apart, in a quarter of the memory.
         let prefix = |id: &oid| id.as_bytes().first_chunk().copied().map_or(0, u64::from_be_bytes);
         let loose = loose::Store::at(self.objects_path(), self.hash());
@@ -31,7 +31,7 @@ impl Mirror {
         }
         ids.sort_unstable();
         ids.dedup();
-        Ok(ids.len())
+        Ok((ids.len(), ids.into_iter().fold(0, u64::wrapping_add)))
     }
 }
 

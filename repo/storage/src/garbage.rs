@@ -53,15 +53,15 @@ impl ColdStorage {
         self.collect(newest, newest.position.epoch, grace).await
     }
 
-    /// Removes the mirror of a repository that no longer exists, unless it was written within `grace`.
+    /// Removes the mirror and the archives of a removed repository.
     #[doc(hidden)]
-    pub async fn collect_mirror(&self, id: Uuid, grace: Duration) -> Result<(), ColdError> {
-        let folder = ManifestScope::Mirror(id).to_string();
-        self.pace_upkeep(1).await;
-        self.calls.remove_unfinished(&folder, grace).await;
-        let objects = self.calls.list(&folder, None).await?;
-        if objects.iter().all(|(_, meta)| is_old(meta, grace)) {
-            self.delete_paced(objects.into_iter().map(|(key, _)| key).collect()).await?;
+    pub async fn collect_removed(&self, id: Uuid) -> Result<(), ColdError> {
+        for folder in [layout::MIRRORS, layout::ARCHIVES] {
+            let folder = format!("{folder}/{id}");
+            self.pace_upkeep(1).await;
+            self.calls.remove_unfinished(&folder, Duration::ZERO).await;
+            let keys = self.stored_in(&folder).await?.0.into_keys().collect();
+            self.delete_paced(keys).await?;
         }
         Ok(())
     }

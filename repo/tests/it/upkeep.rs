@@ -9,9 +9,10 @@ use aeterna_index::{Maintenance, RepositoryId};
 use aeterna_repo::catalog::Catalog;
 use aeterna_repo::cold_storage::{Depth, ManifestScope};
 use aeterna_repo::git::Mirror;
-use aeterna_repo::{AddRepository, RepoManager, State};
+use aeterna_repo::{AddRepository, DatabaseUrl, RepoManager, State};
 use tempfile::TempDir;
 
+use crate::catalog::Databases;
 use crate::remote::served;
 use crate::shared::{SharedStorage, quiet, search, settled};
 use crate::support::{Origin, TIMEOUT, add, adding, sync, wait};
@@ -153,11 +154,15 @@ async fn a_removed_repository_leaves_a_merged_segment_the_replica_and_cold_stora
     assert_eq!(search(&a, "needle").len(), 1);
     until("reported", async || matches!(b.last_upkeep().await, Ok(Some(_)))).await;
 
-    // An upload of a former owner arrives late.
-    let late = shared.cold_folder().join(format!("mirrors/{id}/files/late"));
-    fs::create_dir_all(late.parent().unwrap()).unwrap();
-    fs::write(&late, PASSWORD).unwrap();
+    // An upload of a former owner arrives late. Another repository is only missing from the catalog.
+    let [unknown, late] = [uuid::Uuid::nil(), id.0].map(|id| {
+        let path = shared.cold_folder().join(format!("mirrors/{id}/files/late"));
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(&path, PASSWORD).unwrap();
+        path
+    });
     until("collected", async || !late.exists()).await;
+    assert!(unknown.exists());
     a.shutdown().await;
     b.shutdown().await;
 }
@@ -194,9 +199,22 @@ async fn a_small_forced_push_is_erased_also_after_the_shard_has_moved() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_last_upkeep_is_that_of_the_shard_that_has_waited_longest() {
-    let shared = SharedStorage::new();
-    let catalog = Catalog::open(&shared.database(), 1, 10).await.unwrap();
+async fn both_databases_record_upkeeps_and_removals() {
+    let databases = Databases::new().await;
+    for url in &databases.urls {
+        records_upkeeps_and_removals(url).await;
+    }
+}
+
+async fn records_upkeeps_and_removals(database: &DatabaseUrl) {
+    let catalog = Catalog::open(database, 2, 10).await.unwrap();
+    let id = RepositoryId(uuid::Uuid::from_u128(1));
+    catalog.record_removal(1, id).await.unwrap();
+    catalog.record_removal(1, id).await.unwrap();
+    catalog.expire_removals(1).await.unwrap();
+    assert_eq!(catalog.removals(1).await.unwrap(), [id]);
+    assert!(catalog.removals(0).await.unwrap().is_empty());
+
     catalog.record_upkeep(1).await.unwrap();
     assert_eq!(catalog.last_upkeep(0..2).await.unwrap(), None);
     catalog.record_upkeep(0).await.unwrap();

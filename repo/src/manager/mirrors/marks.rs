@@ -2,8 +2,10 @@
 
 use std::fs;
 use std::io::ErrorKind::NotFound;
+use std::io::Write;
 use std::path::Path;
 
+use gix::hash::ObjectId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +15,8 @@ use crate::git::{GitError, write_durably};
 /// Epoch of the last fetch from the remote. A download removes it.
 const FETCHED: &str = "fetched";
 const STORED: &str = "stored";
-/// Fingerprint of the last state that had no unreachable objects.
+/// The tips of the bundles that were uploaded since the last upkeep, one in each line.
+const BUNDLED: &str = "bundled";
 const ERASED: &str = "erased";
 /// Present while the bundles in cold storage may have objects that the mirror has dropped.
 const NEEDS_FULL_BUNDLE: &str = "needs-full-bundle";
@@ -33,6 +36,15 @@ pub(super) struct Stored {
 pub(super) struct Unreachable {
     pub(super) tips: Vec<String>,
     pub(super) bytes: u64,
+}
+
+/// The state of the mirror at its last upkeep.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Erased {
+    pub(super) tips: Vec<String>,
+    pub(super) bytes: u64,
+    /// Sum of the objects' ids, if the tips were seen to reach all of them.
+    pub(super) sum: Option<u64>,
 }
 
 /// Files are not synced: a torn one counts as missing, which costs at most a download.
@@ -78,12 +90,30 @@ pub(super) fn set_unreachable(home: &Path, unreachable: &Unreachable) -> Result<
     write(home, UNREACHABLE, unreachable)
 }
 
-pub(super) fn erased(home: &Path) -> Option<u64> {
+pub(super) fn erased(home: &Path) -> Option<Erased> {
     read(home, ERASED)
 }
 
-pub(super) fn set_erased(home: &Path, fingerprint: u64) -> Result<(), GitError> {
-    write(home, ERASED, &fingerprint)
+pub(super) fn set_erased(home: &Path, erased: &Erased) -> Result<(), GitError> {
+    write(home, ERASED, erased)
+}
+
+pub(super) fn bundled(home: &Path) -> Vec<String> {
+    fs::read_to_string(home.join(BUNDLED)).unwrap_or_default().lines().map(str::to_owned).collect()
+}
+
+pub(super) fn add_bundled(
+    home: &Path,
+    tips: impl Iterator<Item = ObjectId>,
+) -> Result<(), GitError> {
+    let (path, text) = (home.join(BUNDLED), String::from_iter(tips.map(|id| format!("{id}\n"))));
+    let file = fs::File::options().create(true).append(true).open(&path);
+    file.and_then(|mut file| file.write_all(text.as_bytes()))
+        .map_err(GitError::io("cannot write", path))
+}
+
+pub(super) fn clear_bundled(home: &Path) -> Result<(), GitError> {
+    remove_file(&home.join(BUNDLED))
 }
 
 pub(super) fn needs_full_bundle(home: &Path) -> bool {

@@ -45,7 +45,10 @@ impl MirrorBackup<'_> {
         newest: Option<&ColdManifest>,
     ) -> Result<(), ManagerError> {
         let Some(mirror) = Mirror::open(&self.inner.mirror_path(self.id))? else { return Ok(()) };
-        let is_usable = match newest {
+        // A mirror that was fetched anew does not show which objects of the stored bundles are unreachable.
+        let is_new =
+            marks::stored(mirror.path()).is_none() && marks::fetched(mirror.path()).is_some();
+        let is_usable = match newest.filter(|_| !is_new) {
             Some(newest) => !self.is_lost(newest)? && !marks::needs_full_bundle(mirror.path()),
             None => false,
         };
@@ -109,6 +112,7 @@ impl MirrorBackup<'_> {
         let new = all.filter(|(_, id)| without.binary_search(id).is_err()).collect();
         let without = without_old_tips(mirror, without, &tips);
         let create = |number: usize, contents: BundleContents| {
+            marks::add_bundled(mirror.path(), contents.refs.iter().map(|(_, id)| *id))?;
             let into = folder.join(format!("{number:06}.bundle"));
             self.with_git(|git| git.create_bundle(mirror, &contents, &into))
         };

@@ -164,19 +164,12 @@ impl<'a> Upkeep<'a> {
         let (number, config) = (self.shard.number(), &cluster.config);
         config.cold.pace_upkeep(CHECK_REQUESTS).await;
         shards::repair_and_collect(self.inner, cluster, number).await?;
-        // A former owner may upload a mirror after its repository was removed. One listing finds those of all shards.
-        if number == 0 {
-            let catalog = &self.inner.catalog;
-            for id in config.cold.mirrors().await? {
-                // An emptied catalog knows no repository.
-                if catalog.record(RepositoryId(id)).await?.is_none()
-                    && catalog.has_cluster().await?
-                {
-                    config.cold.collect_mirror(id, config.garbage_grace).await?;
-                }
-            }
+        // A repository that the catalog merely lacks keeps its files: the database may come from an old backup.
+        let catalog = &self.inner.catalog;
+        for id in catalog.removals(number).await? {
+            config.cold.collect_removed(id.0).await?;
         }
-        Ok(())
+        Ok(catalog.expire_removals(number).await?)
     }
 }
 
