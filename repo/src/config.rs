@@ -96,7 +96,8 @@ impl ClusterShards {
             upload_retry: Duration::from_secs(1),
             upload_retry_longest: Duration::from_secs(60),
             garbage_every: UPKEEP_INTERVAL,
-            garbage_grace: UPKEEP_INTERVAL / 2,
+            // The hour allows for a difference between the clocks of the node and the store.
+            garbage_grace: UPKEEP_INTERVAL - Duration::from_secs(3600),
             mirrors_every: Duration::from_secs(6 * 3600),
             follow_every: Duration::from_millis(defaults::FOLLOW_EVERY_MS),
             list_every: Duration::from_secs(30),

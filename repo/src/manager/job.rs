@@ -400,13 +400,13 @@ async fn remove(inner: &Arc<Inner>, id: RepositoryId) -> Result<(), ManagerError
         Ok(())
     })
     .await?;
-    // In a cluster, a former owner may have left an archive that the catalog does not know.
-    if inner.cluster.is_some() || inner.catalog.archive(id).await?.is_some() {
+    if inner.catalog.archive(id).await?.is_some() {
         inner.archives()?.remove_archives(id.0, "").await?;
     }
     if let Some(cluster) = &inner.cluster {
         // Only the shard's owner may remove the stored mirror, so remove the mirror before the catalog entry.
         cluster.config.cold.remove_mirror(id.0).await?;
+        inner.catalog.record_removal(inner.index.number_of(id), id).await?;
     }
     crate::failpoint!("remove-row");
     inner.catalog_of(id)?.delete(id).await?;
