@@ -20,6 +20,12 @@ struct Case {
 }
 
 const CASES: &[Case] = &[
+    Case {
+        values: "settings: {openid.roles: [a, b]}",
+        arguments: &[],
+        has: &[r#""openid.roles=[\"a\",\"b\"]""#],
+        lacks: &[],
+    },
     // Helm parses all numbers as floats.
     Case {
         values: "settings: {traces.ratio: 0.1, http.max_body_bytes: 5000000, web.x: true}",
