@@ -151,8 +151,10 @@ fn takeovers(situation: &Situation) -> Vec<Assignment> {
 
 /// Returns a plan with a few rebalancing moves. Nodes on probation get no shards.
 fn balance(situation: &Situation, mut nodes: Nodes) -> Plan {
-    let is_steady =
-        |name: &NodeName| situation.memory.is_past_probation(name, situation.now, situation.rules);
+    let is_steady = |name: &NodeName| {
+        situation.memory.is_past_probation(name, situation.now, situation.rules)
+            && !situation.memory.health().is_suspect(name)
+    };
     let shards = situation.map.shards().iter();
     let holders: BTreeSet<&NodeName> =
         shards.flat_map(|shard| shard.owner.iter().chain(&shard.replicas)).collect();
