@@ -48,7 +48,7 @@ pub(super) async fn shrink_mirror(
         Ok(())
     };
     match blocking::run("prune", shrink).await {
-        Ok(()) | Err(ManagerError::Git(GitError::Cancelled)) => {}
+        Ok(()) | Err(ManagerError::Git(git::GitError::Cancelled)) => {}
         Err(error) => tracing::warn!(repository = %id, %error, "cannot repack a mirror"),
     }
 }
