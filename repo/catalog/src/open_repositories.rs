@@ -24,6 +24,14 @@ use super::{Catalog, CatalogError, now, on};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OpenVersion(Option<(i64, i64, i64)>);
 
+/// Expands to the SQL condition that the flags of the repository `r` show it to have been public at some time.
+macro_rules! is_flagged {
+    () => {
+        "(r.is_anonymous OR r.public AND EXISTS \
+          (SELECT 1 FROM codesearch_connected c WHERE c.repository_id = r.id AND c.public))"
+    };
+}
+
 fn in_millis(time: Duration) -> i64 {
     i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
 }
@@ -41,6 +49,21 @@ impl Catalog {
             .map_err(CatalogError::database("looking for changes of open repositories"))
     }
 
+    /// Returns whether the repository with this key of a URL was ever seen to be public.
+    #[doc(hidden)]
+    pub async fn was_public(&self, tenant: &str, key: &str) -> Result<bool, CatalogError> {
+        let row: Result<(bool,), _> = on!(self, pool => sqlx::query_as(concat!(
+            "SELECT EXISTS (SELECT 1 FROM codesearch_public_evidence WHERE tenant = $1 AND url_key = $2) \
+             OR EXISTS (SELECT 1 FROM codesearch_repositories r WHERE r.tenant = $1 AND r.url_key = $2 \
+             AND r.removed_at IS NULL AND r.part = 0 AND ", is_flagged!(), ")",
+        ))
+        .bind(tenant)
+        .bind(key)
+        .fetch_one(pool)
+        .await);
+        Ok(row.map_err(CatalogError::database("reading whether a repository was public"))?.0)
+    }
+
     /// Reads all that decides which repositories of a tenant are open. Evidence is valid for `lifetime`.
     #[doc(hidden)]
     pub async fn public_facts(
@@ -49,7 +72,7 @@ impl Catalog {
         lifetime: Duration,
     ) -> Result<PublicFacts, CatalogError> {
         macro_rules! all {
-            ($row:ty, $sql:literal) => {{
+            ($row:ty, $sql:expr) => {{
                 let rows: Result<Vec<$row>, _> =
                     on!(self, pool => sqlx::query_as($sql).bind(tenant).fetch_all(pool).await);
                 rows.map_err(CatalogError::database("reading which repositories are open"))?
@@ -61,9 +84,13 @@ impl Catalog {
         );
         let repositories = all!(
             RepositoryRow,
-            "SELECT r.id, r.part_of, r.url, r.url_key, r.is_anonymous, \
+            concat!(
+                "SELECT r.id, r.part_of, r.url, r.url_key, ",
+                is_flagged!(),
+                " AS is_flagged, \
              (SELECT MIN(v.created_at) FROM codesearch_public_version v WHERE v.created_at > r.created_at) AS upgraded_at \
              FROM codesearch_repositories r WHERE r.tenant = $1 AND r.removed_at IS NULL"
+            )
         );
         // A list of URLs calls nothing public or private.
         let listed = all!(

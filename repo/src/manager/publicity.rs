@@ -2,6 +2,7 @@
 //!
 //! Polls of forges renew it, and so do fetches and polls without a credential. Where these leave it to age, the owner of
 //! the shard asks the remote without a credential. That needs no mirror, so it covers archived repositories too.
+//! A repository that was never public is not asked.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
@@ -72,6 +73,10 @@ impl Inner {
         };
         if source == Source::Refusal {
             self.answers.0.lock().remove(&url.key());
+            // A record would let a later check open the repository.
+            if !runtime.block_on(self.catalog.was_public(tenant, &url.key()))? {
+                return Ok(());
+            }
         } else if self.answers.0.lock().contains(&url.key()) {
             return Ok(());
         }
@@ -109,16 +114,9 @@ impl Inner {
         let (url, has_login, started) = (remote.url, remote.login.is_some(), context.started);
         let (tenant, catalog) = (repository.tenant.as_str(), &self.catalog);
         let Some(source) = finding(failure) else { return Ok(()) };
-        if !matches!(url, RemoteUrl::Local(_)) {
-            // Only nodes of the last release read this flag.
-            let is_open = source == Source::Git && !has_login && matches!(url, RemoteUrl::Http(_));
-            runtime.block_on(catalog.set_anonymous(repository.id, is_open))?;
-        }
-        if self.evidence_lifetime(tenant).is_none() {
-            return Ok(());
-        }
         self.answers.0.lock().remove(&url.key());
         match url {
+            _ if self.evidence_lifetime(tenant).is_none() => {}
             RemoteUrl::Local(path) => {
                 let Some(origins) = git::origins(path) else { return Ok(()) };
                 runtime.block_on(catalog.record_origins(
@@ -129,12 +127,17 @@ impl Inner {
                 ))?;
             }
             RemoteUrl::Http(_) if has_login => {
-                if repository.public || !runtime.block_on(catalog.is_of_forge(repository.id))? {
+                if runtime.block_on(catalog.was_public(tenant, &url.key()))? {
                     self.ask_anonymously(runtime, url)?;
                 }
             }
             RemoteUrl::Http(_) => self.note_answer(runtime, (tenant, url), started, failure)?,
             RemoteUrl::Ssh(_) => {}
+        }
+        if !matches!(url, RemoteUrl::Local(_)) {
+            // This flag serves nodes of the last release, and a server that admits visitors only later.
+            let is_open = source == Source::Git && !has_login && matches!(url, RemoteUrl::Http(_));
+            runtime.block_on(catalog.set_anonymous(repository.id, is_open))?;
         }
         Ok(())
     }

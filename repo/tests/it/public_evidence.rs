@@ -24,6 +24,7 @@ async fn only_a_later_answer_of_git_ends_a_refusal_and_renewals_keep_the_version
         inserted(&catalog, &new("acme/app", APP)).await;
         inserted(&catalog, &new("src/app", "/src/app")).await;
         catalog.record_origins("default", "/src/app", &origins, false).await.unwrap();
+        assert!(!catalog.was_public("default", APP).await.unwrap());
         let start = now();
         for (source, minutes_ago, open, is_change) in [
             (Source::Forge, 200, 0, true),
@@ -42,6 +43,7 @@ async fn only_a_later_answer_of_git_ends_a_refusal_and_renewals_keep_the_version
             let context = format!("{source:?}, {minutes_ago} minutes ago");
             assert_eq!((count_open(&catalog).await, has_changed), (open, is_change), "{context}");
         }
+        assert!(catalog.was_public("default", APP).await.unwrap());
         catalog.end_evidence("default", &[APP.to_owned()]).await.unwrap();
         assert_eq!(count_open(&catalog).await, 0);
     }

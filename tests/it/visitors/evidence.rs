@@ -11,7 +11,7 @@ use crate::harness::Git;
 
 const SHORT_LIVED: [&str; 2] = ["forges.interval_seconds=1", "forges.permissions_seconds=3"];
 
-/// A server with a credential for a forge that answers everyone.
+/// A server, and a forge that answers everyone.
 struct World {
     forge: Forge,
     guarded: Guarded,
@@ -26,8 +26,11 @@ impl World {
         }
         let usual = [ON, UNLIMITED, PLAIN, LOCAL_PATHS, "git.allow_private_addresses=true"];
         let guarded = Guarded::start_with(&[&usual[..], settings].concat());
-        forge.add_credential(&guarded.server, ADMINISTRATOR);
         Self { forge, guarded }
+    }
+
+    fn add_credential(&self) {
+        self.forge.add_credential(&self.guarded.server, ADMINISTRATOR);
     }
 
     fn url(&self, name: &str) -> String {
@@ -61,15 +64,18 @@ impl World {
 
 #[test]
 fn a_quiet_repository_closes_and_opens_with_its_remote() {
-    let world = World::start(&["acme/app"], &SHORT_LIVED);
+    let world = World::start(&["acme/app", "acme/inner"], &SHORT_LIVED);
     world.guarded.add(ADMINISTRATOR, &world.url("acme/app"));
+    world.add_credential();
+    // The host would answer without the credential, but this one has never been fetched that way, and stays closed.
+    world.guarded.add(ADMINISTRATOR, &world.url("acme/inner"));
     for is_public in [true, false, true] {
         world.allow_clones("acme/app", is_public);
         world.expect(if is_public { &["acme/app"] } else { &[] });
     }
     world.forge.host.cut(true);
     world.expect(&[]);
-    assert_eq!(world.guarded.found(ADMINISTRATOR, "plan"), ["acme/app"]);
+    assert_eq!(world.guarded.found(ADMINISTRATOR, "plan"), ["acme/app", "acme/inner"]);
 }
 
 #[test]
@@ -94,17 +100,18 @@ fn a_local_clone_follows_its_origin() {
 
 #[test]
 fn a_forge_does_not_vouch_for_another_host() {
-    let (world, stranger) = (World::start(&["acme/app", "acme/last"], &[]), Forge::start());
+    let (world, stranger) = (World::start(&["acme/app"], &[]), Forge::start());
     stranger.host.change_account("");
     world.allow_clones("acme/app", false);
+    world.add_credential();
     world.guarded.add(ADMINISTRATOR, &world.url("acme/app"));
     let url = stranger.url();
     for is_public in [true, false, true] {
         stranger.has(&[world.entry(1, "acme/app", is_public)]);
         world.run(&["connect", &url, "--permissions", "policies", "--exclude", "app", "--wait"]);
     }
-    world.guarded.add(ADMINISTRATOR, &world.url("acme/last"));
-    world.expect(&["acme/last"]);
+    world.guarded.add(ADMINISTRATOR, &stranger.git.url());
+    world.expect(&["owner/app"]);
 }
 
 #[test]
@@ -122,6 +129,7 @@ fn profiles_that_need_a_sign_in_on_the_forge_need_one_here() {
     host.set_answer("/api/v1/orgs/acme", Some(json!({"visibility": "public"})));
     host.set_answer("/api/v1/repos/acme/app/issues", Some(json!(issues)));
     world.forge.has(&[world.entry(1, "acme/app", true)]);
+    world.add_credential();
     world.connect(&["--issues", "--wait"]);
     let ann = world.guarded.token("default", "ann", "developer");
     for login in ["public", "limited", "private"] {
@@ -179,7 +187,7 @@ impl Situation {
         host.guard("/api/", None);
         match (before.has_credential, self.has_credential) {
             (true, false) => world.run(&["credential", "rm", &host.name()]),
-            (false, true) => world.forge.add_credential(&world.guarded.server, ADMINISTRATOR),
+            (false, true) => world.add_credential(),
             _ => {}
         }
         world.connect(&["--exclude", self.excluded]);
@@ -221,6 +229,7 @@ fn after_random_changes_visitors_find_what_anyone_may_clone() {
     for name in &NAMES[2..] {
         world.guarded.add(ADMINISTRATOR, &world.url(name));
     }
+    world.add_credential();
     world.connect(&["--wait"]);
     world.expect(&NAMES);
     let steps = (0..8).map(|_| Situation::random(&mut random));

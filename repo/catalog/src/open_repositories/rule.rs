@@ -24,12 +24,13 @@ pub(super) struct RepositoryRow {
     part_of: Option<Uuid>,
     url: String,
     url_key: String,
-    is_anonymous: bool,
+    /// Whether its last fetch needed no credential, or its forge has marked it as public.
+    is_flagged: bool,
     /// The time since which the catalog keeps evidence, if the repository is older.
     upgraded_at: Option<i64>,
 }
 
-from_row!(RepositoryRow { id, part_of, url, url_key, is_anonymous, upgraded_at });
+from_row!(RepositoryRow { id, part_of, url, url_key, is_flagged, upgraded_at });
 
 impl RepositoryRow {
     fn is_local(&self) -> bool {
@@ -195,9 +196,7 @@ impl PublicFacts {
             Some(record) => self.valid_until(record),
             None if StoredUrl::read(&row.url).folder().is_some() => Some(ALWAYS),
             // Nodes of the last release record nothing, so what they showed counts as seen at the upgrade.
-            None if row.is_anonymous || row.is_local() || self.listed.contains_key(&row.id) => {
-                self.end_of(row.upgraded_at?)
-            }
+            None if row.is_local() || row.is_flagged => self.end_of(row.upgraded_at?),
             None => None,
         }
     }
@@ -269,6 +268,8 @@ impl PublicFacts {
                 record.is(Source::Forge).then_some(Check::Sample)
             }
             Some(record) if record.is(Source::Refusal) => Some(Check::Retry),
+            // A host may answer this server for its address alone, so a check never opens a repository for the first time.
+            None if !row.is_flagged => None,
             _ if self.listed.contains_key(&row.id) => Some(Check::RenewListed),
             _ => Some(Check::Renew),
         }
@@ -318,7 +319,7 @@ mod tests {
 
     #[test]
     fn evidence_is_checked_before_it_lapses() {
-        assert_eq!(decide(with_repository(APP)), (None, Some(Check::Renew)));
+        assert_eq!(decide(with_repository(APP)), (None, None));
         for (source, at, expected) in [
             (Source::Git, 990, (Some(1090), None)),
             (Source::Forge, 990, (Some(1090), Some(Check::Sample))),
@@ -340,9 +341,9 @@ mod tests {
     fn the_flag_of_the_last_release_counts_as_seen_at_the_upgrade() {
         for (upgraded_at, until) in [(Some(990), Some(1090)), (Some(900), None), (None, None)] {
             let mut rows = with_repository(APP);
-            rows.repositories[0].is_anonymous = true;
+            rows.repositories[0].is_flagged = true;
             rows.repositories[0].upgraded_at = upgraded_at;
-            assert_eq!(decide(rows).0, until);
+            assert_eq!(decide(rows), (until, Some(Check::Renew)));
         }
     }
 
