@@ -30,7 +30,7 @@ pub async fn upload<W: ShardBackend>(backend: Arc<W>, shards: Arc<Shards>) {
     let mut running = HashSet::new();
     while !backend.is_stopping() {
         for held in shards.all_held() {
-            let is_due = is_due(&*backend, &shards, &held);
+            let is_due = is_due(&*backend, &held);
             let is_free = running.len() < shards.config.uploads.max(1);
             if is_due && is_free && running.insert(held.shard) {
                 let (backend, shards, shard) = (backend.clone(), shards.clone(), held.shard);
@@ -106,7 +106,7 @@ pub(crate) async fn upload_now<W: ShardBackend>(
 }
 
 /// Returns whether a shard is due for an upload. Also records when its index was first ahead of the last upload.
-fn is_due(backend: &impl ShardBackend, shards: &Shards, held: &ShardHandle) -> bool {
+fn is_due(backend: &impl ShardBackend, held: &ShardHandle) -> bool {
     let generation = backend.generation(held.shard);
     if generation.is_none() || !held.is_serving() {
         held.set_ahead(false);
