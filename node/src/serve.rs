@@ -146,7 +146,10 @@ fn run_with<F: Future<Output = ()> + Send + 'static>(
     options: ServeOptions,
     index: impl FnOnce(Arc<RepoManager>, Vec<String>, String) -> F,
 ) -> Result<(), ServeError> {
+    // Without optimisation, Cedar needs 60 KiB for each level of a policy, and denies when the stack runs out.
+    const STACK_BYTES: usize = 6 << 20;
     let runtime = tokio::runtime::Builder::new_multi_thread()
+        .thread_stack_size(STACK_BYTES)
         .worker_threads(io_threads())
         .enable_all()
         .build()

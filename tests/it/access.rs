@@ -313,6 +313,16 @@ fn policies_are_checked_versioned_and_rolled_back() {
 }
 
 #[test]
+fn a_policy_near_the_greatest_depth_is_evaluated() {
+    let guarded = Guarded::start();
+    let tokens = ["u1", "ann"].map(|name| guarded.token("default", name, "developer"));
+    let names = Vec::from_iter((0..60).map(|number| format!("principal.name == \"U{number}\"")));
+    let condition = names.join(" || ");
+    guarded.with_policy(&format!("forbid (principal, action, resource) when {{ {condition} }};"));
+    assert_eq!(tokens.map(|token| guarded.get(&token, "/api/v1/tokens").status), [403, 200]);
+}
+
+#[test]
 fn new_policies_arrive_while_another_table_is_unreadable() {
     let [.., address, _] = server(POSTGRES);
     let (database, proxy) = (Database::new(), TcpProxy::to(address.parse().unwrap()));
