@@ -143,7 +143,7 @@ fn every_node_frees_its_mirror_and_the_next_owner_restores_it() {
     let mut cluster =
         Cluster::start(3, &["cluster.replicas=2", "indexing.sync_interval_seconds=0"]);
     cluster.settled(0, 3);
-    cluster.copied(2);
+    cluster.copied(12);
     cluster.add_whole(0, &shop.url());
     let id = cluster.get(0, SHOP).json()["id"].as_str().unwrap().to_owned();
     // The look for unused repositories is hourly, so this is the job that it would request.

@@ -83,7 +83,8 @@ async fn store_and_free(
         "history archived as {bundle}, {bytes} bytes, in {}; the text stays searchable",
         cold.describe()
     );
-    inner.event(id, EventKind::Notice, &message).await;
+    // Commands would repeat a notice after each later sync.
+    inner.event(id, EventKind::Indexed, &message).await;
     Ok(())
 }
 

@@ -69,3 +69,27 @@ async fn listing_by_stage_agrees_with_each_repositorys_stage() {
         assert_eq!(listed, all.len());
     }
 }
+
+#[tokio::test]
+async fn a_later_request_outranks_the_archiving_of_a_history() {
+    for database in &Databases::new().await.urls {
+        let catalog = Catalog::open(database, 1, 5).await.unwrap();
+        execute(database, &row("a/b", State::Ready)).await;
+        execute(database, "UPDATE codesearch_repositories SET indexed_at = 1").await;
+        let id = catalog.find_named(DEFAULT_TENANT, "a/b").await.unwrap().unwrap().repository.id;
+        let keeps_text = async || catalog.archive(id).await.unwrap().unwrap().keeps_text();
+        assert!(catalog.active_alert_queries(DEFAULT_TENANT).await.unwrap().is_empty());
+        assert!(catalog.request_history_archive(id).await.unwrap());
+        assert!(!catalog.request_history_archive(id).await.unwrap());
+        let job = catalog.job(id).await.unwrap().unwrap();
+        assert!(catalog.archives_history(&job).await.unwrap());
+        assert!(catalog.set_history_archived(id, ("key", 1)).await.unwrap());
+        assert!(keeps_text().await);
+        catalog.set_history_restored(id, "key").await.unwrap();
+        assert!(!keeps_text().await);
+
+        catalog.request_archive(id, None, "requested").await.unwrap();
+        assert!(!catalog.archives_history(&job).await.unwrap());
+        assert!(!catalog.set_history_archived(id, ("key", 1)).await.unwrap());
+    }
+}
