@@ -72,13 +72,13 @@ impl Leader {
             now,
         };
         let fitness = decide::fitness(&situation);
-        self.consensus.abstain(fitness != Fitness::Fit);
+        self.consensus.abstain(matches!(fitness, Fitness::Impaired | Fitness::Deaf));
         let mut actions = decide(&situation);
         // Each action renews the leader's lease, and so delays the election of a successor.
         actions.retain(|action| match fitness {
             Fitness::Fit => true,
             Fitness::Impaired => matches!(action, Action::Propose(Command::Assign { .. })),
-            Fitness::Deaf => false,
+            Fitness::Deaf | Fitness::Unsure => false,
         });
         let is_moving = |action: &Action| {
             matches!(action, Action::Propose(Command::BeginMove { .. } | Command::Assign { .. }))

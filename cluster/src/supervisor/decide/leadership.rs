@@ -11,6 +11,8 @@ pub(in crate::supervisor) enum Fitness {
     /// The node takes most voters for dead. If they follow it nevertheless, its gossip is broken, and its decisions would
     /// be wrong.
     Deaf,
+    /// The heartbeats of most voters are late. They time out one by one, so the first death may be a sign of deafness too.
+    Unsure,
 }
 
 pub(in crate::supervisor) fn fitness(situation: &Situation) -> Fitness {
@@ -19,12 +21,13 @@ pub(in crate::supervisor) fn fitness(situation: &Situation) -> Fitness {
     let Some(me) = raft.voters.get(&raft.id).filter(|_| !raft.changing) else {
         return Fitness::Fit;
     };
-    let (mut dead, mut sound) = (0, 0);
+    let (mut dead, mut late, mut sound) = (0, 0, 0);
     for (id, voter) in raft.voters.iter().filter(|(id, _)| **id != raft.id) {
         let peer = peers.get(&voter.name);
         dead += usize::from(
             peer.map_or(memory.is_dead(&voter.name), |peer| peer.liveness == Liveness::Dead),
         );
+        late += usize::from(peer.is_some_and(|peer| peer.alive() && peer.suspected));
         let votes =
             peer.is_some_and(|peer| peer.alive() && !peer.draining && peer.raft_id == Some(*id));
         sound += usize::from(votes && !memory.health().is_impaired(&voter.name));
@@ -34,6 +37,8 @@ pub(in crate::supervisor) fn fitness(situation: &Situation) -> Fitness {
     } else if memory.health().is_impaired(&me.name) && sound * 2 > raft.voters.len() {
         // Without that majority, this node's log might be the only one that can win an election.
         Fitness::Impaired
+    } else if (dead + late) * 2 > raft.voters.len() {
+        Fitness::Unsure
     } else {
         Fitness::Fit
     }

@@ -125,6 +125,8 @@ fn an_impaired_node_leads_while_the_others_are_no_majority() {
     disks.world.silence(1);
     disks.run(secs(13));
     assert_eq!((disks.held(2), disks.fitness()), (24, Fitness::Fit));
+    disks.peer(2).suspected = true;
+    assert_eq!(disks.fitness(), Fitness::Unsure);
     disks.world.silence(2);
     disks.run(secs(13));
     assert_eq!(disks.fitness(), Fitness::Deaf);
