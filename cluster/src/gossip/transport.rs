@@ -160,7 +160,7 @@ impl SealedSocket {
     ) -> anyhow::Result<usize> {
         let message = self.encoder.encode(envelope).await?;
         let mut bytes = 0;
-        for packet in self.seals.seal(message, to, now_ms())? {
+        for packet in self.seals.seal(&message, to, now_ms())? {
             bytes += self.socket.send_to(&packet, reachable(&self.socket, to)).await?;
             self.counting.sent(packet.len());
         }
