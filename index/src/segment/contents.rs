@@ -19,7 +19,7 @@ const LARGEST_UNIT: usize = 64 << 10;
 /// rows leave no unit in most strips.
 const ROW_ROUNDS: [Range<usize>; 4] = [0..2, 2..5, 5..10, 10..usize::MAX];
 /// Number of rows that a small segment fetches with its lists. All others take one further round.
-const FIRST_ROWS: usize = 2;
+const FIRST_ROWS: usize = 8;
 
 /// The unit that a reader of blobs decompressed last.
 #[derive(Default)]

@@ -20,8 +20,8 @@ const SHARDS: u32 = 3;
 /// Enough files for tables of several pages.
 const FILES: usize = 260;
 const COMMITS: u32 = 8;
-/// The longest search takes 29. Each step that took one segment after another would add nine.
-const MAX_ROUNDS: usize = 30;
+/// Each step that took one segment after another would add nine.
+const MAX_ROUNDS: usize = 25;
 
 fn noise(random: &mut Random, lines: usize) -> String {
     (0..lines).fold(String::new(), |mut text, _| {
