@@ -49,7 +49,7 @@ pub(crate) struct Testbed {
     pub(crate) survivors: Mutex<Vec<Remote>>,
     pub(crate) history: History,
     pub(crate) is_over: AtomicBool,
-    /// Set by a fault that pushes at a rate of its own.
+    /// Set by a fault that makes its own pushes.
     pub(crate) writers_wait: AtomicBool,
 }
 

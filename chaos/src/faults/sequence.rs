@@ -1,6 +1,5 @@
 //! Kills a node, later pauses one that shared shards with it, and counts the answers that this spoils.
 
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aeterna_testkit::Random;
@@ -27,8 +26,7 @@ pub(super) fn kill_then_pause(
     mut random: Random,
     strike: impl FnOnce(),
 ) -> Result<([usize; 2], String)> {
-    testbed.writers_wait.store(true, Ordering::Release);
-    let done = subject::with_probes(testbed, PROBES, |probes| {
+    subject::with_probes(testbed, PROBES, |probes| {
         testbed.settle(subject::PATIENCE)?;
         random.shuffle(probes);
         let held = subject::placement(testbed, &probes[0].name())?;
@@ -43,9 +41,7 @@ pub(super) fn kill_then_pause(
             victims,
             format!("{} killed, {} paused {PAUSE_AT} s later: {spoiled}", names[0], names[1]),
         ))
-    });
-    testbed.writers_wait.store(false, Ordering::Release);
-    done
+    })
 }
 
 fn push_through_faults(

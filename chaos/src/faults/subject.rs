@@ -1,5 +1,6 @@
 //! Adds the repository that a fault is aimed at, and finds the nodes that hold it.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aeterna_xtask::http::escape;
@@ -56,12 +57,13 @@ pub(super) fn push(
 }
 
 /// Lends at least `count` small repositories to a fault, and adds those that earlier faults have not. The readers ask for
-/// them too.
+/// them too. The writers wait meanwhile, because their additions and pushes make answers incomplete without any fault.
 pub(super) fn with_probes<T>(
     testbed: &Testbed,
     count: usize,
     work: impl FnOnce(&mut Vec<Remote>) -> Result<T>,
 ) -> Result<T> {
+    testbed.writers_wait.store(true, Ordering::Release);
     let is_probe = |remote: &mut Remote| remote.name().starts_with(PROBE_PREFIX);
     let mut probes = Vec::from_iter(testbed.survivors.lock().extract_if(.., is_probe));
     while probes.len() < count {
@@ -69,6 +71,7 @@ pub(super) fn with_probes<T>(
     }
     let result = work(&mut probes);
     testbed.survivors.lock().append(&mut probes);
+    testbed.writers_wait.store(false, Ordering::Release);
     result
 }
 
