@@ -235,6 +235,7 @@ fn every_interface_tells_a_visitor_who_finds_nothing_to_sign_in() {
     }
     for (tool, arguments) in [
         ("search", json!({"query": "absent"})),
+        ("search", json!({"query": "repo:owner/shoq plan"})),
         ("definitions", json!({"name": "absent"})),
         ("references", json!({"name": "absent"})),
         ("count", json!({"query": "absent", "by": "repo"})),

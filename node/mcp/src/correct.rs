@@ -4,6 +4,7 @@ use aeterna_node_api::pasted::{PASTED_TEXT, PastedKind};
 use aeterna_node_api::saved::DEFAULT_SET;
 use aeterna_node_api::search::SearchNotice;
 use aeterna_node_api::similar::OTHER_SPELLING;
+use aeterna_node_api::visitors::NOT_SIGNED_IN;
 use aeterna_query::{AlertCode, Query, as_phrase};
 
 use super::answer::Answer;
@@ -43,6 +44,8 @@ pub async fn first_page(
         if !corrected.is_empty() {
             note_replaced(&page.found, answer);
             answer.note(note);
+            let hints = page.found.alerts.iter().filter(|alert| alert.code == NOT_SIGNED_IN);
+            hints.for_each(|hint| answer.note(hint.message.clone()));
             let spellings = page.found.alerts.iter().filter(|alert| alert.code == OTHER_SPELLING);
             let others = spellings.filter_map(|alert| alert.rewrite.as_deref());
             for other in others.filter(|other| *other != query.text()) {
