@@ -131,6 +131,20 @@ async fn a_quiet_shard_and_its_mirrors_are_repaired_by_the_clock_and_on_request(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_handover_waits_for_the_repair_that_its_move_has_requested() {
+    let shared = SharedStorage::new();
+    let a = owner(&shared, "a", 1, HOUR).await;
+    let origin = Origin::with_file("a", "needle");
+    let id = add(&a, &origin.url(), &[]).await.id;
+    until("uploaded", async || is_stored(&shared, id).await).await;
+    fs::remove_dir_all(shared.cold_folder().join("mirrors")).unwrap();
+    a.request_repair(0);
+    a.hand_over_shard(0).await.unwrap();
+    assert!(is_stored(&shared, id).await);
+    a.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_removed_repository_leaves_a_merged_segment_the_replica_and_cold_storage() {
     let shared = SharedStorage::new();
     let a = owner(&shared, "a", 1, OFTEN).await;

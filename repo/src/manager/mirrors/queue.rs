@@ -23,8 +23,8 @@ const FIRST_RETRY_DELAY: Duration = Duration::from_millis(250);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// After this many passes, a mirror that is behind waits for the next read or push.
 const MAX_PASSES_BEHIND: u32 = 10;
-/// Passes that the upkeep requests for a mirror whose jobs are in the way. Their delays add up to a minute.
-const MAX_UPKEEP_PASSES: u32 = 8;
+/// Passes that the upkeep requests for a mirror whose jobs are in the way.
+const MAX_UPKEEP_PASSES: u32 = 16;
 /// After an unsuccessful pass, reads request no other for this long.
 const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Interval at which waiting threads check conditions that send no signal.
@@ -37,7 +37,7 @@ pub(crate) struct Needs {
     pub(super) exchange: bool,
     pub(super) verify: bool,
     pub(super) compact: bool,
-    /// An exchange that always looks for lost files, and that nobody waits for.
+    /// Like `exchange`, but always look for lost files.
     pub(super) repair: bool,
     /// Drop all unreachable objects, and delete superseded bundles.
     pub(super) erase: bool,
@@ -48,7 +48,9 @@ impl Needs {
         Self { exchange: false, verify: false, compact: false, repair: false, erase: false };
     pub(crate) const EXCHANGE: Self = Self { exchange: true, ..Self::NONE };
     pub(super) const VERIFY: Self = Self { verify: true, ..Self::NONE };
-    pub(crate) const REPAIR: Self = Self { repair: true, ..Self::NONE };
+    /// A handover waits for it, as for every exchange.
+    pub(crate) const REPAIR: Self = Self { repair: true, ..Self::EXCHANGE };
+    const UPKEEP: Self = Self { repair: true, erase: true, ..Self::NONE };
 
     fn add(&mut self, other: Self) {
         self.exchange |= other.exchange;
@@ -187,14 +189,14 @@ impl MirrorQueue {
 
     /// Runs the upkeep of a mirror, and blocks until its end. Returns `None` if it was cancelled or `stop` came first.
     pub(crate) fn tend(&self, id: RepositoryId, stop: impl Fn() -> bool) -> Option<Outcome> {
-        for attempt in 0..MAX_UPKEEP_PASSES {
+        for attempt in 1..=MAX_UPKEEP_PASSES {
             let asked = self.change(|entries| {
                 let slot = Slot { is_background: true, due: Instant::now() };
-                entries.schedule(id, Needs { erase: true, ..Needs::REPAIR }, slot);
+                entries.schedule(id, Needs::UPKEEP, slot);
                 slot.due
             });
             match self.wait_for((id, asked), |entry| entry.last_erasure, &stop) {
-                Some(Outcome::Deferred) => self.sleep(FIRST_RETRY_DELAY * 2_u32.pow(attempt)),
+                Some(Outcome::Deferred) => self.sleep(FIRST_RETRY_DELAY * attempt),
                 outcome => return outcome,
             }
         }
