@@ -95,6 +95,10 @@ fn bad_bodies() {
         .body("text/plain", b"{\"q\":\"x\"}")
         .send(server.address)
         .assert_problem(415, "unsupported-media-type");
+    // A body without members may be left out.
+    Request::new("POST", "/api/v1/cluster/nodes/a/drain")
+        .send(server.address)
+        .assert_problem(404, "no-cluster");
 }
 
 #[test]

@@ -179,7 +179,7 @@ pub async fn rebalance(
 
 /// Drains a node: moves its shards to the other nodes.
 #[utoipa::path(post, path = "/api/v1/cluster/nodes/{name}/drain", tag = "cluster",
-    params(("name" = String, Path, description = "Name of the node")), request_body = NoMembers, responses(
+    params(("name" = String, Path, description = "Name of the node")), request_body = Option<NoMembers>, responses(
     (status = 202, description = "The node is draining", body = NodeList),
     (status = 404, description = "There is no such node, or the server is not in a cluster"),
     (status = 409, description = "No other node can take over the shards"),
@@ -188,7 +188,7 @@ pub async fn rebalance(
 pub async fn drain(
     State(state): State<Arc<ServerState>>,
     Path(name): Path<String>,
-    JsonBody(NoMembers {}): JsonBody<NoMembers>,
+    _body: Option<JsonBody<NoMembers>>,
 ) -> Result<(StatusCode, Json<NodeList>), Problem> {
     let cluster = cluster_of(&state)?;
     cluster.drain_node(&name).await?;
