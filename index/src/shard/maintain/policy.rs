@@ -11,7 +11,9 @@ use std::time::Duration;
 /// The fixed cost of a merge, in bytes of content. Rewriting a smaller segment adds little to it.
 const FIXED_BYTES: u64 = 128 << 10;
 /// Maximum write amplification of a merge that is due at once.
-const MAX_AMPLIFICATION: u64 = 3;
+const MAX_AMPLIFICATION: u64 = 2;
+/// The same for two segments, which would otherwise have to be equal.
+const MAX_PAIR_AMPLIFICATION: u64 = 3;
 /// Fewer new bytes count as this many, since even the smallest segment slows down searches.
 const MIN_NEW_BYTES: u64 = 8 << 10;
 /// The quiet time of a merge is this times the square of its write amplification.
@@ -22,7 +24,8 @@ const MAX_QUIET_TIME: Duration = Duration::from_secs(24 * 3600);
 pub(super) fn balanced_count(sizes: &[u64]) -> usize {
     let (mut count, mut new) = (0, 0);
     for (place, &largest) in sizes.iter().enumerate() {
-        if largest <= FIXED_BYTES || new + largest <= new * MAX_AMPLIFICATION {
+        let most = if place == 1 { MAX_PAIR_AMPLIFICATION } else { MAX_AMPLIFICATION };
+        if largest <= FIXED_BYTES || new + largest <= new * most {
             count = place + 1;
         }
         new += largest;
