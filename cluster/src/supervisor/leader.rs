@@ -72,7 +72,9 @@ impl Leader {
             now,
         };
         let fitness = decide::fitness(&situation);
-        self.consensus.abstain(matches!(fitness, Fitness::Impaired | Fitness::Deaf));
+        // A deaf follower may be the last survivor, which forgets its dead leader only by starting an election.
+        self.consensus
+            .abstain(fitness == Fitness::Impaired || fitness == Fitness::Deaf && raft.leads);
         let mut actions = decide(&situation);
         // Each action renews the leader's lease, and so delays the election of a successor.
         actions.retain(|action| match fitness {
