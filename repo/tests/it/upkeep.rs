@@ -34,6 +34,8 @@ async fn open(shared: &SharedStorage, node: &str, every: Duration) -> Arc<RepoMa
     let mut config = shared.config(node);
     let cluster = config.cluster.as_mut().unwrap();
     (cluster.shards, cluster.garbage_every, cluster.garbage_grace) = (1, every, every / 2);
+    // Manifests may be collected before a copy has read them, and no owner reports its uploads here.
+    cluster.list_every = OFTEN;
     let manager = RepoManager::open(config).await.unwrap();
     manager.index_history(100);
     manager
