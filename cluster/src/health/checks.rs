@@ -18,8 +18,9 @@ use crate::gossip::Holdings;
 use crate::name::NodeName;
 use crate::supervisor::{MembershipApi, PeerApi};
 
-/// A request for a map that is newer than this tests the connection without transferring a map.
-pub(crate) const PING_VERSION: u64 = u64::MAX;
+/// A request for a map that is newer than this tests the connection without transferring a map. A node that
+/// hears no gossip refuses it. Recovery asks with `u64::MAX` whether a voter runs, which such a node must answer.
+pub(crate) const PING_VERSION: u64 = u64::MAX - 1;
 const MAX_INTERVAL: Duration = Duration::from_secs(3);
 /// Time limit of a check, and the time for which calls must have failed before that is reported.
 const DEADLINE: Duration = Duration::from_secs(3);
