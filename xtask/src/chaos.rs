@@ -28,14 +28,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The short run of `cargo xtask test`, which is long enough to inject most kinds of faults.
 const SHORT_RUN: [&str; 8] =
-    ["--seed", "4", "--minutes", "2.2", "--replicas", "1", "--first", "no-fragments,no-calls-in"];
+    ["--seed", "4", "--minutes", "2.2", "--replicas", "1", "--first", "no-calls-in"];
 /// The run of the soak's stage `chaos`.
 pub(crate) const RUN_WITH_COPIES: [&str; 5] = [
     "chaos",
     "--seed=9",
     "--minutes=2",
     "--replicas=2",
-    "--first=no-calls-in,no-calls-out,no-database,no-bucket,no-peers,no-peers-in,no-peers-out",
+    "--first=no-fragments,no-calls-in,no-calls-out,no-database,no-bucket,no-peers,no-peers-in,no-peers-out",
 ];
 
 const IP: DebianProgram = DebianProgram {
