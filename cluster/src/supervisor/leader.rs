@@ -72,9 +72,11 @@ impl Leader {
             now,
         };
         let fitness = decide::fitness(&situation);
-        // A deaf follower may be the last survivor, which forgets its dead leader only by starting an election.
+        // A deaf follower starts one election, by which the last survivor forgets its dead leader. Further ones would
+        // depose each new leader, if its packets still go out.
+        let follows = !raft.leads && raft.leader.is_some();
         self.consensus
-            .abstain(fitness == Fitness::Impaired || fitness == Fitness::Deaf && raft.leads);
+            .abstain(fitness == Fitness::Impaired || fitness == Fitness::Deaf && !follows);
         let mut actions = decide(&situation);
         // Each action renews the leader's lease, and so delays the election of a successor.
         actions.retain(|action| match fitness {
