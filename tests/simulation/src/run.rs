@@ -14,6 +14,7 @@ use crate::cluster::{Cluster, NORMAL_NETWORK_LATENCY, THREAD_PREFIX, record_pani
 use crate::faults::{BAD_DATABASE, BAD_STORE, Fault, Plan};
 use crate::impairments::impair;
 use crate::machine::{MachineState, NORMAL_CLOCK_RATE, NORMAL_DISK_LATENCY, cloned};
+use crate::mistakes::{Mistake, is_made};
 use crate::network::host_name;
 use crate::node::HEARTBEAT_TIMEOUT;
 use crate::randomness;
@@ -102,7 +103,9 @@ fn simulate(seed: u64) -> anyhow::Result<Report> {
     if cluster.checker.failure().is_none() && injector.rng.permille(333) {
         leave_together(&mut cluster, &mut injector.rng)?;
     }
-    if cluster.checker.failure().is_none() && injector.rng.permille(250) {
+    // A recovery needs the claim, which this bug does not make.
+    let has_claim = !is_made(Mistake::BootstrapFromGossip);
+    if cluster.checker.failure().is_none() && injector.rng.permille(250) && has_claim {
         lose_majority(&mut cluster, &mut injector.rng)?;
     }
     if cluster.checker.failure().is_none() && injector.rng.permille(100) {

@@ -15,7 +15,7 @@ const SEEDS: u64 = 1_000;
 /// Each with its [`known_seeds`] and its [`signs`].
 const DISK_MISTAKES: [(DiskMistake, &[u64], &[&str]); 2] = [
     (DiskMistake::GreenByNames, &[4], &["reports green, but"]),
-    (DiskMistake::DeletedAtOnce, &[1], &["which no other node has", "deletes the only copy"]),
+    (DiskMistake::DeletedAtOnce, &[2], &["which no other node has", "deletes the only copy"]),
 ];
 
 /// Returns substrings of the failure messages that a bug is expected to cause.
@@ -48,15 +48,15 @@ fn signs(mistake: Mistake) -> &'static [&'static str] {
 /// changes; `--nocapture` then shows the new ones.
 fn known_seeds(mistake: Mistake) -> &'static [u64] {
     match mistake {
-        Mistake::NoEpochCheck => &[120],
+        Mistake::NoEpochCheck => &[33],
         Mistake::VoteNotSynced => &[5],
         Mistake::BootstrapFromGossip => &[9],
         Mistake::LateUpload => &[120],
         Mistake::VotesTakenAlong => &[143],
         Mistake::Shards(OfShards::PromotedAsItIs) => &[23],
-        Mistake::Shards(OfShards::ServedBeforeWhole) => &[2],
-        Mistake::Shards(OfShards::OldDiskTrusted) => &[2],
-        Mistake::Shards(OfShards::FailedLookCounts) => &[4],
+        Mistake::Shards(OfShards::ServedBeforeWhole) => &[17],
+        Mistake::Shards(OfShards::OldDiskTrusted) => &[16],
+        Mistake::Shards(OfShards::FailedLookCounts) => &[33],
         Mistake::Shards(OfShards::NamesTrusted) => &[5],
     }
 }
