@@ -49,10 +49,10 @@ fn signs(mistake: Mistake) -> &'static [&'static str] {
 fn known_seeds(mistake: Mistake) -> &'static [u64] {
     match mistake {
         Mistake::NoEpochCheck => &[33],
-        Mistake::VoteNotSynced => &[5],
-        Mistake::BootstrapFromGossip => &[9],
-        Mistake::LateUpload => &[120],
-        Mistake::VotesTakenAlong => &[143],
+        Mistake::VoteNotSynced => &[71],
+        Mistake::BootstrapFromGossip => &[6],
+        Mistake::LateUpload => &[41],
+        Mistake::VotesTakenAlong => &[135],
         Mistake::Shards(OfShards::PromotedAsItIs) => &[23],
         Mistake::Shards(OfShards::ServedBeforeWhole) => &[17],
         Mistake::Shards(OfShards::OldDiskTrusted) => &[16],
