@@ -352,6 +352,13 @@ struct StatusWatcher {
 }
 
 impl StatusWatcher {
+    /// openraft has no transfer of the leadership, so a leader that abstains falls silent. A few heartbeats now and then
+    /// tell one that cannot be called of its successor. They must end even if no answer arrives.
+    fn breaks_silence(&self, unconfirmed_millis: u64) -> bool {
+        let silence = self.silence.as_millis().max(1);
+        (silence..silence + silence / 4).contains(&(u128::from(unconfirmed_millis) % (silence * 3)))
+    }
+
     async fn run(self) {
         let mut metrics = self.raft.metrics();
         let mut removed = self.removed.subscribe();
@@ -363,10 +370,9 @@ impl StatusWatcher {
             // here.
             self.raft.runtime_config().elect(!is_removed && !abstains);
             let status = Status::new(&metrics.borrow_and_update(), &self.store, is_removed);
-            // openraft has no transfer of the leadership. After the silence, a heartbeat tells a leader that cannot be
-            // called that it has a successor.
-            let silent_for = status.quorum_ack_millis.map_or(Duration::MAX, Duration::from_millis);
-            self.raft.runtime_config().heartbeat(!abstains || silent_for > self.silence);
+            let may_beat =
+                status.quorum_ack_millis.is_none_or(|millis| self.breaks_silence(millis));
+            self.raft.runtime_config().heartbeat(!abstains || may_beat);
             self.status.send_if_modified(|shown| {
                 let changed = *shown != status;
                 *shown = status;

@@ -235,7 +235,9 @@ impl Observations {
         let is_going = |id: &RaftId, name: &NodeName| {
             let stays = map.members().get(name).is_some_and(|member| !member.leaving);
             let is_stopping = peer_of(id, name).is_some_and(|peer| peer.draining);
-            !stays || is_stopping || self.is_dead(name) || self.lost_voters.contains_key(id)
+            // An impaired node may still vote. Otherwise one restart beside it would leave all votes to a single disk.
+            let is_lost = self.lost_voters.contains_key(id) && !self.health.is_impaired(name);
+            !stays || is_stopping || self.is_dead(name) || is_lost
         };
         let going = raft.voters.iter().filter(|(id, voter)| is_going(id, &voter.name));
         let going: BTreeSet<RaftId> = going.map(|(id, _)| *id).collect();
