@@ -1,4 +1,5 @@
 //! Measures time, processor time, memory and size, as the kernel counts them.
+#![allow(unsafe_code, reason = "reads another process's clock")]
 
 use std::fs;
 use std::os::unix::process::ExitStatusExt;

@@ -3,6 +3,7 @@
 //! Usage: `cold_pages INDEX_FOLDER SHARDS [--remote] < QUERIES`, with one query on each line and no server on the folder.
 //! Before each query, the index's files leave the page cache. With `--remote`, the shards are opened for each query as if
 //! they were being restored, and the rounds of requests to cold storage are counted.
+#![allow(unsafe_code, reason = "system calls that evict pages")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;

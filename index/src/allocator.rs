@@ -1,4 +1,5 @@
 //! Keeps the C library's allocator from holding on to memory after it is freed.
+#![allow(unsafe_code, reason = "calls the C library's allocator")]
 
 /// After indexing this many bytes of content, the allocator may hold enough freed memory to be worth releasing.
 const MUCH_CONTENT: u64 = 16 << 20;

@@ -1,4 +1,5 @@
 //! Limits and options of indexing, and control of its priority.
+#![allow(unsafe_code, reason = "a system call")]
 
 /// Options of a shard. The defaults suit machines of any size.
 #[derive(Clone, Debug)]

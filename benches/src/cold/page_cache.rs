@@ -1,4 +1,5 @@
 //! Removes the files of one folder from the page cache, and counts what a process reads.
+#![allow(unsafe_code, reason = "system calls that evict pages")]
 
 use std::fs::{self, File};
 use std::io;

@@ -4,6 +4,7 @@
 //! Units are small, so that a search decompresses little that it does not need. Small units compress badly, which the
 //! dictionary makes up for: `docs/decisions/0004` has the measurements. It is used as plain history, as if it
 //! preceded each unit.
+#![allow(unsafe_code, reason = "calls LZ4")]
 
 use std::cell::RefCell;
 use std::ffi::{c_char, c_int};

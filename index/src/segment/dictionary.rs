@@ -1,4 +1,5 @@
 //! Trains the compression dictionary of a segment on samples of its texts, with zstd's fastCover algorithm.
+#![allow(unsafe_code, reason = "calls zstd")]
 
 use std::ffi::c_uint;
 

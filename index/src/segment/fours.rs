@@ -2,6 +2,7 @@
 //!
 //! Source code repeats most of its windows within a unit. Looking a window up in a small table is cheaper than setting
 //! its bits in the trigram set and the sieve again.
+#![allow(unsafe_code, reason = "vector instructions")]
 
 use crate::fourgram::{folded_ascii_slots, folded_slots};
 

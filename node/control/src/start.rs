@@ -1,4 +1,5 @@
 //! Starts the local server in the background, and stops it.
+#![allow(unsafe_code, reason = "inherited file descriptors")]
 
 use std::fs::{self, File, TryLockError};
 use std::io;

@@ -1,4 +1,5 @@
 //! Searches one file.
+#![allow(unsafe_code, reason = "mapped files")]
 
 use std::fs::File;
 use std::io::{self, Read};

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use gix::bstr::BString;
 use gix::hash::{Kind as HashKind, ObjectId};
+use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::GitError;
 use super::mirror::Mirror;
@@ -309,10 +310,7 @@ impl ChildGuard {
         if let Ok(Some(_)) = self.0.try_wait() {
             return;
         }
-        if let Ok(group) = i32::try_from(self.0.id()) {
-            // SAFETY: a plain system call; the group was made for this child, which is not reaped.
-            unsafe { libc::kill(-group, libc::SIGKILL) };
-        }
+        let _ = kill_process_group(Pid::from_child(&self.0), Signal::KILL);
         // After a kill, this only collects the exit status.
         let _ = self.0.wait();
     }

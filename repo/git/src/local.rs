@@ -4,6 +4,7 @@
 //! and inflate every object again on arrival. A copy starts no program, takes all objects that
 //! exist, and runs at the speed of the disk. The files are not linked, as a mapped file must not
 //! change while it is read.
+#![allow(unsafe_code, reason = "a system call")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;

@@ -1,4 +1,5 @@
 //! Maps pack files into memory, and limits how much of them counts as resident memory.
+#![allow(unsafe_code, reason = "a mapped file")]
 
 use std::fs::File;
 use std::ops::Deref;

@@ -13,6 +13,7 @@ use gix::protocol::transport::Protocol;
 use gix::protocol::transport::client::git::ConnectMode;
 use gix::protocol::transport::client::git::blocking_io::Connection;
 use parking_lot::Mutex;
+use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::{GitError, SshUrl};
 
@@ -38,9 +39,8 @@ impl KillHandle {
     /// Sends SIGKILL to the process group at most once, and never after the program was waited for.
     pub(crate) fn kill(&self) {
         let mut group = self.0.lock();
-        if let Some(group) = group.take() {
-            // SAFETY: a plain system call; the group was made for this child and is not reaped.
-            unsafe { libc::kill(-group, libc::SIGKILL) };
+        if let Some(group) = group.take().and_then(Pid::from_raw) {
+            let _ = kill_process_group(group, Signal::KILL);
         }
     }
 

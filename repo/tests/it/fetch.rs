@@ -1,4 +1,5 @@
 //! Tests of first and repeated fetches from every kind of local repository.
+#![allow(unsafe_code, reason = "a system call")]
 
 use std::fs;
 use std::os::unix::ffi::OsStrExt;

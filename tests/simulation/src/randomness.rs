@@ -5,6 +5,7 @@
 //! measurements that want to disable randomness for consistency", `std::sys::random::linux`). The crate `getrandom`
 //! uses `dlsym`, for which `build.rs` exports the symbol. So the order of hash maps, the first branch that
 //! `tokio::select!` polls, and new UUIDs follow from the seed without changes to the simulated code.
+#![allow(unsafe_code, reason = "replaces a function of the C library")]
 
 use std::cell::Cell;
 use std::ffi::{c_uint, c_void};

@@ -2,6 +2,7 @@
 //!
 //! An idle helper sleeps at once. The threads of a work-stealing pool look for further jobs first, which takes more
 //! processor time than the job of a first page.
+#![allow(unsafe_code, reason = "jobs borrow from their scope")]
 
 use std::any::Any;
 use std::collections::VecDeque;
@@ -73,12 +74,12 @@ impl Helpers {
     pub(crate) fn scope<'env>(&'env self, work: impl FnOnce(&Scope<'env>)) {
         let scope = Scope { queue: &self.queue, started: Arc::default(), invariant: PhantomData };
         let outcome = catch_unwind(AssertUnwindSafe(|| work(&scope)));
-        scope.withdraw_jobs();
+        let withdrawn = catch_unwind(AssertUnwindSafe(|| scope.withdraw_jobs()));
         let mut state = scope.started.state.lock();
         while state.running > 0 {
             scope.started.has_ended.wait(&mut state);
         }
-        if let Some(panic) = outcome.err().or(state.panic.take()) {
+        if let Some(panic) = outcome.and(withdrawn).err().or(state.panic.take()) {
             resume_unwind(panic);
         }
     }
@@ -101,9 +102,14 @@ impl<'env> Scope<'env> {
         self.queue.has_changed.notify_one();
     }
 
-    /// Drops the jobs that have not started.
+    /// Drops the jobs that have not started. All of them leave the queue first, because dropping one may panic.
     pub(crate) fn withdraw_jobs(&self) {
-        self.queue.state.lock().jobs.retain(|(_, started)| !Arc::ptr_eq(started, &self.started));
+        let mut state = self.queue.state.lock();
+        let (own, others) =
+            state.jobs.drain(..).partition(|(_, started)| Arc::ptr_eq(started, &self.started));
+        state.jobs = others;
+        drop(state);
+        drop(own);
     }
 
     pub(crate) fn has_running_jobs(&self) -> bool {
@@ -164,6 +170,36 @@ mod tests {
             barrier.wait();
             assert!(was_running);
         });
+        assert!(has_ended.load(Ordering::Relaxed));
+        assert_eq!(Arc::strong_count(&unused), 1);
+    }
+
+    #[test]
+    fn a_scope_outlasts_its_jobs_if_dropping_a_queued_one_panics() {
+        struct Panics<'a>(&'a Barrier);
+        impl Drop for Panics<'_> {
+            fn drop(&mut self) {
+                self.0.wait();
+                resume_unwind(Box::new(()));
+            }
+        }
+        let (helpers, barrier) = (Helpers::start(1).unwrap(), Barrier::new(2));
+        let (has_ended, unused) = (AtomicBool::new(false), Arc::new(()));
+        let outcome = catch_unwind(AssertUnwindSafe(|| {
+            helpers.scope(|scope| {
+                scope.spawn(|| {
+                    barrier.wait();
+                    barrier.wait();
+                    thread::sleep(Duration::from_millis(50));
+                    has_ended.store(true, Ordering::Relaxed);
+                });
+                barrier.wait();
+                let (panics, held) = (Panics(&barrier), Arc::clone(&unused));
+                scope.spawn(move || drop(panics));
+                scope.spawn(move || mem::forget(held));
+            });
+        }));
+        assert!(outcome.is_err());
         assert!(has_ended.load(Ordering::Relaxed));
         assert_eq!(Arc::strong_count(&unused), 1);
     }

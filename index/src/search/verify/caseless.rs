@@ -1,5 +1,6 @@
 //! Finds an ASCII word in either case, as most queries ask. A regular expression for it takes longer to compile than a
 //! rare word takes to find, and scans more slowly.
+#![allow(unsafe_code, reason = "vector instructions")]
 
 use aeterna_query::tree::{Case, Matcher, Pattern};
 use memchr::arch::all::packedpair::Pair;

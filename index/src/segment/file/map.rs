@@ -1,4 +1,5 @@
 //! The unchecked bytes of a file, which are in memory, on the disk, or only in cold storage.
+#![allow(unsafe_code, reason = "a mapped file")]
 
 use std::fs::{File, Metadata};
 use std::ops::Range;
@@ -6,7 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use memmap2::{Advice, Mmap, UncheckedAdvice};
+use memmap2::{Advice, MmapOptions, MmapRaw, UncheckedAdvice};
 use parking_lot::Mutex;
 
 use super::checksums::{COARSE, FINE};
@@ -17,7 +18,8 @@ use crate::remote::{RemoteFile, RemoteFiles, wait};
 const ADVICE_BYTES: usize = 128 << 10;
 
 pub(super) struct Map {
-    map: Mmap,
+    /// Never borrowed as a whole, because a restore writes to the parts that have not arrived.
+    map: MmapRaw,
     path: PathBuf,
     origin: Origin,
     /// Number of living [`Sequential`] guards.
@@ -45,9 +47,8 @@ impl Map {
                 Origin::Local(last_write(&metadata))
             }
         };
-        // SAFETY: a file is never truncated, only unlinked, and the lock on the data folder keeps other processes away.
-        // In a remote file, only holes and bytes that fail their checksum change, and neither is read as data.
-        let map = unsafe { Mmap::map(&file) }.map_err(IndexError::io("cannot map", path))?;
+        let map = MmapOptions::new().map_raw_read_only(&file);
+        let map = map.map_err(IndexError::io("cannot map", path))?;
         let map = Self { map, path: path.to_owned(), origin, scans: Mutex::default() };
         map.set_access(Advice::Random);
         Ok(map)
@@ -79,7 +80,11 @@ impl Map {
     /// Returns bytes that [`Map::read`] has returned before.
     #[inline]
     pub(super) fn read_again(&self, range: Range<usize>) -> &[u8] {
-        &self.map[range]
+        assert!(range.start <= range.end && range.end <= self.len(), "a read outside of the file");
+        // SAFETY: the range is within the map. A file is never truncated, only unlinked, and the lock on the data
+        // folder keeps other processes away. These bytes have arrived, so a restore replaces them only if they fail
+        // their checksum, and then they are not read as data.
+        unsafe { std::slice::from_raw_parts(self.map.as_ptr().add(range.start), range.len()) }
     }
 
     /// Starts to bring in ranges that may never have been read, from cold storage or from the disk.

@@ -2,6 +2,7 @@
 //!
 //! A search counts as warm until the first major fault since its start, on any thread that reads the index. So a cold
 //! one pays for a few unannounced reads. A wrong guess only costs time.
+#![allow(unsafe_code, reason = "a system call")]
 
 use std::cell::Cell;
 use std::sync::LazyLock;

@@ -1,4 +1,5 @@
 //! Writes a file of sections, with its checksums and its footer.
+#![allow(unsafe_code, reason = "a system call")]
 
 use std::fs::{File, OpenOptions};
 use std::io::{BufWriter, Write};

@@ -2,6 +2,7 @@
 //!
 //! Earlier versions read only this form. Its dictionary must be at hand as a whole, so this version reads it only if
 //! the part has no [table of names](super::names).
+#![allow(unsafe_code, reason = "lends mapped bytes to tantivy")]
 
 use std::collections::HashMap;
 use std::fmt;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::{Lane, RANGE_TIMEOUT, SparseFile};
+use super::{BLOCK_BYTES, Lane, RANGE_TIMEOUT, SparseFile};
 use crate::ColdError;
 use crate::counters::ColdAction;
 use crate::priority::{Need, Ticket};
@@ -54,7 +54,11 @@ impl SparseFile {
         if !earlier.contains(&hash) {
             return Ok(Some(hash));
         }
-        file.write_all_at(answer, start)?;
+        // Searches may have borrowed the intact pages of the range, so these are not written.
+        let blocks = local.chunks(BLOCK_BYTES as usize).zip(answer.chunks(BLOCK_BYTES as usize));
+        for (number, (_, block)) in (0..).zip(blocks).filter(|(_, (old, new))| old != new) {
+            file.write_all_at(block, start + number * BLOCK_BYTES)?;
+        }
         let key = &self.object.key;
         tracing::warn!(
             key,
