@@ -3,118 +3,19 @@
 //! A space binds tighter than `OR`, as in the grammars of GitHub and Zoekt: `repo:a/b x OR y` finds `y` everywhere.
 //! Sourcegraph applies the qualifiers of such a query to all of it, which is also what many users expect.
 
-use std::ops::Range;
-
 use super::error::{Alert, AlertCode};
 use super::interpret::Interpreter;
-use super::lex::{Name, Token};
-use super::qualifiers::Qualifier;
-
-/// How a term or group affects the query.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Role {
-    Filter,
-    /// A path term, which is either a filter or the text to search for, depending on the other terms.
-    Path,
-    Text,
-    /// An option such as `count:`, which applies to the whole query regardless of its position.
-    Option,
-}
-
-/// A term or a group at the top level, with its negation.
-#[derive(Clone, Debug)]
-struct Item {
-    role: Role,
-    /// `None` for groups and words.
-    qualifier: Option<Qualifier>,
-    position: Range<usize>,
-}
+use super::lex::Token;
+use super::outline::{Item, Outline, Role, written};
 
 /// Raises an alert if qualifiers on one side of an `OR` were probably meant for both sides.
 pub(super) fn ungrouped(tokens: &[Token], interpreter: &mut Interpreter<'_>) {
-    let (options, alternatives) = split(tokens);
+    let Outline { options, alternatives } = Outline::new(tokens);
     if alternatives.len() < 2 || alternatives.iter().any(Vec::is_empty) {
         return;
     }
     if !of_one_qualifier(&alternatives, interpreter) {
         shared_filters(options, alternatives, interpreter);
-    }
-}
-
-/// Returns the options of the query, and the items between its `OR`s.
-fn split(tokens: &[Token]) -> (Vec<Item>, Vec<Vec<Item>>) {
-    let mut options = Vec::new();
-    let mut alternatives = vec![Vec::new()];
-    let mut negation = None;
-    let mut rest = tokens.iter();
-    while let Some(token) = rest.next() {
-        let mut item = match token {
-            Token::And(_) | Token::Close(_) => continue,
-            Token::Or(_) => {
-                alternatives.push(Vec::new());
-                continue;
-            }
-            Token::Not(range) => {
-                negation.get_or_insert(range.start);
-                continue;
-            }
-            Token::Term(term) => {
-                let qualifier = match &term.name {
-                    Name::Known(qualifier) => Some(*qualifier),
-                    _ => None,
-                };
-                Item { role: role(qualifier), qualifier, position: term.position.clone() }
-            }
-            Token::Open(start) => group(*start, &mut rest),
-        };
-        item.position.start = negation.take().unwrap_or(item.position.start);
-        match (item.role, alternatives.last_mut()) {
-            (Role::Option, _) => options.push(item),
-            (_, Some(alternative)) => alternative.push(item),
-            (_, None) => {}
-        }
-    }
-    (options, alternatives)
-}
-
-/// Reads the tokens up to the end of a group. The group is a filter if all of its terms are.
-fn group<'a>(start: usize, rest: &mut impl Iterator<Item = &'a Token>) -> Item {
-    let mut open = 1usize;
-    let mut item = Item { role: Role::Filter, qualifier: None, position: start..start + 1 };
-    for token in rest {
-        match token {
-            Token::Open(_) => open += 1,
-            Token::Close(at) => {
-                open -= 1;
-                item.position.end = at + 1;
-            }
-            Token::Term(term) => match &term.name {
-                Name::Known(qualifier)
-                    if matches!(role(Some(*qualifier)), Role::Filter | Role::Path) => {}
-                _ => item.role = Role::Text,
-            },
-            _ => {}
-        }
-        if open == 0 {
-            break;
-        }
-    }
-    item
-}
-
-fn role(qualifier: Option<Qualifier>) -> Role {
-    match qualifier {
-        None | Some(Qualifier::Content | Qualifier::Symbol | Qualifier::Field(_)) => Role::Text,
-        Some(Qualifier::Path | Qualifier::File) => Role::Path,
-        Some(
-            Qualifier::Type
-            | Qualifier::Select
-            | Qualifier::Count
-            | Qualifier::Timeout
-            | Qualifier::Case
-            | Qualifier::PatternType,
-        ) => Role::Option,
-        Some(_) => Role::Filter,
     }
 }
 
@@ -193,20 +94,16 @@ fn shared_filters(
     let Some(one) = filtered.first().filter(|_| is_shared && all_have_text) else { return };
 
     let input = interpreter.input;
-    let written = |items: &mut dyn Iterator<Item = &Item>| {
-        let words: Vec<&str> = items.map(|item| &input[item.position.clone()]).collect();
-        words.join(" ")
-    };
-    let of_one = written(&mut alternatives[*one].iter().filter(is_filter));
-    let its_text = written(&mut alternatives[*one].iter().filter(|item| !is_filter(item)));
+    let of_one = written(input, alternatives[*one].iter().filter(is_filter));
+    let its_text = written(input, alternatives[*one].iter().filter(|item| !is_filter(item)));
     let mut outside: Vec<&Item> =
         options.iter().chain(alternatives.iter().flatten().filter(is_filter)).collect();
     outside.sort_by_key(|item| item.position.start);
     let texts: Vec<String> = alternatives
         .iter()
-        .map(|items| written(&mut items.iter().filter(|item| !is_filter(item))))
+        .map(|items| written(input, items.iter().filter(|item| !is_filter(item))))
         .collect();
-    let rewrite = format!("{} ({})", written(&mut outside.into_iter()), texts.join(" OR "));
+    let rewrite = format!("{} ({})", written(input, outside), texts.join(" OR "));
     let position = alternatives[*one].iter().find(is_filter).map(|item| item.position.clone());
     interpreter.alert(Alert {
         code: AlertCode::UngroupedOr,

@@ -1,19 +1,19 @@
-//! Changes a query at the positions that the parser found, so that the rest stays as it was typed.
+//! Changes a query through its syntax tree: a change maps terms, or adds an operand to the [`Outline`]. All other terms
+//! are printed as they were typed.
 
 use std::ops::Range;
 
-use super::error::AlertCode;
-use super::lex::{Name, PatternType, Term, Token};
-use super::parse::parse_once;
+use super::lex::{Form, Name, PatternType, Term};
+use super::outline::Outline;
+use super::parse::quoted_phrase;
 use super::predicates::Predicate;
-use super::qualifiers::Qualifier;
+use super::qualifiers::{self, Qualifier};
 use super::query::Query;
 use super::repository_names::{MAX_LIST_BYTES, RepositoryNames};
 use super::restate::with_whole_words;
 use super::sets::{GLOBAL_SET, restricted_to, with_groups};
-use super::simplify::simplify;
 use super::structure::terms;
-use super::terms::negated;
+use super::terms::{all_of, negated};
 use super::tokens::TokenKind;
 
 /// The replacement of one part of a text.
@@ -53,21 +53,28 @@ impl Query {
     /// so that terms can be added.
     #[must_use]
     pub fn grouped(&self) -> Self {
-        let quoted = self.rewrite_for(AlertCode::LiteralQuery);
+        let quoted = self.is_literal().then(|| quoted_phrase(self.text()));
         self.changed(quoted.as_deref().unwrap_or(self.text().trim()))
     }
 
-    /// Appends a printed filter. If it would then apply to one side of an `OR` only, the alternatives are grouped.
+    /// Adds a printed filter that every result must satisfy. It follows the query, or precedes the group of its
+    /// alternatives.
     #[must_use]
     pub fn with_filter(&self, filter: &str) -> Self {
-        let grouped = self.grouped();
-        let appended = grouped.appended(filter);
-        let is_or = grouped
-            .is_or(|| grouped.appended("repo:a").rewrite_for(AlertCode::UngroupedOr).is_some());
-        match is_or.then(|| appended.rewrite_for(AlertCode::UngroupedOr)).flatten() {
-            Some(text) => grouped.changed(text.trim()),
-            None => appended,
+        let query = self.grouped();
+        // A phrase would take a filter of several words for its own text.
+        if query.mode().pattern_type == PatternType::Phrase && filter.contains([' ', '(']) {
+            return query.restricted_to(filter);
         }
+        let outline = Outline::new(query.parsed_tokens());
+        // `/api` and a later `path:src/` would be read as one regular expression.
+        let is_open =
+            |term: &Term| term.value.form == Form::Bare && term.value.text.rfind('/') == Some(0);
+        let is_first = outline.alternatives.len() > 1
+            || filter.contains('/') && terms(query.parsed_tokens()).any(is_open);
+        let operand = outline.as_operand(query.text(), |_| false);
+        let operand = operand.as_str();
+        query.changed(&all_of(if is_first { [filter, operand] } else { [operand, filter] }))
     }
 
     /// Appends the negation of a printed filter, like [`Self::with_filter`].
@@ -79,29 +86,7 @@ impl Query {
     /// Puts a printed filter before the query, so that it applies to all alternatives.
     #[must_use]
     pub fn restricted_to(&self, filter: &str) -> Self {
-        self.changed(&restricted_to(&self.without_idle_or(), filter, &self.parse_options()))
-    }
-
-    /// Removes each `OR` beside an option, as in `x OR count:5`. It has no effect, and would lack an operand once the
-    /// options are moved to the end.
-    fn without_idle_or(&self) -> String {
-        const OR: &str = " OR ";
-        let options = self.parse_options();
-        let tree = |text: &str| parse_once(text, &options).ok().map(|tree| simplify(tree.root));
-        let mut text = self.text().to_owned();
-        for token in self.parsed_tokens().iter().rev() {
-            let Token::Or(or) = token else { continue };
-            let (before, rest) =
-                text.split_at_checked(or.start.saturating_sub(1)).unwrap_or_default();
-            let Some(after) = rest.strip_prefix(OR) else { continue };
-            let words = [before.split_whitespace().next_back(), after.split_whitespace().next()];
-            let may_be_option = words.into_iter().flatten().any(|word| word.contains(':'));
-            let shorter = format!("{before} {after}");
-            if may_be_option && tree(&shorter) == tree(&text) {
-                text = shorter;
-            }
-        }
-        text
+        self.changed(&restricted_to(self.text(), filter, &self.parse_options()))
     }
 
     /// Puts a printed term, group or word at a position that this query has reported for one of its parts.
@@ -119,7 +104,9 @@ impl Query {
     /// Replaces the value of the option that applies, or appends the option.
     #[must_use]
     pub fn with_option(&self, qualifier: Qualifier, value: &str) -> Self {
-        self.with_value(qualifier, value).unwrap_or_else(|| self.appended(&qualifier.with(value)))
+        let appended =
+            || self.changed(&all_of([self.text().trim(), qualifier.with(value).as_str()]));
+        self.with_value(qualifier, value).unwrap_or_else(appended)
     }
 
     /// Removes every term with an option such as `count:`.
@@ -158,8 +145,9 @@ impl Query {
     #[must_use]
     pub fn with_sets(&self, filters: &[String]) -> Self {
         let grouped = self.changed(&with_groups(self.text(), &self.parse_options()));
-        let places = grouped.named_sets().into_iter().map(|(_, place)| place);
-        grouped.replaced(places.zip(filters.iter().map(String::as_str)).collect())
+        let mut filters = filters.iter().map(String::as_str);
+        grouped
+            .map_terms(|term| (term.name == Name::Known(Qualifier::Set)).then(|| filters.next())?)
     }
 
     /// Returns the rest of a query that starts with `set:global` and has no other set, unless that is an operand.
@@ -174,11 +162,10 @@ impl Query {
     #[must_use]
     pub fn with_repositories(&self, predicate: &Predicate, names: &RepositoryNames) -> Self {
         let filter = names.filter();
-        let all = terms(self.parsed_tokens());
-        let all = all.filter(|term| Predicate::read(term).as_ref() == Some(predicate));
         // This many copies make the query too long anyway.
         let most = (MAX_LIST_BYTES + self.parse_options().max_length) / filter.len() + 1;
-        self.replaced(all.take(most).map(|term| (term.position.clone(), filter.as_str())).collect())
+        let mut copies = std::iter::repeat_n(filter.as_str(), most);
+        self.map_terms(|term| (Predicate::read(term)? == *predicate).then(|| copies.next())?)
     }
 
     /// Maps a range of [`Self::text`] to the text as it was typed. A range within a replacement becomes what was
@@ -200,41 +187,27 @@ impl Query {
         Some(rewrite)
     }
 
-    fn rewrite_for(&self, code: AlertCode) -> Option<String> {
-        self.tree().ok()?.alerts.iter().find(|alert| alert.code == code)?.rewrite.clone()
-    }
-
-    /// Returns the terms with a qualifier outside of parentheses.
-    fn outer_terms(&self, qualifier: Qualifier) -> Vec<&Term> {
-        let (mut found, mut depth) = (Vec::new(), 0_usize);
-        for token in self.parsed_tokens() {
-            match token {
-                Token::Open(_) => depth += 1,
-                Token::Close(_) => depth = depth.saturating_sub(1),
-                Token::Term(term) if depth == 0 && term.name == Name::Known(qualifier) => {
-                    found.push(term);
-                }
-                _ => {}
-            }
-        }
-        found
+    /// Replaces each term for which `instead` returns a printed term or group.
+    fn map_terms<'a>(&self, mut instead: impl FnMut(&Term) -> Option<&'a str>) -> Self {
+        let all = terms(self.parsed_tokens());
+        self.replaced(
+            all.filter_map(|term| Some((term.position.clone(), instead(term)?))).collect(),
+        )
     }
 
     /// Returns `None` if the query lacks the option.
     fn with_value(&self, qualifier: Qualifier, value: &str) -> Option<Self> {
-        let all = self.outer_terms(qualifier);
-        let applying = if qualifier == Qualifier::PatternType { all.first() } else { all.last() };
-        let place = applying?.position.clone();
-        let (name, _) = self.text().get(place.clone())?.split_once(':')?;
-        Some(self.replaced(vec![(place, super::qualifiers::term(name, value).as_str())]))
+        let Outline { options, alternatives } = Outline::new(self.parsed_tokens());
+        let all = options.into_iter().chain(alternatives.into_iter().flatten());
+        let mut all = all.filter(|item| item.qualifier == Some(qualifier));
+        let applying =
+            if qualifier == Qualifier::PatternType { all.next() } else { all.next_back() }?;
+        let (name, _) = self.text().get(applying.position.clone())?.split_once(':')?;
+        Some(self.with_term(applying.position, &qualifiers::term(name, value)))
     }
 
     fn prepended(&self, term: &str) -> Self {
         self.replaced(vec![(0..0, format!("{term} ").as_str())])
-    }
-
-    fn appended(&self, term: &str) -> Self {
-        self.changed(format!("{} {term}", self.text().trim()).trim())
     }
 
     /// Replaces ranges of the text, which are in order and do not overlap.

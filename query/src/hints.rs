@@ -8,6 +8,7 @@ use super::interpret::{Interpreter, quote};
 use super::lex::{Form, Name, Term, split_name};
 use super::names::NameMatch;
 use super::options::LanguageNames;
+use super::ticket::TicketAttribute::{Author, Milestone, State};
 use super::tree::{Filter, Inclusion, Node};
 
 /// Alerts on `or`, `and`, `not`, `||` and `&&` between other terms.
@@ -169,6 +170,14 @@ fn exclude_each_other(first: &Filter, second: &Filter, languages: &dyn LanguageN
         (Filter::Visibility(a), Filter::Visibility(b)) => a != b,
         (Filter::License(a), Filter::License(b)) => differ(a, b),
         (Filter::Updated(a), Filter::Updated(b)) => a.is_disjoint(b),
+        (Filter::Ticket(a), Filter::Ticket(b)) if a.attribute == b.attribute => {
+            let is_open = |state: &str| !differ(state, "open") || !differ(state, "draft");
+            match (a.attribute, &a.value, &b.value) {
+                (State, Some(one), Some(other)) => is_open(one) != is_open(other),
+                (Author | Milestone, Some(one), Some(other)) => differ(one, other),
+                _ => false,
+            }
+        }
         _ => false,
     }
 }

@@ -37,8 +37,6 @@ struct Shared {
     languages: &'static (dyn LanguageNames + Sync),
     created: SystemTime,
     tree: OnceLock<Result<Tree, QueryError>>,
-    /// Whether an appended filter would apply to one side of an `OR` only.
-    is_or: OnceLock<bool>,
     /// The changes that led from the typed text to this one, in order.
     changes: Vec<Change>,
 }
@@ -55,7 +53,6 @@ impl Query {
             languages,
             created: SystemTime::now(),
             tree: OnceLock::new(),
-            is_or: OnceLock::new(),
             changes: Vec::new(),
         }))
     }
@@ -73,13 +70,8 @@ impl Query {
             languages: self.0.languages,
             created: self.0.created,
             tree: OnceLock::new(),
-            is_or: OnceLock::new(),
             changes: self.0.changes.iter().cloned().chain(changes).collect(),
         }))
-    }
-
-    pub(super) fn is_or(&self, find_out: impl FnOnce() -> bool) -> bool {
-        *self.0.is_or.get_or_init(find_out)
     }
 
     pub(super) fn changes(&self) -> &[Change] {

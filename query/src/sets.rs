@@ -3,15 +3,13 @@
 
 use std::ops::Range;
 
-use super::about::About;
 use super::error::{ErrorCode, QueryError};
 use super::interpret::quote;
 use super::lex::{Form, Name, PatternType, Term, Token};
 use super::options::ParseOptions;
+use super::outline::{Item, Outline};
 use super::parse::{Source, find_pattern_type, parse, quoted_phrase, read};
 use super::qualifiers::Qualifier;
-use super::question::is_option;
-use super::rewrite::without;
 use super::tree::{Filter, Matcher, Node, Pattern};
 
 /// Name of the set of all repositories.
@@ -106,32 +104,7 @@ pub fn with_groups(input: &str, options: &ParseOptions<'_>) -> String {
 #[must_use]
 pub fn restricted_to(input: &str, filter: &str, options: &ParseOptions<'_>) -> String {
     let input = with_groups(input.trim(), options);
-    let (mut depth, mut has_alternatives, mut settings) = (0usize, false, Vec::new());
-    for token in tokens_of(&input, options).into_iter().flatten() {
-        match &token {
-            Token::Open(_) => depth += 1,
-            Token::Close(_) => depth = depth.saturating_sub(1),
-            Token::Or(_) => has_alternatives |= depth == 0,
-            Token::Term(term) => {
-                let is_kind = term.name == Name::Known(Qualifier::Is)
-                    && About::of_value(&term.value.text).is_some();
-                if is_kind || is_option(&token) && term.name != Name::Known(Qualifier::Case) {
-                    settings.push(term.position.clone());
-                }
-            }
-            Token::And(_) | Token::Not(_) => {}
-        }
-    }
-    if !has_alternatives {
-        return format!("{filter} {input}");
-    }
-    // Options cannot stand in parentheses.
-    let moved: String = settings.iter().map(|at| format!(" {}", &input[at.clone()])).collect();
-    let mut rest = input.clone();
-    for position in settings.iter().rev() {
-        if rest.get(position.clone()).is_some() {
-            rest = without(&rest, position).unwrap_or_default();
-        }
-    }
-    format!("{filter} ({rest}){moved}")
+    let outline = Outline::new(&tokens_of(&input, options).unwrap_or_default());
+    let is_case = |item: &Item| item.qualifier == Some(Qualifier::Case);
+    format!("{filter} {}", outline.as_operand(&input, is_case))
 }

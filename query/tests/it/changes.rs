@@ -1,7 +1,9 @@
 //! Tests the questions that a query answers, and its changes.
 
 use aeterna_query::tree::{Filter, Node};
-use aeterna_query::{ErrorCode, MAX_LIST_BYTES, Qualifier, Query, RepositoryNames, TokenKind};
+use aeterna_query::{
+    ErrorCode, MAX_LIST_BYTES, Qualifier, Query, RepositoryNames, TokenKind, simplify,
+};
 
 use crate::support::FewLanguages;
 
@@ -29,6 +31,45 @@ fn a_filter_restricts_the_whole_query() {
     ] {
         assert_eq!(query(typed).restricted_to("repo:a").text(), expected, "{typed}");
     }
+}
+
+#[test]
+fn a_filter_never_changes_the_meaning_of_the_other_terms() {
+    let sides = [
+        "x",
+        "repo:a/b y",
+        "z -lang:go",
+        "lang:rust",
+        "NOT v",
+        "(p OR q)",
+        "/api",
+        "f(x)",
+        "count:5",
+        "path:/src",
+    ];
+    let tree = |query: &Query| query.tree().unwrap().clone();
+    let check = |typed: Query| {
+        for filter in ["path:^src/", "-lang:C++", "author:\"Ann Lee\""] {
+            let (own, added) = (tree(&typed), tree(&query(filter)).root);
+            let expected = [[own.root.clone(), added.clone()], [added, own.root]];
+            let expected = expected.map(|both| simplify(Node::And(both.into())));
+            for changed in [typed.with_filter(filter), typed.restricted_to(filter)] {
+                assert!(expected.contains(&simplify(tree(&changed).root)), "{typed} => {changed}");
+                assert_eq!(tree(&changed).options, own.options, "{typed} => {changed}");
+            }
+        }
+    };
+    check(query("patterntype:regexp a.*b OR (c|d)e"));
+    for left in sides {
+        for right in sides {
+            for operator in [" ", " AND ", " OR "] {
+                check(query(&[left, operator, right].concat()));
+            }
+        }
+    }
+    let phrase = query("patterntype:phrase a b").with_filter("author:\"Ann Lee\"");
+    assert_eq!(phrase.text(), "author:\"Ann Lee\" \"a b\" patterntype:literal");
+    assert_eq!(query("is:pr a OR b").with_filter("state:open").text(), "state:open (a OR b) is:pr");
 }
 
 #[test]
